@@ -183,17 +183,17 @@ let documents = folder(
     module("NexaText", ["CSupport", "CText"], inlined),
     module("NexaGeometry", []),
     module("NexaDocumentModel", ["CDecimal", "CRegex", "NexaGeometry", "NexaSystem", "NexaText", "NexaWire"], inlined),
-    module("NexaDocuments", ["NexaDocumentModel", "NexaStorage"], inlined),
+    module("NexaDocuments", ["NexaDocumentModel", "NexaStorage", logging], inlined),
     module("NexaOptimizer", ["NexaDocuments"]),
-    module("NexaTextIndex", ["CPostings", "NexaDocuments"]),
-    module("NexaQuery", ["NexaTextIndex"], inlined),
-    module("NexaTextSearch", ["NexaQuery"]),
+    module("NexaQuery", ["NexaDocuments"], inlined),
+    module("NexaTextIndex", ["CPostings", "NexaQuery"]),
     module("NexaVectorIndex", ["NexaQuery"]),
+    module("NexaIndexes", ["NexaTextIndex", "NexaVectorIndex"], unoptimised),
     module("NexaAggregation", ["NexaOptimizer", "NexaQuery"]))
 
 let replication =
     folder("Replication", module("NexaReplication", ["NexaStorage", "NexaWire"]))
-    + folder("Server", module("NexaSettings", ["NexaDocuments", "NexaReplication", "NexaTLS", logging], unoptimised))
+    + folder("Server", module("NexaSettings", ["NexaDocuments", "NexaReplication", "NexaTLS"], unoptimised))
     + folder(
         "Replication",
         module("NexaCluster", ["NexaSettings", nio("NIOHTTP1")], inlined),
@@ -202,7 +202,7 @@ let replication =
 let backup = folder(
     "Backup",
     module("NexaObjectStore", ["CExpat", "CHTTP", "COpenSSL", "NexaSystem"], unoptimised),
-    module("NexaBackup", ["NexaBlockingClient", "NexaDocuments", "NexaObjectStore", "NexaReplication"]))
+    module("NexaBackup", ["NexaBlockingClient", "NexaIndexes", "NexaObjectStore", "NexaReplication"]))
 
 let server = folder(
     "Server",
@@ -211,11 +211,7 @@ let server = folder(
     module("NexaTransactions", ["NexaSettings"]),
     module("NexaResources", ["NexaSystem", logging, nio("NIOCore"), .product(name: "HeapModule", package: "swift-collections")]),
     module(
-        "NexaCommands",
-        [
-            "NexaAccess", "NexaAggregation", "NexaResources", "NexaTelemetry", "NexaTextSearch", "NexaTransactions",
-            "NexaVectorIndex",
-        ]),
+        "NexaCommands", ["NexaAccess", "NexaAggregation", "NexaIndexes", "NexaResources", "NexaTelemetry", "NexaTransactions"]),
     module("NexaServer", ["NexaCommands", .product(name: "UnixSignals", package: "swift-service-lifecycle")]),
     module(
         "NexaGateway", ["NexaConsole", "NexaServer", .product(name: "HTTPTypes", package: "swift-http-types")],
@@ -229,7 +225,7 @@ let tools = folder(
     module("NexaShell", ["NexaShellText"], unoptimised),
     module("NexaDoctor", [], unoptimised),
     module("NexaTransfer", ["CBSON", "CExpat", "CMinizip", "CZlib", "CZstd", "NexaBlockingClient", "NexaSystem"]),
-    module("NexaBench", ["NexaBlockingClient", "NexaVectorIndex", .product(name: "Histogram", package: "hdrhistogram-swift")]),
+    module("NexaBench", ["NexaBlockingClient", "NexaIndexes", .product(name: "Histogram", package: "hdrhistogram-swift")]),
     module(
         "NexaTools",
         [
@@ -246,7 +242,7 @@ let nodeTests: [Target] = [
     tests("NexaStorageTests", ["NexaTestKit"]),
     tests("NexaTextTests", ["NexaTestKit", "NexaText"]),
     tests("NexaOptimizerTests", ["NexaOptimizer"]),
-    tests("NexaDocumentsTests", ["NexaAggregation", "NexaTestKit", "NexaTextSearch", "NexaVectorIndex"]),
+    tests("NexaDocumentsTests", ["NexaAggregation", "NexaTestKit", "NexaTextIndex", "NexaVectorIndex"]),
     tests("NexaReplicationTests", ["NexaTestKit"]),
     tests("CrashTests", ["NexaTestKit"]),
     tests("SimulationTests", ["NexaTestKit"]),

@@ -69,7 +69,7 @@ package final class Aggregation: TriedRead {
         work.mayBlock = spec.mayBlock
         let source = try PipelineSource(worker, collection, spec)
         var compiler = PipelineCompiler(source, work: work, byteCountMax: spec.stageByteCountMax)
-        compiler.indexes = collection?.indexes
+        compiler.indexes = collection?.secondaryIndexes
         (compiler.isHinted, compiler.isExplained) = (spec.hint != nil, spec.isExplained)
         try compiler.compile(spec.pipeline)
         (countsOnly, explained) = (compiler.scan?.countsOnly == true, compiler.explainedPipelines.last ?? [])

@@ -11,7 +11,7 @@ import NexaSystem
 package enum StoppedNode {
     /// Opens the data in `directory` (made when there is none), changes its accounts and closes it again.
     package static func changeAccounts<Result>(
-        in directory: String, _ body: (Catalog) throws(DocumentError) -> Result
+        in directory: String, _ methods: (Engine) -> IndexAccessMethods, _ body: (Catalog) throws(DocumentError) -> Result
     ) throws -> Result {
         let fileSystem = PosixFileSystem()
         if try CoordinationFile.load(directory: directory, fileSystem: fileSystem) != nil {
@@ -26,7 +26,7 @@ package enum StoppedNode {
             directory: directory, fileSystem: fileSystem, options: .documents(memoryByteCount: 64 << 20))
         let outcome = Swift.Result { () throws -> Result in
             do {
-                return try body(try DocumentStore(engine: engine).catalog)
+                return try body(try DocumentStore(engine: engine, accessMethods: methods(engine)).catalog)
             } catch let error as DocumentError {
                 throw StartError(error.message)
             }

@@ -87,13 +87,13 @@ extension Executor {
         case .alterUser: return respond(try users.alter(&call, payload, &session), call, session, output)
         case .snapshotBegin, .snapshotGet, .snapshotDone:
             return try SnapshotCommands(node: node).run(call, payload, output) { respondNotFound(call, lsn: 0, output) }
-        case .snapshotHash: return .work(LongWork(.hash(SnapshotHash(engine))))
+        case .snapshotHash: return .continuing(SnapshotHash(node.store))
         case .subscribeChanges: return try subscriptions.subscribe(session)
         case .unsubscribeChanges: return try subscriptions.unsubscribe()
         case .updateByFilter, .deleteByFilter: return try changeByFilter(&call, session, output)
         case .createIndex: return try createIndex(&call, payload, session, output)
-        case .dropIndex: return try dropIndex(&call, session, output)
-        case .listIndexes: return try listIndexes(&call, session, output)
+        case .dropIndex: return respond(try dropIndex(&call, session), call, session, output)
+        case .listIndexes: return respond(try listIndexes(&call, session), call, session, output)
         // Responses, and messages between nodes, which client connections may not send.
         default: throw DocumentError.unknownType(call.type.rawValue)
         }

@@ -41,8 +41,6 @@ package final class Executor {
     let readConcern: ReadConcernCheck
     let claims: Claims
     package let load: LoadMeter
-    /// The transaction of the `LongWork` that the last request returned, for its task to take.
-    var statementTransaction: OpenTransaction?
     /// The `txn` of the last request.
     package internal(set) var transactionNumber: UInt64?
     /// The collection of the last request; 0: none.

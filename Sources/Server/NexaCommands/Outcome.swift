@@ -13,7 +13,7 @@ package enum Outcome {
     /// Nothing was done: execute the request again after the event or its deadline.
     indirect case wait(RequestWait)
     /// The command continues in slices; in the work pool only.
-    indirect case work(LongWork)
+    case work(LongWork)
     /// The response is in the output; take no more requests and close.
     case disconnect
     /// Cancel the target; the connection responds.

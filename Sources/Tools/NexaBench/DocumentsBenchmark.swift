@@ -1,4 +1,5 @@
 import NexaDocuments
+import NexaIndexes
 import NexaQuery
 import NexaStorage
 import NexaSystem
@@ -63,7 +64,7 @@ package struct DocumentsBenchmark {
     private init(engine: Engine, configuration: Configuration) throws {
         self.engine = engine
         self.configuration = configuration
-        let store = try DocumentStore(engine: engine)
+        let store = try DocumentStore(engine: engine, accessMethods: .builtIn(engine))
         worker = store.makeWorker()
         users = try store.catalog.createCollection(database: "default", name: "users").collection
         vectors = try store.catalog.createCollection(database: "default", name: "vectors").collection

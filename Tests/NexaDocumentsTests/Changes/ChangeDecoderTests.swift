@@ -163,7 +163,8 @@ struct ChangeDecoderTests {
         let listener = Listener(test)
         try listener.read()
         #expect(listener.told.map(\.kind) == ["insert"])
-        let walk = ContentWalk(test.engine, at: test.engine.makeSnapshot(atLeast: test.engine.appliedLSN))
+        let walk = ContentWalk(
+            test.engine, test.store.catalog.accessMethods, at: test.engine.makeSnapshot(atLeast: test.engine.appliedLSN))
         let parts = try walk.step(entryCountMax: 100, byteCountMax: 1 << 20)
         #expect(parts.map(\.name) == ["catalog", "things", "key space 99"])
     }

@@ -107,7 +107,7 @@ struct ExpiredOwnerTests {
         let sweeper = NexaThread(name: "sweeper") {
             let worker = store.makeWorker()
             while !isDone.withLock({ hasEnded }) {
-                for index in people.indexes {
+                for index in people.secondaryIndexes {
                     guard let sweep = TTLSweep(worker, people, index) else { continue }
                     while (try? sweep.step()) == false {}
                 }

@@ -48,7 +48,7 @@ struct IndexModelTests {
             if step % 1_000 == 999 {
                 try leader.checkIndexes(of: things, "seed \(seed), step \(step)")
                 let copy = try follower.collection()
-                #expect(copy.indexes.map(\.definition.name) == things.indexes.map(\.definition.name))
+                #expect(copy.secondaryIndexes.map(\.definition.name) == things.secondaryIndexes.map(\.definition.name))
                 try follower.checkIndexes(of: copy, "seed \(seed), step \(step), on a follower")
                 if generator.below(2) == 0 { try leader.engine.flush() }
             }
@@ -56,14 +56,15 @@ struct IndexModelTests {
         #expect(duplicateCount > 0)
         let reopened = try leader.reopened()
         let same = try reopened.collection()
-        for index in same.indexes where index.state == .building { try reopened.build(index) }
+        for index in same.secondaryIndexes where index.state == .building { try reopened.build(index) }
         try reopened.checkIndexes(of: same, "seed \(seed), after a restart")
     }
 
     private func changeIndexes(
         _ test: TestStore, _ things: Collection, _ generator: inout FilterModelTests.Generator, _ builds: inout [IndexBuild]
     ) throws {
-        if let index = things.indexes.randomElement(using: &generator.random), things.indexes.count > 5 || generator.below(4) == 0
+        if let index = things.secondaryIndexes.randomElement(using: &generator.random),
+            things.secondaryIndexes.count > 5 || generator.below(4) == 0
         {
             _ = try test.store.catalog.dropIndex(index.definition.name, database: "default", collection: "things")
             return

@@ -145,7 +145,7 @@ struct IndexTests {
 
         let reopened = try test.reopened()
         let same = try reopened.collection()
-        let found = try #require(same.indexes.first)
+        let found = try #require(same.secondaryIndexes.first)
         #expect(found.state == .building)
         _ = try reopened.update("k1000", ["n": -1], in: same)
         _ = try reopened.update("k1999", ["n": -2], in: same)
@@ -175,7 +175,7 @@ struct IndexTests {
         let again = try test.createIndex(["n": 1], on: things, isUnique: true)
         #expect(again.id != index.id)
         #expect(try test.build(again) == .ready)
-        #expect(things.indexes.count == 1)
+        #expect(things.secondaryIndexes.count == 1)
         try test.checkIndexes(of: things)
     }
 
@@ -196,7 +196,7 @@ struct IndexTests {
             errorOf { _ = try test.store.catalog.dropIndex("b_1", database: "default", collection: "things") }?.code
                 == .noSuchIndex)
         _ = try test.store.catalog.dropIndex("a_1", database: "default", collection: "things")
-        #expect(things.indexes.isEmpty)
+        #expect(things.secondaryIndexes.isEmpty)
         #expect(try test.reopened().collection().indexes.isEmpty)
     }
 
@@ -220,7 +220,7 @@ struct IndexTests {
             try test.worker.replaceCollection(database: "default", name: "things", documents: $0, options: WriteOptions())
         }
         #expect(replaced.result.count == 2)
-        #expect(replaced.collection.indexes.count == 1)
+        #expect(replaced.collection.secondaryIndexes.count == 1)
         #expect(errorOf { try test.create(["n": 2], in: replaced.collection) }?.code == .duplicate)
         try test.checkIndexes(of: replaced.collection)
     }

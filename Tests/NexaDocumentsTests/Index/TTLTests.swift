@@ -15,7 +15,7 @@ struct TTLTests {
 
     private func sweep(_ test: TestStore, _ collection: Collection) throws -> Int {
         var count = 0
-        for index in collection.indexes {
+        for index in collection.secondaryIndexes {
             guard let sweep = TTLSweep(test.worker, collection, index) else { continue }
             while try !sweep.step() {}
             count += sweep.removedCount

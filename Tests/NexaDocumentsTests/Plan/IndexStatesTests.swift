@@ -85,7 +85,7 @@ struct IndexStatesTests {
     /// Asks through each index, and by free choice; answers how many answers were compared.
     private static func compare(_ questions: some Sequence<Question>, _ test: TestStore, _ state: String) throws -> Int {
         let things = try test.collection()
-        let hints = things.indexes.map { Optional($0.definition.name) } + [nil]
+        let hints = things.secondaryIndexes.map { Optional($0.definition.name) } + [nil]
         var count = 0
         for question in questions {
             for hint in hints {

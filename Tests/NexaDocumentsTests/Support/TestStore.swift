@@ -4,6 +4,7 @@ import NexaQuery
 import NexaStorage
 import NexaSystem
 import NexaTestKit
+import NexaTextIndex
 import NexaVectorIndex
 import NexaWire
 import Synchronization
@@ -19,27 +20,27 @@ final class TestStore {
     let store: DocumentStore
     let worker: DocumentWorker
     let finder: ValueFinder
-    let vectorCache: VectorCache
-    private let vectors: VectorIndexOptions
+    var vectorCache: VectorCache { store.vectorCache }
 
     init(
         fileSystem: CrashFileSystem = CrashFileSystem(), options: EngineOptions? = nil, idempotency: IdempotencyOptions? = nil,
         vectors: VectorIndexOptions = VectorIndexOptions(), text: TextIndexOptions = TextIndexOptions(), firstID: UInt32 = 1,
         through wrapper: (any FileSystem)? = nil
     ) throws {
-        self.vectors = vectors
         self.fileSystem = fileSystem
         let clock = TestClock(Self.startOfTime)
         self.clock = clock
         var defaults = EngineOptions.documents(memoryByteCount: 64 << 20)
         defaults.segmentByteCount = 1 << 20
         engine = try Engine.open(directory: "/data", fileSystem: wrapper ?? fileSystem, options: options ?? defaults)
+        let methods = IndexAccessMethods([
+            SecondaryAccessMethod(), VectorAccessMethod(engine, vectors), TextAccessMethod(engine, text),
+        ])
         store = try DocumentStore(
-            engine: engine, clock: WallClock { clock.microseconds }, age: { clock.age },
-            idempotency: idempotency ?? IdempotencyOptions(), vectors: vectors, text: text, firstID: firstID)
+            engine: engine, accessMethods: methods, clock: WallClock { clock.microseconds }, age: { clock.age },
+            idempotency: idempotency ?? IdempotencyOptions(), firstID: firstID)
         worker = store.makeWorker()
         finder = ValueFinder(engine)
-        vectorCache = VectorCache(engine)
     }
 
     /// A first id with which the collection, or one of its first five indexes, gets an id that ends
@@ -52,7 +53,7 @@ final class TestStore {
     /// Closes this store and opens what it left.
     func reopened() throws -> TestStore {
         try engine.close()
-        return try TestStore(fileSystem: fileSystem, vectors: vectors, text: store.textOptions)
+        return try TestStore(fileSystem: fileSystem, vectors: store.vectorOptions, text: store.textOptions)
     }
 
     /// Files of tables that are on disk.

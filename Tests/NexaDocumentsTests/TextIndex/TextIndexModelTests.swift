@@ -4,7 +4,6 @@ import NexaStorage
 import NexaSystem
 import NexaTestKit
 import NexaTextIndex
-import NexaTextSearch
 import NexaWire
 import Synchronization
 import Testing

@@ -6,7 +6,6 @@ import NexaStorage
 import NexaTestKit
 import NexaText
 import NexaTextIndex
-import NexaTextSearch
 import NexaWire
 import Testing
 
@@ -119,15 +118,13 @@ extension TextIndexOptions {
 extension TestStore {
     /// Returns the upkeep of the new index.
     @discardableResult
-    func createTextIndex(on collection: Collection) throws -> TextIndexUpkeep {
+    func createTextIndex(on collection: Collection) throws -> TextIndexMaintenance {
         let definition = try TextIndexDefinition(keys: ["title", "body"], text: ["language": "none", "weights": ["title": 3]])
-        let index = try store.catalog.createTextIndex(definition, database: collection.database, collection: collection.name)
-            .index
-        return TextIndexUpkeep(store, collection, index)
+        return TextIndexMaintenance(store, collection, try create(definition, on: collection))
     }
 
-    func textUpkeep(of collection: Collection) throws -> TextIndexUpkeep {
-        TextIndexUpkeep(store, collection, try #require(collection.textIndex))
+    func textUpkeep(of collection: Collection) throws -> TextIndexMaintenance {
+        TextIndexMaintenance(store, collection, try #require(collection.textIndex))
     }
 
     func manifest(of collection: Collection) throws -> TextManifest {
@@ -192,7 +189,7 @@ extension TextSearch {
     var scores: [Double] { (0..<resultCount).map { score(at: $0) } }
 }
 
-extension TextIndexUpkeep {
+extension TextIndexMaintenance {
     func settle(isIdle: Bool = true) throws { while try step(isIdle: isIdle) != .settled {} }
 }
 

@@ -4,7 +4,6 @@ import NexaStorage
 import NexaTestKit
 import NexaText
 import NexaTextIndex
-import NexaTextSearch
 import NexaWire
 import Testing
 
@@ -29,7 +28,7 @@ struct TextIndexTests {
         let things = try test.collection()
         func create(_ keys: MessagePackValue, name: String? = nil) throws -> Bool {
             let definition = try TextIndexDefinition(keys: keys, text: [:], name: name)
-            return try test.store.catalog.createTextIndex(definition, database: "default", collection: "things").isNew
+            return try test.store.catalog.createIndex(definition, database: "default", collection: "things").isNew
         }
         #expect(errorOf { _ = try test.textSearch("a", in: things) }?.code == .noSuchIndex)
         try test.createIndex("n", on: things, name: "taken")

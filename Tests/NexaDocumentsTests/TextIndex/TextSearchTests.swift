@@ -3,7 +3,6 @@ import NexaDocumentModel
 import NexaDocuments
 import NexaTestKit
 import NexaTextIndex
-import NexaTextSearch
 import NexaWire
 import Testing
 

@@ -1,4 +1,5 @@
 import NexaDocuments
+import NexaVectorIndex
 import Testing
 
 struct SearchDepthsTests {

@@ -26,7 +26,7 @@ struct VectorIndexModelTests {
         }
         try test.createVectorIndex("v", on: things, dimensions: Self.dimensions, metric: metric)
         try test.createVectorIndex("a.v", on: things, dimensions: Self.dimensions, metric: metric, precision: .binary)
-        var upkeeps = things.vectorIndexes.map { VectorIndexUpkeep(test.store, things, $0) }
+        var upkeeps = things.vectorIndexes.map { VectorIndexMaintenance(test.store, things, $0) }
         var seen = Set<String>()
         let stepCount = TestScale.count(6_000, small: 2_500)
         for step in 0..<stepCount {
@@ -38,7 +38,7 @@ struct VectorIndexModelTests {
             if random.below(150) == 0 {
                 test = try test.reopened()
                 things = try test.collection()
-                upkeeps = things.vectorIndexes.map { VectorIndexUpkeep(test.store, things, $0) }
+                upkeeps = things.vectorIndexes.map { VectorIndexMaintenance(test.store, things, $0) }
             }
             if step % 250 == 249 {
                 try test.checkVectorIndexes(of: things, "seed \(seed), step \(step)")
@@ -109,7 +109,7 @@ struct VectorIndexModelTests {
         let follower = try TestStore(options: options, vectors: .small(seed: seed))
         let things = try leader.collection()
         let index = try leader.createVectorIndex("v", on: things, dimensions: Self.dimensions)
-        let upkeep = VectorIndexUpkeep(leader.store, things, index)
+        let upkeep = VectorIndexMaintenance(leader.store, things, index)
         func sync() throws {
             // The last records of the upkeep need not be on disk for an answer, but a follower gets
             // them only then.
@@ -193,6 +193,6 @@ struct VectorIndexModelTests {
         #expect(errorOf { try test.createVectorIndex("w", on: things, dimensions: 4, name: "two") }?.code == .conflict)
         #expect(errorOf { try test.createVectorIndex("w", on: things, dimensions: 0) }?.code == .badRequest)
         _ = try test.store.catalog.dropIndex("one", database: "default", collection: "things")
-        #expect(things.vectorIndexes.isEmpty && things.indexes.count == 1)
+        #expect(things.vectorIndexes.isEmpty && things.secondaryIndexes.count == 1)
     }
 }

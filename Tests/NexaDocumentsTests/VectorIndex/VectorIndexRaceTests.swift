@@ -55,7 +55,7 @@ struct VectorIndexRaceTests {
         }
         threads.append(
             NexaThread(name: "upkeep") {
-                let upkeep = VectorIndexUpkeep(store, things, index)
+                let upkeep = VectorIndexMaintenance(store, things, index)
                 while running.isAnybody {
                     let error = errorOf { if try upkeep.step() { usleep(100) } }
                     #expect(error == nil, "\(error?.message ?? "")")

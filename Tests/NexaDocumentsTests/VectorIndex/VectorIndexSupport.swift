@@ -29,12 +29,12 @@ extension TestStore {
         let path = try #require(withBytes(field) { FieldPath($0) })
         let definition = try VectorIndexDefinition(
             path: path, name: name, dimensions: dimensions, metric: metric, precision: precision)
-        return try store.catalog.createVectorIndex(definition, database: collection.database, collection: collection.name).index
+        return try create(definition, on: collection)
     }
 
     /// Trains, builds and folds until nothing is to be done.
     func keep(_ index: VectorIndex, of collection: Collection) throws {
-        let upkeep = VectorIndexUpkeep(store, collection, index)
+        let upkeep = VectorIndexMaintenance(store, collection, index)
         while try !upkeep.step() {}
     }
 
@@ -53,7 +53,7 @@ extension TestStore {
 
     /// The names of all key spaces that have keys, with the hashes of their content.
     func content() throws -> [ContentWalk.Part] {
-        let walk = ContentWalk(engine, at: engine.makeSnapshot(atLeast: engine.appliedLSN))
+        let walk = ContentWalk(engine, store.catalog.accessMethods, at: engine.makeSnapshot(atLeast: engine.appliedLSN))
         var parts: [ContentWalk.Part] = []
         while !walk.isDone { parts += try walk.step(entryCountMax: 1_000, byteCountMax: 1 << 20) }
         return parts

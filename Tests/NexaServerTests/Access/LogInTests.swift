@@ -3,6 +3,7 @@ import NexaAccess
 import NexaCommands
 import NexaDocumentModel
 import NexaDocuments
+import NexaIndexes
 import NexaServer
 import NexaSettings
 import NexaSystem
@@ -346,7 +347,7 @@ import Testing
         let refused = try client.call(.createUser, ["username": "root", "password": "x", "role": "admin"])
         #expect(refused["error"]?.stringValue?.contains("nexadb user add") == true)
         try await node.stop()
-        try StoppedNode.changeAccounts(in: directory) { catalog throws(DocumentError) in
+        try StoppedNode.changeAccounts(in: directory, IndexAccessMethods.builtIn) { catalog throws(DocumentError) in
             _ = try catalog.addUser(Self.admin)
         }
         let again = try await LoopbackNode.start(directory) { $0.authentication = .on }
@@ -357,7 +358,7 @@ import Testing
 
     @Test func withAuthOffAnybodyIsServedButAKnownUserNeedsItsPassword() async throws {
         defer { try? FileManager.default.removeItem(atPath: directory) }
-        try StoppedNode.changeAccounts(in: directory) { catalog throws(DocumentError) in
+        try StoppedNode.changeAccounts(in: directory, IndexAccessMethods.builtIn) { catalog throws(DocumentError) in
             _ = try catalog.addUser(Self.admin)
         }
         let node = try await LoopbackNode.start(directory) { $0.authentication = .off }

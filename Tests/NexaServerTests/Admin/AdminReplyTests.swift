@@ -2,6 +2,7 @@ import Logging
 import NexaCommands
 import NexaServer
 import NexaSettings
+import NexaSystem
 import NexaWire
 import Testing
 

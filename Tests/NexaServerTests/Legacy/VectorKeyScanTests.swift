@@ -1,6 +1,7 @@
 import NexaCommands
 import NexaDocumentModel
 import NexaDocuments
+import NexaIndexes
 import NexaQuery
 import NexaStorage
 import NexaTestKit
@@ -12,7 +13,7 @@ struct VectorKeyScanTests {
     @Test func theSumOfAllCollectionsIsBounded() throws {
         let engine = try Engine.open(
             directory: "/data", fileSystem: CrashFileSystem(), options: EngineOptions(memoryByteCount: 64 << 20))
-        let store = try DocumentStore(engine: engine)
+        let store = try DocumentStore(engine: engine, accessMethods: .builtIn(engine))
         let worker = store.makeWorker()
         for number in 0..<20 {
             let collection = try store.catalog.createCollection(database: "default", name: "c\(number)").collection

@@ -1,7 +1,10 @@
 import Foundation
 import Logging
+import NexaDocuments
+import NexaIndexes
 import NexaServer
 import NexaSettings
+import NexaStorage
 import NexaSystem
 import NexaTestKit
 import NexaWire
@@ -33,7 +36,8 @@ enum LoopbackNode {
 
     static func start(
         _ directory: String, _ configure: (inout ServerConfiguration) -> Void = { _ in }, policy: LogSyncPolicy = LogSyncPolicy(),
-        balance: BalancePolicy = BalancePolicy(), fileSystem: any FileSystem = PosixFileSystem()
+        balance: BalancePolicy = BalancePolicy(), fileSystem: any FileSystem = PosixFileSystem(),
+        accessMethods: (Engine) -> IndexAccessMethods = { .builtIn($0) }
     ) async throws -> NexaNode {
         var configuration = ServerConfiguration()
         configuration.dataDirectory = directory
@@ -45,7 +49,7 @@ enum LoopbackNode {
         configure(&configuration)
         return try await NexaNode.start(
             configuration, logger: Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }, fileSystem: fileSystem,
-            policy: policy, balance: balance)
+            policy: policy, balance: balance, accessMethods: accessMethods)
     }
 }
 

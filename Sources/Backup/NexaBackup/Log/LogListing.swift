@@ -165,7 +165,7 @@ package struct LogListing {
             if isPut { return Group(operation: .createCollection, collectionID: CatalogRecord.id(rest)) }
             guard let drop = ChangeNote.drop(in: operation.note) else { return Group(operation: .dropCollection) }
             return Group(operation: .dropCollection, database: drop.database, name: drop.collection)
-        case .index, .textIndex, .vectorIndex:
+        case .index:
             let id: Int64? = (try? MessagePackValue(decoding: operation.value))?["collection"]?.intValue
             return Group(operation: isPut ? .index : .dropIndex, collectionID: id.flatMap(UInt32.init(exactly:)))
         }

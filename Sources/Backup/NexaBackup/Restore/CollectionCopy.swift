@@ -2,6 +2,7 @@ import CSupport
 import NexaBlockingClient
 import NexaDocumentModel
 import NexaDocuments
+import NexaIndexes
 import NexaStorage
 import NexaSystem
 import NexaWire
@@ -96,7 +97,9 @@ package struct CollectionCopy {
 
     /// - Parameter poll: called with the state so far; may throw to end the copy.
     package mutating func run(from engine: Engine, poll: (Outcome) throws(BackupError) -> Void) throws(BackupError) {
-        let store: DocumentStore = try BackupError.inDocuments { () throws(DocumentError) in try DocumentStore(engine: engine) }
+        let store: DocumentStore = try BackupError.inDocuments { () throws(DocumentError) in
+            try DocumentStore(engine: engine, accessMethods: .builtIn(engine))
+        }
         let collections: [Collection] = try source.collections(in: store.catalog.view)
             .filter { source.collection != nil || !$0.name.hasPrefix(Self.stagingPrefix) }
         let existing: Set<String> = try existingCollections()
@@ -161,9 +164,8 @@ package struct CollectionCopy {
             }
             outcome.indexCount += 1
         }
-        for index in collection.indexes {
-            guard case .failed = index.state else { continue }
-            outcome.notes.append("the index \(name).\(index.currentDefinition.name) is left out: its build had failed")
+        for index in collection.indexes where !index.isKept {
+            outcome.notes.append("the index \(name).\(index.name) is left out: its build had failed")
         }
         if let validator = collection.validator { _ = try request(.alterCollection, staging, validator.entries) }
         return count
@@ -185,18 +187,7 @@ package struct CollectionCopy {
 
     /// The fields of CREATE_INDEX for each index whose build has not failed.
     private static func indexes(of collection: Collection) -> [[MessagePackValue.Entry]] {
-        var indexes: [[MessagePackValue.Entry]] = collection.indexes.filter {
-            if case .failed = $0.state { false } else { true }
-        }.map(\.currentDefinition.entries)
-        if let text = collection.textIndex, text.isKept { indexes.append(text.definition.entries) }
-        for index in collection.vectorIndexes {
-            let stored: MessagePackValue = .map(index.definition.entries)
-            let options: [MessagePackValue.Entry] = ["dimensions", "metric", "precision"].map { .init($0, stored[$0] ?? .null) }
-            indexes.append([
-                .init("name", stored["name"] ?? .null), .init("keys", stored["field"] ?? .null), .init("vector", .map(options)),
-            ])
-        }
-        return indexes
+        collection.indexes.filter { $0.isKept }.map { $0.definitionFields }
     }
 
     private mutating func copyDocuments(

@@ -1,5 +1,6 @@
 import NexaDocumentModel
 import NexaDocuments
+import NexaIndexes
 import NexaStorage
 import NexaSystem
 
@@ -29,7 +30,9 @@ package struct Selection: Equatable, Sendable, CustomStringConvertible {
 
     /// Drops everything else from a restored store, except its users, and reclaims the space.
     @Sendable package func dropOthers(in engine: Engine) throws(BackupError) {
-        let store: DocumentStore = try BackupError.inDocuments { () throws(DocumentError) in try DocumentStore(engine: engine) }
+        let store: DocumentStore = try BackupError.inDocuments { () throws(DocumentError) in
+            try DocumentStore(engine: engine, accessMethods: .builtIn(engine))
+        }
         let view: CatalogView = store.catalog.view
         let kept: Set<UInt32> = Set(try collections(in: view).map(\.id))
         try BackupError.inDocuments { () throws(DocumentError) in

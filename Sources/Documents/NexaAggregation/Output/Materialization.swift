@@ -63,7 +63,7 @@ package final class Materialization {
         // A copy of an old document must not expire as soon as it is written.
         keepsCreationTime =
             isInPlace
-            || !(existing?.indexes ?? []).map(\.currentDefinition).contains {
+            || !(existing?.secondaryIndexes ?? []).map(\.currentDefinition).contains {
                 $0.expireAfter != nil && $0.keys[0].path.text.elementsEqual("_created_at".utf8)
             }
         batch = RowBuffer(worker.context, for: "The batch")

@@ -23,10 +23,11 @@ struct MergeOperations {
         (self.destination, merge, self.store, self.work) = (destination, destination.merge!, store, work)
         filter = RowBuffer(work.context)
         let on: [FieldPath] = merge.on
-        let unique: [IndexDefinition] = (collection?.indexes ?? []).filter { $0.state == .ready }.map(\.definition).filter {
-            $0.isUnique && $0.filter == nil && $0.keys.count == on.count && $0.keys.allSatisfy { on.contains($0.path) }
-                && $0.collation.agrees(with: work.collation)
-        }
+        let unique: [IndexDefinition] = (collection?.secondaryIndexes ?? []).filter { $0.state == .ready }.map(\.definition)
+            .filter {
+                $0.isUnique && $0.filter == nil && $0.keys.count == on.count && $0.keys.allSatisfy { on.contains($0.path) }
+                    && $0.collation.agrees(with: work.collation)
+            }
         guard on.isEmpty || !unique.isEmpty else {
             throw destination.refuse(
                 "needs a unique index of '\(destination.collection)' on exactly the fields of 'on', with the pipeline's collation"

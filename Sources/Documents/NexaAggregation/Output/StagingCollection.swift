@@ -24,7 +24,7 @@ struct StagingCollection {
 
     /// Refuses a target whose indexes cannot be copied.
     static func check(_ target: Collection?, _ destination: Destination) throws(DocumentError) {
-        guard let target, target.hasTextIndex || !target.vectorIndexes.isEmpty else { return }
+        guard let target, target.hasDelegatedIndexes else { return }
         throw destination.refuse("cannot replace a collection with a text or vector index: use $merge")
     }
 
@@ -71,7 +71,7 @@ struct StagingCollection {
     func drop() { _ = try? catalog.dropCollection(database: target.database, name: collection.name, durability: durability) }
 
     private static func indexes(of collection: Collection?) -> [IndexDefinition] {
-        (collection?.indexes ?? []).filter { $0.state == .ready || $0.state == .building }.map(\.currentDefinition)
+        (collection?.secondaryIndexes ?? []).filter { $0.state == .ready || $0.state == .building }.map(\.currentDefinition)
     }
 
     private static func definition(of collection: Collection?) -> Definition {

@@ -51,7 +51,7 @@ final class LookupStage: JoinStage {
         // Rows beyond a limit must not be computed: one of them could fail the pipeline.
         if queue == nil, !sequence(first: self as Stage, next: { $0.next }).contains(where: { $0 is LimitStage }) {
             let isByKey = key.field.text == Array("_id".utf8) && work.collation.isBinary
-            let index = collection.indexes.first {
+            let index = collection.secondaryIndexes.first {
                 !isByKey && $0.definition.keys[0].path == key.field && !$0.definition.isGeospatial
                     && $0.definition.collation.agrees(with: work.collation)
             }

@@ -33,3 +33,10 @@ package struct DocumentError: Error, Sendable {
     /// The ERROR payload's content.
     package var wireError: WireError { WireError(code, message, details: details) }
 }
+
+extension DocumentError {
+    /// A BAD_REQUEST that names the field.
+    package static func badField(_ field: RequestField, _ message: String) -> DocumentError {
+        DocumentError(.badRequest, message, details: [.init("field", .string("\(field.name)"))])
+    }
+}

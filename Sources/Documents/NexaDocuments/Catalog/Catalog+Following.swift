@@ -43,10 +43,8 @@ private struct FollowedChange {
 
     mutating func take(_ operation: NexaStorage.BatchOperation) {
         let key = operation.key
-        guard operation.kind != .rangeDelete, key.count >= CatalogRecord.prefixByteCount,
-            key.prefix(4).elementsEqual(CatalogRecord.lowerBound), let kind = CatalogRecord.Kind(rawValue: key[4])
-        else { return }
-        let rest = UnsafeRawBufferPointer(rebasing: key[CatalogRecord.prefixByteCount...])
+        guard operation.kind != .rangeDelete, let kind = CatalogRecord.kind(of: key) else { return }
+        let rest = CatalogRecord.rest(of: key)
         let isPut = operation.kind == .put
         switch kind {
         case .nextID: if isPut, let id = CatalogRecord.id(operation.value) { nextCollectionID = id }
@@ -63,11 +61,12 @@ private struct FollowedChange {
                 drop(id)
             }
         case .index:
-            if let id = CatalogRecord.id(rest) { takeIndex(id, rest, isPut ? operation.value : nil) }
-        case .vectorIndex:
-            if let id = CatalogRecord.id(rest) { takeVectorIndex(id, rest, isPut ? operation.value : nil) }
-        case .textIndex:
-            if let id = CatalogRecord.id(rest) { takeTextIndex(id, rest, isPut ? operation.value : nil) }
+            if isPut {
+                catalog.accessMethods.index(key: key, value: operation.value, at: lsn).map { put($0) }
+            } else if let id = CatalogRecord.id(rest), let collection = table.byIndexID[id] {
+                collection.setIndexes(collection.indexes.filter { $0.id != id })
+                table.put(collection, droppedIndexID: id)
+            }
         case .user:
             // An account that cannot be read is removed, so that it grants nothing.
             if isPut, let user = User(name: rest.text, storedValue: operation.value) {
@@ -93,9 +92,7 @@ private struct FollowedChange {
             // A collection that replaces another one keeps its indexes.
             if let replaced = dropped.last(where: { $0.id == collection.id }) {
                 collection.setName(CollectionName(collection), at: replaced.currentName.since)
-                collection.setIndexes(replaced.indexes)
-                collection.setVectorIndexes(replaced.vectorIndexes.map { $0.withoutPartitions() })
-                collection.setTextIndex(replaced.textIndex)
+                collection.setIndexes(replaced.indexes.map { $0.successor() })
             }
             table.put(collection)
         }
@@ -103,60 +100,15 @@ private struct FollowedChange {
 
     /// The `Collection` object that readers hold gets the new list of indexes. That needs no latches: the follower has no other
     /// writer, and each query reads the list once.
-    private mutating func takeIndex(_ id: UInt32, _ key: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer?) {
-        guard let value else {
-            guard let collection = table.byIndexID[id] else { return }
-            collection.setIndexes(collection.indexes.filter { $0.id != id })
-            return table.put(collection, droppedIndexID: id)
-        }
-        guard let index = CatalogRecord.index(id: key, value: value, lsn: lsn),
-            let collection = table.byID[index.collectionID]
-        else { return }
+    private mutating func put(_ index: any CatalogIndex) {
+        guard let collection = table.byID[index.header.collectionID] else { return }
         var indexes = collection.indexes
-        if let known = indexes.first(where: { $0.id == id }) {
-            if known.state != index.state { known.setState(index.state, at: lsn) }
-            known.setExpireAfter(index.expireAfter)
+        if let known = indexes.firstIndex(where: { $0.id == index.id }) {
+            if !indexes[known].follow(index, at: lsn) { indexes[known] = index }
         } else {
             indexes.append(index)
         }
         collection.setIndexes(indexes)
-        table.put(collection)
-    }
-
-    private mutating func takeVectorIndex(_ id: UInt32, _ key: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer?) {
-        guard let value else {
-            guard let collection = table.byIndexID[id] else { return }
-            collection.setVectorIndexes(collection.vectorIndexes.filter { $0.id != id })
-            return table.put(collection, droppedIndexID: id)
-        }
-        guard let index = CatalogRecord.vectorIndex(id: key, value: value, lsn: lsn),
-            let collection = table.byID[index.collectionID]
-        else { return }
-        var indexes = collection.vectorIndexes
-        if let known = indexes.first(where: { $0.id == id }) {
-            known.take(index)
-        } else {
-            indexes.append(index)
-        }
-        collection.setVectorIndexes(indexes)
-        table.put(collection)
-    }
-
-    private mutating func takeTextIndex(_ id: UInt32, _ key: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer?) {
-        guard let value else {
-            guard let collection = table.byIndexID[id] else { return }
-            collection.setTextIndex(nil)
-            return table.put(collection, droppedIndexID: id)
-        }
-        guard let index = CatalogRecord.textIndex(id: key, value: value, analyzerRevision: catalog.analyzerRevision),
-            let collection = table.byID[index.collectionID]
-        else { return }
-        // The definition changes if an older leader rebuilds the index with its own analyzer.
-        if let known = collection.textIndex, known.id == id, known.definition == index.definition {
-            known.take(index)
-        } else {
-            collection.setTextIndex(index)
-        }
         table.put(collection)
     }
 

@@ -3,56 +3,53 @@ import NexaStorage
 import NexaSystem
 import NexaWire
 
-/// Creates and drops indexes, and ends their builds, each with one record of the log. The lists of indexes that writers read
-/// change under all key latches, so each write maintains the right indexes.
+/// Creates, alters and drops indexes of any access method, each with one WAL record. The change
+/// takes effect under all key latches, so every write maintains exactly the indexes that precede it
+/// in the WAL.
 extension Catalog {
-    /// The most indexes of one collection. Each of them makes every write to it slower.
+    /// The most indexes of one collection. Each makes every write to it slower.
     package static let indexCountMax = 64
 
-    /// Creates an index, or finds the one with this name and definition. If the collection has documents, the new index is
-    /// `building` until `IndexBuild` has read them all. CONFLICT if the name belongs to another definition, or the definition to
-    /// another name.
+    /// Creates an index, or returns the one with this name and definition, unless its build has
+    /// failed. CONFLICT if the name belongs to another definition, or the definition to another
+    /// name.
     package func createIndex(
-        _ definition: IndexDefinition, database: String, collection name: String, durability: Durability = .disk,
+        _ definition: some CatalogIndexDefinition, database: String, collection name: String, durability: Durability = .disk,
         note: OperationNote? = nil
-    ) throws(DocumentError) -> (index: Index, isNew: Bool, lsn: LSN) {
+    ) throws(DocumentError) -> (index: any CatalogIndex, isNew: Bool, lsn: LSN) {
         changes.lock()
         defer { changes.unlock() }
-        let before = view
-        guard let collection = before.collection(database: database, name: name) else {
-            throw Self.noSuchCollection(name, database: database)
+        let collection = try existing(CollectionName(database: database, collection: name))
+        if let (known, relation) = try Self.find(definition, among: collection.indexes) {
+            if relation == .equivalent, known.isKept { return (known, false, view.lsn) }
+            _ = try drop(known, of: collection, durability, nil)
         }
-        var indexes = collection.indexes
-        if let known = try Self.find(definition, among: indexes) {
-            if known.isKept { return (known, false, before.lsn) }
-            // Its build has failed: the new index replaces it.
-            indexes.removeAll { $0 === known }
-            try removeIndex(known, of: collection, leaving: indexes, durability)
+        guard collection.indexes.count < Self.indexCountMax else {
+            throw DocumentError(.tooLarge, "A collection has at most \(Self.indexCountMax) indexes")
         }
-        if let other = collection.vectorIndexes.first(where: { $0.definition.name == definition.name }) {
-            throw Self.isTaken(other.definition.name)
-        }
-        if collection.textIndex?.definition.name == definition.name { throw Self.isTaken(definition.name) }
-        try Self.checkRoom(in: collection, leaving: indexes)
         try checkDiskSpace()
-        let counter = try nextIndexCounter(1)
-        let id = KeySpace.indexBit | (definition.isUnique ? KeySpace.uniqueBit : 0) | counter
-        let createdAt = clock.microseconds()
-        let made = try withAllLatches { () throws(DocumentError) -> Index in
-            let state = try isEmpty(collection) ? Index.State.ready : .building
-            let batch = WriteBatch(reserve: 512)
-            put(CatalogRecord.key(.nextID, []), CatalogRecord.bytes(of: counter + 1), to: batch)
-            put(id, CatalogRecord.indexValue(definition, of: collection.id, state, createdAt: createdAt), to: batch)
-            let lsn = try commit(batch, durability, note)
-            let index = try Index(
-                id: id, collectionID: collection.id, definition: definition, state: state, createdAt: createdAt, start: lsn,
-                at: lsn)
-            collection.setIndexes(indexes + [index])
+        var change = IndexAlteration(self, collection)
+        let tag = type(of: definition).tag
+        guard let position = accessMethods.position(of: tag) else { preconditionFailure("\(definition) has no access method") }
+        let header = IndexHeader(
+            id: try change.takeID() | (definition.isUnique ? KeySpace.uniqueBit : 0), collectionID: collection.id,
+            createdAt: clock.microseconds(), tag: tag, methodPosition: position)
+        let (index, lsn) = try withAllLatches { () throws(DocumentError) in
+            let fields = try definition.initialize(
+                NewIndex(
+                    header: header, collection: collection, isEmpty: try isEmpty(collection), methods: accessMethods,
+                    batch: change.batch))
+            // An entry that cannot be read would keep the store from opening.
+            _ = try decode(header, fields, at: 0)
+            put(header.catalogKey, header.catalogValue(fields), to: change.batch)
+            let lsn = try commit(change.batch, durability, note)
+            let index = try decode(header, fields, at: lsn)
+            collection.setIndexes(collection.indexes + [index])
             noteIndexChange()
-            return index
+            return (index, lsn)
         }
-        publish(view.putting(collection, nextCollectionID: counter + 1, at: made.start))
-        return (made, true, made.start)
+        publish(view.putting(collection, nextCollectionID: change.nextID, at: lsn))
+        return (index, true, lsn)
     }
 
     /// Drops an index with its entries. NO_SUCH_INDEX if there is none of that name.
@@ -62,91 +59,45 @@ extension Catalog {
     ) throws(DocumentError) -> LSN {
         changes.lock()
         defer { changes.unlock() }
-        guard let collection = view.collection(database: database, name: collectionName) else {
-            throw Self.noSuchCollection(collectionName, database: database)
-        }
-        if let index = collection.vectorIndexes.first(where: { $0.definition.name == name }) {
-            return try removeIndex(index, of: collection, durability, note)
-        }
-        if let index = collection.textIndex, index.definition.name == name {
-            return try removeIndex(index, of: collection, durability, note)
-        }
-        let indexes = collection.indexes
-        guard let index = indexes.first(where: { $0.definition.name == name }) else { throw Self.noSuchIndex(name, collection) }
-        return try removeIndex(index, of: collection, leaving: indexes.filter { $0 !== index }, durability, note)
+        let collection = try existing(CollectionName(database: database, collection: collectionName))
+        guard let index = collection.index(named: name) else { throw Self.noSuchIndex(name, collection) }
+        return try drop(index, of: collection, durability, note)
     }
 
-    /// Sets the TTL of an index on one field, which need not have had one. Its entries stay as they are.
-    package func setExpireAfter(
-        _ seconds: Int64, ofIndex name: String, in collectionName: CollectionName, durability: Durability = .disk,
-        note: OperationNote? = nil
-    ) throws(DocumentError) -> LSN {
+    /// Rewrites the catalog entry of an index. `prepare` runs while no other catalog change does,
+    /// and returns the entry's fields, or nil to change nothing. `apply` runs under all key latches
+    /// after the commit. Returns nil if nothing was changed or the index is gone.
+    @discardableResult
+    package func alter(
+        _ index: any CatalogIndex, durability: Durability = .disk, note: OperationNote? = nil,
+        prepare: (inout IndexAlteration) throws(DocumentError) -> [MessagePackValue.Entry]?, apply: (Collection, LSN) -> Void
+    ) throws(DocumentError) -> LSN? {
         changes.lock()
         defer { changes.unlock() }
-        let collection: Collection = try existing(collectionName)
-        let details: [MessagePackValue.Entry] = [.init("index", .string(name))]
-        guard let index = collection.indexes.first(where: { $0.definition.name == name }) else {
-            let isOther: Bool =
-                collection.textIndex?.definition.name == name || collection.vectorIndexes.contains { $0.definition.name == name }
-            guard isOther else { throw Self.noSuchIndex(name, collection) }
-            throw DocumentError(.badRequest, "Index '\(name)' is a text or vector index, which has no TTL", details: details)
-        }
-        try IndexDefinition.check(expireAfter: seconds, index.definition.keys, index.definition.collation)
-        // After a restart, a build takes the LSN of the catalog entry for its start.
-        guard index.state == .ready else {
-            throw DocumentError(
-                .conflict, "Only the TTL of a ready index can be changed; the state of '\(name)' is \(index.state.name)",
-                details: details)
-        }
-        let definition: IndexDefinition = index.definition.with(expireAfter: seconds)
-        _ = try Self.find(definition, among: collection.indexes.filter { $0 !== index })
-        let batch = WriteBatch(reserve: 512)
-        put(index.id, CatalogRecord.indexValue(definition, of: collection.id, .ready, createdAt: index.createdAt), to: batch)
-        let lsn = try withAllLatches { () throws(DocumentError) -> LSN in
-            let lsn = try commit(batch, durability, note)
-            index.setExpireAfter(seconds)
-            collection.setIndexes(collection.indexes)
+        guard let collection = view.collection(id: index.header.collectionID), collection.has(index) else { return nil }
+        var change = IndexAlteration(self, collection)
+        guard let fields = try prepare(&change) else { return nil }
+        put(index.header.catalogKey, index.header.catalogValue(fields), to: change.batch)
+        let lsn = try pausingWrites { () throws(DocumentError) in
+            let lsn = try commit(change.batch, durability, note)
+            apply(collection, lsn)
             return lsn
         }
-        publish(view.putting(collection, at: lsn))
+        publish(view.putting(collection, nextCollectionID: change.nextID, at: lsn))
         return lsn
     }
 
-    package var hasFormat2Indexes: Bool { view.table.typeIndexed.count > 0 }
-
-    /// The indexes that are being built.
-    package func buildingIndexes() -> [Index] {
-        view.table.building.values.flatMap(\.indexes).filter { $0.state == .building }
+    /// Changes what writers read of an index, without a WAL record.
+    package func alterInMemory<Result>(_ body: () -> Result) -> Result {
+        changes.withLock { pausingWrites(body) }
     }
 
-    /// The indexes by which documents expire, with their collections.
-    package func ttlIndexes() -> [(collection: Collection, index: Index)] {
-        view.table.withTTL.values.flatMap { collection in
-            collection.indexes.filter { $0.isKept && $0.expireAfter != nil }.map { (collection, $0) }
-        }
+    /// The indexes that `needsJob`.
+    package var maintainedIndexes: [CollectionIndex] {
+        view.table.withJobs.values.flatMap { collection in collection.indexes.filter { $0.needsJob }.map { (collection, $0) } }
     }
 
-    /// Ends the build of an index: it is `ready`, or it has failed and its entries are removed. Does nothing if the index was
-    /// dropped meanwhile.
-    package func finishIndex(_ index: Index, _ state: Index.State) throws(DocumentError) {
-        changes.lock()
-        defer { changes.unlock() }
-        guard let collection = view.collection(id: index.collectionID), collection.indexes.contains(where: { $0 === index }),
-            index.state == .building
-        else { return }
-        let batch = WriteBatch(reserve: 512)
-        let value = CatalogRecord.indexValue(index.definition, of: collection.id, state, createdAt: index.createdAt)
-        let lsn = try withAllLatches { () throws(DocumentError) -> LSN in
-            if state != .ready { Self.removeEntries(of: index, from: batch) }
-            put(index.id, value, to: batch)
-            let lsn = try commit(batch, .disk)
-            index.setState(state, at: lsn)
-            collection.setIndexes(collection.indexes)
-            noteIndexChange()
-            return lsn
-        }
-        publish(view.putting(collection, at: lsn))
-    }
+    package var hasFormat2Indexes: Bool { view.table.withFormat2.count > 0 }
 
     package static func noSuchIndex(_ name: String, _ collection: Collection) -> DocumentError {
         DocumentError(
@@ -156,126 +107,83 @@ extension Catalog {
 
     // MARK: Parts
 
-    static func isTaken(_ name: String) -> DocumentError {
-        DocumentError(
-            .conflict, "Index '\(name)' exists with another definition: drop it first, or choose another name",
-            details: [.init("index", .string(name))])
-    }
-
-    /// `indexes`: the secondary indexes.
-    static func checkRoom(in collection: Collection, leaving indexes: [Index]) throws(DocumentError) {
-        guard indexes.count + collection.vectorIndexes.count + (collection.hasTextIndex ? 1 : 0) < indexCountMax else {
-            throw DocumentError(.tooLarge, "A collection has at most \(indexCountMax) indexes")
-        }
-    }
-
-    /// The first of `count` numbers for ids of indexes, which the caller takes from the counter.
-    func nextIndexCounter(_ count: UInt32) throws(DocumentError) -> UInt32 {
-        let counter = view.nextCollectionID
-        guard counter < KeySpace.uniqueBit - count else {
-            throw DocumentError(.tooLarge, "The node has used all index ids")
-        }
-        return counter
-    }
-
-    private static func find(_ definition: IndexDefinition, among indexes: [Index]) throws(DocumentError) -> Index? {
+    /// The index that the definition repeats or supersedes. Throws CONFLICT.
+    static func find(
+        _ definition: some CatalogIndexDefinition, among indexes: [any CatalogIndex]
+    ) throws(DocumentError) -> (any CatalogIndex, IndexRelation)? {
+        var found: (any CatalogIndex, IndexRelation)?
         for index in indexes {
-            if index.currentDefinition == definition { return index }
-            if index.definition.name == definition.name {
-                throw isTaken(definition.name)
-            }
-            if index.currentDefinition.isSame(as: definition) {
+            let details: [MessagePackValue.Entry] = [.init("index", .string(index.name))]
+            switch (try definition.relation(to: index), index.name == definition.name) {
+            case (.unrelated, false): break
+            case (.unrelated, true):
                 throw DocumentError(
-                    .conflict, "The same index exists as '\(index.definition.name)'",
-                    details: [.init("index", .string(index.definition.name))])
+                    .conflict, "Index '\(index.name)' exists with another definition: drop it first, or choose another name",
+                    details: details)
+            case (.equivalent, false):
+                throw DocumentError(.conflict, "The same index exists as '\(index.name)'", details: details)
+            case (.equivalent, true): return (index, .equivalent)
+            case (.supersedes, _): found = (index, .supersedes)
             }
         }
-        return nil
+        return found
     }
 
-    @discardableResult
-    private func removeIndex(
-        _ index: Index, of collection: Collection, leaving rest: [Index], _ durability: Durability,
-        _ note: OperationNote? = nil
+    /// The leader reads its own entry as a follower does, so both have the same index.
+    func decode(_ header: IndexHeader, _ fields: [MessagePackValue.Entry], at lsn: LSN) throws(DocumentError) -> any CatalogIndex
+    {
+        guard let index = accessMethods.all[header.methodPosition].index(header, stored: .map(fields), at: lsn) else {
+            throw DocumentError(.internal, "The definition of the index cannot be stored")
+        }
+        return index
+    }
+
+    static func addDrop(of index: any CatalogIndex, to batch: WriteBatch) {
+        index.removeKeys(from: batch)
+        index.header.catalogKey.withUnsafeBytes { batch.delete(key: $0) }
+    }
+
+    private func pausingWrites<Result, Failure>(_ body: () throws(Failure) -> Result) throws(Failure) -> Result {
+        try engine.latches.withAllLatches { () throws(Failure) in
+            defer { noteIndexChange() }
+            return try body()
+        }
+    }
+
+    private func drop(
+        _ index: any CatalogIndex, of collection: Collection, _ durability: Durability, _ note: OperationNote?
     ) throws(DocumentError) -> LSN {
         let batch = WriteBatch(reserve: 256)
         noteTime(in: batch)
         Self.addDrop(of: index, to: batch)
-        let lsn = try withAllLatches { () throws(DocumentError) -> LSN in
+        let lsn = try pausingWrites { () throws(DocumentError) in
             let lsn = try commit(batch, durability, note)
-            collection.setIndexes(rest)
-            noteIndexChange()
+            collection.setIndexes(collection.indexes.filter { $0 !== index })
             return lsn
         }
         publish(view.putting(collection, droppedIndexID: index.id, at: lsn))
         return lsn
     }
-
-    /// Removes an index with its entries.
-    static func addDrop(of index: Index, to batch: WriteBatch) {
-        removeEntries(of: index, from: batch)
-        CatalogRecord.key(.index, CatalogRecord.bytes(of: index.id)).withUnsafeBytes { batch.delete(key: $0) }
-    }
-
-    static func removeEntries(of index: Index, from batch: WriteBatch) { removeKeys(of: index.id, from: batch) }
-
-    /// Removes all keys that begin with an id.
-    static func removeKeys(of id: UInt32, from batch: WriteBatch) {
-        CatalogRecord.bytes(of: id).withUnsafeBytes { lower in
-            CatalogRecord.bytes(of: id + 1).withUnsafeBytes { batch.deleteRange(start: lower, end: $0) }
-        }
-    }
-
-    private func put(_ id: UInt32, _ value: [UInt8], to batch: WriteBatch) {
-        put(CatalogRecord.key(.index, CatalogRecord.bytes(of: id)), value, to: batch)
-    }
 }
 
-extension IndexDefinition {
-    /// Whether another definition differs in nothing but the name.
-    fileprivate func isSame(as other: IndexDefinition) -> Bool { Array(entries.dropFirst()) == Array(other.entries.dropFirst()) }
-}
+/// The WAL record of a change to an index, before its commit.
+package struct IndexAlteration {
+    package let collection: Collection
+    package let batch = WriteBatch(reserve: 512)
+    fileprivate private(set) var nextID: UInt32
+    private let catalog: Catalog
 
-extension CatalogRecord {
-    static func indexValue(
-        _ definition: IndexDefinition, of collection: UInt32, _ state: Index.State, createdAt: Int64
-    ) -> [UInt8] {
-        var entries: [MessagePackValue.Entry] = [
-            .init("collection", .int(Int64(collection))), .init("created_at", .int(createdAt)),
-            .init("state", .string(state.name)),
-        ]
-        if case .failed(let reason) = state { entries.append(.init("error", .string(reason))) }
-        return MessagePackValue.map(entries + definition.storedEntries).encoded()
+    fileprivate init(_ catalog: Catalog, _ collection: Collection) {
+        self.catalog = catalog
+        self.collection = collection
+        nextID = catalog.view.nextCollectionID
     }
 
-    /// The index of a catalog entry; nil if it cannot be read.
-    static func index(id: UnsafeRawBufferPointer, value: UnsafeRawBufferPointer, lsn: LSN) -> Index? {
-        guard let id = self.id(id), id & KeySpace.indexBit != 0, let map = try? MessagePackValue(decoding: value),
-            let collection = map["collection"]?.intValue.flatMap(UInt32.init(exactly:)),
-            let createdAt = map["created_at"]?.intValue,
-            let state = Index.State(map["state"]?.stringValue, error: map["error"]?.stringValue),
-            let definition = IndexDefinition(stored: map)
-        else { return nil }
-        return try? Index(
-            id: id, collectionID: collection, definition: definition, state: state, createdAt: createdAt, start: lsn, at: lsn)
-    }
-}
-
-extension Index.State {
-    package var name: String {
-        switch self {
-        case .building: "building"
-        case .ready: "ready"
-        case .failed: "failed"
-        }
-    }
-
-    init?(_ name: String?, error: String?) {
-        switch name {
-        case "building": self = .building
-        case "ready": self = .ready
-        case "failed": self = .failed(error ?? "")
-        default: return nil
-        }
+    /// Returns the first of `count` consecutive new ids for key spaces of indexes.
+    package mutating func takeID(count: UInt32 = 1) throws(DocumentError) -> UInt32 {
+        guard nextID < KeySpace.uniqueBit - count else { throw DocumentError(.tooLarge, "The node has used all index ids") }
+        nextID += count
+        catalog.put(CatalogRecord.key(.nextID, []), CatalogRecord.bytes(of: nextID), to: batch)
+        return KeySpace.indexBit | (nextID - count)
     }
 }

@@ -1,14 +1,14 @@
 import NexaDocumentModel
 import NexaStorage
 import NexaSystem
+import NexaWire
 
 extension Catalog {
     /// Replaces the collection of this name, or creates it, with one record of the log that also
     /// has all documents that `fill` adds to `batch`. The new collection has the id of the old one,
     /// so a reader finds either the old content or the new one complete, whichever of the two
     /// objects it holds and whatever position it reads. The validator stays. So do the indexes,
-    /// which get entries of the new content; vector indexes begin again without partitions. `fill`
-    /// answers the dimensions of the vectors.
+    /// which get entries of the new content. `fill` returns the dimensions of the vectors.
     func replaceCollection(
         database: String, name: String, in batch: WriteBatch, durability: Durability,
         fill: (Collection) throws(DocumentError) -> Int?
@@ -22,29 +22,18 @@ extension Catalog {
         if replaced == nil { try checkRoom(before) }
         let now = clock.microseconds()
         batch.removeAll()
-        let textIndex: TextIndex? = replaced?.textIndex.flatMap { $0.isKept ? $0 : nil }
         // The drop comes first in the record, so that change streams report it before the new
         // documents.
         if let replaced {
             addDrop(of: replaced, at: now, to: batch)
-            for index in replaced.vectorIndexes { Self.removePartitions(of: index, from: batch) }
-            if let textIndex { Self.removeKeys(of: textIndex.id, from: batch) }
-            for index in replaced.indexes where index.isKept {
-                Self.removeEntries(of: index, from: batch)
-                // Writers do not write a note again that the index knows of.
-                for note in IndexNote.facts where index.hasNoted(note, in: engine.epoch) {
-                    note.put([], of: index, to: batch)
-                }
-            }
+            for index in replaced.indexes where index.isKept { index.removeKeys(from: batch) }
         }
         if !before.hasDatabase(database) { try addDatabase(database, before, to: batch) }
         let made = Collection(
             id: replaced?.id ?? before.nextCollectionID, database: database, name: name, vectorDimensions: nil, createdAt: now,
             namedAt: replaced?.currentName.since ?? 0)
         if let replaced {
-            made.setIndexes(replaced.indexes)
-            made.setVectorIndexes(replaced.vectorIndexes.map { $0.withoutPartitions() })
-            made.setTextIndex(replaced.textIndex)
+            made.setIndexes(replaced.indexes.map { $0.successor() })
             made.setValidator(replaced.validator)
         }
         let dimensions = try fill(made)
@@ -52,11 +41,15 @@ extension Catalog {
         let nextID = max(before.nextCollectionID, made.id + 1)
         if replaced == nil { put(CatalogRecord.key(.nextID, []), CatalogRecord.bytes(of: nextID), to: batch) }
         put(made, dimensions: dimensions, to: batch)
-        for index in made.vectorIndexes { put(index, VectorIndexState(), to: batch) }
-        if let textIndex { putEmpty(textIndex, .ready, to: batch) }
+        var rewritten: [(index: any CatalogIndex, fields: [MessagePackValue.Entry])] = []
+        for index in made.indexes where index.isKept {
+            guard let fields = index.reinitialize(engine, in: batch) else { continue }
+            put(index.header.catalogKey, index.header.catalogValue(fields), to: batch)
+            rewritten.append((index, fields))
+        }
         let gone = replaced.map { [$0] } ?? []
         let lsn = try commit(batch, drops: gone[...], durability, nil)
-        if let textIndex { textIndex.setState(.ready, storedFingerprint: textIndex.fingerprint) }
+        for (index, fields) in rewritten { _ = index.follow(try decode(index.header, fields, at: lsn), at: lsn) }
         publish(before.putting(made, nextCollectionID: nextID, at: lsn))
         return (made, lsn)
     }

@@ -25,8 +25,7 @@ package final class Catalog: Sendable {
 
     let engine: Engine
     let clock: WallClock
-    /// See `TextIndexOptions`.
-    let analyzerRevision: UInt64
+    package let accessMethods: IndexAccessMethods
     private let idempotency: IdempotencyTable
     /// Held during a change, so that only one runs at a time.
     let changes = NexaLock()
@@ -42,16 +41,16 @@ package final class Catalog: Sendable {
     /// `formerNames` has all drops and renames after this LSN.
     let openedLSN: LSN
 
-    init(engine: Engine, clock: WallClock, idempotency: IdempotencyTable, firstID: UInt32, analyzerRevision: UInt64)
+    init(engine: Engine, clock: WallClock, idempotency: IdempotencyTable, firstID: UInt32, accessMethods: IndexAccessMethods)
         throws(DocumentError)
     {
         self.engine = engine
         self.clock = clock
-        self.analyzerRevision = analyzerRevision
+        self.accessMethods = accessMethods
         self.idempotency = idempotency
         openedLSN = engine.appliedLSN
         let stored: CatalogView = try DocumentError.mapping { () throws(StorageError) in
-            try CatalogLoader.load(engine, analyzerRevision: analyzerRevision)
+            try CatalogLoader.load(engine, accessMethods)
         }
         current = stored.replacing(nextCollectionID: max(stored.nextCollectionID, firstID), at: stored.lsn)
     }
@@ -104,9 +103,7 @@ package final class Catalog: Sendable {
         while true {
             var spaceCount = 0
             let first = rest.prefix { collection in
-                // A vector index has up to three: its partitions, and those that are being built with their staging space.
-                spaceCount +=
-                    1 + collection.indexes.count + 3 * collection.vectorIndexes.count + (collection.hasTextIndex ? 1 : 0)
+                spaceCount += 1 + collection.indexes.reduce(0) { $0 + max(1, $1.keySpaces.count) }
                 return spaceCount <= Self.dropCountMax
             }
             if first.count == rest.count { break }
@@ -229,9 +226,7 @@ package final class Catalog: Sendable {
                 .badRequest,
                 "Collection '\(collection.name)' already exists with vectors of \(declared) dimensions, not \(dimensions)")
         }
-        if let index: VectorIndex = collection.vectorIndexes.first(where: \.definition.isOnDefaultField) {
-            try collection.checkIndexed(.vector(dimensions: dimensions), at: index.definition.path)
-        }
+        for index in collection.indexes { try index.checkDeclaration(ofDimensions: dimensions, in: collection) }
         let batch = WriteBatch(reserve: 256)
         put(collection, dimensions: dimensions, to: batch)
         let lsn = try commit(batch, durability)
@@ -285,8 +280,6 @@ package final class Catalog: Sendable {
     func addDropWithIndexes(of collection: Collection, at now: Int64, to batch: WriteBatch) {
         addDrop(of: collection, at: now, to: batch)
         for index in collection.indexes { Self.addDrop(of: index, to: batch) }
-        for index in collection.vectorIndexes { Self.addDrop(of: index, to: batch) }
-        if let index = collection.textIndex { Self.addDrop(of: index, to: batch) }
     }
 
     func addDrop(of collection: Collection, at now: Int64, to batch: WriteBatch) {

@@ -5,14 +5,12 @@ import NexaWire
 
 /// Reads the catalog when a store opens. An entry that cannot be read, or that contradicts others, is reported as damage.
 enum CatalogLoader {
-    static func load(_ engine: Engine, analyzerRevision: UInt64) throws(StorageError) -> CatalogView {
+    static func load(_ engine: Engine, _ methods: IndexAccessMethods) throws(StorageError) -> CatalogView {
         var table = CollectionTable()
         var collections: [Collection] = []
         var users = UserTable()
         var nextID: UInt32 = 1
-        var indexes: [UInt32: [Index]] = [:]
-        var vectorIndexes: [UInt32: [VectorIndex]] = [:]
-        var textIndexes: [UInt32: TextIndex] = [:]
+        var indexes: [UInt32: [any CatalogIndex]] = [:]
         let reader = engine.makeReader()
         let entries = reader.makeIterator(
             lowerBound: CatalogRecord.lowerBound, upperBound: CatalogRecord.upperBound, at: engine.appliedLSN)
@@ -20,10 +18,10 @@ enum CatalogLoader {
         try entries.seekToFirst()
         while entries.isValid {
             let key = entries.key
-            guard key.count >= CatalogRecord.prefixByteCount, let kind = CatalogRecord.Kind(rawValue: key[4]) else {
+            guard let kind = CatalogRecord.kind(of: key), kind != .index || methods.position(of: key[4]) != nil else {
                 throw damage("an entry of unknown kind", entries.lsn)
             }
-            let rest = UnsafeRawBufferPointer(rebasing: key[CatalogRecord.prefixByteCount...])
+            let rest = CatalogRecord.rest(of: key)
             switch kind {
             case .nextID:
                 guard let id = CatalogRecord.id(entries.value) else { throw damage("the next collection id", entries.lsn) }
@@ -35,19 +33,10 @@ enum CatalogLoader {
                 }
                 collections.append(collection)
             case .index:
-                guard let index = CatalogRecord.index(id: rest, value: entries.value, lsn: entries.lsn) else {
+                guard let index = methods.index(key: key, value: entries.value, at: entries.lsn) else {
                     throw damage("an index's entry", entries.lsn)
                 }
-                indexes[index.collectionID, default: []].append(index)
-            case .vectorIndex:
-                guard let index = CatalogRecord.vectorIndex(id: rest, value: entries.value, lsn: entries.lsn) else {
-                    throw damage("a vector index's entry", entries.lsn)
-                }
-                vectorIndexes[index.collectionID, default: []].append(index)
-            case .textIndex:
-                guard let index = CatalogRecord.textIndex(id: rest, value: entries.value, analyzerRevision: analyzerRevision)
-                else { throw damage("a text index's entry", entries.lsn) }
-                textIndexes[index.collectionID] = index
+                indexes[index.header.collectionID, default: []].append(index)
             case .user:
                 guard let user = User(name: rest.text, storedValue: entries.value) else {
                     throw damage("a user's entry", entries.lsn)
@@ -62,11 +51,9 @@ enum CatalogLoader {
                 throw damage("collection id \(collection.id), which was never allocated", lastLSN)
             }
             if let own = indexes.removeValue(forKey: collection.id) { collection.setIndexes(own) }
-            if let own = vectorIndexes.removeValue(forKey: collection.id) { collection.setVectorIndexes(own) }
-            if let own = textIndexes.removeValue(forKey: collection.id) { collection.setTextIndex(own) }
             table.put(collection)
         }
-        if let id = indexes.keys.first ?? vectorIndexes.keys.first ?? textIndexes.keys.first {
+        if let id = indexes.keys.first {
             throw damage("an index of collection id \(id), which does not exist", lastLSN)
         }
         return CatalogView(table: table, users: users, nextCollectionID: nextID, lsn: lastLSN)

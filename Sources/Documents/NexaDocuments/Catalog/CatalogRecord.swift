@@ -8,12 +8,8 @@ import NexaWire
 ///     [0 0 0 0] 'd' [name]                  MessagePack map {created_at: microseconds}
 ///     [0 0 0 0] 'c' [u32 BE id]             MessagePack map {database, name, created_at, dimensions?, validator?,
 ///                                           validation_level?}
-///     [0 0 0 0] 'i' [u32 BE id]             MessagePack map {collection, created_at, state, error?, name, keys, unique?,
-///                                           sparse?, filters?, expire_after?}
-///     [0 0 0 0] 'v' [u32 BE id]             MessagePack map {collection, created_at, name, field, dimensions, metric,
-///                                           precision, invalid?, current?, next?}: a vector index (`VectorIndexState`)
-///     [0 0 0 0] 't' [u32 BE id]             MessagePack map {collection, created_at, state, analyzer, error?, name, keys,
-///                                           text}: a text index
+///     [0 0 0 0] tag [u32 BE id]             MessagePack map {collection, created_at, ...}: an index, with the tag and
+///                                           the fields of its `IndexAccessMethod`
 ///     [0 0 0 0] 'u' [name]                  MessagePack map {role, password, created_at, password_changed_at?, key?,
 ///                                           key_prefix?, databases?}
 ///
@@ -25,10 +21,14 @@ package enum CatalogRecord {
         case nextID = 0x6E
         case database = 0x64
         case collection = 0x63
-        case index = 0x69
-        case textIndex = 0x74
         case user = 0x75
-        case vectorIndex = 0x76
+        /// Any other lower-case letter.
+        case index = 0
+
+        init?(tag: UInt8) {
+            guard (UInt8(ascii: "a")...UInt8(ascii: "z")).contains(tag) else { return nil }
+            self = Kind(rawValue: tag) ?? .index
+        }
     }
 
     static let prefixByteCount = 5

@@ -74,22 +74,9 @@ package final class CatalogView: Sendable {
 
     package func collection(id: UInt32) -> Collection? { table.byID[id] }
 
-    /// The index with this id, and its collection.
-    package func index(id: UInt32) -> (collection: Collection, index: Index)? {
-        guard let collection: Collection = table.byIndexID[id] else { return nil }
+    package func index(id: UInt32) -> CollectionIndex? {
+        guard let collection = table.byIndexID[id] else { return nil }
         return collection.indexes.first { $0.id == id }.map { (collection, $0) }
-    }
-
-    /// The vector index with this id, and its collection.
-    package func vectorIndex(id: UInt32) -> (collection: Collection, index: VectorIndex)? {
-        guard let collection: Collection = table.byIndexID[id] else { return nil }
-        return collection.vectorIndexes.first { $0.id == id }.map { (collection, $0) }
-    }
-
-    /// The text index with this id, and its collection.
-    package func textIndex(id: UInt32) -> (collection: Collection, index: TextIndex)? {
-        guard let collection: Collection = table.byIndexID[id], let index: TextIndex = collection.textIndex else { return nil }
-        return index.id == id ? (collection, index) : nil
     }
 
     package var databaseCount: Int { table.databases.count }

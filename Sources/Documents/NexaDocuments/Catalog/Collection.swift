@@ -38,7 +38,7 @@ package final class Collection: Sendable {
     struct Versions {
         /// The validator or any index.
         var definition: UInt64 = 0
-        /// What a query returns from the same documents: a TTL, or the fields of `$text`.
+        /// What a query returns from the same documents: a TTL, or `IndexTraits.definesFilters`.
         var semantics: UInt64 = 0
     }
 
@@ -62,14 +62,9 @@ package final class Collection: Sendable {
     private let dropped = Atomic<Bool>(false)
     private let isIndexed = Atomic<Bool>(false)
     private let isMaintained = Atomic<Bool>(false)
-    private let isSearched = Atomic<Bool>(false)
+    private let isDelegated = Atomic<Bool>(false)
     private let indexLock = NexaLock()
-    nonisolated(unsafe) private var indexList: [Index] = []  // guarded by `indexLock`
-    nonisolated(unsafe) private var keptList: [Index] = []  // guarded by `indexLock`
-    nonisolated(unsafe) private var currentTTL: TTLPolicy?  // guarded by `indexLock`
-    nonisolated(unsafe) private var vectorIndexList: [VectorIndex] = []  // guarded by `indexLock`
-    nonisolated(unsafe) private var currentTextIndex: TextIndex?  // guarded by `indexLock`
-    private let isTextIndexed = Atomic<Bool>(false)
+    nonisolated(unsafe) private var currentIndexes = CollectionIndexes()  // guarded by `indexLock`
     private let hasTTLIndex = Atomic<Bool>(false)
     nonisolated(unsafe) private var currentVersions = Versions()  // guarded by `indexLock`
 
@@ -164,55 +159,25 @@ package final class Collection: Sendable {
     @inline(__always)
     var hasEntries: Bool { isMaintained.load(ordering: .relaxed) }
 
-    /// The indexes in the order in which they were created, with those whose build has failed.
-    package var indexes: [Index] { indexLock.withLock { indexList } }
-
-    /// The indexes whose entries every write maintains.
-    var keptIndexes: [Index] { indexLock.withLock { keptList } }
-
-    var hasUniqueIndex: Bool { hasKeptIndexes && keptIndexes.contains(where: \.definition.isUnique) }
+    @inline(__always)
+    package var hasDelegatedIndexes: Bool { isDelegated.load(ordering: .relaxed) }
 
     /// Whether documents of the collection expire; `ttl` tells which have.
     @inline(__always)
     package var hasTTL: Bool { hasTTLIndex.load(ordering: .relaxed) }
 
-    var ttl: TTLPolicy? { indexLock.withLock { currentTTL } }
-
-    func setIndexes(_ indexes: [Index]) {
-        let kept = indexes.filter(\.isKept)
-        let ttl = TTLPolicy(kept)
-        indexLock.withLock {
-            let changesTTL = ttl != currentTTL
-            indexList = indexes
-            keptList = kept
-            currentTTL = ttl
-            didChange(semantics: changesTTL)
-        }
-    }
-
-    var hasVectorIndexes: Bool { isSearched.load(ordering: .relaxed) }
-
-    /// The vector indexes in the order in which they were created.
-    package var vectorIndexes: [VectorIndex] { indexLock.withLock { vectorIndexList } }
-
-    func setVectorIndexes(_ indexes: [VectorIndex]) {
-        indexLock.withLock {
-            vectorIndexList = indexes
-            didChange(semantics: false)
-        }
-    }
-
     @inline(__always)
-    package var hasTextIndex: Bool { isTextIndexed.load(ordering: .relaxed) }
+    func withIndexes<Value>(_ body: (borrowing CollectionIndexes) -> Value) -> Value {
+        indexLock.withLock { body(currentIndexes) }
+    }
 
-    /// The text index, even if its build has failed.
-    package var textIndex: TextIndex? { hasTextIndex ? indexLock.withLock { currentTextIndex } : nil }
-
-    func setTextIndex(_ index: TextIndex?) {
+    /// Also to be called after the state or the TTL of an index has changed.
+    func setIndexes(_ indexes: [any CatalogIndex]) {
+        let new = CollectionIndexes(indexes)
         indexLock.withLock {
-            let hadIndex = currentTextIndex != nil
-            currentTextIndex = index
-            didChange(semantics: hadIndex)
+            let changesResults = new.changesResults(since: currentIndexes)
+            currentIndexes = new
+            didChange(semantics: changesResults)
         }
     }
 
@@ -221,11 +186,10 @@ package final class Collection: Sendable {
     /// Under `indexLock`.
     private func didChange(semantics: Bool) {
         isValidated.store(currentValidator != nil, ordering: .releasing)
-        hasTTLIndex.store(currentTTL != nil, ordering: .releasing)
-        isSearched.store(!vectorIndexList.isEmpty, ordering: .releasing)
-        isTextIndexed.store(currentTextIndex != nil, ordering: .releasing)
-        isIndexed.store(!keptList.isEmpty, ordering: .releasing)
-        isMaintained.store(!keptList.isEmpty || !vectorIndexList.isEmpty || currentTextIndex != nil, ordering: .releasing)
+        hasTTLIndex.store(currentIndexes.ttl != nil, ordering: .releasing)
+        isDelegated.store(!currentIndexes.delegated.isEmpty, ordering: .releasing)
+        isIndexed.store(!currentIndexes.kept.isEmpty, ordering: .releasing)
+        isMaintained.store(!currentIndexes.kept.isEmpty || !currentIndexes.delegated.isEmpty, ordering: .releasing)
         currentVersions.definition = Self.versionCounter.add(1, ordering: .acquiringAndReleasing).newValue
         if semantics { currentVersions.semantics = currentVersions.definition }
     }

@@ -9,13 +9,10 @@ struct CollectionTable: Sendable {
     /// By the id of each of their indexes, of any kind.
     private(set) var byIndexID: HashTrie<UInt32, Collection> = HashTrie()
     // The collections that need background work, by id.
-    private(set) var building: HashTrie<UInt32, Collection> = HashTrie()
+    private(set) var withJobs: HashTrie<UInt32, Collection> = HashTrie()
     private(set) var withTTL: HashTrie<UInt32, Collection> = HashTrie()
-    private(set) var vectorIndexed: HashTrie<UInt32, Collection> = HashTrie()
-    private(set) var textIndexed: HashTrie<UInt32, Collection> = HashTrie()
-
     /// Those with an index of format 2.
-    private(set) var typeIndexed: HashTrie<UInt32, Collection> = HashTrie()
+    private(set) var withFormat2: HashTrie<UInt32, Collection> = HashTrie()
 
     init() { addDatabase(CatalogView.defaultDatabase) }
 
@@ -37,12 +34,11 @@ struct CollectionTable: Sendable {
             byID[collection.id] = collection
         }
         if let droppedIndexID { byIndexID[droppedIndexID] = nil }
-        for id in Self.indexIDs(of: collection) where byIndexID[id] !== collection { byIndexID[id] = collection }
-        Self.set(collection, in: &building, isMember: collection.indexes.contains { $0.state == .building })
+        let indexes = collection.indexes
+        for index in indexes where byIndexID[index.id] !== collection { byIndexID[index.id] = collection }
+        Self.set(collection, in: &withJobs, isMember: indexes.contains { $0.needsJob })
         Self.set(collection, in: &withTTL, isMember: collection.hasTTL)
-        Self.set(collection, in: &vectorIndexed, isMember: collection.hasVectorIndexes)
-        Self.set(collection, in: &textIndexed, isMember: collection.hasTextIndex)
-        Self.set(collection, in: &typeIndexed, isMember: collection.indexes.contains { $0.definition.hasTypes })
+        Self.set(collection, in: &withFormat2, isMember: indexes.contains { $0.traits.hasFormat2 })
     }
 
     mutating func remove(_ collection: Collection) {
@@ -50,16 +46,10 @@ struct CollectionTable: Sendable {
             databases[collection.database]?[collection.name] = nil
         }
         byID[collection.id] = nil
-        for id in Self.indexIDs(of: collection) { byIndexID[id] = nil }
-        Self.set(collection, in: &building, isMember: false)
+        for index in collection.indexes { byIndexID[index.id] = nil }
+        Self.set(collection, in: &withJobs, isMember: false)
         Self.set(collection, in: &withTTL, isMember: false)
-        Self.set(collection, in: &vectorIndexed, isMember: false)
-        Self.set(collection, in: &textIndexed, isMember: false)
-        Self.set(collection, in: &typeIndexed, isMember: false)
-    }
-
-    private static func indexIDs(of collection: Collection) -> [UInt32] {
-        collection.indexes.map(\.id) + collection.vectorIndexes.map(\.id) + (collection.textIndex.map { [$0.id] } ?? [])
+        Self.set(collection, in: &withFormat2, isMember: false)
     }
 
     private static func set(_ collection: Collection, in set: inout HashTrie<UInt32, Collection>, isMember: Bool) {

@@ -19,33 +19,26 @@ package final class DocumentStore: Sendable {
     /// Checked before a document is stored whose id is not a string.
     package let typedIDGate = FormatGate()
     package let optimizations: Optimizations
-    package let vectorOptions: VectorIndexOptions
-    package let textOptions: TextIndexOptions
-    /// The memory for cached pages of text indexes.
-    package let textCache: CacheShare
     private let following: ObserverToken
 
     /// Reads the catalog of `engine`. `age` is in microseconds. `firstID` is the lowest id for a new
     /// collection or index: tests set it just below a byte carry.
     package init(
-        engine: Engine, clock: WallClock = .system, age: @escaping @Sendable () -> UInt64 = BootTime.microseconds,
-        idempotency options: IdempotencyOptions = IdempotencyOptions(), vectors: VectorIndexOptions = VectorIndexOptions(),
-        text: TextIndexOptions = TextIndexOptions(), firstID: UInt32 = 1, grants: GrantPolicy? = nil,
+        engine: Engine, accessMethods: IndexAccessMethods, clock: WallClock = .system,
+        age: @escaping @Sendable () -> UInt64 = BootTime.microseconds,
+        idempotency options: IdempotencyOptions = IdempotencyOptions(), firstID: UInt32 = 1, grants: GrantPolicy? = nil,
         temporaryByteCountMax: Int = .max, optimizations: Optimizations = .all
     ) throws(DocumentError) {
         self.engine = engine
         self.clock = clock
         memory = MemoryAccountant(engine, policy: grants, temporaryByteCountMax: temporaryByteCountMax)
         self.optimizations = optimizations
-        vectorOptions = vectors
-        textOptions = text
-        textCache = engine.makeCacheShare(divisor: 4)
         let idempotency = try DocumentError.mapping { () throws(StorageError) in
             try IdempotencyTable(engine: engine, clock: clock, age: age, options: options)
         }
         self.idempotency = idempotency
         let catalog = try Catalog(
-            engine: engine, clock: clock, idempotency: idempotency, firstID: firstID, analyzerRevision: text.analyzerRevision)
+            engine: engine, clock: clock, idempotency: idempotency, firstID: firstID, accessMethods: accessMethods)
         self.catalog = catalog
         following = engine.addCatalogObserver { [weak catalog, weak idempotency] lsn, payload in
             catalog?.follow(payload, lsn: lsn)

@@ -3,7 +3,7 @@ import NexaSystem
 
 extension KeySpace {
     /// Whether a batch is refused when the disk is low on space: it stores a document, or builds
-    /// an index. Catalog entries, and what a delete notes in a text or vector index, do not count.
+    /// an index. Catalog entries, and the index entries that a delete adds, do not count.
     @Sendable static func addsData(_ payload: UnsafeRawBufferPointer) -> Bool {
         var (putsEntry, deletesDocument) = (false, false)
         var cursor = BatchCursor(payload)

@@ -13,11 +13,11 @@ package enum KeySpace: Hashable, Sendable {
     case catalog
     /// Documents by their keys.
     case collection(CollectionName)
-    /// Entries of an index (`IndexEntry`), a vector index (`IVFKey`) or a text index (`TextKey`).
+    /// Entries of an index, in the format of its access method.
     case index
 
     /// Set in the id of every index.
-    static let indexBit: UInt32 = 1 << 31
+    package static let indexBit: UInt32 = 1 << 31
     /// Set in the id of a unique index, too. Every write looks up entries of such an index, while those of others are only read
     /// in order: memtables have a hash table for these look-ups.
     static let uniqueBit: UInt32 = 1 << 30
@@ -58,7 +58,7 @@ extension CatalogRecord {
                 let database = map["database"]?.stringValue, let name = map["name"]?.stringValue
             else { return nil }
             return (id, .collection(CollectionName(database: database, collection: name)))
-        case .nextID, .database, .index, .vectorIndex, .textIndex, .user, nil:
+        case .nextID, .database, .index, .user, nil:
             return nil
         }
     }
@@ -78,7 +78,7 @@ extension CatalogRecord {
     /// The kind of a catalog entry; nil for any other key.
     package static func kind(of key: UnsafeRawBufferPointer) -> Kind? {
         guard key.count >= prefixByteCount, key.prefix(4).elementsEqual(lowerBound) else { return nil }
-        return Kind(rawValue: key[4])
+        return Kind(tag: key[4])
     }
 
     /// A key without the prefix and its kind.

@@ -5,27 +5,17 @@ import NexaTable
 import NexaWire
 import Synchronization
 
-/// One index of a collection: its definition, of which only the TTL can change, and its state.
-///
-///     building ──► ready          it has all entries: queries use it
-///        └───────► failed         it has no entries, and keeps the reason until it is dropped or created again
+/// A secondary index: its definition, of which only the TTL can change, and its state.
 ///
 /// Every write behind the record that creates the index maintains its entries. `IndexBuild` adds the entries of older documents.
 /// Invariant: what writers read of an index changes under all key latches; only the position of the build changes under the
 /// latches of the documents that it passes.
 package final class Index: Sendable {
-    package enum State: Sendable, Equatable {
-        case building, ready
-        case failed(String)
-    }
-
-    /// In the key of every entry. Its first bit tells it from the ids of collections (`KeySpace.indexBit`).
+    package let header: IndexHeader
+    /// `header.id`, which is in the key of every entry.
     package let id: UInt32
-    package let collectionID: UInt32
     /// As it was created or loaded. `expireAfter` has the current TTL.
     package let definition: IndexDefinition
-    /// Microseconds since 1970.
-    package let createdAt: Int64
     /// The position of the record that created the index: all later writes have maintained its entries.
     package let start: LSN
     /// `definition.filter`, compiled.
@@ -34,7 +24,7 @@ package final class Index: Sendable {
     package let filterBounds: FilterBounds?
 
     private let lock = NexaLock()
-    nonisolated(unsafe) private var current: State  // guarded by `lock`
+    nonisolated(unsafe) private var current: IndexState  // guarded by `lock`
     /// The key of the last document that the build has passed, and the leadership in which this was noted. Guarded by `lock`.
     nonisolated(unsafe) private var passed: (key: [UInt8]?, epoch: Epoch)?
     nonisolated(unsafe) private var currentExpireAfter: Int64?  // guarded by `lock`
@@ -45,30 +35,21 @@ package final class Index: Sendable {
     /// `IndexFacts` of the position that was asked for last: position << `IndexFacts.bitCount` | facts.
     let lastFacts = Atomic<UInt64>(0)
     package let plans = PlanCache()
-    private let useCount = Atomic<Int>(0)
-    private let lastUse = Atomic<Int64>(0)
 
     /// `lsn` is that of the catalog entry with this state.
-    package init(
-        id: UInt32, collectionID: UInt32, definition: IndexDefinition, state: State, createdAt: Int64, start: LSN, at lsn: LSN
-    ) throws(DocumentError) {
-        self.id = id
-        self.collectionID = collectionID
+    package init(_ header: IndexHeader, _ definition: IndexDefinition, _ state: IndexState, at lsn: LSN) throws(DocumentError) {
+        self.header = header
+        id = header.id
         self.definition = definition
-        self.createdAt = createdAt
-        self.start = start
-        filter = try definition.filter.map { filter throws(DocumentError) in
-            try filter.span.withUnsafeBytes { bytes throws(DocumentError) in
-                try CompiledFilter.compile(bytes, collation: definition.collation, limits: .storedFilter)
-            }
-        }
+        start = lsn
+        filter = try definition.compileFilter()
         filterBounds = filter?.bounds(keepsBranches: true)
         current = state
         currentExpireAfter = definition.expireAfter
         usable = Atomic(state == .ready ? lsn : .max)
     }
 
-    package var state: State { lock.withLock { current } }
+    package var state: IndexState { lock.withLock { current } }
 
     package var expireAfter: Int64? { lock.withLock { currentExpireAfter } }
     package var currentDefinition: IndexDefinition { definition.with(expireAfter: expireAfter) }
@@ -76,19 +57,14 @@ package final class Index: Sendable {
     /// Takes effect with the next `Collection.setIndexes`.
     func setExpireAfter(_ seconds: Int64?) { lock.withLock { currentExpireAfter = seconds } }
 
-    /// Whether the index has entries, which every write maintains.
-    var isKept: Bool {
-        switch state {
-        case .building, .ready: true
-        case .failed: false
-        }
-    }
-
     /// A query that reads this position or a later one finds all entries. `max` while the index is not ready.
     package var usableFrom: LSN { usable.load(ordering: .acquiring) }
 
-    func setState(_ state: State, at lsn: LSN) {
-        lock.withLock { current = state }
+    func setState(_ state: IndexState, at lsn: LSN) {
+        lock.withLock {
+            assert(current == .building, "only a build changes the state")
+            current = state
+        }
         usable.store(state == .ready ? lsn : .max, ordering: .releasing)
     }
 
@@ -129,19 +105,5 @@ package final class Index: Sendable {
         let known = notes.load(ordering: .relaxed)
         // If another thread notes something at the same time, one of the two may be lost here. It is only written once more then.
         notes.store(epoch << 8 | UInt64(note.rawValue) | (known >> 8 == epoch ? known & 0xFF : 0), ordering: .relaxed)
-    }
-
-    // MARK: Use
-
-    /// Counts a query that uses the index.
-    package func noteUse(at microseconds: Int64) {
-        useCount.add(1, ordering: .relaxed)
-        lastUse.store(microseconds, ordering: .relaxed)
-    }
-
-    /// Queries that used the index since this node started, and the time of the last one in microseconds since 1970.
-    package var uses: (count: Int, last: Int64?) {
-        let last = lastUse.load(ordering: .relaxed)
-        return (useCount.load(ordering: .relaxed), last == 0 ? nil : last)
     }
 }

@@ -19,18 +19,19 @@ final class IndexChanges {
 
     var pass: Pass = .write
     /// The secondary entries of replaced documents are gone. `put` still needs those documents, to
-    /// accept a vector or text that has not changed.
+    /// accept a value that has not changed.
     var hasRemovedOldEntries = false
     /// Its workspace gets only the entries that its queries may read; COMMIT derives all of them anew.
     var transaction: Transaction? {
         didSet { unique.reader.transaction = transaction?.workspace.latest }
     }
-    private var writesSearchEntries: Bool { pass != .check && transaction == nil }
+    private var writesDelegated: Bool { pass != .check && transaction == nil }
     private let budget: WriteBudget
     private let old: IndexValues
     private let new: IndexValues
-    private let vectors: VectorChanges
-    private let text: TextChanges
+    private let store: DocumentStore
+    /// By `IndexHeader.methodPosition`; empty until an index needs one.
+    private var writers: [(any IndexWriter)?] = []
     let unique: UniqueValues
     /// The notes that the batch writes. They hold once it is committed.
     private var notes: [(index: Index, note: IndexNote)] = []
@@ -43,8 +44,7 @@ final class IndexChanges {
         new = IndexValues((budget, .newEntries))
         engine = store.engine
         unique = UniqueValues(store)
-        vectors = VectorChanges()
-        text = TextChanges(store, budget)
+        self.store = store
     }
 
     private(set) var isEmpty = true
@@ -53,7 +53,7 @@ final class IndexChanges {
         unique.removeAll()
         budget.free(.uniqueValues)
         notes.removeAll()
-        text.removeAll()
+        for writer in writers { writer?.endBatch(isCommitted: false) }
         isEmpty = true
     }
 
@@ -70,7 +70,7 @@ final class IndexChanges {
     func trim() {
         old.trim()
         new.trim()
-        text.trim()
+        for writer in writers { writer?.trim() }
     }
 
     /// Adds the entries of a document to `batch`, which holds the document as `value`. If this throws, the caller has to truncate
@@ -97,8 +97,10 @@ final class IndexChanges {
     ) throws(DocumentError) {
         // The bytes of the batch move as it grows, so the document is named by its offset.
         let (place, flags) = (value.baseAddress! - batch.bytes.baseAddress!, DocumentFlags(rawValue: value[0]))
-        if pass != .writeChecked {
-            try vectors.check(UnsafeRawBufferPointer(rebasing: value[1...]), replacing: replaced?.bytes, in: collection)
+        let delegated = collection.hasDelegatedIndexes ? collection.delegatedIndexes : []
+        for index in delegated where pass != .writeChecked {
+            let document = UnsafeRawBufferPointer(rebasing: value[1...])
+            try writer(of: index).check(document, replacing: replaced?.bytes, in: index, of: collection)
         }
         for index in collection.keptIndexes where transaction?.maintains(index) ?? true {
             let document = UnsafeRawBufferPointer(rebasing: batch.bytes[(place + 1)..<(place + value.count)])
@@ -116,15 +118,15 @@ final class IndexChanges {
             if pass == .check || new.notes == 0 { continue }
             for fact in IndexNote.facts where new.notes & fact.rawValue != 0 { note(fact, of: index, to: batch) }
         }
-        for index in collection.vectorIndexes where index.hasPartitions && writesSearchEntries {
-            try budget.spend(64)
-            let value = UnsafeRawBufferPointer(rebasing: batch.bytes[(place + 1)..<(place + value.count)])
-            try vectors.put(value, key, replacing: replaced?.bytes, in: index, unique, to: batch)
-        }
-        if let index: TextIndex = collection.textIndex, index.isKept {
+        for index in delegated where index.isKept {
             let document = UnsafeRawBufferPointer(rebasing: batch.bytes[(place + 1)..<(place + value.count)])
-            try text.put(document, key, replacing: replaced?.bytes, in: index, writes: writesSearchEntries, to: batch)
+            try writer(of: index).put(document, key, replacing: replaced?.bytes, in: index, writes: writesDelegated, to: batch)
         }
+    }
+
+    private func writer(of index: any CatalogIndex) -> any IndexWriter {
+        if writers.isEmpty { writers = store.catalog.accessMethods.all.map { $0.makeWriter(store, budget) } }
+        return writers[index.header.methodPosition]!
     }
 
     /// Removes the entries of a document.
@@ -138,12 +140,10 @@ final class IndexChanges {
             new.removeAll()
             try write(index, document.key, to: batch)
         }
-        for index in collection.vectorIndexes where index.hasPartitions && writesSearchEntries {
-            try budget.spend(64)
-            try vectors.put(.none, document.key, replacing: document.bytes, in: index, unique, to: batch)
-        }
-        if let index: TextIndex = collection.textIndex, index.isKept {
-            try text.put(.none, document.key, replacing: document.bytes, in: index, writes: writesSearchEntries, to: batch)
+        guard collection.hasDelegatedIndexes else { return }
+        for index in collection.delegatedIndexes where index.isKept {
+            try writer(of: index).put(
+                .none, document.key, replacing: document.bytes, in: index, writes: writesDelegated, to: batch)
         }
     }
 
@@ -163,7 +163,7 @@ final class IndexChanges {
     func didCommit() {
         guard transaction == nil else { return }
         for (index, note) in notes { index.didNote(note, in: engine.epoch) }
-        text.didCommit()
+        for writer in writers { writer?.endBatch(isCommitted: true) }
     }
 
     private func write(_ index: Index, _ documentKey: UnsafeRawBufferPointer, to batch: WriteBatch) throws(DocumentError) {

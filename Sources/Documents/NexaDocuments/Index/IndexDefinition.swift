@@ -119,7 +119,7 @@ package struct IndexDefinition: Sendable {
         return keys
     }
 
-    static func check(_ name: String) throws(DocumentError) {
+    package static func check(_ name: String) throws(DocumentError) {
         let isValid =
             (1...nameByteCountMax).contains(name.utf8.count) && name != noIndexName && !name.utf8.contains { $0 < 0x20 }
         guard isValid else {
@@ -143,7 +143,7 @@ package struct IndexDefinition: Sendable {
     }
 
     /// A name that was made from those of fields.
-    static func cut(_ name: String) -> String { String(decoding: name.utf8.prefix(nameByteCountMax), as: UTF8.self) }
+    package static func cut(_ name: String) -> String { String(decoding: name.utf8.prefix(nameByteCountMax), as: UTF8.self) }
 
     private static func refusal(_ field: StaticString, _ message: String) -> DocumentError {
         DocumentError(.badRequest, message, details: [.init("field", .string("\(field)"))])
@@ -164,6 +164,14 @@ package struct IndexDefinition: Sendable {
         }
         if let expireAfter { entries.append(.init("expire_after", .int(expireAfter))) }
         return entries + collation.entries
+    }
+
+    package func compileFilter() throws(DocumentError) -> CompiledFilter? {
+        try filter.map { filter throws(DocumentError) in
+            try filter.span.withUnsafeBytes { bytes throws(DocumentError) in
+                try CompiledFilter.compile(bytes, collation: collation, limits: .storedFilter)
+            }
+        }
     }
 
     /// In the catalog, the keys of an index with a collation or with types have another name. An

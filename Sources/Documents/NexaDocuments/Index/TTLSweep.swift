@@ -17,8 +17,8 @@ package final class TTLSweep {
     package private(set) var removedCount = 0
     private let worker: DocumentWorker
     private let reader: Reader
-    private let collection: Collection
-    private let index: Index
+    package let collection: Collection
+    package let index: Index
     /// The engine key ranges of the index that remain to be scanned.
     private var ranges: [(lower: [UInt8], upper: [UInt8])]
 
@@ -142,7 +142,7 @@ extension DocumentWorker {
         let owners = changes.indexes.unique.expiredOwners
         if owners.isEmpty { return false }
         if !options.mayBlock { throw .wouldBlock }
-        for (id, owners) in Dictionary(grouping: owners, by: \.index.collectionID) {
+        for (id, owners) in Dictionary(grouping: owners, by: \.index.header.collectionID) {
             guard let collection = store.catalog.view.collection(id: id) else { continue }
             for start in stride(from: 0, to: owners.count, by: TTLSweep.documentCountMax) {
                 _ = try purgeExpired(owners[start...].prefix(TTLSweep.documentCountMax).map(\.key), of: collection)

@@ -121,7 +121,7 @@ final class UniqueValues {
 
     /// Whether a document has expired. It cannot be removed here, because the latches of other documents are held.
     private func isExpired(_ documentKey: [UInt8], _ index: Index, mayBlock: Bool) throws(DocumentError) -> Bool {
-        guard let collection = store.catalog.view.collection(id: index.collectionID), let ttl = collection.ttl else {
+        guard let collection = store.catalog.view.collection(id: index.header.collectionID), let ttl = collection.ttl else {
             return false
         }
         let key = collection.keySpace.lower + documentKey

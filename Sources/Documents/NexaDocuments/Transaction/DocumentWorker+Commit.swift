@@ -95,7 +95,9 @@ extension DocumentWorker {
     ) throws(DocumentError) -> CommitOutcome {
         let catalog: CatalogView = store.catalog.view
         // Its queries may have used an index that was just becoming ready when a write skipped it.
-        if transaction.skippedIndexIDs.contains(where: { catalog.index(id: $0)?.index.usableFrom ?? .max <= transaction.lsn }) {
+        if transaction.skippedIndexIDs.contains(where: {
+            (catalog.index(id: $0)?.index as? Index)?.usableFrom ?? .max <= transaction.lsn
+        }) {
             return .conflict(TransactionConflict(nil, .catalog))
         }
         var reads: [KeyInterval] = transaction.workspace.reads?.all ?? []
@@ -125,7 +127,7 @@ extension DocumentWorker {
     ) throws(DocumentError) -> CommitOutcome {
         var collections: [Collection] = []
         for write in writes where collections.last !== write.collection { collections.append(write.collection) }
-        try awaitTextFolds(of: collections, options)
+        try awaitIndexJobs(of: collections, options)
         return try withLatches(writes.map { Self.hash($0.entry.key) }, options) { () throws(DocumentError) in
             if collections.contains(where: \.isDropped) || transaction.hasMissedRename(in: store.catalog) {
                 return .conflict(TransactionConflict(nil, .catalog))

@@ -136,7 +136,7 @@ package struct TransactionConflict: Sendable {
         if let collection = catalog.collection(id: id), !key.bytes.isEmpty {
             self.init(CollectionName(collection), conflict.isPoint ? .document(key) : .scanned(key))
         } else if let (collection, index) = catalog.index(id: id) {
-            self.init(CollectionName(collection), .index(index.definition.name))
+            self.init(CollectionName(collection), .index(index.name))
         } else {
             self.init(nil, .catalog)
         }

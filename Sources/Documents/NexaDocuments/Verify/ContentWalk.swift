@@ -27,6 +27,7 @@ package final class ContentWalk {
     package private(set) var entryCount: UInt64 = 0
     package private(set) var byteCount: UInt64 = 0
     package private(set) var isDone = false
+    private let methods: IndexAccessMethods
     private let snapshot: Snapshot
     private let entries: EngineIterator
     private var spaces: [UInt32: KeySpace] = [KeySpace.catalogID: .catalog]
@@ -34,7 +35,8 @@ package final class ContentWalk {
     private var current: (id: UInt32, hash: ContentHash)?
     private var hasBegun = false
 
-    package init(_ engine: Engine, at snapshot: Snapshot) {
+    package init(_ engine: Engine, _ methods: IndexAccessMethods, at snapshot: Snapshot) {
+        self.methods = methods
         self.snapshot = snapshot
         lsn = snapshot.lsn
         entries = engine.makeReader().makeIterator(lowerBound: nil, upperBound: nil, at: snapshot.lsn, fillCache: false)
@@ -78,16 +80,10 @@ package final class ContentWalk {
 
     /// Collections precede indexes in the catalog's key order, so their names are known here.
     private func labelIndex(_ key: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer) {
-        guard let kind = CatalogRecord.kind(of: key), [.index, .vectorIndex, .textIndex].contains(kind),
-            let id = CatalogRecord.id(CatalogRecord.rest(of: key)), let entry = try? MessagePackValue(decoding: value),
-            let name = entry["name"]?.stringValue, let ownerID = entry["collection"]?.intValue,
-            case .collection(let owner)? = spaces[UInt32(truncatingIfNeeded: ownerID)]
+        guard let index = methods.index(key: key, value: value, at: lsn),
+            case .collection(let owner)? = spaces[index.header.collectionID]
         else { return }
-        let label: String = "\(owner.database).\(owner.collection) index \(name)"
-        labels[id] = label
-        for (training, field, suffix) in [("current", "id", ""), ("next", "id", " (next)"), ("next", "staging", " (staging)")] {
-            if let id = entry[training]?[field]?.intValue { labels[UInt32(truncatingIfNeeded: id)] = label + suffix }
-        }
+        for (id, suffix) in index.keySpaces { labels[id] = "\(owner.database).\(owner.collection) index \(index.name)\(suffix)" }
     }
 
     private func finish(into parts: inout [Part]) {

@@ -31,7 +31,7 @@ extension DocumentWorker {
         plan.begin()
         stampNow()
         try planItems(request, &failures)
-        try awaitTextFolds(of: plan.collections, request.options)
+        try awaitIndexJobs(of: plan.collections, request.options)
         let hashes: [UInt64] = plan.latchedHashes
         // The wait for the latches may outlast a flush.
         if budget.isLarge { reader.release() }

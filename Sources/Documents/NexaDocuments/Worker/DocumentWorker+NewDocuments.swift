@@ -37,7 +37,7 @@ extension DocumentWorker {
         // Errors are not reported here: the items are applied again under the latches, which finds them again.
         var failures = BatchFailures(isAtomic: true, isOrdered: true)
         do throws(DocumentError) {
-            if plan.hasPlainDocumentsOnly, !plan.collections[0].hasVectorIndexes, !plan.collections[0].hasTextIndex {
+            if plan.hasPlainDocumentsOnly, !plan.collections[0].hasDelegatedIndexes {
                 try putNewDocuments(in: plan.collections[0])
             } else {
                 try applyItems(&failures)

@@ -78,8 +78,8 @@ package final class IndexBuild {
     /// Processes the next documents. True when there are no more, or when the index no longer has to be built.
     /// Does nothing while `memory` is waiting.
     package func step() throws(DocumentError) -> Bool {
-        guard index.state == .building, let collection = store.catalog.view.collection(id: index.collectionID),
-            collection.indexes.contains(where: { $0 === index })
+        guard index.state == .building, let collection = store.catalog.view.collection(id: index.header.collectionID),
+            collection.has(index)
         else { return true }
         defer { reader.release() }
         if memory.isWaiting { return false }
@@ -214,7 +214,7 @@ package final class IndexBuild {
         try store.engine.latches.withLatches(found.map(\.hash)) { () throws(DocumentError) in
             try store.uniqueLatches.withLatches(unique) { () throws(DocumentError) in
                 // An entry that is written after the index was dropped would never be removed.
-                guard !collection.isDropped, index.state == .building, collection.indexes.contains(where: { $0 === index })
+                guard index.state == .building, collection.has(index)
                 else { return }
                 batch.removeAll()
                 // A write to one of these documents takes its position in the log before it releases the latch. So none of them

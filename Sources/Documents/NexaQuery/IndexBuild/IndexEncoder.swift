@@ -13,10 +13,8 @@ final class IndexEncoder: MorselEncoder {
     private let values = IndexValues()
 
     init(_ shared: Index) throws(DocumentError) {
-        index = try Index(
-            id: shared.id, collectionID: shared.collectionID,
-            definition: IndexDefinition(stored: .map(shared.definition.storedEntries)) ?? shared.definition, state: .building,
-            createdAt: shared.createdAt, start: shared.start, at: shared.start)
+        let definition = IndexDefinition(stored: .map(shared.definition.storedEntries)) ?? shared.definition
+        index = try Index(shared.header, definition, .building, at: shared.start)
     }
 
     func begin(_ morsel: Morsel) {}

@@ -59,7 +59,7 @@ package final class IndexScan: DocumentSource, SourceDocuments {
     func noteUse() {
         let (runs, now) = (runs, WallClock.system.microseconds())
         for place in runs.indices where place == 0 || runs[place - 1].path.index.index !== runs[place].path.index.index {
-            runs[place].path.index.index?.noteUse(at: now)
+            runs[place].path.index.index?.header.noteUse(at: now)
         }
     }
 

@@ -111,14 +111,14 @@ extension MatchScan {
         // The documents that the filter names, by key or by a unique index, are few, wherever they lie.
         var isSorted: Bool = request.behind != nil || (request.hint == nil && (keyRange.exactKeys != nil || keyRange.isEmpty))
         var known: FilterBounds = bounds ?? filter.bounds(coversRegions: false)
-        for index: Index in collection.indexes
+        for index: Index in collection.secondaryIndexes
         where request.hint == nil && index.definition.isUnique && index.usableFrom <= snapshot.lsn {
             let planned = PlannedIndex(index, try index.facts(engine, reader, at: snapshot.lsn))
             if try IndexBounds(planned, known, PlanRequirements())?.pointCount == planned.keys.count { isSorted = true }
         }
         known.regions = [.everywhere(at: near.path)]
         var best: (index: Index, planned: PlannedIndex, bounds: IndexBounds)?
-        for index: Index in collection.indexes where !isSorted && index.usableFrom <= snapshot.lsn {
+        for index: Index in collection.secondaryIndexes where !isSorted && index.usableFrom <= snapshot.lsn {
             guard let place = index.definition.keys.firstIndex(where: { $0.isSpherical && $0.path == near.path }),
                 request.hint ?? index.definition.name == index.definition.name
             else { continue }
@@ -150,7 +150,7 @@ extension MatchScan {
             access: .indexes([.init(IndexPath(index: planned, bounds: found, keyRange: keyRange))]), order: .index,
             isFiltered: true)
         plan.estimate = request.count ?? engine.entryCount(under: index.id, at: snapshot.lsn)?.count
-        index.noteUse(at: WallClock.system.microseconds())
+        index.header.noteUse(at: WallClock.system.microseconds())
         let scan = NearScan(order, repeating: planned.isMultikey ? near : nil, snapshot, reader, collection, context)
         self.init(.near(scan), filter, plan, presence)
     }

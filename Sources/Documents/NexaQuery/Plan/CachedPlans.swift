@@ -18,14 +18,14 @@ struct CachedPlans {
             scans.requirements.optimizations.contains(.planCache)
         else { return nil }
         (self.scans, self.bounds) = (scans, bounds)
-        let (indexes, lsn) = (scans.statistics.collection.indexes, scans.statistics.snapshot.lsn)
+        let (indexes, lsn) = (scans.statistics.collection.secondaryIndexes, scans.statistics.snapshot.lsn)
         shape = QueryShape(bounds, scans.requirements, indexIDs: indexes.lazy.filter { $0.usableFrom <= lsn }.map(\.id))
     }
 
     /// The scan of the cached index, with its entries read. Nil: there is none, or it is too long.
     func find() throws(DocumentError) -> (scan: IndexScan, plan: QueryPlan)? {
         let data = scans.statistics
-        guard let index = data.collection.indexes.first(where: { $0.plans.contains(shape) }),
+        guard let index = data.collection.secondaryIndexes.first(where: { $0.plans.contains(shape) }),
             index.usableFrom <= data.snapshot.lsn
         else { return nil }
         let facts = try index.facts(data.engine, data.reader, at: data.snapshot.lsn)

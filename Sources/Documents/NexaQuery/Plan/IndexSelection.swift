@@ -4,12 +4,11 @@ import NexaDocuments
 import NexaStorage
 import NexaSystem
 import NexaText
-import NexaTextIndex
 import NexaWire
 
 extension MatchScan {
-    /// Chooses the access path: a collection scan, a key range, key lookups, index scans or the
-    /// text index.
+    /// Chooses the access path: a collection scan, a key range, key lookups, index scans or a
+    /// `KeyAccessPath`.
     ///
     /// If an order was requested and `isOrdered` is false, the caller must sort the documents.
     package init(_ store: DocumentStore, _ collection: Collection, _ filter: CompiledFilter, _ request: MatchRequest)
@@ -68,18 +67,18 @@ extension MatchScan {
             context: request.context)
         // No index beats point lookups of the keys that the filter names.
         let isKeyRead = keyRange.exactKeys != nil || keyRange.isEmpty
-        let text =
-            filter.text == nil || (isKeyRead && request.hint == nil)
-            ? nil : try TextAccess(store, collection, filter, request, snapshot)
+        let byKeys =
+            !collection.hasDelegatedIndexes || (isKeyRead && request.hint == nil)
+            ? nil : try KeyIndexChoice(store, collection, filter, request, snapshot)
         var choice = Planner.Choice(chosen: PlanCandidate(requirements))
         var cached: CachedPlans?
         let mayUseIndex =
-            request.hint.map { $0 != IndexDefinition.noIndexName && text == nil }
+            request.hint.map { $0 != IndexDefinition.noIndexName && byKeys == nil }
             ?? (!isKeyRead && store.optimizations.contains(.indexScan)
                 && (collection.hasKeptIndexes || (keyRange.isUnbounded && filter.mayNameID)))
         if request.behind == nil, mayUseIndex {
             let bounds = bounds ?? filter.bounds(coversRegions: collection.hasKeptIndexes)
-            cached = text == nil ? CachedPlans(scans, bounds, request) : nil
+            cached = byKeys == nil ? CachedPlans(scans, bounds, request) : nil
             if let (scan, plan) = try cached?.find() {
                 self.init(.index(scan), filter, plan, presence, isCountable: !plan.isFiltered && requirements.unreadCount > 0)
                 begin(request)
@@ -89,22 +88,22 @@ extension MatchScan {
         }
         var plan = scans.plan(of: choice.chosen)
         plan.rejected = choice.rejected.map { QueryPlan.Rejected(access: scans.access(of: $0), estimate: $0.readCount!) }
-        if let text {
-            if choice.chosen.isCollectionScan || text.isCheaper(than: plan, count: request.count) {
-                let rest = text.plan.query.hasPhrases ? filter : CompiledFilter(assumingTextOf: filter)
+        if let byKeys {
+            if choice.chosen.isCollectionScan || byKeys.isCheaper(than: plan, count: request.count) {
+                let rest = byKeys.path.residual(of: filter)
                 let isOrdered = requirements.order.map { $0.fields.isEmpty && !$0.isKeyDescending } ?? true
                 let other =
                     choice.chosen.isCollectionScan ? [] : [QueryPlan.Rejected(access: plan.access, estimate: plan.estimate ?? 1)]
                 plan = QueryPlan(
-                    access: text.access, order: request.order == nil ? .none : isOrdered ? .key : .memory,
+                    access: byKeys.access, order: request.order == nil ? .none : isOrdered ? .key : .memory,
                     isFiltered: !rest.matchesEverything)
-                (plan.estimate, plan.rejected) = (text.plan.matchCountMax, other)
+                (plan.estimate, plan.rejected) = (byKeys.path.estimate, other)
                 let scan = KeyScan(
-                    engine, snapshot, reader, collection, text: text.keys(in: keyRange), count: isOrdered ? request.count : nil)
+                    engine, snapshot, reader, collection, byKeys.path, in: keyRange, count: isOrdered ? request.count : nil)
                 self.init(.keys(scan), rest, plan, presence, isCountable: !plan.isFiltered && requirements.unreadCount == .max)
                 return
             }
-            plan.rejected.append(text.rejection)
+            plan.rejected.append(byKeys.rejection)
         }
         let source = scans.source(of: choice.chosen, reader)
         if case .index(let scan) = source { try cached?.consider(scan, choice.chosen) }
@@ -131,7 +130,7 @@ extension ScanBuilder {
         let (collection, lsn) = (statistics.collection, statistics.snapshot.lsn)
         var indexes: [PlannedIndex] = []
         var isDropped = false
-        for index in collection.indexes
+        for index in collection.secondaryIndexes
         where index.usableFrom <= lsn && hint.map({ $0 == index.definition.name }) ?? index.mayHelp(filter, requirements) {
             let facts = try index.facts(statistics.engine, statistics.reader, at: lsn)
             if facts.contains(.isThere) { indexes.append(PlannedIndex(index, facts)) } else { isDropped = true }
@@ -147,15 +146,8 @@ extension ScanBuilder {
         if let choice = try planner.choose(filter, among: indexes, isForced: isForced, weighsAll: weighsAll) { return choice }
         let hint = hint ?? ""
         let why =
-            if !indexes.isEmpty {
-                "lacks documents that the filter may match"
-            } else if collection.vectorIndexes.contains(where: { $0.definition.name == hint }) {
-                "is a vector index, which only VECTOR_SEARCH can use"
-            } else if collection.textIndex?.definition.name == hint {
-                "is a text index, which needs a filter that requires $text"
-            } else {
-                collection.indexes.contains { $0.definition.name == hint } ? "is not ready" : "does not exist"
-            }
+            indexes.isEmpty
+            ? collection.index(named: hint)?.traits.hintRefusal ?? "does not exist" : "lacks documents that the filter may match"
         throw DocumentError(
             .badRequest, "The index '\(printable(hint, characterCountMax: 100))' that 'hint' names \(why)",
             details: [.init("field", "hint")])

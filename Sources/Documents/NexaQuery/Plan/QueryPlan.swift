@@ -14,8 +14,8 @@ package struct QueryPlan: Equatable, Sendable {
         case collection
         /// The documents of index entries; with several indexes for the branches of an `$or`.
         case indexes([IndexUse])
-        /// The candidates of `$text` in the text index of this name.
-        case textIndex(String)
+        /// The candidates of a `KeyAccessPath`. `kind` is `IndexTraits.noun`.
+        indirect case keyIndex(kind: String, name: String)
 
         init(_ range: KeyRange) {
             if range.isEmpty {

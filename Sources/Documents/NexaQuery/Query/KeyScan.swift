@@ -2,9 +2,8 @@ import NexaDocumentModel
 import NexaDocuments
 import NexaStorage
 import NexaSystem
-import NexaTextIndex
 
-/// The documents whose keys a filter names or a text index returns, in key order, at one snapshot.
+/// The documents whose keys a filter names or an index returns, in key order, at one snapshot.
 /// Each is a point look-up, so Bloom filters apply, and the blocks of the next ones are read
 /// together. Confined to one thread at a time.
 final class KeyScan: DocumentSource, SourceDocuments {
@@ -18,8 +17,8 @@ final class KeyScan: DocumentSource, SourceDocuments {
     /// Sorted and distinct.
     private let keys: [[UInt8]]
     /// Supplies the keys instead of `keys`; nil once it has no more.
-    private var text: TextKeys?
-    /// The keys that the text index has returned.
+    private var stream: (keys: any KeyStream, upper: [UInt8]?)?
+    /// The keys that `stream` has returned.
     private(set) var entryCount: Int = 0
     private var work: Int = 0
     /// No more documents are read ahead until it is known that some of these do not match.
@@ -44,16 +43,17 @@ final class KeyScan: DocumentSource, SourceDocuments {
     }
 
     convenience init(
-        _ engine: Engine, _ snapshot: Snapshot, _ reader: Reader, _ collection: Collection, text: TextKeys, count: Int?
+        _ engine: Engine, _ snapshot: Snapshot, _ reader: Reader, _ collection: Collection, _ path: any KeyAccessPath,
+        in range: KeyRange, count: Int?
     ) {
         self.init(engine, snapshot, reader, collection, keys: [], count: count)
-        self.text = text
+        stream = (path.keys(from: range.lower ?? []), range.upper)
     }
 
     private var windowEnd: Int { windowStart + window.count }
 
     var lsn: LSN { document?.lsn ?? snapshot.lsn }
-    var isValid: Bool { place < keys.count || place < windowEnd || text != nil }
+    var isValid: Bool { place < keys.count || place < windowEnd || stream != nil }
     var isPassed: Bool { document == nil }
     var documentKey: UnsafeRawBufferPointer { DocumentWorker.documentKey(window[place - windowStart]) }
     var value: UnsafeRawBufferPointer { document?.bytes ?? .none }
@@ -77,27 +77,27 @@ final class KeyScan: DocumentSource, SourceDocuments {
         document = nil
         group.removeAll()
         reader.release()
-        text?.matches.plan.source.reader.release()
+        stream?.keys.park()
     }
 
-    /// Adds the text index's keys to `count` without reading documents. Returns whether it is done.
+    /// Adds the stream's keys to `count` without reading documents. Returns whether it is done.
     func countKeys(into count: inout Int, _ clock: inout StepClock, _ context: WorkContext) throws(DocumentError) -> Bool {
-        while text != nil {
-            if try nextTextKey() != nil { count += 1 }
+        while stream != nil {
+            if try nextKey() != nil { count += 1 }
             if try clock.isTimeUp(after: takeWork(), context) { return false }
         }
         return true
     }
 
     /// Nil at the end, and when the search has worked for a while without finding a key.
-    private func nextTextKey() throws(DocumentError) -> UnsafeRawBufferPointer? {
-        guard let text else { return nil }
-        switch try text.matches.next() {
-        case .key(let key) where text.upper?.withUnsafeBytes({ isBelow(key, $0) }) ?? true:
+    private func nextKey() throws(DocumentError) -> UnsafeRawBufferPointer? {
+        guard let stream else { return nil }
+        switch try stream.keys.next() {
+        case .key(let key) where stream.upper?.withUnsafeBytes({ isBelow(key, $0) }) ?? true:
             entryCount += 1
             return key
         case .working: work = Self.searchWork
-        case .key, .done: self.text = nil
+        case .key, .done: self.stream = nil
         }
         return nil
     }
@@ -133,8 +133,8 @@ final class KeyScan: DocumentSource, SourceDocuments {
         window.removeAll()
         windowStart = place
         let countMax: Int = min(BlockBatch.countMax, place < wantedCount ? wantedCount - place : .max)
-        guard text == nil else {
-            while window.count < countMax, !window.isFull, let key = try nextTextKey() { window.append(key, in: collectionID) }
+        guard stream == nil else {
+            while window.count < countMax, !window.isFull, let key = try nextKey() { window.append(key, in: collectionID) }
             return
         }
         let count: Int = min(keys.count - place, countMax)

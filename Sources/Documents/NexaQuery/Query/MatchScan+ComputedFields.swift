@@ -43,7 +43,7 @@ struct ComputedFieldPlan {
         for (field, name) in [(ComputedFields.id, "id"), (.revision, "_rev")] where fields.contains(field) {
             let path = Array(name.utf8)
             // Without an index the collection is scanned in any case.
-            let isIndexed = collection.indexes.contains { index in
+            let isIndexed = collection.secondaryIndexes.contains { index in
                 index.definition.keys.contains { $0.path.text == path } || index.filterBounds?.names(path) ?? false
             }
             var computedBounds = unbound

@@ -14,7 +14,7 @@ extension MatchScan {
     package func isShort() throws(DocumentError) -> Bool {
         // The time of the text matcher grows with the documents.
         guard filter.text == nil else { return false }
-        if case .textIndex = plan.access { return plan.estimate ?? .max <= Self.shortCountMax }
+        if case .keyIndex = plan.access { return plan.estimate ?? .max <= Self.shortCountMax }
         guard case .indexes = plan.access else { return false }
         let estimate = plan.estimate ?? 0
         if estimate <= Self.shortCountMax || (wantedCount <= Self.shortCountMax && (isOrdered || plan.presortedCount > 0)) {

@@ -59,7 +59,7 @@ package final class ValueFinder {
                 try isStored(field, value, spec, in: collection, at: snapshot.lsn),
                 try readEntries(of: value, in: index, at: snapshot.lsn), entries.count <= min(countMax, Self.countMax)
             else { return false }
-            index.noteUse(at: WallClock.system.microseconds())
+            index.header.noteUse(at: WallClock.system.microseconds())
         } catch {
             if error.isWouldBlock { return false }
             throw error
@@ -142,7 +142,7 @@ package final class ValueFinder {
     private func index(of field: UnsafeRawBufferPointer, _ collation: Collation, in collection: Collection, at lsn: LSN)
         throws(DocumentError) -> Index?
     {
-        for index in collection.indexes where index.usableFrom <= lsn {
+        for index in collection.secondaryIndexes where index.usableFrom <= lsn {
             let definition = index.definition
             if definition.keys.count == 1, definition.filter == nil, !definition.isGeospatial,
                 definition.collation.agrees(with: collation),

@@ -70,7 +70,9 @@ package final class StatisticsScan {
                 if !readsDocuments { try estimateCount() }
                 let sizes: TableSizes = engine.tableSizes
                 statistics[current].diskByteCount = try sizes.byteCount(under: collections[current].id)
-                statistics[current].indexDiskByteCount = try sizes.byteCount(ofIndexesOf: collections[current])
+                for index in collections[current].indexes {
+                    statistics[current].indexDiskByteCount += try index.byteCount(in: sizes)
+                }
             }
             current += 1
             if current < collections.count, try clock.look(context) { return .paused }

@@ -50,12 +50,3 @@ final class SegmentSearch {
         return status == NEXA_BM25_DONE
     }
 }
-
-/// The result of one bounded step of `TextRanking` or `TextMatches`.
-package enum TextStep {
-    /// The key of the next document; valid until the next call.
-    case key(UnsafeRawBufferPointer)
-    /// Some work was done, a few milliseconds at most. Check the clock and call again.
-    case working
-    case done
-}

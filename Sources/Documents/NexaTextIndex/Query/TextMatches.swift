@@ -26,7 +26,7 @@ package final class TextMatches {
         start = after
     }
 
-    package func next() throws(DocumentError) -> TextStep {
+    package func next() throws(DocumentError) -> KeyStep {
         guard isOpen else {
             if try plan.prepare(), let view: TextView = plan.view { try open(view) }
             return .working

@@ -50,7 +50,7 @@ package final class TextPlan {
         self.source = source
         self.query = query
         memory = MemoryReservation(context, for: "The text search")
-        cache = source.index.attachment { TextViewCache(source.store.engine, source.index) }!
+        cache = source.index.views(source.store.engine)
         switch try cache.start(source) {
         case .view(let view): try bind(to: view)
         case .builder(let builder): self.builder = builder
@@ -71,7 +71,7 @@ package final class TextPlan {
     }
 
     /// Counts the search, once it has begun to run.
-    func noteUse() { source.index.noteUse(at: source.store.clock.microseconds()) }
+    func noteUse() { source.index.header.noteUse(at: source.store.clock.microseconds()) }
 
     /// Reserves memory that lives as long as the plan.
     func reserve(_ count: Int) throws(DocumentError) {

@@ -46,7 +46,7 @@ package final class TextRanking {
     /// Whether the next candidate costs another search.
     package var isAtEndOfRound: Bool { returnedCount == roundCount }
 
-    package func next() throws(DocumentError) -> TextStep {
+    package func next() throws(DocumentError) -> KeyStep {
         guard let view: TextView = plan.view else {
             _ = try plan.prepare()
             return .working

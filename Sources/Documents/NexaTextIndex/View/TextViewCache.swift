@@ -6,7 +6,7 @@ import NexaSystem
 /// The latest views of one index on this node, and a log of the writes since. A search without an
 /// intervening write reuses a view and reads nothing; one after a few writes applies only those.
 ///
-/// The first search creates the cache, and `TextCacheUpkeep` removes it when searches stop.
+/// The first search creates the cache, and `TextCacheJob` removes it when searches stop.
 final class TextViewCache: Sendable {
     enum Start {
         case view(TextView)
@@ -93,39 +93,6 @@ final class TextViewCache: Sendable {
                 log.removeFirst(Self.logCountMax / 2)
             }
             log.append((lsn, max(lsn, log.last?.newest ?? 0), copy))
-        }
-    }
-}
-
-/// Bounds the memory that searches of text indexes leave behind. Confined to one thread.
-///
-/// The page cache has no replacement order. When it is nearly full it is emptied, at most once per
-/// `evictionNanoseconds`, and refills with what searches read now. Pages that do not fit are read
-/// through the block cache.
-package struct TextCacheUpkeep {
-    private static let evictionNanoseconds: UInt64 = 30_000_000_000
-    private static let unusedMicroseconds: Int64 = 300_000_000
-
-    private var evictedAt: UInt64 = 0
-    /// The indexes of the last run. A dropped one may live on in an idle thread's handle.
-    private var known: [TextIndex] = []
-
-    package init() {}
-
-    /// `now` is in `MonotonicClock`.
-    package mutating func run(_ store: DocumentStore, now: UInt64) {
-        let evicts: Bool =
-            store.textCache.byteCount > store.textCache.capacity / 8 * 7 && now &- evictedAt > Self.evictionNanoseconds
-        if evicts { evictedAt = now }
-        let time: Int64 = store.clock.microseconds()
-        for index: TextIndex in known where store.catalog.view.textIndex(id: index.id) == nil { index.removeAttachment() }
-        known = store.catalog.textIndexes().map(\.index)
-        for index: TextIndex in known {
-            if time - (index.uses.last ?? 0) > Self.unusedMicroseconds {
-                index.removeAttachment()
-            } else {
-                index.attachment { TextViewCache?.none }?.trim(evictsPages: evicts)
-            }
         }
     }
 }

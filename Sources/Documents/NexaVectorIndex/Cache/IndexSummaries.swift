@@ -72,8 +72,7 @@ final class IndexSummaries: Sendable {
         // Memory is freed when this copy is released, outside the lock.
         for (id, entry) in lock.withLock({ entries }) {
             let isKept: Bool =
-                (entry.isUsed || !dropsUnused) && !entry.collection.isDropped
-                && entry.collection.indexes.contains { $0 === entry.index }
+                (entry.isUsed || !dropsUnused) && entry.collection.has(entry.index)
             let isStale: Bool = entry.summary?.isStale ?? false
             lock.withLock {
                 if isStale { entries[id]?.summary = nil }

@@ -15,8 +15,7 @@ package final class VectorCache: Sendable {
 
         /// Whether new searches use these partitions.
         var isCurrent: Bool {
-            !collection.isDropped && found.index.current?.id == found.partitions.id
-                && collection.vectorIndexes.contains { $0 === found.index }
+            found.index.current?.id == found.partitions.id && collection.has(found.index)
         }
     }
 
@@ -53,7 +52,7 @@ package final class VectorCache: Sendable {
         }
     }
 
-    /// Runs one step of the background builds, always on the same thread. Returns true if there is
+    /// Runs one step of the background builds, on one thread at a time. Returns true if there is
     /// no work now.
     package func step() throws(DocumentError) -> Bool { try summaries.step() }
 

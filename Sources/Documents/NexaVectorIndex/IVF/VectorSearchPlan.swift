@@ -34,7 +34,7 @@ struct VectorSearchPlan {
         choice.index = .missing
         guard !source.isExact else { return }
         let reader: VectorReader = source.vectorReader
-        guard let index = collection.vectorIndexes.first(where: { $0.serves(reader, source.metric) }) else {
+        guard let index = collection.vectorIndex(where: { $0.serves(reader, source.metric) }) else {
             let onField: [VectorIndex] = collection.vectorIndexes.filter { $0.definition.path == reader.path }
             let fitting: VectorIndex? = onField.first { $0.definition.dimensions == reader.dimensions }
             unusable = fitting ?? onField.first
@@ -101,7 +101,7 @@ extension MatchScan {
         case .nothing: return 0
         case .keys(let count): return count
         case .collection: return nil
-        case .indexes, .textIndex: return plan.estimate ?? 1
+        case .indexes, .keyIndex: return plan.estimate ?? 1
         case .range(let lower, let upper):
             let space = collection.keySpace
             do throws(StorageError) {

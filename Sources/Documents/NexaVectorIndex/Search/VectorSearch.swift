@@ -25,7 +25,7 @@ package final class VectorSearch {
     package var unusableIndex: VectorIndex? { plan.unusable }
     /// Whether the field has any vector index, which then counts the invalid vectors.
     package var isFieldIndexed: Bool {
-        source.collection.vectorIndexes.contains { $0.definition.path == source.vectorReader.path }
+        source.collection.vectorIndex { $0.definition.path == source.vectorReader.path } != nil
     }
     /// Called at the end of an exact search that has skipped invalid vectors, with their number and
     /// the first id.
@@ -91,7 +91,7 @@ package final class VectorSearch {
         (plan, way) = try Self.begin(&tiers, source, targets, effort)
         self.tiers = tiers
         reason = plan.choice.reason
-        if reason == .index, spec.mayBlock || isShort { plan.found?.index.noteUse(at: WallClock.system.microseconds()) }
+        if reason == .index, spec.mayBlock || isShort { plan.found?.index.header.noteUse(at: WallClock.system.microseconds()) }
     }
 
     /// Plans the search of a tier.

@@ -5,49 +5,67 @@ import CSupport
 import NexaSystem
 import NexaTable
 
-/// One pass over one file. Confined to a thread.
-struct TableScrub {
-    /// A damaged part of the file, and bounds of the keys that it makes unreadable.
-    struct Finding {
-        var error: StorageError
-        var smallestKey: [UInt8]
-        var largestKey: [UInt8]
-    }
-
+/// One pass over one file, in steps. It continues after a damaged block, and does not keep a table
+/// that compaction has replaced. Confined to one thread at a time.
+package final class TableScrub {
     private static let chunkByteCount: UInt64 = 256 << 10
 
-    let path: String
-    let table: TableFile
-    /// The first error, with the key bounds of all damage.
-    private(set) var finding: Finding?
+    private let engine: Engine
+    private let path: String
+    private let table: TableFile
+    private let isDirect: Bool
+    private var file: (any ReadableFile)?
+    private var opened: (opening: TableOpening, index: TableIndex?)?
+    private var nextBlock = 0
+    /// The first error, with bounds of the keys that all damage makes unreadable.
+    private var finding: (error: StorageError, smallestKey: [UInt8], largestKey: [UInt8])?
+    /// Set by the last step.
+    package private(set) var error: StorageError?
 
-    init(path: String, table: TableFile) {
-        self.path = path
+    /// Nil if the store does not use the table. `isDirect` reads the device, not the page cache.
+    package init?(_ engine: Engine, table number: UInt64, isDirect: Bool) {
+        guard let table = engine.liveTable(number) else { return nil }
+        self.engine = engine
         self.table = table
+        self.isDirect = isDirect
+        path = engine.layout.tablePath(number)
     }
 
-    /// Continues after a damaged block. `proceeds` is called with the byte count of each read and ends the pass with false.
-    mutating func run(_ fileSystem: any FileSystem, isDirect: Bool, proceeds: (Int) -> Bool) {
+    deinit { file?.close() }
+
+    /// Returns the bytes that it has read. At the end it returns nil, and records any damage in
+    /// `Engine.damagedTables`.
+    package func step() -> Int? {
+        guard engine.liveTable(table.number) != nil else { return nil }
         do throws(StorageError) {
-            let file: any ReadableFile = try isDirect ? fileSystem.openDirect(path) : fileSystem.open(path, .read)
-            defer { file.close() }
-            let opening = try TableOpening(path: path, file: file, expecting: TableInfo(table))
-            let index = try opening.metadata().index
-            guard proceeds(Int(opening.fileByteCount - opening.footer.dataEnd)), let index else { return }
-            var first = 0
-            while first < index.count {
-                var end = first + 1
-                while end < index.count, index.handle(end).end - index.offset(first) <= Self.chunkByteCount { end += 1 }
-                guard proceeds(check(first..<end, of: index, in: opening)) else { return }
-                first = end
-            }
+            if let byteCount = try read() { return byteCount }
         } catch {
             note(error, (table.smallestKey, table.largestKey))
         }
+        guard let finding, engine.liveTable(table.number) != nil else { return nil }
+        engine.tableStore.damaged.note(finding.error, table: table.number, from: finding.smallestKey, through: finding.largestKey)
+        error = finding.error
+        return nil
+    }
+
+    private func read() throws(StorageError) -> Int? {
+        guard let (opening, index) = opened else {
+            let file = try isDirect ? engine.fileSystem.openDirect(path) : engine.fileSystem.open(path, .read)
+            self.file = file
+            let opening = try TableOpening(path: path, file: file, expecting: TableInfo(table))
+            opened = (opening, try opening.metadata().index)
+            return Int(opening.fileByteCount - opening.footer.dataEnd)
+        }
+        guard let index, nextBlock < index.count else { return nil }
+        let first = nextBlock
+        repeat {
+            nextBlock += 1
+        } while nextBlock < index.count && index.handle(nextBlock).end - index.offset(first) <= Self.chunkByteCount
+        return check(first..<nextBlock, of: index, in: opening)
     }
 
     /// Reads consecutive blocks at once and returns their byte count.
-    private mutating func check(_ blocks: Range<Int>, of index: TableIndex, in opening: TableOpening) -> Int {
+    private func check(_ blocks: Range<Int>, of index: TableIndex, in opening: TableOpening) -> Int {
         let start = index.offset(blocks.lowerBound)
         let buffer = UnsafeMutableRawBufferPointer.allocate(
             byteCount: Int(index.handle(blocks.upperBound - 1).end - start), alignment: 16)
@@ -73,8 +91,8 @@ struct TableScrub {
     }
 
     /// Blocks come in key order, so later damage only raises the upper bound.
-    private mutating func note(_ error: StorageError, _ keys: (lower: [UInt8], upper: [UInt8])) {
-        if finding == nil { finding = Finding(error: error, smallestKey: keys.lower, largestKey: keys.upper) }
+    private func note(_ error: StorageError, _ keys: (lower: [UInt8], upper: [UInt8])) {
+        if finding == nil { finding = (error, keys.lower, keys.upper) }
         finding!.largestKey = keys.upper
     }
 }
@@ -83,23 +101,15 @@ extension Engine {
     /// The numbers of the tables that the store uses now.
     package var tableNumbers: [UInt64] { views.load().view.version.allTables.map(\.file.number) }
 
-    /// Verifies the checksums of a table and records damage in `damagedTables`. Returns the first error; nil also for a table
-    /// that the store does not use (any more): the scrub does not keep a replaced table on disk.
-    ///
-    /// - Parameters:
-    ///   - isDirect: Reads the device, not the page cache.
-    ///   - proceeds: Called with the byte count of each read; false ends the verification.
+    /// Runs a whole `TableScrub` while `proceeds`, and returns its first error.
     @discardableResult
     package func scrub(table number: UInt64, isDirect: Bool, proceeds: (Int) -> Bool = { _ in true }) -> StorageError? {
-        guard let table = liveTable(number) else { return nil }
-        var scrub = TableScrub(path: layout.tablePath(number), table: table)
-        scrub.run(fileSystem, isDirect: isDirect) { proceeds($0) && liveTable(number) != nil }
-        guard let finding = scrub.finding, liveTable(number) != nil else { return nil }
-        tableStore.damaged.note(finding.error, table: number, from: finding.smallestKey, through: finding.largestKey)
-        return finding.error
+        let scrub = TableScrub(self, table: number, isDirect: isDirect)
+        while let byteCount = scrub?.step(), proceeds(byteCount) {}
+        return scrub?.error
     }
 
-    private func liveTable(_ number: UInt64) -> TableFile? {
+    fileprivate func liveTable(_ number: UInt64) -> TableFile? {
         views.load().view.version.levels.joined().first { $0.file.number == number }?.file
     }
 }

@@ -131,7 +131,7 @@ extension Engine {
 
     /// Everything up to `lsn` is in the memtables and on disk when this returns.
     private func waitUntilFlushable(_ lsn: LSN) throws(StorageError) {
-        while pipeline.ring.applied < lsn { sched_yield() }
+        _ = pipeline.ring.wait(for: lsn, until: .max)
         if pipeline.positions.durable < lsn { try log.syncAll() }
     }
 }

@@ -29,7 +29,7 @@ extension Engine {
                 pipeline.state.pointee.isFollowing = true
                 pipeline.gate.broadcast()
             }
-            while pipeline.ring.applied < pipeline.positions.reserved { sched_yield() }
+            _ = pipeline.ring.wait(for: pipeline.positions.reserved, until: .max)
             try log.syncAll()
             replicatedInput.chain = nil
         }

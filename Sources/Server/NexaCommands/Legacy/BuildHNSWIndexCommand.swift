@@ -4,13 +4,14 @@
 import NexaDocumentModel
 import NexaDocuments
 import NexaQuery
+import NexaVectorIndex
 import NexaWire
 
 extension Executor {
     func buildVectorIndex(_ call: inout Call, _ session: Session) throws(DocumentError) -> Outcome {
         let position = try readPosition(&call)
         guard let collection = try collection(session, create: false, missing: "Missing 'collection' field") else {
-            throw Self.noVectors(fields.requestedNames(session).collection)
+            throw VectorCount.noVectors(fields.requestedNames(session).collection)
         }
         let deadline = try fields.deadline(of: call, node)
         let filterBytes = VectorKeyScan.filter
@@ -21,35 +22,32 @@ extension Executor {
             spec.deadline = deadline
             return try worker.makeCount(collection, spec)
         }
-        return .work(LongWork(.vectorIndex(cursor, collection: collection)))
+        return .continuing(VectorCount(cursor: cursor, collection: collection))
     }
+}
 
-    private static let field = Array("vector".utf8)
+private struct VectorCount: LongOperation {
+    let cursor: QueryCursor
+    let collection: Collection
 
-    private static func vectorIndex(of collection: Collection) -> VectorIndex? {
-        collection.vectorIndexes.first { $0.definition.path.text == field }
-    }
-
-    func respondToBuildIndex(
-        _ cursor: QueryCursor, _ collection: Collection, _ call: Call, _ session: Session, _ output: OutputBytes
-    ) throws(DocumentError) {
-        guard cursor.matchedCount > 0 else { throw Self.noVectors(collection.name) }
-        let isIndexed = Self.vectorIndex(of: collection)?.current != nil
-        let mark = begin(.success, call, lsn: cursor.lsn, output)
-        MessagePackValue.map([
-            .init("status", "success"), .init("collection", .string(collection.name)),
-            .init("database", .string(collection.database)),
-            .init("num_vectors", .int(Int64(cursor.matchedCount))),
-            .init(
-                "message",
-                .string(
-                    "\(cursor.matchedCount) vectors are \(isIndexed ? "indexed" : "searched exactly; CREATE_INDEX makes an index")"
-                )),
-        ]).encode(into: output)
-        end(mark, session, output)
-    }
-
-    private static func noVectors(_ collection: String) -> DocumentError {
+    static func noVectors(_ collection: String) -> DocumentError {
         DocumentError(.badRequest, "No vectors found in collection '\(collection)'")
     }
+
+    func step(_ slice: inout OperationSlice) throws(DocumentError) -> OperationStep {
+        guard try cursor.next(into: slice.output, budget: slice.budget).outcome == .done else { return .paused }
+        guard cursor.matchedCount > 0 else { throw Self.noVectors(collection.name) }
+        let isIndexed = collection.vectorIndex { $0.definition.field == "vector" }?.current != nil
+        let message =
+            "\(cursor.matchedCount) vectors are \(isIndexed ? "indexed" : "searched exactly; CREATE_INDEX makes an index")"
+        let fields: [MessagePackValue.Entry] = [
+            .init("status", "success"), .init("collection", .string(collection.name)),
+            .init("database", .string(collection.database)),
+            .init("num_vectors", .int(Int64(cursor.matchedCount))), .init("message", .string(message)),
+        ]
+        return slice.respond(fields, at: cursor.lsn)
+    }
+
+    func report(to status: inout RunningOperation.Status) { cursor.report(to: &status, resultCount: cursor.matchedCount) }
+    func releaseIterators() { cursor.park() }
 }

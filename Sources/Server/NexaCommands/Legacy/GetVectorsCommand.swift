@@ -119,29 +119,30 @@ extension Executor {
         let database = fields.requestedDatabase(session)
         let position = try readPosition(&call)
         let collections = try node.store.catalog.view.collections(of: database, worker.context)
-        return .work(
-            LongWork(
-                .vectors(
-                    VectorKeyScan(
-                        database: database, collections: collections, atLeast: position,
-                        deadline: try fields.deadline(of: call, node)))
-            ))
+        let deadline = try fields.deadline(of: call, node)
+        return .continuing(VectorKeyScan(database: database, collections: collections, atLeast: position, deadline: deadline))
     }
+}
 
-    func respondWithVectors(_ scan: VectorKeyScan, _ call: Call, _ session: Session, _ output: OutputBytes) throws(DocumentError)
-    {
-        let mark = begin(.success, call, lsn: scan.lsn, output)
+extension VectorKeyScan: LongOperation {
+    func step(_ slice: inout OperationSlice) throws(DocumentError) -> OperationStep {
+        let (executor, output) = (slice.executor, slice.output)
+        guard try step(executor.worker, budget: slice.budget, limit: executor.node.limits.frameByteCountMax) == .done else {
+            return .paused
+        }
+        let mark = executor.begin(.success, slice.call, lsn: lsn, output)
         output.writeMapHeader(4)
         output.writeString("database")
-        output.writeString(scan.database)
+        output.writeString(database)
         output.writeString("status")
         output.writeString("success")
         output.writeString("total_vectors")
-        output.writeInt(scan.totalCount)
+        output.writeInt(totalCount)
         output.writeString("collections")
-        output.writeMapHeader(scan.entryCount)
-        output.append(scan.entries.bytes)
-        try checkSize(mark, output)
-        end(mark, session, output)
+        output.writeMapHeader(entryCount)
+        output.append(entries.bytes)
+        try executor.checkSize(mark, output)
+        executor.end(mark, slice.session, output)
+        return .responded(hold: lsn)
     }
 }

@@ -10,7 +10,7 @@ import NexaSystem
 import NexaWire
 
 /// A query whose documents end as TOON text.
-package final class ToonQuery {
+private final class ToonQuery: LongOperation {
     let collection: Collection
     let isExport: Bool
     private let cursor: QueryCursor
@@ -30,9 +30,8 @@ package final class ToonQuery {
         memory = MemoryReservation(cursor.context, for: "The TOON text")
     }
 
-    var lsn: LSN { cursor.lsn }
-
-    func step(budget: StepBudget, limit: Int) throws(DocumentError) -> StepOutcome {
+    func step(_ slice: inout OperationSlice) throws(DocumentError) -> OperationStep {
+        let (budget, limit) = (slice.budget, slice.executor.node.limits.frameByteCountMax)
         if !isCollected {
             let (count, outcome) = try cursor.next(into: page, budget: budget)
             documentCount += count
@@ -49,7 +48,10 @@ package final class ToonQuery {
             if MonotonicClock.nanoseconds() - start >= budget.nanoseconds { return .paused }
         }
         page.removeAll(keepingCapacity: false)
-        return .done
+        try slice.executor.respondWithToon(
+            text, count: documentCount, (collection.database, collection.name), isExport: isExport, lsn: cursor.lsn, slice.call,
+            slice.session, slice.output)
+        return .responded(hold: cursor.lsn)
     }
 
     /// The larger buffer counts twice: it is copied when it grows, and the text also into the response.
@@ -73,16 +75,10 @@ extension Executor {
             return .responded(hold: 0, commitCount: 0)
         }
         let cursor = try worker.makeQuery(collection, spec)
-        return .work(LongWork(.toon(ToonQuery(cursor, collection: collection, isExport: isExport))))
+        return .continuing(ToonQuery(cursor, collection: collection, isExport: isExport))
     }
 
-    func respondWithToon(_ query: ToonQuery, _ call: Call, _ session: Session, _ output: OutputBytes) throws(DocumentError) {
-        let names = (database: query.collection.database, collection: query.collection.name)
-        try respondWithToon(
-            query.text, count: query.documentCount, names, isExport: query.isExport, lsn: query.lsn, call, session, output)
-    }
-
-    private func respondWithToon(
+    fileprivate func respondWithToon(
         _ documents: borrowing ToonDocuments, count: Int, _ names: (database: String, collection: String), isExport: Bool,
         lsn: LSN, _ call: Call,
         _ session: Session, _ output: OutputBytes

@@ -1,6 +1,7 @@
 import NexaDocuments
 import NexaQuery
 import NexaStorage
+import NexaSystem
 
 /// The bytes on disk of the largest collections and indexes, as `/metrics` shows them.
 struct CatalogSizes: Sendable {
@@ -27,15 +28,7 @@ struct CatalogSizes: Sendable {
                 if let byteCount = try? sizes.byteCount(under: collection.id, mayBlock: mayBlock) {
                     collections.add("database=\"\(database)\",collection=\"\(collection.name)\"", byteCount: byteCount)
                 }
-                for index in collection.indexes {
-                    add(index.definition.name, try? sizes.byteCount(under: index.id, mayBlock: mayBlock))
-                }
-                for index in collection.vectorIndexes {
-                    add(index.definition.name, try? sizes.byteCount(of: index, mayBlock: mayBlock))
-                }
-                if let index = collection.textIndex {
-                    add(index.definition.name, try? sizes.byteCount(under: index.id, mayBlock: mayBlock))
-                }
+                for index in collection.indexes { add(index.name, try? index.byteCount(in: sizes, mayBlock: mayBlock)) }
             }
         }
         self.collections = collections.sorted

@@ -1,6 +1,7 @@
 /// What the HTTP gateway counts: requests by route, method and status, their time, connections, bytes. One lock a request; labels come from
 /// fixed lists.
 
+import NexaSystem
 import Synchronization
 
 package final class HTTPCounters: Sendable {

@@ -2,6 +2,7 @@ import Glibc
 import NexaDocumentModel
 import NexaSettings
 import NexaStorage
+import NexaSystem
 
 /// The health checks and resource limits in `/metrics`, for the rules in cluster/prometheus.
 extension NodeContext {

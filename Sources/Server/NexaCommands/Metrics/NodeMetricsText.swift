@@ -7,6 +7,7 @@ import NexaDocuments
 import NexaResources
 import NexaSettings
 import NexaStorage
+import NexaSystem
 import NexaTelemetry
 import NexaTransactions
 import NexaWire
@@ -29,8 +30,6 @@ extension NodeContext {
         writeOperations(&text)
         writeWork(&text)
         writeIndexes(&text)
-        writeVectorIndexes(&text)
-        writeTextIndexes(&text)
         if configuration.httpAddress != nil { http.write(&text) }
         tracer?.counters.write(&text)
         ReplicationReport(self)?.write(&text)

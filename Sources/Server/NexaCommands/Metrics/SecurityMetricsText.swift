@@ -1,5 +1,6 @@
 /// The metrics of certificates, and those that show when a transitional mode can end.
 
+import NexaSystem
 import NexaTLS
 
 extension NodeContext {

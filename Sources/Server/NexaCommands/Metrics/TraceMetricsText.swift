@@ -1,3 +1,4 @@
+import NexaSystem
 import NexaTelemetry
 
 extension TraceCounters {

@@ -1,4 +1,5 @@
 import NexaSettings
+import NexaSystem
 import NexaWire
 
 /// Scheduled backups and the WAL archive as this node last saw them, for STATUS and `/metrics`.

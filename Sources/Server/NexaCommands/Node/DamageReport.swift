@@ -33,11 +33,7 @@ package struct DamageReport: CustomStringConvertible {
         func isAffected(_ id: UInt32) -> Bool { bounds.contains { $0.lower <= id && id <= $0.upper } }
         affectsCatalog = isAffected(0)
         let all = catalog.databaseNames.flatMap { catalog.collections(of: $0) ?? [] }
-            .filter { collection in
-                isAffected(collection.id) || collection.indexes.contains { isAffected($0.id) }
-                    || collection.vectorIndexes.contains { $0.current.map { isAffected($0.id) } ?? false }
-                    || collection.textIndex.map { isAffected($0.id) } ?? false
-            }
+            .filter { $0.keySpaceIDs.contains(where: isAffected) }
         collections = all.filter { visibility.shows($0.database) }.map { "\($0.database).\($0.name)" }
         hiddenCount = all.count - collections.count
     }

@@ -39,10 +39,11 @@ package final class NodeContext: Sendable {
     package let replication: ReplicationService?
     /// Checkpoints that followers and backups fetch from this node.
     package let checkpoints: HeldCheckpoints
+    package let jobs: JobScheduler
     package let scrubber: Scrubber
-    package let space: SpaceKeeper
-    package let compactor: Compactor
-    package let indexes: IndexKeeper
+    let space: SpaceJob
+    let compactor: Compactor
+    package let indexes: IndexLauncher
     let indexAdvisor: IndexAdvisor
     package let limits: ConnectionLimits
     package let changes: ChangeFeed
@@ -96,10 +97,11 @@ package final class NodeContext: Sendable {
         self.replication = replication
         self.checkpoints = checkpoints
         scrubber = Scrubber(store, configuration, logger: logger)
-        space = SpaceKeeper(store, checkpoints: checkpoints, logger: logger)
+        space = SpaceJob(store, checkpoints: checkpoints, logger: logger)
         compactor = Compactor(store, space, running: running, logger: logger)
-        indexes = IndexKeeper(
-            store, replicationState: replicationState, logger: logger, running: running, workerCount: configuration.workerCount)
+        jobs = JobScheduler(store.memory, running: running, logger: logger)
+        let parallelism = HelperPool.parallelism(workerCount: configuration.workerCount)
+        indexes = IndexLauncher(JobHost(store, logger: logger, parallelism: parallelism) { replicationState.leads }, jobs)
         indexAdvisor = IndexAdvisor(logger: logger)
         transactions = TransactionManager(configuration)
         profiler = Profiler(configuration, tracer: tracer, logger: logger)
@@ -111,6 +113,18 @@ package final class NodeContext: Sendable {
         changes = ChangeFeed(store, replicationState: replicationState, isClustered: replication != nil, logger: logger)
         startedAt = .now()
         startedNanoseconds = MonotonicClock.nanoseconds()
+    }
+
+    package func startJobs() {
+        indexes.start()
+        jobs.add(space)
+    }
+
+    package func stopJobs() {
+        jobs.stop()
+        indexes.stop()
+        scrubber.report()
+        compactor.stop()
     }
 
     /// `single` on a standalone node.

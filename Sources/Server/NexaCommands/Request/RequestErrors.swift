@@ -4,10 +4,6 @@ import NexaDocumentModel
 import NexaWire
 
 extension DocumentError {
-    static func badField(_ field: RequestField, _ message: String) -> DocumentError {
-        DocumentError(.badRequest, message, details: [.init("field", .string("\(field.name)"))])
-    }
-
     static func badName(_ what: StaticString) -> DocumentError {
         DocumentError(
             .badRequest,

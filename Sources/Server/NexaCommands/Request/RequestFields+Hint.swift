@@ -14,10 +14,7 @@ extension RequestFields {
         // A dropped collection stands in for that of a retry, which is answered from its `op_id`.
         guard let bytes = try text(.hint), !collection.isDropped else { return }
         let name = String(decoding: bytes, as: UTF8.self)
-        let exists =
-            name == IndexDefinition.noIndexName || collection.indexes.contains { $0.definition.name == name }
-            || collection.vectorIndexes.contains { $0.definition.name == name } || collection.textIndex?.definition.name == name
-        guard exists else {
+        guard name == IndexDefinition.noIndexName || collection.index(named: name) != nil else {
             throw DocumentError.badField(
                 .hint, "The index '\(printable(name, characterCountMax: 100))' that 'hint' names does not exist")
         }

@@ -1,3 +1,4 @@
+import NexaDocuments
 import NexaSystem
 import NexaWire
 
@@ -30,4 +31,9 @@ extension Executor {
         end(mark, session, output)
         return .responded(hold: reply.hold, commitCount: reply.commitCount)
     }
+}
+
+extension Collection {
+    /// The first fields of most responses.
+    var nameFields: [MessagePackValue.Entry] { [.init("database", .string(database)), .init("collection", .string(name))] }
 }

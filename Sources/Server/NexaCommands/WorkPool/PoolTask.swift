@@ -76,7 +76,7 @@ package final class PoolTask: @unchecked Sendable {
     /// Its `txn`, if the event loop has parsed it; otherwise `mayBeInTransaction`.
     package var transactionNumber: UInt64?
     package var mayBeInTransaction: Bool = false
-    /// The transaction in which `work` runs.
+    /// The transaction in which `work` runs, or ran before it was restarted.
     private var transaction: OpenTransaction?
     /// `Engine.pinGeneration` at the first turn, or at the last `releasePins`.
     private var pinGeneration: UInt64?
@@ -99,33 +99,24 @@ package final class PoolTask: @unchecked Sendable {
     package var upcomingCount: Int = 0
     /// The number of chunks that the client still accepts.
     package var credit: Int
-    /// The task is in the pool or on its way back.
-    package var isOffloaded = true
-    /// A pool thread may be using it. Unlike `isOffloaded`, false until it is submitted.
-    package var isInPool: Bool = false
-    /// Whether it waits for something other than a thread (`RequestWait`).
-    package var isParked = false
-    /// It is in the accountant's queue.
-    package var isWaitingForMemory = false
-    /// It waits for one of its claims: to be submitted, or to deliver the output of a turn.
-    package var bufferWait: (kind: BufferBudget.Kind, turn: Turn?)?
-    /// Ends either wait at the deadline.
+    package var state = TaskState.ready
+    /// Ends a wait for memory or a buffer at the deadline.
     package var memoryTimer: Scheduled<Void>?
-    /// Its next turn spools the stream instead of making a chunk.
-    package var spools = false
-    /// It has not been spooled yet.
-    package var isSpoolable = true
-    /// Whether it waits for its connection to have space for its response.
-    package var isQueued = false
+    package var spooling = Spooling.notYet
     /// A chunk came back: it counts as a stream until it ends.
     package var isStream = false
-    /// Whether its first chunk waits for other nodes (`concern`). An error may replace that chunk,
-    /// so the next is produced only afterwards.
-    package var isHeldForOthers = false
     /// Since when the stream waits for credit, in milliseconds of the loop's clock.
     package var waitsSince: UInt64?
     /// When its last chunk came back, on the same clock.
     package var chunkAt: UInt64 = 0
+
+    /// A stream is spooled at most once.
+    package enum Spooling {
+        case notYet
+        /// Its next turn spools it instead of making a chunk.
+        case due
+        case done
+    }
 
     /// Why the next slice is the last.
     private enum Ending: UInt8 {
@@ -227,7 +218,7 @@ package final class PoolTask: @unchecked Sendable {
         let turn = run(executor, othersWait: othersWait)
         operation?.update { status in
             status.state = turn.state
-            work?.report(to: &status)
+            work?.operation.report(to: &status)
         }
         measure(turn, executor, start: start, diskStart: diskStart)
         if case .finished = turn { work = nil }
@@ -247,15 +238,17 @@ package final class PoolTask: @unchecked Sendable {
     }
 
     private func run(_ executor: Executor, othersWait: () -> Bool) -> Turn {
-        var call = Call(type: type, requestID: requestID, wantsToken: wantsToken, isSlowed: false, floor: floor, wait: wait)
+        let call = Call(type: type, requestID: requestID, wantsToken: wantsToken, isSlowed: false, floor: floor, wait: wait)
+        /// Made by the first step, after `begin` may have changed the session.
+        var slice: OperationSlice?
         while true {
             let frameStart = output.byteCount
             do throws(DocumentError) {
                 let revoked = try revocation(executor)
                 if let error = endingError ?? revoked {
-                    guard case .responded(let hold, let count)? = work?.cancelled(executor, call, session, output) else {
-                        throw error
-                    }
+                    guard let operation = work?.operation, operation.hasPartialResult,
+                        case .responded(let hold, let count) = operation.respondToCancellation(slice ?? makeSlice(executor, call))
+                    else { throw error }
                     return .finished(hold: hold, commitCount: count)
                 }
                 guard let work else {
@@ -263,33 +256,34 @@ package final class PoolTask: @unchecked Sendable {
                     if let turn = begin(executor) { return turn }
                     continue
                 }
-                switch try step(work, executor, &call) {
+                if slice == nil { slice = makeSlice(executor, call) }
+                switch try step(work, &slice!) {
                 case .paused:
                     // Flow control and the gate hold up each slice of a long write anew.
                     (wait.isDelayed, wait.gateDeadline) = (false, 0)
-                    (call.wait.isDelayed, call.wait.gateDeadline) = (false, 0)
+                    (slice!.call.wait.isDelayed, slice!.call.wait.gateDeadline) = (false, 0)
                     try context.settle()
                     if othersWait() { return .again }
                     // A request that runs alone keeps its iterator for some 300 ms.
                     sliceCount += 1
                     if sliceCount % 64 == 0 { releasePins(executor) }
-                    operation?.update { work.report(to: &$0) }
+                    operation?.update { work.operation.report(to: &$0) }
                 case .chunk:
                     try context.settle()
                     context.mode = .committed
-                    return spools ? .spooled : .chunk
+                    return spooling == .due ? .spooled : .chunk
                 case .responded(let hold, let commitCount): return .finished(hold: hold, commitCount: commitCount)
                 }
             } catch {
                 output.truncate(to: frameStart)
-                if error.code == .cancelled, work?.respondsToCancellation == true { continue }
-                if error.isWouldBlock, let turn = suspend(call.requestWait) { return turn }
+                if error.code == .cancelled, work?.operation.hasPartialResult == true { continue }
+                if error.isWouldBlock, let turn = suspend(slice?.call.requestWait) { return turn }
                 // Earlier writes of this request, or the state that an error reveals, may not be
                 // durable yet, so the response waits for the WAL.
                 let hold = work != nil && type.isWrite ? executor.engine.appliedLSN : 0
                 if hold > 0 { concern = nil }
                 abortTransaction(error)
-                executor.fail(work?.fail(with: error) ?? error, session, requestID: requestID, into: output)
+                executor.fail(work?.operation.fail(with: error) ?? error, session, requestID: requestID, into: output)
                 return .finished(hold: hold, commitCount: hold > 0 ? 1 : 0)
             }
         }
@@ -317,17 +311,25 @@ package final class PoolTask: @unchecked Sendable {
         let generation: UInt64 = executor.engine.pinGeneration
         guard generation != pinGeneration else { return }
         pinGeneration = generation
-        work?.releaseIterator()
+        work?.releaseIterators()
         executor.releaseViews()
     }
 
-    private func step(_ work: LongWork, _ executor: Executor, _ call: inout Call) throws(DocumentError) -> LongWork.Step {
-        func step() throws(DocumentError) -> LongWork.Step {
-            spools ? try spool(work) : try work.step(executor, &call, session, streamID: streamID, output)
+    private func makeSlice(_ executor: Executor, _ call: Call) -> OperationSlice {
+        OperationSlice(executor: executor, call: call, session: session, output: output, streamID: streamID)
+    }
+
+    private var rows: RowStream? { work?.operation as? RowStream }
+
+    private func step(_ work: LongWork, _ slice: inout OperationSlice) throws(DocumentError) -> OperationStep {
+        func step() throws(DocumentError) -> OperationStep {
+            guard spooling == .due else { return try work.step(&slice) }
+            return try rows?.spool() == false ? .paused : .chunk
         }
         guard let transaction else { return try step() }
-        call.wantsToken = false
-        let result: LongWork.Step = try executor.run(in: transaction, type, step)
+        slice.call.wantsToken = false
+        let executor = slice.executor
+        let result = try executor.run(in: transaction, type, step)
         if case .responded = result { return .responded(hold: 0) }
         return result
     }
@@ -340,11 +342,6 @@ package final class PoolTask: @unchecked Sendable {
         if type == .commit, let transactionNumber { table[transactionNumber] = nil }
     }
 
-    private func spool(_ work: LongWork) throws(DocumentError) -> LongWork.Step {
-        guard try work.spool() else { return .paused }
-        return .chunk
-    }
-
     /// Returns what a request that threw `wouldBlock` waits for, or nil.
     private func suspend(_ wait: RequestWait?) -> Turn? {
         if let wait { return .waiting(wait) }
@@ -352,7 +349,7 @@ package final class PoolTask: @unchecked Sendable {
         guard context.mustWait else { return nil }
         // A read restarts, so that it pins nothing while it waits. A change by filter keeps its
         // progress.
-        if !type.isWrite || work?.isRestartedWrite == true { work = nil }
+        if !type.isWrite || work?.operation.isRestartable == true { work = nil }
         output.removeAll(keepingCapacity: false)
         return .waitingForMemory
     }
@@ -386,7 +383,7 @@ package final class PoolTask: @unchecked Sendable {
         case .responded(let hold, let commitCount): return .finished(hold: hold, commitCount: commitCount)
         case .work(let work):
             (self.work, context.defersCostlyPatterns) = (work, false)
-            transaction = executor.statementTransaction.take()
+            transaction = work.transaction
             return nil
         case .wait(let wait): return .waiting(wait)
         case .offload: if let turn = suspend(nil) { return turn }
@@ -408,7 +405,7 @@ package final class PoolTask: @unchecked Sendable {
     /// The error of a request whose deadline has passed while it waited for memory; nil: it has
     /// progress to report instead.
     package var memoryTimeout: DocumentError? {
-        guard work?.respondsToCancellation != true else { return nil }
+        guard work?.operation.hasPartialResult != true else { return nil }
         let limit = context.accountant.policy.capacity
         return DocumentError(
             type.isWrite ? .overloaded : .timeout,
@@ -419,14 +416,14 @@ package final class PoolTask: @unchecked Sendable {
     /// A task that is not in the pool holds no flushed memtable either.
     package func releasePins(_ engine: Engine) {
         let generation: UInt64 = engine.pinGeneration
-        if generation != pinGeneration { work?.releaseIterator() }
+        if generation != pinGeneration { work?.releaseIterators() }
         pinGeneration = generation
     }
 
     /// The stream waits for its client.
     package func park() {
         output.removeAll(keepingCapacity: false)
-        work?.park()
+        rows?.park()
         context.finish()
     }
 

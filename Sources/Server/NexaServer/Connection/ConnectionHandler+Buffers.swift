@@ -89,7 +89,7 @@ extension ConnectionHandler {
             return false
         }
         return machine.offloadedByteCount - claimedOffloadedByteCount > Self.unclaimedByteCountMax
-            || tasks.contains { $0.bufferWait?.kind == .input }
+            || tasks.contains { $0.state.bufferWait?.kind == .input }
     }
 
     /// The rest of a large frame can be received directly into `inbound`.
@@ -130,8 +130,7 @@ extension ConnectionHandler {
     func awaitBuffer(_ task: PoolTask, _ byteCount: Int, for kind: BufferBudget.Kind, thenDeliver turn: PoolTask.Turn? = nil) {
         let claim = awaitBuffer(byteCount, for: kind)
         if kind == .input { task.inputClaim = claim } else { task.outputClaim = claim }
-        task.bufferWait = (kind, turn)
-        task.isOffloaded = true
+        task.state.move(to: .waitingForBuffer(kind, turn))
         poolCount += 1
         task.operation?.update { $0.state = .waitingForMemory }
         task.resumeClock()
@@ -139,17 +138,17 @@ extension ConnectionHandler {
         guard deadline != .max, !task.type.isWrite else { return }
         let left = Int64(clamping: deadline &- min(deadline, MonotonicClock.nanoseconds()))
         task.memoryTimer = loop.eventLoop.scheduleTask(in: .nanoseconds(left)) { [weak task] in
-            if task?.bufferWait != nil { bound.value.resume() }
+            if task?.state.bufferWait != nil { bound.value.resume() }
         }
     }
 
     func resumeBufferWaiters() {
-        for task in tasks where task.bufferWait != nil { resumeAfterBufferWait(task) }
+        for task in tasks where task.state.bufferWait != nil { resumeAfterBufferWait(task) }
     }
 
     /// Continues the task if its claim is granted, or if it has to end.
     private func resumeAfterBufferWait(_ task: PoolTask) {
-        guard let (kind, turn) = task.bufferWait else { return }
+        guard let (kind, turn) = task.state.bufferWait else { return }
         let isGranted = (kind == .input ? task.inputClaim : task.outputClaim)?.isPending != true
         let isLate = !task.type.isWrite && MonotonicClock.nanoseconds() >= task.context.deadline
         guard isGranted || isLate || task.isEnding else { return }
@@ -174,8 +173,7 @@ extension ConnectionHandler {
     }
 
     func endBufferWait(_ task: PoolTask) {
-        task.bufferWait = nil
-        task.isOffloaded = false
+        task.state.move(to: .ready)
         poolCount -= 1
         task.memoryTimer.take()?.cancel()
     }

@@ -184,7 +184,7 @@ extension ConnectionHandler {
     private func takesEvents(_ subscription: ChangeSubscription) -> Bool {
         // A write in the pool may have committed already. Its client gets the response before the
         // event.
-        if tasks.contains(where: { $0.isOffloaded && $0.type.isWrite }) { return false }
+        if tasks.contains(where: { $0.state.mayHaveResult && $0.type.isWrite }) { return false }
         return canSend && machine.responses.byteCount < Self.outputByteCountMax && mayStandHere(subscription)
     }
 

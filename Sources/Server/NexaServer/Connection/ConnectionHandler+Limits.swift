@@ -25,13 +25,14 @@ extension ConnectionHandler {
 
     /// The task has ended, or its connection has closed.
     func retire(_ task: PoolTask) {
-        if task.isWaitingForMemory { endMemoryWait(task) }
+        if task.state == .waitingForMemory { endMemoryWait(task) }
         releaseUnusedClaim(of: task)
-        if let wait = task.bufferWait {
+        if let wait = task.state.bufferWait {
             endBufferWait(task)
             (wait.kind == .input ? task.inputClaim : task.outputClaim)?.release()
         }
         if let operation = task.operation { loop.node.running.remove(operation) }
+        if task.state != .inPool { task.state.move(to: .ended) }
     }
 
     private func kill(_ id: UInt64) {
@@ -45,7 +46,7 @@ extension ConnectionHandler {
     func cancel(_ task: PoolTask, isKill: Bool = false) {
         task.cancel(isKill: isKill)
         loop.pools[task.lane].expedite(task.ticket)
-        if task.bufferWait != nil { resumeSoon() }
+        if task.state.bufferWait != nil { resumeSoon() }
     }
 
     // MARK: Work memory
@@ -55,7 +56,7 @@ extension ConnectionHandler {
     func awaitMemory(_ task: PoolTask) {
         if loop.node.isDraining { task.stop() }
         if task.isEnding { return submit(task) }
-        task.isWaitingForMemory = true
+        task.state.move(to: .waitingForMemory)
         poolCount += 1
         let home = TaskHome(handler: self, loop: loop)
         // A cancelled timer keeps its closure until the deadline, and must not keep the task's
@@ -73,7 +74,7 @@ extension ConnectionHandler {
 
     /// Called when the memory is granted, the deadline passes or the request is cancelled.
     func resumeAfterMemoryWait(_ task: PoolTask) {
-        guard task.isWaitingForMemory else { return }
+        guard task.state == .waitingForMemory else { return }
         endMemoryWait(task)
         guard !task.isEnding, MonotonicClock.nanoseconds() >= task.context.deadline, let error = task.memoryTimeout else {
             return submit(task)
@@ -84,7 +85,7 @@ extension ConnectionHandler {
     }
 
     private func endMemoryWait(_ task: PoolTask) {
-        task.isWaitingForMemory = false
+        task.state.move(to: .ready)
         poolCount -= 1
         task.memoryTimer.take()?.cancel()
         task.context.endWait()
@@ -94,11 +95,11 @@ extension ConnectionHandler {
     /// read moves to a temporary file.
     func spoolIdleStreams(_ now: UInt64) {
         guard !tasks.isEmpty, loop.node.store.memory.isContended else { return }
-        for task in tasks where task.isStream && !task.isOffloaded && !task.isHeldForOthers && !task.isEnding {
-            guard now > task.chunkAt, task.isSpoolable, task.context.memoryByteCount > Self.unspooledByteCountMax else {
+        for task in tasks where task.isStream && task.state == .ready && !task.isEnding {
+            guard now > task.chunkAt, task.spooling == .notYet, task.context.memoryByteCount > Self.unspooledByteCountMax else {
                 continue
             }
-            (task.spools, task.isSpoolable) = (true, false)
+            task.spooling = .due
             submit(task)
         }
     }

@@ -69,7 +69,7 @@ extension ConnectionHandler {
             task.stop()
             return submit(task)
         }
-        task.isParked = true
+        task.state.move(to: .parked)
         task.parkedAt = MonotonicClock.nanoseconds()
         if case .indexBuilt = wait.event {
             task.meter.beginWait(for: .indexBuild)
@@ -91,13 +91,13 @@ extension ConnectionHandler {
                 home.eventLoop.execute {
                     // A request that was cancelled meanwhile is not parked any more, and may be in
                     // the pool.
-                    guard task.isParked else { return }
+                    guard task.state == .parked else { return }
                     task.wait.index = index ?? .max
                     home.handler.value.unpark(task)
                 }
             }
         case .indexBuilt(let id):
-            let isRegistered = loop.node.indexes.tellWhenBuilt(id, deadline: wait.deadline) {
+            let isRegistered = loop.node.indexes.notifyWhenBuilt(id, deadline: wait.deadline) {
                 home.eventLoop.execute { home.handler.value.unpark(task) }
             }
             if !isRegistered { end(task, DocumentError(.overloaded, "Too many requests are waiting for indexes")) }
@@ -115,8 +115,8 @@ extension ConnectionHandler {
 
     /// Re-executes a parked request after its event, timeout or cancellation.
     func unpark(_ task: PoolTask) {
-        guard machine.phase != .closed, task.isParked else { return }
-        task.isParked = false
+        guard machine.phase != .closed, task.state == .parked else { return }
+        task.state.move(to: .ready)
         task.meter.endWait()
         if task.type == .begin, task.wait.claimOwner != nil {
             endClaimWait(task)
@@ -128,7 +128,7 @@ extension ConnectionHandler {
 
     /// Ends all parked requests at shutdown.
     func endParked() {
-        for task in tasks where task.isParked || task.isWaitingForMemory { task.stop() }
+        for task in tasks where task.state == .parked || task.state == .waitingForMemory { task.stop() }
         pumpStreams()
     }
 
@@ -144,16 +144,12 @@ extension ConnectionHandler {
     /// Submits the task once the connection has space for its response. Writes do not wait, since
     /// their responses are small.
     private func submitInTurn(_ task: PoolTask) {
-        task.isQueued = !task.type.isWrite && !task.isEnding && !hasRoomForReads
-        if !task.isQueued { submit(task) }
+        if task.type.isWrite || task.isEnding || hasRoomForReads { submit(task) } else { task.state.move(to: .queued) }
     }
 
     func submit(_ task: PoolTask) {
-        guard task.isEnding || !waitsForItsTransaction(task) else {
-            task.isQueued = true
-            return
-        }
-        task.isOffloaded = true
+        guard task.isEnding || !waitsForItsTransaction(task) else { return task.state.move(to: .queued) }
+        task.state.move(to: .inPool)
         task.meter.endWait()
         if task.submittedAt == 0 { task.submittedAt = MonotonicClock.nanoseconds() }
         task.operation?.update { $0.state = .queued }
@@ -162,9 +158,9 @@ extension ConnectionHandler {
         if !Self.run(
             task, in: loop.pools[task.lane], for: task.lane.isPoint ? nil : task.lane == .work ? share : writeShare, home: home)
         {
+            task.state.move(to: .ready)
             return end(task, DocumentError(.overloaded, "Too many scans and searches are queued"))
         }
-        task.isInPool = true
         poolCount += 1
     }
 
@@ -194,7 +190,7 @@ extension ConnectionHandler {
     }
 
     private func returned(_ task: PoolTask, _ turn: PoolTask.Turn, _ admission: PoolTask.Admission) {
-        (task.isOffloaded, task.isInPool) = (false, false)
+        task.state.move(to: .ready)
         poolCount -= 1
         guard machine.phase != .closed else {
             if task.isStream { streamEnded() }
@@ -223,7 +219,7 @@ extension ConnectionHandler {
             task.leaveLane()
             submit(task)
         case .spooled:
-            task.spools = false
+            task.spooling = .done
             task.park()
             task.meter.beginWait(for: .client)
         case .again:
@@ -249,7 +245,7 @@ extension ConnectionHandler {
             task.meter.beginWait(for: .client)
             let concernCount = machine.responses.concernCount
             enqueue(task, hold: 0, commitCount: 0, isLast: false)
-            task.isHeldForOthers = machine.responses.concernCount > concernCount
+            if machine.responses.concernCount > concernCount { task.state.move(to: .heldForOthers) }
             if task.credit <= 0 {
                 task.park()
                 task.waitsSince = loop.now
@@ -313,17 +309,17 @@ extension ConnectionHandler {
     func pumpStreams() {
         guard !tasks.isEmpty, machine.phase != .closed else { return }
         for task in tasks {
-            if task.isParked, task.isEnding {
+            if task.state == .parked, task.isEnding {
                 loop.unpark(task)
                 unpark(task)
-            } else if task.isWaitingForMemory, task.isEnding {
+            } else if task.state == .waitingForMemory, task.isEnding {
                 resumeAfterMemoryWait(task)
-            } else if task.isQueued, task.isEnding || (hasRoomForReads && !awaitsClaim(task)) {
-                task.isQueued = false
+            } else if task.state == .queued, task.isEnding || (hasRoomForReads && !awaitsClaim(task)) {
+                task.state.move(to: .ready)
                 submit(task)
             }
         }
-        for task in tasks where task.isStream && !task.isOffloaded && !task.isHeldForOthers {
+        for task in tasks where task.isStream && task.state == .ready {
             if task.credit <= 0 && !machine.takesCredit { task.cancel() }
             let canSend = task.credit > 0 && machine.responses.byteCount <= machine.limits.outputByteCountMax
             if canSend || task.isEnding { submit(task) }
@@ -333,8 +329,8 @@ extension ConnectionHandler {
     /// Called when the concern of a stream's first chunk is settled. If it is met, the stream
     /// continues. Otherwise an ERROR has replaced the chunk, and the stream ends.
     func streamSettled(requestID: UInt32?, isMet: Bool) {
-        guard let task = tasks.first(where: { $0.isHeldForOthers && $0.requestID == requestID }) else { return }
-        task.isHeldForOthers = false
+        guard let task = tasks.first(where: { $0.state == .heldForOthers && $0.requestID == requestID }) else { return }
+        task.state.move(to: .ready)
         guard !isMet else { return }
         recordLatency(since: task.arrival)
         observe(task, error: .staleRead)
@@ -343,7 +339,7 @@ extension ConnectionHandler {
 
     /// Ends the streams whose first chunk was dropped when the WAL failed.
     func endHeldStreams() {
-        for task in tasks where task.isHeldForOthers { end(task) }
+        for task in tasks where task.state == .heldForOthers { end(task) }
     }
 
     /// Ends streams that have had no credit for too long, because each pins a snapshot.
@@ -351,7 +347,7 @@ extension ConnectionHandler {
         let limit = machine.limits.streamMilliseconds
         guard limit > 0, !tasks.isEmpty else { return }
         var hasExpired = false
-        for task in tasks where task.isStream && !task.isOffloaded {
+        for task in tasks where task.isStream && !task.state.mayHaveResult {
             guard let since = task.waitsSince, now &- since > limit else { continue }
             task.expire()
             hasExpired = true

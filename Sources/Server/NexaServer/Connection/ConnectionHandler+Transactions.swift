@@ -37,7 +37,9 @@ extension ConnectionHandler {
         let (home, claims): (TaskHome, Claims) = (TaskHome(handler: self, loop: loop), loop.node.transactions.claims)
         claims.wait(request, on: home.eventLoop) { [weak task] in
             home.eventLoop.execute { [task] in
-                guard let task, task.isParked, home.handler.value.awaitsClaim(task) else { return claims.release(request.owner) }
+                guard let task, task.state == .parked, home.handler.value.awaitsClaim(task) else {
+                    return claims.release(request.owner)
+                }
                 home.handler.value.unpark(task)
             }
         }

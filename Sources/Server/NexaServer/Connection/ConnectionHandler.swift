@@ -171,10 +171,10 @@ final class ConnectionHandler {
         if machine.responses.isHeld { observeAbandoned(.cancelled) }
         machine.close()
         for task in tasks {
-            if !task.isInPool { observe(task, error: .cancelled) }
+            if task.state != .inPool { observe(task, error: .cancelled) }
             cancel(task)
             retire(task)
-            guard task.isStream, !task.isOffloaded else { continue }
+            guard task.isStream, task.state == .ended else { continue }
             streamEnded()
             _ = loop.pools.work.submit { _ in task.discard() }
         }
@@ -319,7 +319,7 @@ final class ConnectionHandler {
         session.transactions?.expire(at: MonotonicClock.nanoseconds())
         expireClaimWaits()
         spoolIdleStreams(now)
-        for task in tasks where !task.isOffloaded { task.releasePins(loop.node.engine) }
+        for task in tasks where !task.state.mayHaveResult { task.releasePins(loop.node.engine) }
         // A connection with subscriptions sends no requests but is not idle.
         if !subscriptions.isEmpty { machine.clock.served(at: now) }
         machine.clock.received(inbound?.readableBytes ?? 0, at: now)

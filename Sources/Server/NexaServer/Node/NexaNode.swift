@@ -13,6 +13,7 @@ import NexaCluster
 import NexaCommands
 import NexaDocumentModel
 import NexaDocuments
+import NexaIndexes
 import NexaReplication
 import NexaResources
 import NexaSettings
@@ -67,14 +68,14 @@ package final class NexaNode: Sendable {
     package static func start(
         _ configuration: ServerConfiguration, logger: Logger, fileSystem: any FileSystem = PosixFileSystem(),
         policy: LogSyncPolicy = LogSyncPolicy(), balance: BalancePolicy = BalancePolicy(),
-        counters: ReplicationCounters = ReplicationCounters()
+        counters: ReplicationCounters = ReplicationCounters(), accessMethods: (Engine) -> IndexAccessMethods = { .builtIn($0) }
     ) async throws -> NexaNode {
         try configuration.validate()
         let tls = try configuration.tlsFiles.map { files throws(TLSFailure) in
             try ServerTLS(files, allowsPlaintext: configuration.tlsMode == .allow)
         }
         tls?.warnOfExpiry(logger)
-        let context = try openStore(configuration, tls, logger, fileSystem, counters)
+        let context = try openStore(configuration, tls, logger, fileSystem, counters, accessMethods)
         do {
             try configuration.checkExposure(asksForLogIn: context.authenticator.isRequired)
         } catch {
@@ -129,8 +130,7 @@ package final class NexaNode: Sendable {
             if let tls {
                 group.next().scheduleRepeatedTask(initialDelay: .hours(6), delay: .hours(6)) { _ in tls.warnOfExpiry(logger) }
             }
-            context.indexes.start()
-            context.space.start()
+            context.startJobs()
             return NexaNode(
                 context: context, group: group, pools: pools, loops: loops, sockets: sockets, listener: listener, admin: admin,
                 observer: observer, slots: slots)
@@ -148,7 +148,7 @@ package final class NexaNode: Sendable {
 
     private static func openStore(
         _ configuration: ServerConfiguration, _ tls: ServerTLS?, _ logger: Logger, _ fileSystem: any FileSystem,
-        _ counters: ReplicationCounters
+        _ counters: ReplicationCounters, _ accessMethods: (Engine) -> IndexAccessMethods
     ) throws -> NodeContext {
         let start = MonotonicClock.nanoseconds()
         logger.info("opening data", metadata: ["data_dir": "\(configuration.dataDirectory)"])
@@ -177,7 +177,8 @@ package final class NexaNode: Sendable {
             let firstID: UInt32 = getenv("NEXA_TEST_FIRST_ID").flatMap { UInt32(String(cString: $0)) } ?? 1
             let replicationState = ReplicationState(isClustered: configuration.replicates)
             let store = try DocumentStore(
-                engine: engine, clock: configuration.replicates ? replicationState.clock.wallClock : .system,
+                engine: engine, accessMethods: accessMethods(engine),
+                clock: configuration.replicates ? replicationState.clock.wallClock : .system,
                 idempotency: configuration.idempotencyOptions, firstID: firstID,
                 grants: GrantPolicy(memoryByteCount: options.memoryByteCount, threadCount: workerCount(configuration)),
                 temporaryByteCountMax: configuration.temporaryByteCountMax.value, optimizations: configuration.optimizations)
@@ -273,9 +274,7 @@ package final class NexaNode: Sendable {
         await backups.withLock { $0.take() }?.stop(deadline: deadline)
         await admin?.close()
         await context.replication?.stop()
-        context.indexes.stop()
-        context.space.stop()
-        context.compactor.stop()
+        context.stopJobs()
         pools.stop()
         context.checkpoints.removeAll()
         context.authenticator.stop()

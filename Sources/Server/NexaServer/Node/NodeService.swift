@@ -90,7 +90,7 @@ package struct NodeService: Sendable {
         } catch {
             throw DamageReport.explaining(error, configuration)
         }
-        node.context.scrubber.start()
+        node.context.scrubber.start(on: node.context.jobs)
         do {
             try node.startBackups(startBackups)
             return (node, try await openGateway(node))

@@ -346,7 +346,7 @@ package struct ServerConfiguration: Equatable, Sendable {
     @Configured(.limit("request-timeout", "timeout for one scan or search", \.requestLimit))
     package var requestLimit: TimeLimit = .seconds(30)
     @Configured(.limit("slow-query-threshold", "log requests that take at least this long", \.slowQueryThreshold))
-    package var slowQueryThreshold = TimeLimit(milliseconds: 100)
+    package var slowQueryThreshold: TimeLimit = TimeLimit(milliseconds: 100)
     @Configured(.flag("slow-query-values", "include keys and filter values in the slow-query log", \.logsQueryValues))
     package var logsQueryValues: Bool = false
     @Configured(.limit("stream-timeout", "timeout for a stream that waits for client credit", \.streamLimit))

@@ -3,6 +3,7 @@ import Glibc
 import NexaBackup
 import NexaBlockingClient
 import NexaDocuments
+import NexaIndexes
 import NexaStorage
 import NexaSystem
 import NexaWire
@@ -108,7 +109,7 @@ struct BackupDrill: ParsableCommand {
         let engine: Engine = try Engine.open(
             directory: directory, fileSystem: PosixFileSystem(), options: .documents(memoryByteCount: 64 << 20))
         defer { try? engine.close() }
-        let walk = ContentWalk(engine, at: engine.makeSnapshot())
+        let walk = ContentWalk(engine, .builtIn(engine), at: engine.makeSnapshot())
         var parts: [ContentWalk.Part] = []
         while !walk.isDone {
             if signals.isRaised { throw .closed }

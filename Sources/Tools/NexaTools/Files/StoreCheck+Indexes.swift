@@ -1,8 +1,7 @@
 import NexaDocuments
+import NexaIndexes
 import NexaStorage
 import NexaSystem
-import NexaTextIndex
-import NexaVectorIndex
 
 extension StoreCheck {
     /// Compares the entries of all indexes with the documents and adds errors to the report. Returns the number of indexes. For
@@ -13,31 +12,16 @@ extension StoreCheck {
             let engine = try Engine.open(
                 directory: layout.directory, fileSystem: ScratchFileSystem(over: fileSystem), options: options)
             defer { try? engine.close() }
-            let store = try DocumentStore(engine: engine)
+            let store = try DocumentStore(engine: engine, accessMethods: .builtIn(engine))
             let view = store.catalog.view
             var count = 0
             for database in view.databaseNames {
                 for collection in view.collections(of: database) ?? [] {
                     for index in collection.indexes where index.state == .ready {
                         count += 1
-                        guard let problem = try IndexCheck.run(engine, collection, index).problem else { continue }
+                        guard let problem = try index.verify(store, collection) else { continue }
                         report.damage.append(
-                            "index \(index.definition.name) of \(database).\(collection.name): \(problem); drop and recreate it"
-                        )
-                    }
-                    if let index = collection.textIndex, index.state == .ready {
-                        count += 1
-                        if let problem = try TextIndexCheck.problem(store, collection, index) {
-                            report.damage.append(
-                                "text index \(index.definition.name) of \(database).\(collection.name): \(problem); drop and recreate it"
-                            )
-                        }
-                    }
-                    for index in collection.vectorIndexes {
-                        count += 1
-                        guard let problem = try VectorIndexCheck.run(engine, collection, index)?.problem else { continue }
-                        report.damage.append(
-                            "vector index \(index.definition.name) of \(database).\(collection.name): \(problem); drop and recreate it"
+                            "\(index.traits.noun) \(index.name) of \(database).\(collection.name): \(problem); drop and recreate it"
                         )
                     }
                 }

@@ -2,6 +2,8 @@ import ArgumentParser
 import NexaBlockingClient
 import NexaDocumentModel
 import NexaDocuments
+import NexaTextIndex
+import NexaVectorIndex
 import NexaWire
 
 /// An index that is created after all documents are imported: `email`, or several fields, `a,-b`.

@@ -3,6 +3,7 @@ import NexaAccess
 import NexaBlockingClient
 import NexaDocumentModel
 import NexaDocuments
+import NexaIndexes
 
 /// `nexadb user`: manages the user accounts of a node.
 struct UserCommand: ParsableCommand {
@@ -38,7 +39,9 @@ struct UserPlace: ParsableArguments {
     func change(_ change: AccountChange) throws -> AccountChange.Outcome {
         guard let dataDir else { return try ToolExit.answering { try change.send(to: node) } }
         do {
-            return try StoppedNode.changeAccounts(in: dataDir) { catalog throws(DocumentError) in try change.apply(to: catalog) }
+            return try StoppedNode.changeAccounts(in: dataDir, IndexAccessMethods.builtIn) { catalog throws(DocumentError) in
+                try change.apply(to: catalog)
+            }
         } catch {
             Console.complain("\(error)")
             throw ToolExit.failed

@@ -44,7 +44,8 @@ struct OperationCommands {
         }
         guard let kill = operation.kill else {
             throw DocumentError(
-                .badRequest, "Operation \(id) (\(operation.kind)) is a background job: drop its index (DROP_INDEX) to stop it",
+                .badRequest,
+                "Operation \(id) (\(operation.kind)) is a background job, which cannot be killed; DROP_INDEX stops a build",
                 details: [.init("field", "operation")])
         }
         kill()
@@ -120,7 +121,7 @@ extension QueryPlan {
             case .keys: "key lookup"
             case .range: "key range scan"
             case .collection: "collection scan"
-            case .textIndex(let name): "text index " + name
+            case .keyIndex(let kind, let name): "\(kind) \(name)"
             case .indexes(let uses): (uses.count == 1 ? "index " : "indexes ") + uses.map(\.name).joined(separator: ", ")
             }
         return order == .memory ? path + ", sort" : path

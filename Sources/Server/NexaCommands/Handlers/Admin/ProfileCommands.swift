@@ -60,7 +60,7 @@ extension Collection {
     /// `advice`, unless the collection has that index, possibly still being built.
     func unlessIndexed(_ advice: IndexAdvice?) -> IndexAdvice? {
         guard let advice else { return nil }
-        let isIndexed: Bool = indexes.contains { index in
+        let isIndexed: Bool = secondaryIndexes.contains { index in
             let keys: [IndexAdvice.Key] = index.definition.keys.map {
                 IndexAdvice.Key(String(decoding: $0.path.text, as: UTF8.self), isDescending: $0.isDescending)
             }

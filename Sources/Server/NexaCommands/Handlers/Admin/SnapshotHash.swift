@@ -7,17 +7,17 @@ import NexaWire
 
 /// SNAPSHOT_HASH for `nexadb backup drill`: the hash of each key space at the visible LSN. It has
 /// no time limit, and holds a snapshot until it ends.
-package final class SnapshotHash {
+final class SnapshotHash: LongOperation {
     private let walk: ContentWalk
     private var hashes: [MessagePackValue] = []
 
-    init(_ engine: Engine) { walk = ContentWalk(engine, at: engine.makeSnapshot()) }
+    init(_ store: DocumentStore) {
+        walk = ContentWalk(store.engine, store.catalog.accessMethods, at: store.engine.makeSnapshot())
+    }
 
-    var entryCount: Int { Int(walk.entryCount) }
+    func report(to status: inout RunningOperation.Status) { status.examinedCount = Int(walk.entryCount) }
 
-    func step(_ executor: Executor, _ call: Call, _ session: Session, _ output: OutputBytes) throws(DocumentError)
-        -> LongWork.Step
-    {
+    func step(_ slice: inout OperationSlice) throws(DocumentError) -> OperationStep {
         do throws(StorageError) {
             for part in try walk.step(entryCountMax: 8_192, byteCountMax: 2 << 20) {
                 hashes.append([.uint(UInt64(part.id)), .string(part.hash.description)])
@@ -26,11 +26,8 @@ package final class SnapshotHash {
             throw DocumentError(error)
         }
         guard walk.isDone else { return .paused }
-        let epoch: Epoch = EpochHistory(executor.engine.epochHistory)?.epoch(at: walk.lsn) ?? 0
-        let mark: FrameMark = executor.begin(.success, call, lsn: walk.lsn, output)
-        let response: MessagePackValue = ["lsn": .uint(walk.lsn), "epoch": .uint(epoch), "hashes": .array(hashes)]
-        response.encode(into: output)
-        executor.end(mark, session, output)
-        return .responded(hold: walk.lsn)
+        let epoch = EpochHistory(slice.executor.engine.epochHistory)?.epoch(at: walk.lsn) ?? 0
+        return slice.respond(
+            [.init("lsn", .uint(walk.lsn)), .init("epoch", .uint(epoch)), .init("hashes", .array(hashes))], at: walk.lsn)
     }
 }

@@ -6,9 +6,6 @@ import NexaQuery
 import NexaWire
 
 extension Executor {
-    /// The collections that the statistics of a database list.
-    private static let largestCountMax: Int = 100
-
     func collectionStatistics(_ call: inout Call, _ payload: Bytes, _ session: Session) throws(DocumentError) -> Outcome {
         if fields.has(.getDatabaseStats), try fields.flag(.getDatabaseStats) == true {
             return try databaseStatistics(&call, payload, session)
@@ -20,7 +17,7 @@ extension Executor {
         }
         let scan = worker.makeStatistics([collection], atLeast: position, deadline: try fields.deadline(of: call, node))
         scan.readsDocuments = try wantsScan(payload)
-        return .work(LongWork(.statistics(scan, database: database, collection: collection)))
+        return .continuing(Statistics(scan: scan, database: database, collection: collection))
     }
 
     func databaseStatistics(_ call: inout Call, _ payload: Bytes, _ session: Session) throws(DocumentError) -> Outcome {
@@ -32,7 +29,7 @@ extension Executor {
         }
         let scan = worker.makeStatistics(collections, atLeast: position, deadline: try fields.deadline(of: call, node))
         scan.readsDocuments = try wantsScan(payload)
-        return .work(LongWork(.statistics(scan, database: database, collection: nil)))
+        return .continuing(Statistics(scan: scan, database: database, collection: nil))
     }
 
     private func wantsScan(_ payload: Bytes) throws(DocumentError) -> Bool {
@@ -46,11 +43,22 @@ extension Executor {
         }
         return wantsScan
     }
+}
 
-    func respondToStatistics(
-        _ scan: StatisticsScan, _ database: String, _ collection: Collection?, _ call: Call, _ session: Session,
-        _ output: OutputBytes
-    ) {
+private struct Statistics: LongOperation {
+    /// The collections that the statistics of a database list.
+    private static let largestCountMax = 100
+
+    let scan: StatisticsScan
+    let database: String
+    let collection: Collection?
+
+    func report(to status: inout RunningOperation.Status) {
+        status.examinedCount = scan.statistics.reduce(0) { $0 + $1.documentCount }
+    }
+
+    func step(_ slice: inout OperationSlice) throws(DocumentError) -> OperationStep {
+        guard try scan.step(budget: slice.budget) == .done else { return .paused }
         var total = CollectionStatistics()
         var largest: Largest<Int> = Largest(countMax: Self.largestCountMax)
         for (place, one) in scan.statistics.enumerated() {
@@ -77,9 +85,7 @@ extension Executor {
             }
             entries.append(.init("largest_collections", .array(listed)))
         }
-        let mark: FrameMark = begin(.success, call, lsn: scan.lsn, output)
-        MessagePackValue.map(entries).encode(into: output)
-        end(mark, session, output)
+        return slice.respond(entries, at: scan.lsn)
     }
 }
 

@@ -23,12 +23,12 @@ extension Executor {
                 return .responded(hold: change.lsn, commitCount: change.commitCount)
             }
             if !mayBlock { throw .wouldBlock }
-            return .work(LongWork(.change(change)))
+            return .continuing(change)
         }
         // Checked before a collection is made for it.
         let nothing = try worker.makeFilterChange(.dropped(database: "", name: ""), spec)
         if spec.options.upserts, let collection = try collection(session, create: true, missing: missing) {
-            return .work(LongWork(.change(try worker.makeFilterChange(collection, spec))))
+            return .continuing(try worker.makeFilterChange(collection, spec))
         }
         respond(nothing, nil, isDone: true, call, session, output)
         return .responded(hold: engine.appliedLSN, commitCount: 0)
@@ -104,28 +104,18 @@ extension Executor {
 
     // MARK: Steps
 
-    /// Runs one slice. Once documents have been processed, an interruption such as a shutdown is
-    /// not an error: the response reports the progress.
-    func step(
-        _ change: FilterChange, _ budget: StepBudget, _ call: inout Call, _ session: Session, _ output: OutputBytes
-    ) throws(DocumentError) -> LongWork.Step {
+    /// Runs one slice of a long write, which has to pass the gate again.
+    func admitting(_ call: inout Call, _ slice: () throws(DocumentError) -> Bool) throws(DocumentError) -> Bool {
         do throws(DocumentError) {
             if replicationState.isClosed { try admitter.admitWrite(&call) }
-            guard try change.step(worker, budget: budget) else {
-                guard node.isDraining, change.mayEnd else { return .paused }
-                return end(change, call, session, output)
-            }
+            return try slice()
         } catch {
-            let error = error.code == .readOnly ? admitter.refusedAsReadOnly(error, &call) : error
-            guard !error.isWouldBlock, change.endsWell(with: error) else { throw error }
+            throw error.code == .readOnly ? admitter.refusedAsReadOnly(error, &call) : error
         }
-        return end(change, call, session, output)
     }
 
     /// Responds for a change that has completed or was interrupted.
-    func end(
-        _ change: FilterChange, _ call: Call, _ session: Session, _ output: OutputBytes
-    ) -> LongWork.Step {
+    fileprivate func end(_ change: FilterChange, _ call: Call, _ session: Session, _ output: OutputBytes) -> OperationStep {
         if worker.context.isKilled, !change.progress.isDone {
             // Clients continue after `done: false`; only an error stops their loop.
             fail(killed(change.progress, call.type), session, requestID: call.requestID, into: output)
@@ -183,4 +173,34 @@ extension Executor {
         }
         end(mark, session, output)
     }
+}
+
+/// Once documents have been processed, an interruption such as a shutdown is not an error: the
+/// response reports the progress.
+extension FilterChange: LongOperation {
+    var hasPartialResult: Bool { mayEnd }
+
+    func step(_ slice: inout OperationSlice) throws(DocumentError) -> OperationStep {
+        let (executor, budget) = (slice.executor, slice.budget)
+        do throws(DocumentError) {
+            let isDone = try executor.admitting(&slice.call) { () throws(DocumentError) in
+                try step(executor.worker, budget: budget)
+            }
+            guard isDone || (executor.node.isDraining && mayEnd) else { return .paused }
+        } catch {
+            guard !error.isWouldBlock, endsWell(with: error) else { throw error }
+        }
+        return respondToCancellation(slice)
+    }
+
+    func respondToCancellation(_ slice: OperationSlice) -> OperationStep {
+        slice.executor.end(self, slice.call, slice.session, slice.output)
+    }
+
+    func report(to status: inout RunningOperation.Status) {
+        (status.resultCount, status.neededCount) = (progress.modifiedCount, progress.matchedCount)
+        if let scan { (status.plan, status.examinedCount, status.entryCount) = scan }
+    }
+
+    func releaseIterators() { park() }
 }

@@ -40,13 +40,12 @@ extension Executor {
         if isTimedByChunk(mode) { spec.deadline = nil }
         let batchSize = try fields.batchSize()
         let found = try openInput(of: &spec, session, missing: "Missing 'collection' or 'pipeline' field")
-        if !mayBlock, mode == .always || found?.indexes.isEmpty != false { throw .wouldBlock }
+        if !mayBlock, mode == .always || found?.secondaryIndexes.isEmpty != false { throw .wouldBlock }
         let names = fields.requestedNames(session)
         allowHelpers()
         let cursor = try worker.makeAggregation(found, spec)
         // For a collection that does not exist, the response still has the names from the request.
         let collection = found ?? .dropped(database: names.database, name: names.collection)
-        let work = LongWork(.query(cursor, mode, batchSize: batchSize, collection: collection))
-        return try start(timed(work, mode), cursor, &call, session, output)
+        return try start(makeStream(cursor, mode, batchSize: batchSize, of: collection), cursor, call, session, output)
     }
 }

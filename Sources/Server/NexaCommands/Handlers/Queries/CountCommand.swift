@@ -21,11 +21,11 @@ extension Executor {
             respondToCount(count, at: lsn, collection, call, session, output)
             return .responded(hold: lsn, commitCount: 0)
         }
-        if !mayBlock, countsAll || collection.indexes.isEmpty { throw .wouldBlock }
+        if !mayBlock, countsAll || collection.secondaryIndexes.isEmpty { throw .wouldBlock }
         spec.mayBlock = mayBlock
         let cursor = try worker.makeCount(collection, spec)
-        return try start(
-            LongWork(.count(cursor, collection: collection), cursor, spec, collection), cursor, &call, session, output)
+        let counting = Counting(cursor: cursor, collection: collection, advice: ScanAdvice(cursor, spec, collection))
+        return try start(counting, cursor, call, session, output)
     }
 
     /// Whether the COUNT has no filter, projection or sort.
@@ -35,7 +35,7 @@ extension Executor {
         return filter.count == 1
     }
 
-    func respondToCount(
+    fileprivate func respondToCount(
         _ count: Int, at lsn: LSN, _ collection: Collection, _ call: Call, _ session: Session, _ output: OutputBytes
     ) {
         let mark = begin(.success, call, lsn: lsn, output)
@@ -44,4 +44,21 @@ extension Executor {
         output.writeInt(count)
         end(mark, session, output)
     }
+}
+
+private struct Counting: LongOperation {
+    let cursor: QueryCursor
+    let collection: Collection
+    let advice: ScanAdvice
+
+    func step(_ slice: inout OperationSlice) throws(DocumentError) -> OperationStep {
+        // A count appends no rows.
+        guard try cursor.next(into: slice.output, budget: slice.budget).outcome == .done else { return .paused }
+        advice.log(found: cursor.matchedCount, slice.executor.node)
+        slice.executor.respondToCount(cursor.matchedCount, at: cursor.lsn, collection, slice.call, slice.session, slice.output)
+        return .responded(hold: cursor.lsn)
+    }
+
+    func report(to status: inout RunningOperation.Status) { cursor.report(to: &status, resultCount: cursor.matchedCount) }
+    func releaseIterators() { cursor.park() }
 }

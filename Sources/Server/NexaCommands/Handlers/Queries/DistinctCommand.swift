@@ -23,22 +23,35 @@ extension Executor {
         guard let collection = try collection(session, create: false, missing: "Missing 'collection' or 'field' field") else {
             return try respondEmpty(spec.filter, call, session, output)
         }
-        if !mayBlock, collection.indexes.isEmpty { throw .wouldBlock }
+        if !mayBlock, collection.secondaryIndexes.isEmpty { throw .wouldBlock }
         spec.mayBlock = mayBlock
         let query = try worker.makeDistinct(collection, spec)
-        return try start(LongWork(.distinct(query, collection: collection)), query, &call, session, output)
+        return try start(Distinct(query: query, collection: collection), query, call, session, output)
     }
+}
 
-    func respondToDistinct(
-        _ query: DistinctQuery, _ collection: Collection, _ call: Call, _ session: Session, _ output: OutputBytes
-    ) throws(DocumentError) {
-        let mark = begin(.success, call, lsn: query.lsn, output)
-        session.writer.beginMap(fieldCount: 2, collection.names, output)
+private struct Distinct: LongOperation {
+    let query: DistinctQuery
+    let collection: Collection
+
+    func step(_ slice: inout OperationSlice) throws(DocumentError) -> OperationStep {
+        guard try query.step(budget: slice.budget) == .done else { return .paused }
+        let (executor, output) = (slice.executor, slice.output)
+        let mark = executor.begin(.success, slice.call, lsn: query.lsn, output)
+        slice.session.writer.beginMap(fieldCount: 2, collection.names, output)
         output.writeString("values")
         try query.appendValues(to: output)
         output.writeString("count")
         output.writeInt(query.valueCount)
-        try checkSize(mark, output)
-        end(mark, session, output)
+        try executor.checkSize(mark, output)
+        executor.end(mark, slice.session, output)
+        return .responded(hold: query.lsn)
     }
+
+    func report(to status: inout RunningOperation.Status) {
+        (status.examinedCount, status.entryCount, status.neededCount) = (query.scannedCount, query.entryCount, query.matchedCount)
+        (status.resultCount, status.plan) = (query.valueCount, query.plan)
+    }
+
+    func releaseIterators() { query.park() }
 }

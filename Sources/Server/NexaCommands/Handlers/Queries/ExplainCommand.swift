@@ -26,7 +26,8 @@ extension Executor {
         let collection: Collection = try existingCollection(session)
         let cursor = try worker.makeQuery(collection, spec)
         let advice: IndexAdvice? = collection.unlessIndexed(NormalizedQuery(queryParts)?.advice)
-        return .work(LongWork(.explain(cursor, collection: collection, begin: MonotonicClock.nanoseconds(), advice)))
+        return .continuing(
+            Explaining(cursor: cursor, collection: collection, begin: MonotonicClock.nanoseconds(), advice: advice))
     }
 
     private func explainPipeline(_ call: inout Call, _ payload: Bytes, _ session: Session) throws(DocumentError) -> Outcome {
@@ -43,20 +44,28 @@ extension Executor {
             parts.pipeline = $0
             return collection.unlessIndexed(NormalizedQuery(parts)?.advice)
         }
-        return .work(LongWork(.explain(cursor, collection: collection, begin: begin, advice)))
+        return .continuing(Explaining(cursor: cursor, collection: collection, begin: begin, advice: advice))
     }
+}
 
-    func respondToExplain(
-        _ cursor: any ExplainedCursor, _ collection: Collection, begin: UInt64, _ advice: IndexAdvice?, _ call: Call,
-        _ session: Session, _ output: OutputBytes
-    ) {
+private struct Explaining: LongOperation {
+    let cursor: any ExplainedCursor
+    let collection: Collection
+    /// In `MonotonicClock`.
+    let begin: UInt64
+    let advice: IndexAdvice?
+    let discarded = OutputBytes(capacity: 4 << 10)
+
+    func report(to status: inout RunningOperation.Status) { cursor.report(to: &status, resultCount: cursor.filteredCount) }
+    func releaseIterators() { cursor.park() }
+
+    func step(_ slice: inout OperationSlice) throws(DocumentError) -> OperationStep {
+        defer { discarded.removeAll() }
+        guard try cursor.next(into: discarded, budget: slice.budget).outcome == .done else { return .paused }
         let microseconds = (MonotonicClock.nanoseconds() &- begin) / 1000
-        let mark = self.begin(.success, call, lsn: cursor.lsn, output)
         let plan = cursor.searchPlan
         let access = plan?.entries ?? [.init("access", "search"), .init("filter", false), .init("sort", "none")]
         var entries: [MessagePackValue.Entry] = [
-            .init("database", .string(collection.database)),
-            .init("collection", .string(collection.name)),
             .init("plan", .map(access + cursor.collation.entries)),
             .init("documents_examined", .int(Int64(cursor.scannedCount))),
             .init("documents_matched", .int(Int64(cursor.filteredCount))),
@@ -66,12 +75,11 @@ extension Executor {
         let wouldHelp: Bool = IndexAdvice.wouldHelp(examined: cursor.scannedCount, needed: cursor.neededCount)
         entries.append(.init("suggested_index", wouldHelp ? advice?.encoded ?? .null : .null))
         switch plan?.access {
-        case .indexes, .textIndex: entries.append(.init("keys_examined", .int(Int64(cursor.entryCount))))
+        case .indexes, .keyIndex: entries.append(.init("keys_examined", .int(Int64(cursor.entryCount))))
         default: if cursor.entryCount > 0 { entries.append(.init("keys_examined", .int(Int64(cursor.entryCount)))) }
         }
         if let pipeline = cursor as? Aggregation { entries.append(.init("stages", .array(pipeline.explainedStages))) }
-        MessagePackValue.map(entries).encode(into: output)
-        end(mark, session, output)
+        return slice.respond(collection.nameFields + entries, at: cursor.lsn)
     }
 }
 
@@ -118,7 +126,7 @@ extension QueryPlan {
         case .range(let lower, let upper):
             return [.init("access", "key range")] + bound(lower, "from", "after") + bound(upper, "below", "through")
         case .collection: return [.init("access", "collection")]
-        case .textIndex(let name): return [.init("access", "text index"), .init("index", .string(name))]
+        case .keyIndex(let kind, let name): return [.init("access", .string(kind)), .init("index", .string(name))]
         case .indexes(let uses):
             if uses.count == 1 { return [.init("access", "index")] + entries(uses[0]) }
             return [.init("access", "indexes"), .init("indexes", .array(uses.map { .map(entries($0)) }))]

@@ -17,27 +17,31 @@ extension Executor {
         let found = try openInput(of: &spec, session, missing: "Missing 'collection' field")
         let work: Materialization = try Materialization(worker, found, spec, writeOptions(call, session))
         if work.isReplacing { try replicationState.requireCurrentFormats(for: "$out") }
-        return .work(LongWork(.materialize(work)))
+        return .continuing(work)
+    }
+}
+
+extension Materialization: LongOperation {
+    var isRestartable: Bool { !hasBegun }
+
+    func step(_ slice: inout OperationSlice) throws(DocumentError) -> OperationStep {
+        let (executor, budget) = (slice.executor, slice.budget)
+        guard try executor.admitting(&slice.call, { () throws(DocumentError) in try step(executor.worker, budget: budget) })
+        else {
+            return .paused
+        }
+        let fields: [MessagePackValue.Entry] = [
+            .init("database", .string(target.database)), .init("collection", .string(target.collection)),
+            .init("count", .int(Int64(count))),
+        ]
+        _ = slice.respond(fields, at: lsn)
+        return .responded(hold: lsn, commitCount: 1)
     }
 
-    func step(
-        _ work: Materialization, _ budget: StepBudget, _ call: inout Call, _ session: Session, _ output: OutputBytes
-    ) throws(DocumentError) -> LongWork.Step {
-        do throws(DocumentError) {
-            if replicationState.isClosed { try admitter.admitWrite(&call) }
-            guard try work.step(worker, budget: budget) else { return .paused }
-        } catch {
-            throw error.code == .readOnly ? admitter.refusedAsReadOnly(error, &call) : error
-        }
-        let mark = begin(.success, call, lsn: work.lsn, output)
-        output.writeMapHeader(3)
-        for (name, value) in [("database", work.target.database), ("collection", work.target.collection)] {
-            output.writeString(name)
-            output.writeString(value)
-        }
-        output.writeString("count")
-        output.writeInt(work.count)
-        end(mark, session, output)
-        return .responded(hold: work.lsn, commitCount: 1)
+    func report(to status: inout RunningOperation.Status) {
+        (status.examinedCount, status.resultCount, status.neededCount) = (rows.scannedCount, count, rows.neededCount)
+        if status.plan == nil { status.plan = rows.searchPlan }
     }
+
+    func releaseIterators() { rows.park() }
 }

@@ -1,5 +1,5 @@
-/// QUERY. A short index lookup completes on the event loop; anything else becomes `LongWork` in the
-/// work pool.
+/// QUERY. A short index lookup completes on the event loop; anything else becomes a `RowStream` in
+/// the work pool.
 
 import NexaDocumentModel
 import NexaDocuments
@@ -19,7 +19,7 @@ extension Executor {
         }
         // Without an index the query is a full scan. With one it may cost less than the hop to the
         // pool.
-        if !mayBlock && (mode == .always || collection.indexes.isEmpty) { throw .wouldBlock }
+        if !mayBlock && (mode == .always || collection.secondaryIndexes.isEmpty) { throw .wouldBlock }
         spec.mayBlock = mayBlock
         if mode != .always, worker.transaction == nil, worker.store.optimizations.contains(.valueLookup),
             let outcome = try find(spec, mode == .never ? .max : batchSize, collection, call, session, output)
@@ -27,18 +27,19 @@ extension Executor {
             return outcome
         }
         let cursor = try worker.makeQuery(collection, spec)
-        let work = LongWork(.query(cursor, mode, batchSize: batchSize, collection: collection), cursor, spec, collection)
-        return try start(timed(work, mode), cursor, nanoseconds: Self.queryTrialNanoseconds, &call, session, output)
+        let rows = makeStream(cursor, mode, batchSize: batchSize, of: collection)
+        rows.advice = ScanAdvice(cursor, spec, collection)
+        return try start(rows, cursor, nanoseconds: Self.queryTrialNanoseconds, call, session, output)
     }
 
     /// A stream without `timeout_ms` runs at its client's pace: `request-timeout` applies to each
     /// chunk.
     func isTimedByChunk(_ mode: StreamMode) -> Bool { mode != .never && fields.raw(.timeoutMilliseconds) == nil }
 
-    func timed(_ work: LongWork, _ mode: StreamMode) -> LongWork {
-        let limit = node.requestLimit
-        if mayBlock, isTimedByChunk(mode), !limit.isOff { work.flushNanoseconds = UInt64(limit.milliseconds) * 1_000_000 / 4 }
-        return work
+    func makeStream(_ cursor: any RowCursor, _ mode: StreamMode, batchSize: Int, of collection: Collection) -> RowStream {
+        let (rows, limit) = (RowStream(cursor, mode, batchSize: batchSize, of: collection, worker.context), node.requestLimit)
+        if mayBlock, isTimedByChunk(mode), !limit.isOff { rows.flushNanoseconds = UInt64(limit.milliseconds) * 1_000_000 / 4 }
+        return rows
     }
 
     /// The fast path for an equality match on an indexed field with few results. Nil: it needs a

@@ -42,3 +42,10 @@ extension Aggregation: RowCursor {
     package var isPage: Bool { false }
     package var nextPage: [UInt8]? { nil }
 }
+
+extension RowCursor {
+    func report(to status: inout RunningOperation.Status, resultCount: Int) {
+        (status.examinedCount, status.entryCount, status.neededCount) = (scannedCount, entryCount, neededCount)
+        (status.resultCount, status.plan) = (resultCount, searchPlan)
+    }
+}

@@ -32,7 +32,7 @@ final class SpooledCursor: RowCursor {
     func fill() throws(DocumentError) -> Bool {
         guard let source else { return true }
         let budget = StepBudget(
-            documentCountMax: batchSize, byteCountMax: LongWork.chunkByteCount, nanoseconds: LongWork.sliceNanoseconds)
+            documentCountMax: batchSize, byteCountMax: RowStream.chunkByteCount, nanoseconds: LongWork.sliceNanoseconds)
         var isDone = false
         try spool.append { chunk throws(DocumentError) in
             let (count, outcome) = try source.next(into: chunk, budget: budget)

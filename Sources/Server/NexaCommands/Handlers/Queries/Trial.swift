@@ -20,16 +20,16 @@ extension Executor {
     /// Returns the work in the pool. An event loop completes it in one or two slices of
     /// `nanoseconds`, or throws `wouldBlock`.
     func start(
-        _ work: LongWork, _ read: some TriedRead, nanoseconds: UInt64 = spareTrialNanoseconds, _ call: inout Call,
+        _ operation: any LongOperation, _ read: some TriedRead, nanoseconds: UInt64 = spareTrialNanoseconds, _ call: Call,
         _ session: Session, _ output: OutputBytes
     ) throws(DocumentError) -> Outcome {
+        let work = LongWork(operation)
         if mayBlock { return .work(work) }
         guard try read.triedScan?.isShort() == true else { throw .wouldBlock }
-        var step = try work.step(self, &call, session, streamID: 0, output, trial: nanoseconds)
+        var slice = OperationSlice(executor: self, call: call, session: session, output: output, nanoseconds: nanoseconds)
+        var step = try work.step(&slice)
         // The pool would start from the beginning.
-        if step == .paused, read.triedScan!.isHalfDone {
-            step = try work.step(self, &call, session, streamID: 0, output, trial: nanoseconds)
-        }
+        if step == .paused, read.triedScan!.isHalfDone { step = try work.step(&slice) }
         guard case .responded(let lsn, _) = step else { throw .wouldBlock }
         let scan = read.triedScan!
         scan.noteUse()

@@ -4,12 +4,12 @@ import NexaDocumentModel
 import NexaDocuments
 import NexaQuery
 import NexaSystem
-import NexaTextSearch
+import NexaTextIndex
 import NexaVectorIndex
 import NexaWire
 
 /// An explained text or hybrid search.
-package struct ExplainedTextSearch {
+private struct ExplainedTextSearch: LongOperation {
     let text: TextSearch
     let hybrid: HybridSearch?
     let collection: Collection
@@ -19,6 +19,26 @@ package struct ExplainedTextSearch {
     let start: UInt64
 
     var search: any RankedSearch { hybrid ?? text }
+
+    func report(to status: inout RunningOperation.Status) { status.examinedCount = search.examinedCount }
+
+    func step(_ slice: inout OperationSlice) throws(DocumentError) -> OperationStep {
+        guard try search.step(budget: slice.budget) == .done else { return .paused }
+        let microseconds: UInt64 = (MonotonicClock.nanoseconds() - start) / 1000
+        var entries: [MessagePackValue.Entry] = text.explanation(isFiltered: isFiltered)
+        if let hybrid {
+            let examinedCount: Int = hybrid.text.examinedCount + hybrid.vector.report.documentsRead
+            entries = [
+                .init("plan", ["access": "hybrid", "filter": .bool(isFiltered), "sort": "memory"]),
+                .init("text", .map(entries)), .init("vector", .map(hybrid.vector.explanation(isFiltered: isFiltered))),
+                .init("documents_examined", .int(Int64(examinedCount))),
+                .init("documents_matched", .int(Int64(hybrid.fusedCount))),
+                .init("documents_returned", .int(Int64(hybrid.resultCount))),
+            ]
+        }
+        entries.append(.init("milliseconds", .double(Double(microseconds) / 1000)))
+        return slice.respond(collection.nameFields + entries, at: search.lsn)
+    }
 }
 
 extension Executor {
@@ -32,32 +52,8 @@ extension Executor {
         let hybrid: HybridSearch? = isHybrid ? try builder.make(collection, session).hybrid : nil
         let text: TextSearch = if let hybrid { hybrid.text } else { try builder.makeText(collection, session).search }
         let isFiltered: Bool = (fields.raw(.filters)?.count ?? 0) > 1
-        return .work(
-            LongWork(
-                .explainTextSearch(
-                    ExplainedTextSearch(text: text, hybrid: hybrid, collection: collection, isFiltered: isFiltered, start: start))
-            ))
-    }
-
-    func respondToExplain(_ explained: ExplainedTextSearch, _ call: Call, _ session: Session, _ output: OutputBytes) {
-        let microseconds: UInt64 = (MonotonicClock.nanoseconds() - explained.start) / 1000
-        var entries: [MessagePackValue.Entry] = explained.text.explanation(isFiltered: explained.isFiltered)
-        if let hybrid: HybridSearch = explained.hybrid {
-            let examinedCount: Int = hybrid.text.examinedCount + hybrid.vector.report.documentsRead
-            entries = [
-                .init("plan", ["access": "hybrid", "filter": .bool(explained.isFiltered), "sort": "memory"]),
-                .init("text", .map(entries)), .init("vector", .map(hybrid.vector.explanation(isFiltered: explained.isFiltered))),
-                .init("documents_examined", .int(Int64(examinedCount))),
-                .init("documents_matched", .int(Int64(hybrid.fusedCount))),
-                .init("documents_returned", .int(Int64(hybrid.resultCount))),
-            ]
-        }
-        let names: [MessagePackValue.Entry] = [
-            .init("database", .string(explained.collection.database)), .init("collection", .string(explained.collection.name)),
-        ]
-        let mark: FrameMark = begin(.success, call, lsn: explained.text.lsn, output)
-        MessagePackValue.map(names + entries + [.init("milliseconds", .double(Double(microseconds) / 1000))]).encode(into: output)
-        end(mark, session, output)
+        return .continuing(
+            ExplainedTextSearch(text: text, hybrid: hybrid, collection: collection, isFiltered: isFiltered, start: start))
     }
 }
 

@@ -2,7 +2,7 @@ import NexaDocumentModel
 import NexaQuery
 import NexaStorage
 import NexaSystem
-import NexaTextSearch
+import NexaTextIndex
 import NexaVectorIndex
 
 /// A stepwise search at one snapshot. Its results, best first, exist once a step has returned

@@ -4,7 +4,7 @@ import NexaQuery
 import NexaStorage
 import NexaSystem
 import NexaText
-import NexaTextSearch
+import NexaTextIndex
 import NexaVectorIndex
 import NexaWire
 

@@ -1,6 +1,6 @@
 import NexaDocumentModel
 import NexaText
-import NexaTextSearch
+import NexaTextIndex
 import NexaWire
 
 /// The fields of a text or hybrid search that `RequestFields` does not index. `text` is a slice of

@@ -7,7 +7,7 @@ import NexaDocumentModel
 import NexaDocuments
 import NexaQuery
 import NexaSystem
-import NexaTextSearch
+import NexaTextIndex
 import NexaWire
 
 extension Executor {
@@ -26,7 +26,7 @@ extension Executor {
             let response = SearchResponse(
                 try builder.make(collection, session), byteCountMax: node.limits.frameByteCountMax, deadline: builder.deadline,
                 worker.context)
-            return .work(LongWork(.textSearch(response, collection: collection)))
+            return .continuing(Searching(response: response, collection: collection))
         }
         let (search, results) = try builder.makeText(collection, session)
         guard search.isShort, results.projection?.isCostly != true,
@@ -98,4 +98,20 @@ extension Executor {
         try checkSize(mark, output)
         end(mark, session, output)
     }
+}
+
+private struct Searching: LongOperation {
+    let response: SearchResponse
+    let collection: Collection
+
+    func step(_ slice: inout OperationSlice) throws(DocumentError) -> OperationStep {
+        guard try response.step(budget: slice.budget) == .done else { return .paused }
+        let (search, output) = (response.results.search, slice.output)
+        try slice.executor.respond(with: search, collection, slice.call, slice.session, output) {
+            output.append(response.encoded.bytes)
+        }
+        return .responded(hold: search.lsn)
+    }
+
+    func report(to status: inout RunningOperation.Status) { status.examinedCount = response.results.search.examinedCount }
 }

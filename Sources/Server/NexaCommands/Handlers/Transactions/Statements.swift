@@ -44,7 +44,7 @@ extension Executor {
             return try dispatch(&call, payload, &session, nil, output)
         }
         if case .responded = outcome { return .responded(hold: 0, commitCount: 0) }
-        if case .work = outcome { statementTransaction = open }
+        if case .work(let work) = outcome { work.transaction = open }
         return outcome
     }
 

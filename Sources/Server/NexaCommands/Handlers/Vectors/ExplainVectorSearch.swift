@@ -18,20 +18,7 @@ extension Executor {
             spec.isExact = true
             exact = try worker.makeVectorSearch(collection, spec, at: search.snapshot)
         }
-        return .work(LongWork(.explainSearch(ExplainedSearch(search, exact, collection, isFiltered: spec.filter.count > 1))))
-    }
-
-    func respondToExplain(_ explained: ExplainedSearch, _ call: Call, _ session: Session, _ output: OutputBytes) {
-        let collection: Collection = explained.collection
-        let mark = begin(.success, call, lsn: explained.search.lsn, output)
-        var entries: [MessagePackValue.Entry] = [
-            .init("database", .string(collection.database)), .init("collection", .string(collection.name)),
-        ]
-        entries += explained.search.explanation(isFiltered: explained.isFiltered)
-        entries.append(.init("milliseconds", .double(explained.milliseconds)))
-        if let recall = explained.recall { entries.append(.init("recall", .double(recall))) }
-        MessagePackValue.map(entries).encode(into: output)
-        end(mark, session, output)
+        return .continuing(ExplainedSearch(search, exact, collection, isFiltered: spec.filter.count > 1))
     }
 }
 
@@ -75,7 +62,7 @@ extension VectorSearch {
 
 /// An explained vector search, and the exact search that measures its recall. Confined to one
 /// thread at a time.
-package final class ExplainedSearch {
+private final class ExplainedSearch: LongOperation {
     let search: VectorSearch
     let collection: Collection
     /// The request has a filter with a condition.
@@ -95,7 +82,16 @@ package final class ExplainedSearch {
         self.collection = collection
     }
 
-    func step(budget: StepBudget) throws(DocumentError) -> StepOutcome {
+    func report(to status: inout RunningOperation.Status) { status.examinedCount = search.scoredCount }
+
+    func step(_ slice: inout OperationSlice) throws(DocumentError) -> OperationStep {
+        guard try run(slice.budget) == .done else { return .paused }
+        var entries = search.explanation(isFiltered: isFiltered) + [.init("milliseconds", .double(milliseconds))]
+        if let recall { entries.append(.init("recall", .double(recall))) }
+        return slice.respond(collection.nameFields + entries, at: search.lsn)
+    }
+
+    private func run(_ budget: StepBudget) throws(DocumentError) -> StepOutcome {
         if !isSearched {
             guard try search.step(budget: budget) == .done else { return .paused }
             isSearched = true

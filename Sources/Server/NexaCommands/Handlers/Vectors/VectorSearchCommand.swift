@@ -23,10 +23,10 @@ extension Executor {
         guard let collection = try collection(session, create: false, missing: "Missing 'collection' or 'vector' field") else {
             return try respondNoResults(spec, call, session, output)
         }
-        if !mayBlock, collection.vectorIndexes.isEmpty || spec.isExact { throw .wouldBlock }
+        if !mayBlock, collection.vectorIndex(where: { _ in true }) == nil || spec.isExact { throw .wouldBlock }
         let search = try worker.makeVectorSearch(collection, spec)
         logWarnings(of: search, spec.metric, in: collection)
-        if mayBlock { return .work(LongWork(.search(search, collection: collection))) }
+        if mayBlock { return .continuing(VectorSearching(search: search, collection: collection)) }
         guard search.isShort, try search.step(budget: StepBudget(nanoseconds: Self.shortSearchNanoseconds)) == .done else {
             throw .wouldBlock
         }
@@ -70,7 +70,7 @@ extension Executor {
         -> VectorSearchSpec
     {
         var spec = try options.spec(vector: fields.raw(.vector))
-        spec.cache = node.indexes.vectorCache
+        spec.cache = node.store.vectorCache
         if let filter = try fields.mapBytes(.filters) { spec.filter = filter }
         if let field = try fields.text(.field) { spec.field = field }
         // A client that asks for more than there can be gets what there is.
@@ -90,7 +90,7 @@ extension Executor {
 
     // MARK: Responses
 
-    func respondToSearch(
+    fileprivate func respondToSearch(
         _ search: VectorSearch, _ collection: Collection, _ call: Call, _ session: Session, _ output: OutputBytes
     ) throws(DocumentError) {
         var memory = MemoryReservation(worker.context, for: "The result")
@@ -152,4 +152,17 @@ extension Executor {
         output.endFrame(mark)
         return .responded(hold: 0, commitCount: 0)
     }
+}
+
+private struct VectorSearching: LongOperation {
+    let search: VectorSearch
+    let collection: Collection
+
+    func step(_ slice: inout OperationSlice) throws(DocumentError) -> OperationStep {
+        guard try search.step(budget: slice.budget) == .done else { return .paused }
+        try slice.executor.respondToSearch(search, collection, slice.call, slice.session, slice.output)
+        return .responded(hold: search.lsn)
+    }
+
+    func report(to status: inout RunningOperation.Status) { status.examinedCount = search.scoredCount }
 }

@@ -1,0 +1,104 @@
+import NexaDocumentModel
+import NexaDocuments
+import NexaStorage
+import NexaSystem
+import NexaWire
+import Synchronization
+
+/// Ordered indexes on the values of fields, 2dsphere and TTL indexes included. `Index` and its
+/// entries are in NexaDocuments, because the write path calls them directly.
+package final class SecondaryAccessMethod: IndexAccessMethod {
+    package static let tag = IndexDefinition.tag
+
+    /// Each long build pins a memtable and a snapshot for its scan.
+    private let longBuilds = JobSlots(count: 4)
+
+    package init() {}
+
+    package func definition(in request: IndexRequest) throws(DocumentError) -> (any CatalogIndexDefinition)? {
+        let keys = try request.keys()
+        let (expireAfter, isUnique, isSparse, filter) = try request.read { fields throws(WireError) in
+            (try fields.int(.expireAfter), try fields.bool(.unique), try fields.bool(.sparse), try fields.map(.filters))
+        }
+        let collation = try request.fields.collation()
+        if !collation.isBinary { try request.requireCurrentFormats("An index with a collation") }
+        let definition = try IndexDefinition(
+            keys: keys, name: try request.name(), isUnique: isUnique ?? false, isSparse: isSparse ?? false,
+            filter: filter ?? .none, expireAfter: expireAfter, collation: collation, mayHaveTypes: request.allowsFormat2)
+        if definition.isGeospatial { try request.requireCurrentFormats("A 2dsphere index") }
+        // Compiled with its collation, so that the catalog entry is known to be readable.
+        _ = try definition.compileFilter()
+        return definition
+    }
+
+    package func index(_ header: IndexHeader, stored entry: MessagePackValue, at lsn: LSN) -> (any CatalogIndex)? {
+        guard let state = IndexState(stored: entry), let definition = IndexDefinition(stored: entry) else { return nil }
+        return try? Index(header, definition, state, at: lsn)
+    }
+
+    package func makeWriter(_ store: DocumentStore, _ budget: WriteBudget) -> (any IndexWriter)? { nil }
+
+    package func makeJob(for index: any CatalogIndex, of collection: Collection, _ host: JobHost) -> (any Job)? {
+        (index as? Index).map { IndexBuildJob($0, of: collection, host, longBuilds) }
+    }
+
+    package func makeJobs(_ host: JobHost) -> [any Job] { [TTLJob(host)] }
+
+    package func writeMetrics(of indexes: [CollectionIndex], _ store: DocumentStore, to text: inout PrometheusText) {
+        text.states("nexadb_indexes", "Indexes by state.", of: indexes)
+        text.family(
+            "nexadb_index_entries", "gauge", "Entries of an index (the first \(PrometheusText.indexCountMax) by name).",
+            of: indexes
+        ) { (index: Index) in store.engine.entryCount(under: index.id, at: store.engine.visibleLSN)?.count }
+        text.family("nexadb_index_uses_total", "counter", "Queries that used an index.", of: indexes) { (index: Index) in
+            index.header.uses.count
+        }
+        text.family(
+            "nexadb_index_last_use_seconds", "gauge", "Last use of an index as Unix time; 0: unused since startup.", of: indexes
+        ) { (index: Index) in Double(index.header.uses.last ?? 0) / 1e6 }
+    }
+}
+
+/// Runs an `IndexBuild`.
+private final class IndexBuildJob: Job {
+    /// A build needs a slot after this many steps, about 16,000 documents.
+    private static let shortStepCount = 64
+
+    let priority = JobPriority.bulk
+    private let index: Index
+    private let collection: Collection
+    private let host: JobHost
+    private let slots: JobSlots
+    private var slot: JobSlots.Slot?
+    private var build: IndexBuild?
+    private var stepCount = 0
+
+    init(_ index: Index, of collection: Collection, _ host: JobHost, _ slots: JobSlots) {
+        self.index = index
+        self.collection = collection
+        self.host = host
+        self.slots = slots
+    }
+
+    var progress: JobProgress? {
+        build.map {
+            JobProgress("index build", of: collection, documentCount: $0.documentCount, memory: $0.memory, isRoutine: false)
+        }
+    }
+
+    func step() throws(DocumentError) -> JobStep {
+        let build = if let build { build } else { try IndexBuild(host.store, index, parallelism: host.parallelism) }
+        self.build = build
+        if stepCount >= Self.shortStepCount, slot == nil { slot = slots.take() }
+        guard stepCount < Self.shortStepCount || slot != nil, host.store.engine.growthProblem == nil else {
+            build.park()
+            build.memory.release()
+            return .poll(periodNanoseconds: 100_000_000)
+        }
+        defer { index.header.builtCount.store(build.documentCount, ordering: .relaxed) }
+        if try build.step() { return .done }
+        if build.memory.isWaiting { return .waitingForMemory }
+        stepCount += 1
+        return .worked
+    }
+}

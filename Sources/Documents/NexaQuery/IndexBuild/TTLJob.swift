@@ -1,0 +1,53 @@
+import Logging
+import NexaDocumentModel
+import NexaDocuments
+import NexaSystem
+
+/// Deletes expired documents on the leader. The TTL indexes take turns, one WAL record each, so a
+/// backlog in one collection does not hold up the others.
+final class TTLJob: Job {
+    private static let periodNanoseconds: UInt64 = 500_000_000
+    /// The pause after a full record limits a node to 20,000 deletes a second.
+    private static let pauseNanoseconds = UInt64(TTLSweep.documentCountMax) * 50_000
+
+    let priority = JobPriority.bulk
+    private(set) var progress: JobProgress?
+    private let host: JobHost
+    private let worker: DocumentWorker
+    /// The unfinished sweeps, next first.
+    private var sweeps: ArraySlice<TTLSweep> = []
+    /// When sweeps were last started, as a multiple of the period.
+    private var period: UInt64 = 0
+
+    init(_ host: JobHost) {
+        self.host = host
+        worker = host.store.makeWorker()
+    }
+
+    func step() -> JobStep {
+        defer { worker.release() }
+        let now = MonotonicClock.nanoseconds() / Self.periodNanoseconds
+        if !host.isLeader() {
+            sweeps = []
+        } else if now != period {
+            period = now
+            let running = Set(sweeps.map(\.index.id))
+            let due = host.store.catalog.ttlIndexes.filter { !running.contains($0.index.id) }
+            sweeps = ArraySlice(Array(sweeps) + due.compactMap { TTLSweep(worker, $0.collection, $0.index) })
+        }
+        guard let sweep = sweeps.popFirst() else {
+            progress = nil
+            return .poll(periodNanoseconds: Self.periodNanoseconds)
+        }
+        let before = sweep.removedCount
+        do throws(DocumentError) {
+            if try sweep.step() { return .worked }
+        } catch {
+            host.logger.warning("TTL purge postponed", metadata: ["index": "\(sweep.index.name)", "reason": "\(error.message)"])
+            return .worked
+        }
+        sweeps.append(sweep)
+        progress = JobProgress("TTL purge", of: sweep.collection, documentCount: sweep.removedCount, isRoutine: true)
+        return sweep.removedCount > before ? .sleep(nanoseconds: Self.pauseNanoseconds) : .worked
+    }
+}

@@ -1,0 +1,101 @@
+import Logging
+import NexaDocumentModel
+import NexaDocuments
+import NexaStorage
+import NexaSystem
+import Synchronization
+
+/// Runs `VectorIndexMaintenance` and `InvalidVectorCount`.
+final class VectorIndexJob: Job {
+    let priority = JobPriority.bulk
+    private let index: VectorIndex
+    private let collection: Collection
+    private let host: JobHost
+    private let maintenance: VectorIndexMaintenance
+    private let invalid: InvalidVectorCount
+    private let trainings: JobSlots
+    private var slot: JobSlots.Slot?
+    /// The last sample of the collection's size. `at` is in `MonotonicClock`.
+    private var growth: (count: Int, at: UInt64, isFast: Bool)?
+
+    init(_ index: VectorIndex, of collection: Collection, _ host: JobHost, _ trainings: JobSlots) {
+        self.index = index
+        self.collection = collection
+        self.host = host
+        self.trainings = trainings
+        maintenance = VectorIndexMaintenance(host.store, collection, index)
+        invalid = InvalidVectorCount(host.store, collection, index)
+    }
+
+    var progress: JobProgress? {
+        func progress(_ kind: String, _ count: Int, isRoutine: Bool = false) -> JobProgress {
+            JobProgress(kind, of: collection, documentCount: count, memory: maintenance.memory, isRoutine: isRoutine)
+        }
+        return switch maintenance.activity {
+        case .none: nil
+        case .training(let count): progress("vector training", count)
+        case .building(let count): progress("vector index build", count)
+        case .folding: progress("vector index merge", 0, isRoutine: true)
+        }
+    }
+
+    func step() throws(DocumentError) -> JobStep {
+        if invalid.isDue, let result = try invalid.step(), let id = result.firstID {
+            host.logger.warning(
+                "a vector index omits documents with invalid vectors",
+                metadata: [
+                    "database": "\(collection.database)", "collection": "\(collection.name)", "index": "\(index.name)",
+                    "documents": "\(result.count)", "first_id": "\(id)",
+                ])
+        }
+        let (before, isGrowing) = (index.current?.id, sampleGrowth())
+        let isIdle = try maintenance.step {
+            // A collection that is being filled is trained when the centroids will last.
+            guard !isGrowing || index.header.waiterCount.load(ordering: .relaxed) > 0 else { return false }
+            slot = slot ?? trainings.take()
+            return slot != nil
+        }
+        if !maintenance.isTraining { slot = nil }
+        let builtCount = if case .building(let count) = maintenance.activity { count } else { 0 }
+        index.header.builtCount.store(builtCount, ordering: .relaxed)
+        if let current = index.current, current.id != before {
+            host.logger.notice(
+                "vector index built",
+                metadata: [
+                    "index": "\(index.name)", "clusters": "\(current.partitionCount)", "vectors": "\(current.vectorCount)",
+                ])
+        }
+        return invalid.isDue ? .worked : maintenance.memory.isWaiting ? .waitingForMemory : isIdle ? .idle : .worked
+    }
+
+    /// Whether the collection grew by more than 2 % in the last half second or so.
+    private func sampleGrowth() -> Bool {
+        let (engine, now) = (host.store.engine, MonotonicClock.nanoseconds())
+        if let growth, now - growth.at < 400_000_000 { return growth.isFast }
+        let count = engine.entryCount(under: collection.id, at: engine.appliedLSN)?.count ?? 0
+        let isFast = growth.map { count - $0.count > $0.count / 50 } ?? false
+        growth = (count, now, isFast)
+        return isFast
+    }
+}
+
+/// Builds and evicts what `VectorCache` holds.
+final class VectorCacheJob: Job {
+    let priority = JobPriority.bulk
+    private(set) var progress: JobProgress?
+    private let cache: VectorCache
+    private var sweptAt: UInt64 = 0
+
+    init(_ cache: VectorCache) { self.cache = cache }
+
+    func step() throws(DocumentError) -> JobStep {
+        let now = MonotonicClock.nanoseconds()
+        if now &- sweptAt >= 1_000_000_000 {
+            sweptAt = now
+            cache.sweep(now: now)
+        }
+        let isIdle = try cache.step()
+        progress = isIdle ? nil : JobProgress("vector filter cache", isRoutine: true)
+        return isIdle ? .idle : .worked
+    }
+}

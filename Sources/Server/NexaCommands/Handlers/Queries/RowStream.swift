@@ -1,0 +1,158 @@
+import NexaDocumentModel
+import NexaDocuments
+import NexaQuery
+import NexaSystem
+import NexaWire
+
+/// When a result becomes a stream.
+package enum StreamMode: Equatable, Sendable {
+    case never
+    /// When it exceeds one batch.
+    case whenLarge
+    case always
+}
+
+/// The result of a QUERY or an AGGREGATE, as one array or as a stream of chunks. A stream that
+/// waits for credit holds no rows.
+final class RowStream: LongOperation {
+    /// Bytes of documents in one chunk.
+    static let chunkByteCount = 256 << 10
+
+    /// A chunk that is not full is sent after this time, so that a stream with few matches does not
+    /// time out; nil: never.
+    var flushNanoseconds: UInt64?
+    var advice: ScanAdvice?
+    private var cursor: any RowCursor
+    private let mode: StreamMode
+    private let batchSize: Int
+    private let collection: Collection
+    /// Rows that were found and are not yet framed.
+    private let page = OutputBytes(capacity: 4 << 10)
+    private var pageCount = 0
+    /// Covers the page and its copy in the response.
+    private var memory: MemoryReservation
+    private var isStreaming = false
+    /// When the current chunk was begun, in `MonotonicClock`; 0: it was not.
+    private var chunkBegin: UInt64 = 0
+
+    init(_ cursor: any RowCursor, _ mode: StreamMode, batchSize: Int, of collection: Collection, _ context: WorkContext) {
+        self.cursor = cursor
+        self.mode = mode
+        self.batchSize = batchSize
+        self.collection = collection
+        memory = MemoryReservation(context, for: "The result")
+    }
+
+    func report(to status: inout RunningOperation.Status) { cursor.report(to: &status, resultCount: cursor.returnedCount) }
+    func releaseIterators() { cursor.park() }
+
+    /// The client is slow: releases what need not be held meanwhile.
+    func park() {
+        cursor.park()
+        page.removeAll(keepingCapacity: false)
+        memory.shrink()
+    }
+
+    /// Runs the rest into a temporary file, for one slice. Returns whether that is complete.
+    func spool() throws(DocumentError) -> Bool {
+        if let spooled = cursor as? SpooledCursor { return try spooled.fill() }
+        cursor = try SpooledCursor(cursor, batchSize: batchSize, memory.context)
+        advice = nil
+        return false
+    }
+
+    func step(_ slice: inout OperationSlice) throws(DocumentError) -> OperationStep {
+        let limit = slice.executor.node.limits.frameByteCountMax
+        var budget = slice.budget
+        // On an event loop, the whole result is at most one chunk.
+        budget.byteCountMax = max(1, Self.chunkByteCount - (mode == .never && slice.executor.mayBlock ? 0 : page.byteCount))
+        if mode == .never {
+            budget.byteCountMax = min(budget.byteCountMax, limit + 1 - min(page.byteCount, limit))
+        } else {
+            // Until streaming begins, one more than a batch is read, so that a result of exactly
+            // one batch is returned as an array.
+            budget.documentCountMax = batchSize - pageCount + (mode == .whenLarge && !isStreaming ? 1 : 0)
+        }
+        let (count, outcome) = try cursor.next(into: page, budget: budget)
+        pageCount += count
+        if page.byteCount > limit { throw DocumentError.resultTooLarge(limit) }
+        // A step adds at most a chunk and one document, so the page is never far ahead of this.
+        try memory.grow(to: 2 * page.byteCount)
+        guard outcome == .done else {
+            if mode == .never || (outcome == .paused && !isChunkDue()) { return .paused }
+            chunkBegin = 0
+            writeStart(slice)
+            writeChunk(slice)
+            return .chunk
+        }
+        advice?.log(found: cursor.returnedCount, slice.executor.node)
+        if !isStreaming && mode != .always {
+            try writeArray(slice)
+        } else {
+            writeStart(slice)
+            if pageCount > 0 { writeChunk(slice) }
+            writeEnd(slice)
+        }
+        return .responded(hold: cursor.lsn)
+    }
+
+    private func isChunkDue() -> Bool {
+        guard let flushNanoseconds else { return false }
+        let now = MonotonicClock.nanoseconds()
+        if chunkBegin == 0 { chunkBegin = now }
+        return pageCount > 0 && now - chunkBegin >= flushNanoseconds
+    }
+
+    private func writeArray(_ slice: borrowing OperationSlice) throws(DocumentError) {
+        let (output, writer) = (slice.output, slice.session.writer)
+        let mark = slice.executor.begin(.success, slice.call, lsn: cursor.lsn, output)
+        writer.beginArray("documents", isPage: cursor.isPage, collection.names, output)
+        takePage(output)
+        writer.endArray(count: cursor.returnedCount == 0 ? cursor.matchedCount : cursor.returnedCount, output)
+        if cursor.isPage { Executor.writeNext(cursor.nextPage, output) }
+        try slice.executor.checkSize(mark, output)
+        slice.executor.end(mark, slice.session, output)
+    }
+
+    private func beginFrame(_ type: MessageType, fieldCount: Int, _ slice: borrowing OperationSlice) -> FrameMark {
+        let mark = slice.executor.begin(type, slice.call, lsn: cursor.lsn, slice.output)
+        slice.output.writeMapHeader(1 + fieldCount)
+        slice.output.writeString("stream")
+        slice.output.writeUInt(slice.streamID)
+        return mark
+    }
+
+    private func writeStart(_ slice: borrowing OperationSlice) {
+        guard !isStreaming else { return }
+        isStreaming = true
+        let (mark, output) = (beginFrame(.streamStart, fieldCount: 2, slice), slice.output)
+        output.writeString("database")
+        output.writeString(collection.database)
+        output.writeString("collection")
+        output.writeString(collection.name)
+        output.endFrame(mark)
+    }
+
+    private func writeChunk(_ slice: borrowing OperationSlice) {
+        let mark = beginFrame(.streamChunk, fieldCount: 1, slice)
+        slice.output.writeString("documents")
+        takePage(slice.output)
+        slice.executor.end(mark, slice.session, slice.output)
+    }
+
+    private func writeEnd(_ slice: borrowing OperationSlice) {
+        let (mark, output) = (beginFrame(.streamEnd, fieldCount: cursor.isPage ? 2 : 1, slice), slice.output)
+        output.writeString("count")
+        output.writeInt(cursor.returnedCount)
+        if cursor.isPage { Executor.writeNext(cursor.nextPage, output) }
+        output.endFrame(mark)
+    }
+
+    /// Appends the page as an array and empties it.
+    private func takePage(_ output: OutputBytes) {
+        output.writeArrayHeader(pageCount)
+        output.append(page.bytes)
+        page.removeAll()
+        pageCount = 0
+    }
+}
