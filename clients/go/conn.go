@@ -113,7 +113,7 @@ func (c *conn) send(ctx context.Context, deadline time.Time, w *waiter, frames [
 	if c.err != nil {
 		return c.err
 	} else if len(c.waiters) >= ticketMax/2 {
-		return newError(ErrQueueFull, "%s has not answered %d requests", c.node.address, len(c.waiters))
+		return newError(ErrQueueFull, "%s has not responded to %d requests", c.node.address, len(c.waiters))
 	}
 	w.err, w.credit = nil, initialCredit
 	c.enqueue(w, frames)
@@ -393,7 +393,7 @@ func (c *conn) deliver(w *waiter, f *frame) (bool, error) {
 	case f.kind == responseStreamChunk || len(w.frames) > 2*initialCredit && !w.isSubscription:
 		// Only this request is at fault. The others are retried on a new connection.
 		if w.err == nil {
-			w.err = newError(ErrProtocol, "the node sent more of a stream than it was allowed")
+			w.err = newError(ErrProtocol, "the node exceeded the credit of a stream")
 			w.signal()
 		}
 		return false, newError(ErrConnection, "%s ignores flow control", c.node.address)

@@ -118,7 +118,7 @@ func (c *Collection[T]) modifyMany(ctx context.Context, opts []Option, build fun
 		case err != nil || part.Done:
 			return total, err
 		case part.Next == "":
-			return total, newError(ErrProtocol, "the node stopped a write without saying where")
+			return total, newError(ErrProtocol, "the node stopped a write without returning its position")
 		}
 		if _, opts = partition(opts, "start_after"); total.Matched > 0 {
 			// The node would insert a document if none of the remaining ones matches.

@@ -95,7 +95,7 @@ func (r *request) add(name string, value any) *request {
 		return r
 	case "start_after":
 		if text, ok := value.(string); ok && codec.IsTypedKeyText(text) {
-			return r.reject("%s is the text of a key: continue after WriteResult.NextValue", text)
+			return r.reject("%s is the string form of a key: continue after WriteResult.NextValue", text)
 		}
 	case "collection", "database", "username":
 		text, _ := value.(string)
@@ -129,7 +129,7 @@ func (r *request) add(name string, value any) *request {
 	return r
 }
 
-var errNoKey = errors.New("a key is a non-empty UTF-8 string, an integer, a UUID or an ObjectID")
+var errNoKey = errors.New("a key must be a non-empty UTF-8 string, an integer, a UUID or an ObjectID")
 
 // appendKey encodes a key as a document would have it in "_id".
 func appendKey(b []byte, key any) ([]byte, error) {

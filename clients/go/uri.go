@@ -198,7 +198,7 @@ func setOption(field any, name, text string) (valid string, ok bool) {
 	case *int:
 		*field = int(number)
 	}
-	return "a whole number up to 2147483647", err == nil
+	return "an integer up to 2147483647", err == nil
 }
 
 // suggestion names the known word within two edits of a misspelled one, ignoring case.

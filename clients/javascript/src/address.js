@@ -24,14 +24,16 @@ const HOST_NAME = /^[A-Za-z0-9_](?:[A-Za-z0-9._-]*[A-Za-z0-9_.])?$/;
  *   tls: boolean, options: Record<string, unknown>, warnings: string[]}}
  */
 function parseAddress(given) {
-  if (typeof given !== 'string') throw new ConfigurationError('An address is text: nexadb://host');
+  if (typeof given !== 'string') throw new ConfigurationError('An address must be a string: nexadb://host');
   // Text that was pasted or read from a file often has a newline or spaces at its ends.
   const text = given.trim();
   const scheme = /^([A-Za-z][A-Za-z0-9+.-]*):\/\//.exec(text);
   const name = scheme?.[1].toLowerCase();
-  if (name !== 'nexadb' && name !== 'nexadbs') throw new ConfigurationError('The scheme of an address is nexadb:// or nexadbs://');
+  if (name !== 'nexadb' && name !== 'nexadbs') {
+    throw new ConfigurationError('The scheme of an address must be nexadb:// or nexadbs://');
+  }
   let rest = text.slice(scheme[0].length);
-  if (rest.includes('#')) throw new ConfigurationError('A # in an address has to be written as %23');
+  if (rest.includes('#')) throw new ConfigurationError('A # in an address must be written as %23');
 
   let query = '';
   const question = rest.indexOf('?');
@@ -42,12 +44,12 @@ function parseAddress(given) {
 
   const at = rest.lastIndexOf('@');
   if (at < 0 && (path.includes('@') || query.split('=', 1)[0].includes('@'))) {
-    throw new ConfigurationError('A / or ? in the user or password has to be written as %2F or %3F');
+    throw new ConfigurationError('A / or ? in the user or password must be written as %2F or %3F');
   }
   const { username, password } = at < 0 ? { username: null, password: null } : readUser(rest.slice(0, at));
   const hosts = readHosts(rest.slice(at + 1));
   const database = path === '' ? null : unescape(path, 'database');
-  if (database !== null && !NAME.test(database)) throw new ConfigurationError('The database of the address is not a name');
+  if (database !== null && !NAME.test(database)) throw new ConfigurationError('The database name in the address is invalid');
 
   const warnings = [];
   const options = readOptions(query, warnings);
@@ -56,12 +58,12 @@ function parseAddress(given) {
 }
 
 function readUser(text) {
-  if (text.includes('@')) throw new ConfigurationError('An @ in the user or password has to be written as %40');
+  if (text.includes('@')) throw new ConfigurationError('An @ in the user or password must be written as %40');
   const colon = text.indexOf(':');
   const user = colon < 0 ? text : text.slice(0, colon);
   const password = colon < 0 ? null : text.slice(colon + 1);
-  if (user === '') throw new ConfigurationError('The address has an @ and names no user');
-  if (password?.includes(':')) throw new ConfigurationError('A colon in the password has to be written as %3A');
+  if (user === '') throw new ConfigurationError('The address has no user before the @');
+  if (password?.includes(':')) throw new ConfigurationError('A colon in the password must be written as %3A');
   return { username: unescape(user, 'user'), password: password === null ? null : unescape(password, 'password') };
 }
 
@@ -82,7 +84,7 @@ function readHost(text, what = 'The host') {
   const port = bracketed ? bracketed[2] : colon < 0 ? '' : text.slice(colon);
   const host = bracketed ? readIPv6(name) : HOST_NAME.test(name) ? name.toLowerCase() : null;
   if (host === null || (bracketed && port !== '' && !port.startsWith(':'))) {
-    throw new ConfigurationError(`${what} is neither a name nor an address (IPv6 stands in brackets)`);
+    throw new ConfigurationError(`${what} is neither a name nor an address (an IPv6 address must be in brackets)`);
   }
   return { host, port: port === '' ? DEFAULT_PORT : readPort(port.slice(1), what) };
 }
@@ -101,7 +103,7 @@ function readIPv6(text) {
 
 function readPort(text, what) {
   const port = /^[0-9]+$/.test(text) ? Number(text) : 0;
-  if (port < 1 || port > 65_535) throw new ConfigurationError(`${what} has a port that is no number from 1 to 65535`);
+  if (port < 1 || port > 65_535) throw new ConfigurationError(`${what} has a port that is not a number from 1 to 65535`);
   return port;
 }
 
@@ -114,11 +116,11 @@ function readOptions(query, warnings) {
     if (name === '') throw new ConfigurationError('An option of the address has no name');
     const value = equals < 0 ? '' : unescape(pair.slice(equals + 1), name);
     if (value === '') throw new ConfigurationError(`The option ${printable(name)} has no value`);
-    if (Object.hasOwn(options, name)) throw new ConfigurationError(`The option ${printable(name)} stands twice`);
+    if (Object.hasOwn(options, name)) throw new ConfigurationError(`The option ${printable(name)} is given twice`);
     options[name] = readOption(name, value);
   }
   if ((options.tlsCertFile === undefined) !== (options.tlsKeyFile === undefined)) {
-    throw new ConfigurationError('tlsCertFile and tlsKeyFile belong together');
+    throw new ConfigurationError('tlsCertFile and tlsKeyFile must be given together');
   }
   if (options.tlsInsecure) warnings.push(INSECURE);
   return options;
@@ -126,7 +128,7 @@ function readOptions(query, warnings) {
 
 function unescape(text, what) {
   if (/%(?![0-9A-Fa-f]{2})/.test(text)) {
-    throw new ConfigurationError(`A bad escape in the ${what} of the address: the sign % itself is written %25`);
+    throw new ConfigurationError(`Invalid escape in the ${what} of the address: write % itself as %25`);
   }
   try {
     return decodeURIComponent(text);

@@ -198,7 +198,7 @@ class Attempt {
       }
       await sleep(Math.max(0, Math.min(deadline - performance.now(), backoff(failures, RESOLVE_MS))));
     }
-    throw new errors.UnknownOutcomeError(`The outcome of the transaction is unknown: COMMIT was sent, and then: ${error.message}`, {
+    throw new errors.UnknownOutcomeError(`The outcome of the transaction is unknown: an error followed COMMIT: ${error.message}`, {
       cause: error,
       timeout: performance.now() >= deadline,
     });
@@ -227,7 +227,9 @@ class Attempt {
  */
 async function runTransaction(dispatcher, options, commit, run) {
   const { signal, maxAttempts = Infinity } = options;
-  if (!(maxAttempts >= 1)) throw new errors.ValidationError('maxAttempts is at least 1', { details: { field: 'maxAttempts' } });
+  if (!(maxAttempts >= 1)) {
+    throw new errors.ValidationError('maxAttempts must be at least 1', { details: { field: 'maxAttempts' } });
+  }
   const deadline = performance.now() + (checkTimeout(options.timeoutMS ?? dispatcher.settings.timeoutMS) || Infinity);
   const readPreference = preferenceOf(options, dispatcher.settings);
   const shared = { dispatcher, commit, signal, deadline, readPreference, readOnly: options.readOnly, retry: undefined };

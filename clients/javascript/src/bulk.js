@@ -57,7 +57,7 @@ class BulkWriter {
         0,
       ]]
     ) {
-      if (!Number.isSafeInteger(value) || value < least) throw new ValidationError(`${name} is a whole number from ${least}`);
+      if (!Number.isSafeInteger(value) || value < least) throw new ValidationError(`${name} must be an integer from ${least}`);
     }
     if (this.#options.ordered) this.#options.concurrency = 1;
     this.#next = this.#checkpoint = startAt;

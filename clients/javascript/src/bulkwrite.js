@@ -36,7 +36,7 @@ function toWrite(operation, options) {
   const [[name, argument] = [], ...more] = Object.entries(checkMap(operation, 'An operation of bulkWrite'));
   if (more.length > 0 || !FIELDS.has(name)) {
     const known = [...FIELDS.keys()].join(', ');
-    throw new ValidationError(`bulkWrite knows ${known}, one in each entry: ${Object.keys(operation).join(', ')}`);
+    throw new ValidationError(`bulkWrite supports ${known}, one in each entry: ${Object.keys(operation).join(', ')}`);
   }
   checkOptions(argument, noOptions, FIELDS.get(name));
   const { document, filter, update, replacement, ...own } = argument;

@@ -65,7 +65,7 @@ class ByFilter {
         count(answer);
         total.upsertedId = answer.upserted_id ?? null;
         if (answer.done) return total;
-        if (answer.next === undefined) throw new ProtocolError(`The node did not finish ${name} and does not say where it is`);
+        if (answer.next === undefined) throw new ProtocolError(`The node stopped ${name} without returning its position`);
       } catch (error) {
         if (this.isTransaction) throw error;
         // If the update is invalid for a document, the error contains the number of documents that were changed before.

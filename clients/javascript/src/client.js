@@ -141,7 +141,9 @@ class NexaClient extends EventEmitter {
   /** Makes this client's reads include the writes up to a position, for example from another client. */
   set position(position) {
     if (position === null) return;
-    if (!Array.isArray(position) || !position.every(Number.isSafeInteger)) throw new ValidationError('A position is [epoch, lsn]');
+    if (!Array.isArray(position) || !position.every(Number.isSafeInteger)) {
+      throw new ValidationError('A position must be [epoch, lsn]');
+    }
     this.#open().advance(position[0], position[1], null);
   }
 
@@ -182,7 +184,7 @@ class NexaClient extends EventEmitter {
   /** The documents with these keys, in the same order; null for missing ones. */
   getMany(collection, keys, options = none) {
     return this.#read('getMany', Type.MULTI_READ, collection, options, [], (writer) => {
-      if (!Array.isArray(keys)) throw new ValidationError('Keys are an array');
+      if (!Array.isArray(keys)) throw new ValidationError('Keys must be an array');
       writer.keys(keys.map((key) => checkKey(key)));
     }, asList);
   }
@@ -251,7 +253,7 @@ class NexaClient extends EventEmitter {
     if (Array.isArray(collection)) return this.batchWrite(undefined, collection, { operations: true, ...items });
     const known = ['operations', 'atomic', 'ordered'];
     return this.#write('batchWrite', Type.BATCH_WRITE, collection, options, known, (writer, operation) => {
-      if (!Array.isArray(items)) throw new ValidationError('A batch is an array');
+      if (!Array.isArray(items)) throw new ValidationError('A batch must be an array');
       if (options.operations) {
         const operations = items.map((item) => toOperation(item, options.ignoreUndefined === true));
         operation.hasGuards = operations.some(({ filters }) => filters !== undefined);
@@ -312,7 +314,7 @@ class NexaClient extends EventEmitter {
    * or a failover `body` runs again, so it should have no other side effects.
    */
   async transaction(body, options = none) {
-    if (typeof body !== 'function') throw new ValidationError('A transaction is a function');
+    if (typeof body !== 'function') throw new ValidationError('A transaction must be a function');
     checkOptions(options, noOptions, TRANSACTION_OPTIONS);
     if (options.signal !== undefined && options.signal !== null) checkSignal(options.signal);
     const commit = (number, isWrite) => {
@@ -539,7 +541,7 @@ class NexaClient extends EventEmitter {
     checkOptions(options, readOptions, ['batchSize', 'hint', 'collation']);
     return this.#cursor('aggregate', Type.AGGREGATE, collection, options, (writer, all) => {
       for (const name of ['sort', 'limit', 'skip', 'projection']) {
-        if (all[name] !== undefined) throw new ValidationError(`${name} is a stage of the pipeline here`);
+        if (all[name] !== undefined) throw new ValidationError(`${name} must be given as a stage of the pipeline`);
       }
       writer.pipeline(checkConditions(pipeline, writer.ignoreUndefined, 'A pipeline')).hint(all.hint).collation(all.collation);
     });
@@ -706,7 +708,7 @@ function writeQuery(writer, filters, options) {
   for (const name of ['limit', 'skip']) {
     const value = options[name];
     if (value !== undefined && !(Number.isSafeInteger(value) && value >= 0)) {
-      throw new ValidationError(`${name} is a whole number from 0`);
+      throw new ValidationError(`${name} must be an integer from 0`);
     }
     writer[name](value);
   }
@@ -719,19 +721,19 @@ function toDocument(document) {
 
 function checkSignal(signal) {
   if (typeof signal.addEventListener === 'function') return signal;
-  throw new ValidationError('signal is an AbortSignal: that of an AbortController, not the controller', {
+  throw new ValidationError('signal must be an AbortSignal: pass the signal of an AbortController, not the controller', {
     details: { field: 'signal' },
   });
 }
 
 /** Checks the response to READ, CREATE and UPDATE, which is a document. */
 function asDocument(answer) {
-  if (answer === null || typeof answer !== 'object' || !isKey(answer._id)) throw new TypeError('it is no document');
+  if (answer === null || typeof answer !== 'object' || !isKey(answer._id)) throw new TypeError('it is not a document');
   return answer;
 }
 
 function asList(answer) {
-  if (!Array.isArray(answer)) throw new TypeError('it is no list');
+  if (!Array.isArray(answer)) throw new TypeError('it is not an array');
   return answer;
 }
 

@@ -100,7 +100,7 @@ class Connection {
     const trace = connectChannel.begin({ address: this.address });
     return new Promise((resolve, reject) => {
       const timer = setTimeout(() => {
-        this.close(new ConnectionError(`${this.address} did not answer within ${timeoutMS} ms`));
+        this.close(new ConnectionError(`${this.address} did not respond within ${timeoutMS} ms`));
       }, timeoutMS);
       this.settleOpening = (error) => {
         clearTimeout(timer);
@@ -178,7 +178,7 @@ class Connection {
   /** Passes a frame to the receiver of its request. */
   pass(type, flags, buffer, start, end) {
     if ((flags & ~this.answerFlags) !== 0) {
-      throw new ProtocolError(`${this.address} set flags that nobody asked for: 0x${flags.toString(16)}`);
+      throw new ProtocolError(`${this.address} set flags that were not negotiated: 0x${flags.toString(16)}`);
     }
     const prefix = ((flags & Flag.REQUEST_ID) !== 0 ? 4 : 0) + ((flags & Flag.TOKEN) !== 0 ? 16 : 0) +
       ((flags & Flag.COMPRESSED) !== 0 ? 4 : 0);
@@ -186,7 +186,7 @@ class Connection {
     if ((flags & Flag.REQUEST_ID) === 0) return this.takeUnnumbered(type, flags, buffer, start, end);
     const id = buffer.readUInt32BE(start);
     const receiver = this.pending.get(id);
-    if (receiver === undefined) throw new ProtocolError(`${this.address} answered a request that was not sent`);
+    if (receiver === undefined) throw new ProtocolError(`${this.address} responded to a request that was not sent`);
     if (isFinal(type) && !(type === Type.SUCCESS && receiver.lasts)) {
       this.pending.delete(id);
       if (this.pending.size === 0) this.socket.unref();
@@ -208,7 +208,7 @@ class Connection {
 
   swallow(tombstone, type) {
     if (isFinal(type) || ++tombstone.chunkCount <= SWALLOWED_MAX) return;
-    this.close(new ConnectionError(`${this.address} goes on with a stream that was cancelled`));
+    this.close(new ConnectionError(`${this.address} continued a stream that was cancelled`));
   }
 
   /**
@@ -233,11 +233,11 @@ class Connection {
 
   greeted(info) {
     if (info === null || typeof info !== 'object' || Array.isArray(info) || info instanceof Map || info.dialect !== 'plain') {
-      throw new ProtocolError(`${this.address} does not speak the plain dialect`);
+      throw new ProtocolError(`${this.address} does not support the plain dialect`);
     }
     this.info = info;
     this.features = new Set(Array.isArray(info.features) ? info.features : []);
-    if (!this.features.has('request_id')) throw new ProtocolError(`${this.address} is too old: it does not number requests`);
+    if (!this.features.has('request_id')) throw new ProtocolError(`${this.address} is too old: it does not support request ids`);
     if (Number.isSafeInteger(info.max_frame) && info.max_frame >= 1024) this.maxFrame = this.reader.maxFrame = info.max_frame;
     this.hasToken = this.features.has('token');
     this.hasOperationID = this.features.has('op_id');
@@ -255,7 +255,7 @@ class Connection {
     if ((flags & Flag.COMPRESSED) === 0) return this.decoder.decode(buffer, start, end);
     const rawLength = buffer.readUInt32BE(start - 4);
     if (rawLength > this.maxFrame) {
-      throw new ProtocolError(`${this.address} announced ${rawLength} bytes behind a compressed frame`);
+      throw new ProtocolError(`${this.address} announced ${rawLength} uncompressed bytes for a compressed frame`);
     }
     return this.decoder.decode(decompress(buffer, start, end, rawLength));
   }
@@ -271,7 +271,7 @@ class Connection {
     write(this.outbox.begin(type, flags, id), receiver);
     const count = this.outbox.end(this.hasLZ4, this.maxFrame);
     if (count > this.maxFrame) {
-      throw new TooLargeError(`The request has ${count} bytes; ${this.address} takes ${this.maxFrame}`, {
+      throw new TooLargeError(`The request has ${count} bytes; ${this.address} accepts at most ${this.maxFrame}`, {
         details: { limit: this.maxFrame },
       });
     }
@@ -283,7 +283,7 @@ class Connection {
 
   freeID() {
     if (this.pending.size >= PENDING_MAX) {
-      const error = new ConnectionError(`${this.address} leaves ${PENDING_MAX} requests without an answer`);
+      const error = new ConnectionError(`${this.address} has not responded to ${PENDING_MAX} requests`);
       this.close(error);
       throw error;
     }

@@ -83,7 +83,7 @@ class Cursor {
   }
 
   #set(name, value) {
-    if (this.#state !== 'new') throw new ValidationError(`The cursor has begun; ${name} comes too late`);
+    if (this.#state !== 'new') throw new ValidationError(`${name} cannot be called after the cursor has started`);
     this.#overrides[name] = value;
     return this;
   }

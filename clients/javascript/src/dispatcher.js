@@ -83,7 +83,7 @@ class Dispatcher {
     if (this.isClosed) return new errors.ClosedError('The client is closed');
     if (operation.signal?.aborted) return cancelled(operation, operation.signal.reason);
     if (this.deadlines.count >= this.settings.maxQueue) {
-      return new errors.QueueFullError(`${this.deadlines.count} operations wait for an answer, as many as maxQueue allows`);
+      return new errors.QueueFullError(`${this.deadlines.count} operations are already waiting for a response (maxQueue)`);
     }
     return null;
   }
@@ -112,7 +112,7 @@ class Dispatcher {
       return this.fail(
         operation,
         new errors.UnknownOutcomeError(
-          `${operation.name} was sent, no answer came, and ${connection.address} would take a repetition for another write`,
+          `${operation.name} was sent, no response arrived, and ${connection.address} would not recognize a retry`,
         ),
       );
     }
@@ -121,7 +121,7 @@ class Dispatcher {
       const what = lacksGuards ? 'filters on an operation of a batch' : 'a collation';
       const message = `The node ${connection.address} is too old for ${what}`;
       const error = new errors.ServerError(message, { code: 'UNSUPPORTED' });
-      const lost = `${operation.name} was sent, no answer came, and it cannot be repeated`;
+      const lost = `${operation.name} was sent, no response arrived, and it cannot be retried`;
       return this.fail(operation, operation.lossCount === 0 ? error : new errors.UnknownOutcomeError(lost, { cause: error }));
     }
     operation.host = host;
@@ -302,7 +302,9 @@ class Dispatcher {
       connection.cancel(operation.id);
       return this.fail(
         operation,
-        new errors.ProtocolError(`${connection.address} answered ${operation.name} by a frame of type 0x${type.toString(16)}`),
+        new errors.ProtocolError(
+          `${connection.address} responded to ${operation.name} with a frame of type 0x${type.toString(16)}`,
+        ),
       );
     }
     if (operation.stream === null) operation.stream = new Collector(this.settings.maxResultBytes);
@@ -328,7 +330,7 @@ class Dispatcher {
     } catch (cause) {
       return this.fail(
         operation,
-        new errors.ProtocolError(`${connection.address} gave an answer to ${operation.name} that makes no sense`, { cause }),
+        new errors.ProtocolError(`${connection.address} sent an invalid response to ${operation.name}`, { cause }),
       );
     }
     this.settle(operation, result);
@@ -418,11 +420,11 @@ class Dispatcher {
     const now = performance.now();
     const isOver = operation.deadline !== 0 && now >= operation.deadline;
     if (!isOver || (operation.isWaiting && !operation.wasSent)) return this.fail(operation, this.selectionError(operation, isOver));
-    const what = `${operation.name} took longer than its time`;
+    const what = `${operation.name} timed out`;
     if (operation.isWrite && operation.wasSent) {
       return this.giveUp(
         operation,
-        new errors.UnknownOutcomeError(`${what}; the write may or may not have happened`, { timeout: true }),
+        new errors.UnknownOutcomeError(`${what}; the write may or may not have been applied`, { timeout: true }),
       );
     }
     if (operation.refusal === null) return this.giveUp(operation, new errors.TimeoutError(what));
@@ -434,11 +436,11 @@ class Dispatcher {
     const hosts = this.topology.describe();
     const wanted = operation.isWrite || operation.needsPrimary ? 'primary' : operation.node ?? operation.readPreference;
     const list = hosts.map(({ address, role, error }) => `${address} (${role}${error ? `: ${error.message}` : ''})`).join(', ');
-    const within = isOver ? 'the time of the operation' : `${this.settings.serverSelectionTimeoutMS} ms`;
+    const within = isOver ? 'the timeout of the operation' : `${this.settings.serverSelectionTimeoutMS} ms`;
     const message = `No node for ${operation.name} (${wanted}) within ${within}: ${this.topology.identity.conflict ?? list}`;
     const cause = hosts.find((host) => host.error !== null)?.error ?? undefined;
     if (operation.isWrite && operation.wasSent) {
-      return new errors.UnknownOutcomeError(`${message}; it was sent before and may have happened`, { cause, timeout: true });
+      return new errors.UnknownOutcomeError(`${message}; it was already sent and may have been applied`, { cause, timeout: true });
     }
     return new errors.ServerSelectionError(message, { hosts, cause });
   }
@@ -529,7 +531,7 @@ class Collector {
     this.byteCount += byteCount;
     if (this.byteCount > this.byteCountMax) {
       return new errors.TooLargeError(
-        `The result has more than ${this.byteCountMax} bytes (maxResultBytes): take it piece by piece, with find`,
+        `The result has more than ${this.byteCountMax} bytes (maxResultBytes): use find to read it in batches`,
         { code: 'RESULT_TOO_LARGE', details: { limit: this.byteCountMax } },
       );
     }
@@ -548,14 +550,14 @@ class Collector {
 function cancelled(operation, reason) {
   const isUnknown = operation.isWrite && operation.wasSent;
   return new errors.CancelledError(
-    `${operation.name} was cancelled${isUnknown ? '; the write may or may not have happened' : ''}`,
+    `${operation.name} was cancelled${isUnknown ? '; the write may or may not have been applied' : ''}`,
     { cause: reason, outcome: isUnknown ? 'unknown' : 'none' },
   );
 }
 
 function closedWhile(operation) {
   if (operation.isWrite && operation.wasSent) {
-    return new errors.UnknownOutcomeError(`The client was closed while ${operation.name} was under way`);
+    return new errors.UnknownOutcomeError(`The client was closed while ${operation.name} was in progress`);
   }
   return new errors.ClosedError('The client was closed');
 }

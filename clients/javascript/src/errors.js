@@ -222,7 +222,7 @@ const classes = {
 /** The error for an ERROR or DUPLICATE frame. @param {unknown} answer its payload */
 function errorFromAnswer(answer) {
   if (answer === null || typeof answer !== 'object' || Array.isArray(answer)) {
-    return new ProtocolError('The node answered an error without a description');
+    return new ProtocolError('The node returned an error without a description');
   }
   const { code = 'INTERNAL', error = code, ...details } = answer;
   const Class = Object.hasOwn(classes, code) ? classes[code] : ServerError;

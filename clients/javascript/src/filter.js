@@ -65,7 +65,7 @@ function updatesOf(given) {
   const count = names.filter((name) => name.startsWith('$')).length;
   if (count === 0) return update;
   if (count < names.length) {
-    throw new ValidationError(`An update is all operators or all fields to set, not both: ${names.join(', ')}`);
+    throw new ValidationError(`An update must have either operators or fields to set, not both: ${names.join(', ')}`);
   }
   if ('$set' in update) checkMap(update.$set, 'The $set of an update');
   const isPlain = count === 1 && '$set' in update && !Object.keys(update.$set).some((name) => name.includes('.'));

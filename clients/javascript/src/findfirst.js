@@ -35,7 +35,7 @@ class FindFirst {
       return { matchedCount: updated === null ? 0 : 1, upsertedId: null };
     }
     if (upsert && Object.keys(updates).some((name) => name.startsWith('$'))) {
-      throw new ValidationError('On a node as old as this one an upsert with operators names its document: {_id: key}');
+      throw new ValidationError('The node is too old: an upsert with operators must name its document: {_id: key}');
     }
     const changed = await this.#changeFirst(filter, options, (found, more) => {
       return this.#client.update(this.#name, found._id, updates, { ...more, ifMatch: found._rev });
@@ -126,7 +126,7 @@ class FindFirst {
         failure = error;
       }
     }
-    throw failure ?? new ConflictError(`The document changed ${ATTEMPTS_MAX} times under the update`, { code: 'CONFLICT' });
+    throw failure ?? new ConflictError(`The document changed ${ATTEMPTS_MAX} times during the update`, { code: 'CONFLICT' });
   }
 
   #put(document, options, revision) {

@@ -110,7 +110,9 @@ function textKeys(keys) {
 
 /** Checks the stages of an aggregation. */
 function checkPipeline(pipeline) {
-  if (!Array.isArray(pipeline)) throw new ValidationError('A pipeline is an array of stages', { details: { field: 'pipeline' } });
+  if (!Array.isArray(pipeline)) {
+    throw new ValidationError('A pipeline must be an array of stages', { details: { field: 'pipeline' } });
+  }
   return pipeline;
 }
 

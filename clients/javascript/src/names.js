@@ -23,7 +23,7 @@ const NAME = /^[A-Za-z_][A-Za-z0-9_.-]{0,119}$/;
 function checkName(name, what = 'collection') {
   if (isMissing(name)) throw missing(what, name);
   if (typeof name !== 'string' || !NAME.test(name)) {
-    throw new ValidationError(`A ${what} is a name of letters, digits, '_', '.' and '-', at most 120: ${show(name)}`, {
+    throw new ValidationError(`A ${what} must be a name of at most 120 letters, digits, '_', '.' and '-': ${show(name)}`, {
       details: { field: what },
     });
   }
@@ -50,12 +50,12 @@ function checkKey(key, field = 'key') {
   if (isMissing(key)) throw missing(field, key);
   if (!isKey(key)) {
     const given = typeof key === 'number' ? key : show(key);
-    throw new ValidationError(`The ${field} is a string, a safe integer, a BigInt, a UUID or an ObjectId, not ${given}`, {
+    throw new ValidationError(`The ${field} must be a string, a safe integer, a BigInt, a UUID or an ObjectId, not ${given}`, {
       details: { field },
     });
   }
   if (typeof key === 'string' && key.length > 341 && Buffer.byteLength(key) > KEY_BYTES_MAX) {
-    throw new TooLargeError(`A key has at most ${KEY_BYTES_MAX} bytes: ${show(key)}...`, {
+    throw new TooLargeError(`A key must have at most ${KEY_BYTES_MAX} bytes: ${show(key)}...`, {
       details: { field, limit: KEY_BYTES_MAX },
     });
   }
@@ -66,7 +66,7 @@ function checkKey(key, field = 'key') {
 function checkText(text, field) {
   if (typeof text === 'string' && text !== '') return text;
   if (isMissing(text)) throw missing(field, text);
-  throw new ValidationError(`The ${field} is text, not ${show(text)}`, { details: { field } });
+  throw new ValidationError(`The ${field} must be a string, not ${show(text)}`, { details: { field } });
 }
 
 function checkMap(value, what) {
@@ -74,7 +74,7 @@ function checkMap(value, what) {
     value === null || typeof value !== 'object' || Array.isArray(value) || ArrayBuffer.isView(value) || types.isDate(value) ||
     types.isRegExp(value) || value instanceof Extension
   ) {
-    throw new ValidationError(`${what} is a map: ${show(value)}`);
+    throw new ValidationError(`${what} must be a map: ${show(value)}`);
   }
   return value;
 }

@@ -101,7 +101,7 @@ function readOption(name, value) {
 
 function unknownOption(name, known) {
   const printable = name.slice(0, 100).replace(/[^\x20-\x7e]/g, '?');
-  return new ConfigurationError(`The option ${printable} is not known${suggestion(name, known)}`);
+  return new ConfigurationError(`Unknown option ${printable}${suggestion(name, known)}`);
 }
 
 function check(name, value, rule) {
@@ -113,14 +113,14 @@ function check(name, value, rule) {
     w: () => value === 'majority' || (Number.isInteger(value) && value >= 1),
     api: () => typeof value.trace?.getSpanContext === 'function' && typeof value.context?.active === 'function',
   }[rule.kind]();
-  if (!fits) throw new ConfigurationError(`The option ${name} is ${describe(rule)}`);
+  if (!fits) throw new ConfigurationError(`The option ${name} must be ${describe(rule)}`);
   return value;
 }
 
 function describe(rule) {
   switch (rule.kind) {
     case 'whole':
-      return `a whole number from ${rule.low} to ${rule.high}`;
+      return `an integer from ${rule.low} to ${rule.high}`;
     case 'flag':
       return 'true or false';
     case 'word':
@@ -146,7 +146,7 @@ function checkOptions(given) {
     if (value !== undefined && value !== null) options[name] = check(name, value, rules[name]);
   }
   if ((options.tlsCertFile === undefined) !== (options.tlsKeyFile === undefined)) {
-    throw new ConfigurationError('tlsCertFile and tlsKeyFile belong together');
+    throw new ConfigurationError('tlsCertFile and tlsKeyFile must be given together');
   }
   return options;
 }

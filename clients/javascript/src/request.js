@@ -127,7 +127,7 @@ function checkOptions(options, common, more) {
   if (options === none) return;
   for (const name of Object.keys(checkObject(options))) {
     if (common.has(name) || more.includes(name)) continue;
-    throw new ValidationError(`The option ${name} is not known here${suggestion(name, [...more, ...common])}`, {
+    throw new ValidationError(`Unknown option ${name} for this call${suggestion(name, [...more, ...common])}`, {
       details: { field: name },
     });
   }
@@ -136,15 +136,15 @@ function checkOptions(options, common, more) {
 /** Throws for an argument such as a number in the place of the options, which would be ignored. */
 function checkObject(options) {
   if (typeof options === 'object' && options !== null && !Array.isArray(options)) return options;
-  throw new ValidationError('The options are an object', { details: { field: 'options' } });
+  throw new ValidationError('The options must be an object', { details: { field: 'options' } });
 }
 
 /** Checks the time limit of a call. It can be a fraction or negative, because callers often compute it from a remaining time. */
 function checkTimeout(timeoutMS) {
   if (typeof timeoutMS !== 'number' || Number.isNaN(timeoutMS)) {
-    throw new ValidationError('timeoutMS is a number of milliseconds, 0 for no limit', { details: { field: 'timeoutMS' } });
+    throw new ValidationError('timeoutMS must be a number of milliseconds, 0 for no limit', { details: { field: 'timeoutMS' } });
   }
-  if (timeoutMS < 0) throw new TimeoutError('The time for the operation was over before it began: timeoutMS is negative');
+  if (timeoutMS < 0) throw new TimeoutError('The operation timed out before it started: timeoutMS is negative');
   return timeoutMS === Infinity ? 0 : Math.ceil(timeoutMS);
 }
 
@@ -158,7 +158,7 @@ function checkRevision(options, ignoreUndefined, name = 'ifMatch') {
   if (typeof revision === 'bigint' && revision >= 0n) return revision;
   if (Number.isSafeInteger(revision) && revision >= 0) return revision;
   const hint = revision === undefined ? ', not undefined. get() returns it with the option withRevision' : '';
-  throw new ValidationError(`${name} is the _rev of a document: a whole number${hint}`, { details: { field: name } });
+  throw new ValidationError(`${name} must be the _rev of a document: an integer${hint}`, { details: { field: name } });
 }
 
 module.exports = {

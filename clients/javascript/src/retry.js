@@ -72,7 +72,7 @@ function failoverPause(operation, random) {
 
 function unknown(operation, cause) {
   return new UnknownOutcomeError(
-    `${operation.name} was sent and no answer came; the write may or may not have happened: ${cause.message}`,
+    `${operation.name} was sent and no response arrived; the write may or may not have been applied: ${cause.message}`,
     { cause },
   );
 }

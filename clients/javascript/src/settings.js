@@ -28,17 +28,19 @@ function checkTarget({ host, port, ...rest }) {
 }
 
 function checkPort(port) {
-  if (!Number.isInteger(port) || port < 1 || port > 65_535) throw new ConfigurationError('A port is a number from 1 to 65535');
+  if (!Number.isInteger(port) || port < 1 || port > 65_535) throw new ConfigurationError('A port must be a number from 1 to 65535');
   return port;
 }
 
 /** A host from the options: a name or an address, IPv6 with or without brackets. The port is a separate option. */
 function checkHost(given) {
   const host = typeof given === 'string' ? given.trim() : '';
-  if (host === '') throw new ConfigurationError('A host is a name or an address');
+  if (host === '') throw new ConfigurationError('A host must be a name or an address');
   if (/^\[.*\]$/.test(host)) return readHost(host).host;
   if (host.includes(':') && !net.isIPv6(host.split('%')[0])) {
-    throw new ConfigurationError('A host is a name or an address alone: the option port tells the port, uri takes a whole address');
+    throw new ConfigurationError(
+      'A host must be a name or an IP address: use the option port for the port, or uri for a connection string',
+    );
   }
   return host;
 }

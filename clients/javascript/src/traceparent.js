@@ -16,7 +16,7 @@ const TRACEPARENT = /^[0-9a-f]{2}-[0-9a-f]{32}-[0-9a-f]{16}-[0-9a-f]{2}(?=-|$)/;
 function traceparentOf(given, api) {
   if (given === undefined || given === null) return api === undefined ? null : activeTraceparent(api);
   if (typeof given !== 'string') {
-    throw new ValidationError('traceparent is a string, as in the HTTP header', { details: { field: 'traceparent' } });
+    throw new ValidationError('traceparent must be a string, as in the HTTP header', { details: { field: 'traceparent' } });
   }
   // Only a version after 00 may append fields, which the node does not read.
   const known = TRACEPARENT.exec(given)?.[0] ?? null;

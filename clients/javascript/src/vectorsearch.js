@@ -31,7 +31,7 @@ class VectorSearch {
   many(collection, vectors, options) {
     const known = OPTIONS.filter((name) => name !== 'like');
     return this.#read('vectorSearchMany', Type.VECTOR_SEARCH, collection, options, known, (writer) => {
-      if (!Array.isArray(vectors)) throw new ValidationError('Vectors are an array', { details: { field: 'vectors' } });
+      if (!Array.isArray(vectors)) throw new ValidationError('Vectors must be an array', { details: { field: 'vectors' } });
       writer.vectors(vectors.map(toFloat32));
       writeOptions(writer, options);
     }, this.#asList);

@@ -195,7 +195,7 @@ class ChangeStream {
       };
       if (this.#sentToken === undefined) request.after = this.#options.startAfter;
       this.#answerTimer = setTimeout(() => {
-        connection.close(new errors.ConnectionError(`${connection.address} does not answer a subscription`));
+        connection.close(new errors.ConnectionError(`${connection.address} did not respond to a subscription`));
       }, this.#settings.connectTimeoutMS);
       connection.send(
         {
@@ -217,7 +217,7 @@ class ChangeStream {
     if (type === Type.CHANGE_EVENT) return this.#event(value);
     if (type === Type.SUCCESS) return this.#subscribed(connection, value);
     if (type !== Type.ERROR) {
-      return this.#fail(new errors.ProtocolError(`A change stream was answered by a frame of type 0x${type.toString(16)}`));
+      return this.#fail(new errors.ProtocolError(`A change stream received an unexpected frame of type 0x${type.toString(16)}`));
     }
     const error = errors.errorFromAnswer(value);
     this.#lost(connection, error);
@@ -238,7 +238,7 @@ class ChangeStream {
     const now = performance.now();
     const silenceMS = Math.round(now - connection.lastHeard);
     if (this.#isPaused || silenceMS < PROBE_MS) return;
-    const leave = () => connection.close(new errors.ConnectionError(`${connection.address} said nothing for ${silenceMS} ms`));
+    const leave = () => connection.close(new errors.ConnectionError(`${connection.address} has been silent for ${silenceMS} ms`));
     if (silenceMS > SILENCE_MS) return leave();
     const { topology } = this.#dispatcher();
     if (topology.hosts.size < 2) return;
@@ -253,7 +253,7 @@ class ChangeStream {
   }
 
   #event({ resume_token: resumeToken, subscription, epoch, lsn, ...event }) {
-    if (!(resumeToken instanceof Uint8Array)) return this.#fail(new errors.ProtocolError('A change came without its resume_token'));
+    if (!(resumeToken instanceof Uint8Array)) return this.#fail(new errors.ProtocolError('A change event has no resume_token'));
     this.#sentToken = resumeToken;
     if (event.operationType === 'heartbeat') {
       if (this.#events.length === 0) this.#token = resumeToken;

@@ -137,8 +137,8 @@ describe('an unknown option', () => {
     for (const [call, name] of mistakes) {
       await assert.rejects(async () => call(), { message: new RegExp(`did you mean ${name}\\?`) });
     }
-    await assert.rejects(users.bulkWrite([], { atomic: true }), { message: /atomic is not known/ });
-    await assert.rejects(users.deleteOne({ _id: 'a' }, true), { message: /options are an object/ });
+    await assert.rejects(users.bulkWrite([], { atomic: true }), { message: /Unknown option atomic/ });
+    await assert.rejects(users.deleteOne({ _id: 'a' }, true), { message: /options must be an object/ });
     assert.equal(node.accepted, 0);
   });
 });

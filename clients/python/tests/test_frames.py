@@ -338,7 +338,7 @@ def test_an_unusable_schema_is_refused_even_without_documents(items, schema):
     [
         ([{"n": 1}], {}, "not a list"),
         (pd.Series([1]), {}, "not a Series"),
-        (pd.DataFrame([[1]]), {}, "a column name is a string, not 0"),
+        (pd.DataFrame([[1]]), {}, "a column name must be a string, not 0"),
         (pd.DataFrame([[1, 2]], columns=["a", "a"]), {}, "2 columns are named 'a'"),
         (pd.DataFrame({"n": [1]}, index=pd.Index([2], name="n")), {}, "2 columns are named 'n'"),
         (pd.DataFrame({"n": [1]}, index=["x"]), {}, "the index has no name"),

@@ -42,8 +42,8 @@ def test_rows_become_documents_with_vectors(node, name, tmp_path):
 @pytest.mark.parametrize(
     ("columns", "cause"),
     [
-        ({"v": [[1.0], [float("nan")]]}, "row 2: 'v' is no list of finite"),
-        ({"v": [[1.0], [None]]}, "row 2: 'v' is no list of finite"),
+        ({"v": [[1.0], [float("nan")]]}, "row 2: 'v' is not a list of finite"),
+        ({"v": [[1.0], [None]]}, "row 2: 'v' is not a list of finite"),
         ({"w": [1, 2]}, "0 columns are named 'v'; it has key, w"),
         ({"v": [[1.0], [2.0]], "d": [None, decimal.Decimal("0.12345678901234567891")]}, "row 2: no integer or double has the digits"),
         (None, "Parquet"),

@@ -45,24 +45,24 @@ class Decoder {
     this.position = start;
     this.end = end;
     const value = this.readValue(0);
-    if (this.position !== end) this.fail('bytes stand behind the value');
+    if (this.position !== end) this.fail('trailing bytes after the value');
     return value;
   }
 
   fail(what) {
-    throw new ProtocolError(`Bad MessagePack at byte ${this.position}: ${what}`);
+    throw new ProtocolError(`Invalid MessagePack at byte ${this.position}: ${what}`);
   }
 
   /** Skips `count` bytes and returns the position of the first. */
   take(count) {
     const at = this.position;
-    if (count > this.end - at) this.fail('the value is cut short');
+    if (count > this.end - at) this.fail('the value is truncated');
     this.position = at + count;
     return at;
   }
 
   readValue(depth) {
-    if (this.position >= this.end) this.fail('the value is cut short');
+    if (this.position >= this.end) this.fail('the value is truncated');
     const byte = this.buffer[this.position++];
     if (byte < 0x80) return byte;
     if (byte < 0x90) return this.readMap(byte & 0x0f, depth);
@@ -133,7 +133,7 @@ class Decoder {
       case 0xdf:
         return this.readMap(this.readUInt32(), depth);
       default:
-        return this.fail('0xc1 begins no value');
+        return this.fail('0xc1 is not a valid type byte');
     }
   }
 
@@ -197,7 +197,7 @@ class Decoder {
         return strictUTF8.decode(this.buffer.subarray(at, at + count));
       } catch {
         this.position = at;
-        this.fail('text that is not UTF-8');
+        this.fail('a string that is not UTF-8');
       }
     }
     return text;
@@ -210,7 +210,7 @@ class Decoder {
 
   readArray(count, depth) {
     if (depth >= DEPTH_MAX) this.fail(`nesting deeper than ${DEPTH_MAX}`);
-    if (count > this.end - this.position) this.fail('the array is cut short');
+    if (count > this.end - this.position) this.fail('the array is truncated');
     const values = new Array(count);
     let floats = null;
     for (let i = 0; i < count; i++) {
@@ -223,7 +223,7 @@ class Decoder {
 
   readMap(count, depth) {
     if (depth >= DEPTH_MAX) this.fail(`nesting deeper than ${DEPTH_MAX}`);
-    if (count > (this.end - this.position) / 2) this.fail('the map is cut short');
+    if (count > (this.end - this.position) / 2) this.fail('the map is truncated');
     const object = {};
     let floats = null;
     let names = null;
@@ -259,7 +259,7 @@ class Decoder {
 
   /** Reads the rest of a map after the first key that is not a string, and returns a `Map` with the previous entries. */
   readEntries(object, count, depth) {
-    if (this.textKeys) this.fail('a key that is no text');
+    if (this.textKeys) this.fail('a key that is not a string');
     const map = new Map(Object.entries(object));
     for (let i = 0; i < count; i++) {
       const key = this.readValue(depth + 1);
@@ -289,7 +289,7 @@ class Decoder {
       const wide = this.buffer.readBigInt64BE(at);
       seconds = wide >= Number.MIN_SAFE_INTEGER && wide <= Number.MAX_SAFE_INTEGER ? Number(wide) : wide;
     } else {
-      this.fail('a timestamp has 4, 8 or 12 bytes');
+      this.fail('a timestamp must have 4, 8 or 12 bytes');
     }
     if (nanoseconds > 999_999_999) this.fail('a timestamp with more than 999999999 nanoseconds');
     if (nanoseconds % 1e6 === 0 && typeof seconds === 'number') {

@@ -157,11 +157,11 @@ class Encoder {
     if (value >= -0x8000_0000n && value < 0x1_0000_0000n) return this.writeNumber(Number(value));
     this.reserve(9);
     if (value >= 0n) {
-      if (value > 0xffff_ffff_ffff_ffffn) throw refusal('An integer has at most 64 bits');
+      if (value > 0xffff_ffff_ffff_ffffn) throw refusal('An integer must fit in 64 bits');
       this.buffer[this.position] = 0xcf;
       this.buffer.writeBigUInt64BE(value, this.position + 1);
     } else {
-      if (value < -0x8000_0000_0000_0000n) throw refusal('An integer has at most 64 bits');
+      if (value < -0x8000_0000_0000_0000n) throw refusal('An integer must fit in 64 bits');
       this.buffer[this.position] = 0xd3;
       this.buffer.writeBigInt64BE(value, this.position + 1);
     }
@@ -192,7 +192,7 @@ class Encoder {
 
   writeLongString(text) {
     if (text.isWellFormed ? !text.isWellFormed() : loneSurrogate.test(text)) {
-      throw refusal('Text with half a surrogate pair is not Unicode and cannot be stored');
+      throw refusal('A string with an unpaired surrogate cannot be stored');
     }
     const count = Buffer.byteLength(text);
     this.reserve(5 + count);
@@ -215,7 +215,7 @@ class Encoder {
       this.buffer[this.position++] = code32;
       this.position = put32(this.buffer, this.position, count);
     } else {
-      throw new ValidationError('A value has at most 4 GiB');
+      throw new ValidationError('A value must not exceed 4 GiB');
     }
   }
 
@@ -266,7 +266,7 @@ class Encoder {
       return this.writeExtension(extension.type, extension.data);
     }
     if (ArrayBuffer.isView(value) || types.isSet(value) || types.isPromise(value)) {
-      throw refusal(`A ${value.constructor.name} has no form of its own: make it an array, a map or a Uint8Array`);
+      throw refusal(`A ${value.constructor.name} cannot be stored: convert it to an array, a map or a Uint8Array`);
     }
     if (typeof value.toJSON === 'function') return this.writeValue(value.toJSON(), depth);
     // The message of an error is not enumerable, but it is the reason for storing the error.
@@ -354,7 +354,7 @@ class Encoder {
   }
 
   writeExtension(type, data) {
-    if (!types.isUint8Array(data)) throw refusal('The data of an Extension is a Uint8Array');
+    if (!types.isUint8Array(data)) throw refusal('The data of an Extension must be a Uint8Array');
     const count = data.length;
     this.reserve(6 + count);
     const fixed = fixedExtension(count);

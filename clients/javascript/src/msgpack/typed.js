@@ -27,7 +27,7 @@ class TypedValue extends Extension {
 function identifier(value, count, name) {
   if (typeof value === 'string' && value.length === 2 * count && /^[0-9a-f]*$/i.test(value)) return Buffer.from(value, 'hex');
   if (ArrayBuffer.isView(value) && value.length === count) return Buffer.from(value);
-  throw new RangeError(`${name} is ${2 * count} hexadecimal digits or ${count} bytes`);
+  throw new RangeError(`${name} must be ${2 * count} hexadecimal digits or ${count} bytes`);
 }
 
 class UUID extends TypedValue {
@@ -89,7 +89,9 @@ function decimalBits(text) {
 class Decimal128 extends TypedValue {
   /** @param {string | bigint} value not a number, which may have been rounded already */
   constructor(value) {
-    if (typeof value !== 'string' && typeof value !== 'bigint') throw new TypeError("a decimal is made from text, such as '9.99'");
+    if (typeof value !== 'string' && typeof value !== 'bigint') {
+      throw new TypeError("a decimal must be created from a string, such as '9.99'");
+    }
     const bits = decimalBits(String(value));
     super(TYPE.decimal, Buffer.concat([DECIMAL_MARKER], 20));
     this.data.writeBigUInt64LE(BigInt.asUintN(64, bits), 4);

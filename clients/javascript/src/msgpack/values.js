@@ -8,7 +8,7 @@
 class Extension {
   /** @param {number} type -128 to 127 @param {Uint8Array} data */
   constructor(type, data) {
-    if (!Number.isInteger(type) || type < -128 || type > 127) throw new RangeError('an extension type is -128 to 127');
+    if (!Number.isInteger(type) || type < -128 || type > 127) throw new RangeError('an extension type must be from -128 to 127');
     this.type = type;
     this.data = data;
   }
@@ -19,9 +19,9 @@ class Timestamp {
   /** @param {number | bigint} seconds since 1970, 64 bits signed @param {number} nanoseconds 0 to 999,999,999 */
   constructor(seconds, nanoseconds = 0) {
     if (!Number.isInteger(nanoseconds) || nanoseconds < 0 || nanoseconds > 999_999_999) {
-      throw new RangeError('nanoseconds are 0 to 999999999');
+      throw new RangeError('nanoseconds must be from 0 to 999999999');
     }
-    if (typeof seconds !== 'bigint' && !Number.isSafeInteger(seconds)) throw new RangeError('seconds are a whole number');
+    if (typeof seconds !== 'bigint' && !Number.isSafeInteger(seconds)) throw new RangeError('seconds must be an integer');
     this.seconds = seconds;
     this.nanoseconds = nanoseconds;
   }

@@ -248,7 +248,9 @@ class Host {
     const askedAt = performance.now();
     const timer = setTimeout(() => {
       this.asked.delete(connection);
-      if (connection.lastHeard < askedAt) connection.close(new ConnectionError(`${this.address} said nothing for ${silenceMS} ms`));
+      if (connection.lastHeard < askedAt) {
+        connection.close(new ConnectionError(`${this.address} has been silent for ${silenceMS} ms`));
+      }
     }, silenceMS);
     timer.unref();
     const done = (learn) => {

@@ -83,7 +83,7 @@ class Topology {
       if (looks >= LEFT_AFTER && this.primary !== null && this.primary.epoch > host.epoch) {
         host.leave(
           LEFT_AFTER,
-          new ConnectionError(`${host.address} said nothing for ${looks * WATCH_MS} ms, and another node leads`),
+          new ConnectionError(`${host.address} has been silent for ${looks * WATCH_MS} ms, and another node is the leader`),
         );
       }
     }

@@ -83,9 +83,9 @@ class FrameReader {
 
   checkBeginning(buffer, at) {
     if (buffer[at] !== 0x4e || buffer[at + 1] !== 0x45 || buffer[at + 2] !== 0x58 || buffer[at + 3] !== 0x41) {
-      throw new ProtocolError(`The other side does not speak NEXA: a frame began with ${buffer.toString('hex', at, at + 4)}`);
+      throw new ProtocolError(`The peer does not speak NEXA: a frame began with ${buffer.toString('hex', at, at + 4)}`);
     }
-    if (buffer[at + 4] !== 1) throw new ProtocolError(`The other side speaks version ${buffer[at + 4]} of NEXA, not 1`);
+    if (buffer[at + 4] !== 1) throw new ProtocolError(`The peer speaks version ${buffer[at + 4]} of NEXA, not 1`);
   }
 }
 

@@ -26,35 +26,35 @@ function decompress(block, start, end, rawLength) {
   let at = start;
   let written = 0;
   for (;;) {
-    if (at >= end) fail('it ends early');
+    if (at >= end) fail('it is truncated');
     const token = block[at++];
     let literals = token >> 4;
     if (literals === 15) {
       for (let byte = 255; byte === 255;) {
-        if (at >= end) fail('it ends early');
+        if (at >= end) fail('it is truncated');
         byte = block[at++];
         literals += byte;
       }
     }
-    if (literals > end - at || literals > rawLength - written) fail('literals reach beyond the end');
+    if (literals > end - at || literals > rawLength - written) fail('literals extend beyond the end');
     if (literals > 32) block.copy(out, written, at, at + literals);
     else for (let i = 0; i < literals; i++) out[written + i] = block[at + i];
     at += literals;
     written += literals;
     if (at === end) break;
-    if (end - at < 2) fail('it ends early');
+    if (end - at < 2) fail('it is truncated');
     const distance = block[at] | (block[at + 1] << 8);
     at += 2;
     let length = (token & 15) + MIN_MATCH;
     if ((token & 15) === 15) {
       for (let byte = 255; byte === 255;) {
-        if (at >= end) fail('it ends early');
+        if (at >= end) fail('it is truncated');
         byte = block[at++];
         length += byte;
       }
     }
     if (distance === 0 || distance > written) fail('a match points before the beginning');
-    if (length > rawLength - written) fail('a match reaches beyond the end');
+    if (length > rawLength - written) fail('a match extends beyond the end');
     if (distance >= length && length > 32) out.copy(out, written, written - distance, written - distance + length);
     else for (let i = 0; i < length; i++) out[written + i] = out[written + i - distance];
     written += length;
@@ -64,7 +64,7 @@ function decompress(block, start, end, rawLength) {
 }
 
 function fail(what) {
-  throw new ProtocolError(`Bad LZ4 block: ${what}`);
+  throw new ProtocolError(`Invalid LZ4 block: ${what}`);
 }
 
 /**

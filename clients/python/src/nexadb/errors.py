@@ -301,7 +301,7 @@ _RETRYABLE = frozenset({"OVERLOADED", "NOT_LEADER", "SHUTTING_DOWN", "STALE_READ
 def server_error(payload: object, default_code: str = "INTERNAL") -> NexaError:
     """The exception for the payload of an ERROR, NOT_FOUND or DUPLICATE response."""
     if not isinstance(payload, Mapping):
-        return ProtocolError(f"the node sent an error that is no map: {payload!r:.100}")
+        return ProtocolError(f"the node sent an error that is not a map: {payload!r:.100}")
     fields = dict(cast("Mapping[str, Any]", payload))
     code, text = fields.pop("code", None), fields.pop("error", None)
     code = code if isinstance(code, str) else default_code

@@ -26,7 +26,7 @@ class ObjectId:
         elif isinstance(value, str) and _DIGITS.fullmatch(value):
             value = bytes.fromhex(value)
         if not isinstance(value, bytes) or len(value) != 12:
-            raise ValueError(f"an ObjectId is 24 hexadecimal digits or 12 bytes, not {value!r}")
+            raise ValueError(f"an ObjectId must be 24 hexadecimal digits or 12 bytes, not {value!r}")
         self._binary: bytes = value
 
     @property

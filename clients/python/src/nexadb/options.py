@@ -75,20 +75,20 @@ class ClientOptions:
 
     def __post_init__(self) -> None:
         if not self.hosts:
-            raise ConfigurationError("at least one host is needed")
+            raise ConfigurationError("at least one host is required")
         for each in fields(self):
             name = each.metadata.get("uri")
             if name is not None:
                 check(name, getattr(self, each.name), each)
         if self.database is not None and not NAME.fullmatch(self.database):
-            raise ConfigurationError(f"'{self.database}' cannot be the name of a database")
+            raise ConfigurationError(f"'{self.database}' is not a valid database name")
         if self.password is not None and self.username is None:
-            raise ConfigurationError("a password needs a user")
+            raise ConfigurationError("a password requires a user")
         if self.api_key is not None and self.username is not None:
-            raise ConfigurationError("either a user or an api_key, not both")
+            raise ConfigurationError("specify either a user or an api_key, not both")
         if (self.tls_cert_file is None) != (self.tls_key_file is None):
             missing = "tlsCertFile" if self.tls_cert_file is None else "tlsKeyFile"
-            raise ConfigurationError(f"tlsCertFile and tlsKeyFile are given together: {missing} is missing")
+            raise ConfigurationError(f"tlsCertFile and tlsKeyFile must be given together: {missing} is missing")
 
     @property
     def has_credentials(self) -> bool:
@@ -109,17 +109,17 @@ def check(name: str, value: Any, each: Any) -> None:
         return
     if isinstance(default, bool):
         if not isinstance(value, bool):
-            raise ConfigurationError(f"{name} is true or false, not {value!r}")
+            raise ConfigurationError(f"{name} must be true or false, not {value!r}")
     elif choices and value in choices:
         return
     elif isinstance(value, int) and not isinstance(value, bool) and (isinstance(default, int) or name == "w"):
         low, high = each.metadata["low"], each.metadata["high"]
         if not low <= value <= high:
-            raise ConfigurationError(f"{name} is a whole number from {low} to {high}, not {value}")
+            raise ConfigurationError(f"{name} must be an integer from {low} to {high}, not {value}")
     elif choices:
         more = " or a number" if name == "w" else ""
-        raise ConfigurationError(f"{name} is {', '.join(choices)}{more}, not {value!r}")
+        raise ConfigurationError(f"{name} must be {', '.join(choices)}{more}, not {value!r}")
     elif isinstance(default, int):
-        raise ConfigurationError(f"{name} is a whole number, not {value!r}")
+        raise ConfigurationError(f"{name} must be an integer, not {value!r}")
     elif not isinstance(value, str) or not value:
-        raise ConfigurationError(f"{name} is a text and not empty")
+        raise ConfigurationError(f"{name} must be a non-empty string")

@@ -47,9 +47,9 @@ def parse_uri(uri: str) -> ConnectionString:
     scheme, separator, rest = uri.strip(" \t\r\n").partition("://")
     scheme = scheme.lower()
     if not separator or scheme not in ("nexadb", "nexadbs"):
-        raise ConfigurationError("an address begins with the scheme nexadb:// or nexadbs://")
+        raise ConfigurationError("an address must begin with the scheme nexadb:// or nexadbs://")
     if "#" in rest:
-        raise ConfigurationError("an address has no '#'; write %23 where one belongs to a name or password")
+        raise ConfigurationError("an address cannot contain '#': write %23 in a name or password")
     rest, _, query = rest.partition("?")
     authority, _, path = rest.partition("/")
     if "@" not in authority and ("@" in path or "@" in query.partition("=")[0]):
@@ -63,7 +63,7 @@ def parse_uri(uri: str) -> ConnectionString:
         raise ConfigurationError("nexadbs:// and tls=false contradict each other")
     if ("tlsCertFile" in options) != ("tlsKeyFile" in options):
         missing = "tlsKeyFile" if "tlsCertFile" in options else "tlsCertFile"
-        raise ConfigurationError(f"tlsCertFile and tlsKeyFile are given together: {missing} is missing")
+        raise ConfigurationError(f"tlsCertFile and tlsKeyFile must be given together: {missing} is missing")
     if options.get("tlsInsecure"):
         warnings.append("tlsInsecure: the certificates of nodes are not verified")
     tls = scheme == "nexadbs" or options.get("tls") is True
@@ -76,7 +76,7 @@ def _credentials(authority: str) -> tuple[str | None, str | None, str]:
         return None, None, host_list
     username, colon, password = before.partition(":")
     if not username:
-        raise ConfigurationError("there is an '@' or a password, but no user in front of it")
+        raise ConfigurationError("there is no user before '@' or the password")
     if "@" in before:
         raise ConfigurationError("a bare '@' in the user or password: write %40")
     if ":" in password:
@@ -97,11 +97,11 @@ def _host(item: str, what: str = "the host") -> Address:
         inner, bracket, behind = item[1:].partition("]")
         host = ipv6_host(inner)
         if host is None or not bracket or (behind and not behind.startswith(":")):
-            raise ConfigurationError(f"{what} is no IPv6 address in brackets")
+            raise ConfigurationError(f"{what} is not an IPv6 address in brackets")
         return host, _port(behind[1:], what) if behind else DEFAULT_PORT
     host, colon, port = item.partition(":")
     if not _HOST.fullmatch(host) or ":" in port:
-        raise ConfigurationError(f"{what} is no name, IPv4 address or IPv6 address in brackets")
+        raise ConfigurationError(f"{what} is not a name, an IPv4 address or an IPv6 address in brackets")
     return host.lower(), _port(port, what) if colon else DEFAULT_PORT
 
 
@@ -121,7 +121,7 @@ def ipv6_host(text: str) -> str | None:
 
 def _port(text: str, what: str) -> int:
     if not _PORT.fullmatch(text) or not 1 <= int(text) <= 65_535:
-        raise ConfigurationError(f"the port of {what} is no number from 1 to 65535")
+        raise ConfigurationError(f"the port of {what} is not a number from 1 to 65535")
     return int(text)
 
 
@@ -138,7 +138,7 @@ def _database(path: str) -> str | None:
         return None
     name = _unescaped(path, "the database")
     if not NAME.fullmatch(name):
-        raise ConfigurationError(f"{path!r} cannot be the name of a database")
+        raise ConfigurationError(f"{path!r} is not a valid database name")
     return name
 
 
@@ -152,9 +152,9 @@ def _options(query: str) -> dict[str, Any]:
             raise ConfigurationError("an option without a name")
         known = BY_URI_NAME.get(name)
         if known is None:
-            raise ConfigurationError(f"the option {name!r} is not known{suggestion(name, BY_URI_NAME)}")
+            raise ConfigurationError(f"unknown option {name!r}{suggestion(name, BY_URI_NAME)}")
         if name in options:
-            raise ConfigurationError(f"{name} stands twice")
+            raise ConfigurationError(f"{name} is given twice")
         if not equals or not text:
             raise ConfigurationError(f"{name} has no value")
         options[name] = value = _value(name, _unescaped(text, name), known.default)
@@ -172,7 +172,7 @@ def _value(name: str, text: str, default: object) -> Any:
 
 def _unescaped(text: str, what: str) -> str:
     if _ESCAPE.search(text):
-        raise ConfigurationError(f"an escape in {what} is not % and two hexadecimal digits; the sign % itself is written %25")
+        raise ConfigurationError(f"invalid escape in {what}: expected % and two hexadecimal digits; write % itself as %25")
     try:
         return unquote_to_bytes(text).decode("utf-8")
     except UnicodeDecodeError:

@@ -44,7 +44,7 @@ class Vector:
     def __init__(self, values: VectorLike):
         self.data: bytes = float32_bytes(values)
         if len(self.data) % 4:
-            raise ValueError(f"a float32 vector has a multiple of 4 bytes, not {len(self.data)}")
+            raise ValueError(f"a float32 vector must have a multiple of 4 bytes, not {len(self.data)}")
 
     def tolist(self) -> list[float]:
         numbers = array.array("f", self.data)
@@ -79,18 +79,18 @@ def float32_bytes(values: VectorLike) -> bytes:
         return values
     if is_array(values):
         if values.ndim != 1:
-            raise ValueError(f"a vector has one dimension, not {values.ndim}")
+            raise ValueError(f"a vector must have one dimension, not {values.ndim}")
         dtype = getattr(values, "dtype", None)
         if getattr(dtype, "kind", "f") in "cmM":
-            raise ValueError(f"a vector holds real numbers, not {dtype}")
+            raise ValueError(f"a vector must hold real numbers, not {dtype}")
         data = values.astype("<f4").tobytes()
         # Searching for the bytes of an infinity is much faster than looking at each number.
         if getattr(dtype, "itemsize", 4) > 4 and _INFINITY.search(data) and any(map(math.isinf, Vector(data))):
-            raise ValueError("a number of the vector does not fit float32")
+            raise ValueError("an element of the vector does not fit float32")
         return data
     numbers = values if isinstance(values, array.array) and values.typecode == "f" else array.array("f", cast("Iterable[float]", values))
     if any(map(math.isinf, numbers)):
-        raise ValueError("a number of the vector does not fit float32")
+        raise ValueError("an element of the vector does not fit float32")
     if sys.byteorder == "big":
         numbers = array.array("f", numbers)
         numbers.byteswap()

@@ -175,7 +175,8 @@ pub(super) async fn execute_many(
     }
     let Some(next) = next.filter(|_| total.matched > 0) else { return Err(error) };
     let place = key::text(&next).unwrap_or_default();
-    let context = format!("{} documents up to key {place:?} are done, and then", total.matched);
+    let context =
+        format!("{} documents up to key {place:?} were processed before this error", total.matched);
     let details = doc! {"matched": total.matched, "modified": total.modified, "next": next};
     // The last step may have changed documents after `next`, and resuming would change them twice.
     let is_unknown = matches!(error.kind(), ErrorKind::UnknownOutcome | ErrorKind::WriteConcern);

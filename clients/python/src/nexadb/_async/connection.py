@@ -67,7 +67,7 @@ class Sink:
         if not self.connection.is_here:
             raise ClosedError("the event loop of this stream has ended")
         if clock() >= deadline:
-            raise Expired("a stream did not end in time")
+            raise Expired("timed out waiting for the end of a stream")
         while not self.state:
             if self.error is not None:
                 raise self.error
@@ -75,7 +75,7 @@ class Sink:
             seconds = None if deadline == _NEVER else max(0.0, deadline - clock())
             done, _ = await asyncio.wait({self._wake}, timeout=seconds)
             if not done:
-                raise Expired("a stream brought nothing in time")
+                raise Expired("timed out waiting for the next batch of a stream")
         reply, is_credit_due = self.state.take()
         if is_credit_due:
             self.connection.credit(self.state)
@@ -147,7 +147,7 @@ class Connection(asyncio.Protocol):
             await asyncio.wait_for(connection._open(tls), seconds)
         except (asyncio.TimeoutError, builtins.TimeoutError):
             connection.close()
-            raise ConnectionError(f"{text_of(server.address)} did not answer within {seconds} s") from None
+            raise ConnectionError(f"{text_of(server.address)} did not respond within {seconds} s") from None
         except NexaError:
             connection.close()
             raise
@@ -177,7 +177,7 @@ class Connection(asyncio.Protocol):
         transport.write(self.link.greeting())
 
     def connection_lost(self, exc: Exception | None) -> None:
-        self._end(ConnectionError(f"{text_of(self.server.address)} ended the connection" + (f": {exc}" if exc else "")))
+        self._end(ConnectionError(f"{text_of(self.server.address)} closed the connection" + (f": {exc}" if exc else "")))
         if not self._closed.done():
             self._closed.set_result(None)
 
@@ -323,7 +323,7 @@ class Connection(asyncio.Protocol):
             seconds = None if deadline == _NEVER else max(0.0, deadline - clock())
             done, _ = await asyncio.wait({self._drained}, timeout=seconds)
             if not done:
-                raise Expired("the node takes nothing")
+                raise Expired("timed out sending to the node")
 
     # Answers
 
@@ -345,7 +345,7 @@ class Connection(asyncio.Protocol):
             self.close(error)
         except BaseException:
             # Ctrl-C can interrupt the loop, which may run again later. Then it is unknown which part of a frame was processed.
-            self.close(Interrupted("an event loop was interrupted half-way"))
+            self.close(Interrupted("an event loop was interrupted while it processed a frame"))
             raise
         if self.is_retiring and not self.link.waiters():
             self.close()
@@ -403,7 +403,7 @@ class Connection(asyncio.Protocol):
                 has_waited = True
                 self.abandon(request_id)
                 if not isinstance(waiter, Sink) and not waiter.done():
-                    waiter.set_exception(Expired("no answer in time"))
+                    waiter.set_exception(Expired("timed out waiting for a response"))
             else:
                 is_waiting = True
                 earliest = min(earliest, deadline)
@@ -424,5 +424,5 @@ class Connection(asyncio.Protocol):
         # Only after an unanswered PING: an idle change stream is silent, too.
         is_replaced = self.on_silence(self)
         if now - self._probed_at > (REPLACED_SECONDS if is_replaced else LOST_SECONDS - PROBE_SECONDS):
-            why = ", and another node leads" if is_replaced else ""
+            why = ", and another node is the leader" if is_replaced else ""
             self.close(ConnectionError(f"{text_of(self.server.address)} has been silent for {silence:.0f} s{why}"))

@@ -155,7 +155,7 @@ class AsyncCursor(Generic[T]):
             elif self._sink is not None:
                 reply = await self._sink.next(self._runner.engine.deadline(self._timeout_ms, clock()))
             else:
-                raise ClosedError("this cursor failed before")
+                raise ClosedError("this cursor has already failed")
             self._take(reply)
         except Expired:
             await self.close()

@@ -64,7 +64,7 @@ class Runner:
 
     def _leave(self, pool: Pool) -> None:
         if pool.loop.is_running():
-            raise ConfigurationError("this client is in use by another event loop: make one client for each")
+            raise ConfigurationError("this client is in use by another event loop: create one client per event loop")
         self._pool = None
         pool.leave()
         self.engine.forget_nodes()

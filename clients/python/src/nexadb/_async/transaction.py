@@ -235,7 +235,7 @@ class AttemptRunner(Runner):
             except NexaError as problem:
                 error, failures = problem, failures + 1
             await asyncio.sleep(max(0.0, min(deadline - clock(), backoff(failures, _RESOLVE_BASE, _RESOLVE_MAX, self.engine.rng))))
-        message = f"the outcome of the transaction is unknown: COMMIT was sent, and then: {error}"
+        message = f"the outcome of the transaction is unknown: an error followed COMMIT: {error}"
         raise UnknownOutcomeError(message, timeout=clock() >= deadline) from error
 
     def _end(self) -> None:

@@ -32,7 +32,7 @@ def packed_document(data: object) -> bytes:
 def _packed_map(data: object) -> bytes:
     packed = encode(data)
     if not (0x80 <= packed[0] <= 0x8F or packed[0] in (0xDE, 0xDF)):
-        raise invalid(f"a document is a map, not a {type(data).__name__}", "data")
+        raise invalid(f"a document must be a map, not a {type(data).__name__}", "data")
     return packed
 
 
@@ -56,18 +56,18 @@ def is_key(value: object) -> TypeGuard[Key]:
 def checked_key(key: object) -> Key:
     """Checks the key of a document. An invalid key is an error here, so that no request can affect another document, or all."""
     if key is None or key == "":
-        raise invalid(f"the key is {'None' if key is None else 'empty'}: it names no document", "key")
+        raise invalid(f"the key is {'None' if key is None else 'empty'}: it does not identify a document", "key")
     if is_key(key):
         return key
     # numpy's integers, which the rows of a data frame have, are no `int`.
     if isinstance(key, Integral) and not isinstance(key, bool):
         return int(key)
-    raise invalid(f"a key is a str, an int, a uuid.UUID or a nexadb.ObjectId, not {type(key).__name__}", "key")
+    raise invalid(f"a key must be a str, an int, a uuid.UUID or a nexadb.ObjectId, not {type(key).__name__}", "key")
 
 
 def packed_keys(keys: Iterable[Key]) -> bytes:
     if isinstance(keys, (str, bytes)):
-        raise invalid("several keys are a list: write [key] for one", "keys")
+        raise invalid("keys must be a list: use [key] for a single key", "keys")
     return encode(list(keys))
 
 
@@ -85,7 +85,7 @@ def packed_filter(filters: Mapping[str, Any] | None) -> bytes:
 
 def documents_of(value: Any) -> list[dict[str, Any]]:
     if not isinstance(value, list):
-        raise ProtocolError("the node answered with something that is no list of documents")
+        raise ProtocolError("the response is not an array of documents")
     return value  # pyright: ignore[reportUnknownVariableType]
 
 
@@ -96,7 +96,7 @@ def row_of(value: Any) -> dict[str, Any]:
 
 def document_of(value: Any) -> dict[str, Any]:
     if not isinstance(value, dict) or not value:
-        raise ProtocolError("the node answered with something that is no document")
+        raise ProtocolError("the response is not a document")
     return value  # pyright: ignore[reportUnknownVariableType]
 
 
@@ -105,10 +105,10 @@ def client_options(uri: str | None, host: str | None, port: int | None, more: di
     known = {each.name for each in fields(ClientOptions)}
     for name in more:
         if name not in known:
-            raise ConfigurationError(f"the option {name!r} is not known{suggestion(name, [*known, 'uri', 'host', 'port'])}")
+            raise ConfigurationError(f"unknown option {name!r}{suggestion(name, [*known, 'uri', 'host', 'port'])}")
     if host is not None or port is not None:
         if uri is not None or "hosts" in more:
-            raise ConfigurationError("either an address or host and port, not both")
+            raise ConfigurationError("specify either an address or host and port, not both")
         more = {**more, "hosts": ((_host_alone(host or "localhost"), port or DEFAULT_PORT),)}
     if uri is None:
         return ClientOptions(**more)
@@ -125,7 +125,7 @@ def _host_alone(host: str) -> str:
         return host
     address = ipv6_host(host[1:-1] if host.startswith("[") and host.endswith("]") else host)
     if address is None:
-        raise ConfigurationError("a host is a name or an address alone: its port is given as port=, a whole address as the first argument")
+        raise ConfigurationError("host must be a name or an IP address: pass the port as port=, or a connection string as the first argument")
     return address
 
 
@@ -144,7 +144,7 @@ def batch_call(
     database: str | None,
 ) -> Call:
     if (documents is None) == (operations is None):
-        raise invalid("either documents or operations", "documents")
+        raise invalid("specify either documents or operations", "documents")
     if documents is not None:
         return engine.call(requests.batch_write(encode([with_key(each) for each in documents]), options), collection, database=database)
     items = list(operations or ())

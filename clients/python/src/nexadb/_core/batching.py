@@ -43,12 +43,12 @@ class BulkResult:
         """Records the response to a batch of `size` items. An ordered batch stops at its first failed item."""
         fields = map_of(answer)
         if not isinstance(fields.get("ids"), list):
-            raise ProtocolError("the node answered a batch without the ids of its items")
+            raise ProtocolError("the response to a batch lacks the ids of its items")
         failed: dict[int, BulkItemError] = {}
         for each in map(map_of, list_of(fields.get("errors"))):
             index = each.get("index")
             if not isinstance(index, int) or not 0 <= index < size:
-                raise ProtocolError("the node answered a batch with the error of an item that it has not")
+                raise ProtocolError("the response to a batch has an error for a nonexistent item")
             code, text = str(each.get("code", "INTERNAL")), str(each.get("error", ""))
             failed[index] = BulkItemError(self.acknowledged + index, code, text)
         if is_ordered and failed:

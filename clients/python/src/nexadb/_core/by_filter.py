@@ -17,7 +17,7 @@ def packed_target(filters: Filter) -> bytes:
     """Encodes the filter of a write. To match all documents it has to be empty; a missing filter is an error."""
     if not isinstance(filters, Mapping):
         given = "missing" if filters is None else f"a {type(filters).__name__}"
-        raise invalid(f"the filter is {given}: a filter is a map, and {{}} means all documents", "filters")
+        raise invalid(f"the filter is {given}: a filter must be a map, and {{}} matches all documents", "filters")
     return packed_conditions(filters)
 
 
@@ -42,7 +42,7 @@ class Progress:
             return 0
         left = int((self._deadline - now) * 1000)
         if left <= self.answer_ms:
-            raise TimeoutError("the time is over")
+            raise TimeoutError("the operation timed out")
         return left
 
     def take(self, answer: dict[str, Any]) -> bool:
@@ -59,7 +59,7 @@ class Progress:
             return True
         following = answer.get("next")
         if not is_key(following):
-            raise ProtocolError("the node did not finish, and did not say where it stands")
+            raise ProtocolError("the node stopped a write without returning its position")
         self.next = following
         return False
 
@@ -77,13 +77,13 @@ class Progress:
             self.next = error.details["next"]
         if self.matched == 0 or self.next is None:
             raise error
-        text = f"{self.matched} documents were dealt with, up to the key {self.next!r}, and then: {error}"
+        text = f"{self.matched} documents were processed, up to the key {self.next!r}, before this error: {error}"
         raise IncompleteWriteError(text, self.matched, self.modified, self.next) from error
 
 
 def _count(answer: dict[str, Any], name: str) -> int:
     if not isinstance(value := answer.get(name), int):
-        raise ProtocolError(f"the node did not say how many documents it dealt with ({name})")
+        raise ProtocolError(f"the response lacks a document count ({name})")
     return value
 
 
@@ -102,9 +102,9 @@ def page_of(answer: object) -> tuple[list[Any], bytes | None]:
             return cast("list[Any]", documents), token
     if isinstance(answer, list):
         raise no_pages()
-    raise ProtocolError("the node answered with something that is no page")
+    raise ProtocolError("the response is not a page")
 
 
 def no_pages() -> ServerError:
     """The error for an older node, which ignores the field `page` and returns an ordinary result."""
-    return ServerError("UNKNOWN_TYPE", "the node is too old for this call: it does not know pages of a query")
+    return ServerError("UNKNOWN_TYPE", "the node is too old for this call: it does not support pages of a query")

@@ -94,7 +94,7 @@ class Call:
         if "collation" in options:
             self.has_collation = True
         if packed[0] > 0x8F:
-            raise invalid("there are more options than any request has")
+            raise invalid("too many options for a request")
         self.option_count, self.options = packed[0] & 0x0F, packed[1:]
 
 

@@ -71,7 +71,7 @@ def _from_extension(code: int, data: bytes) -> object:
     elif len(data) == 4:
         nanoseconds, seconds = 0, int.from_bytes(data, "big")
     else:
-        raise ValueError("a timestamp has 4, 8 or 12 bytes")
+        raise ValueError("a timestamp must have 4, 8 or 12 bytes")
     try:
         moment = _EPOCH + timedelta(seconds=seconds, microseconds=nanoseconds // 1000)
     except OverflowError:
@@ -103,7 +103,7 @@ def _plain(value: object) -> object:
     if isinstance(value, Mapping):
         return dict(cast("Mapping[object, object]", value))
     if isinstance(value, int):
-        raise TypeError("an integer has at most 64 bits")
+        raise TypeError("an integer must fit in 64 bits")
     raise TypeError(f"a document cannot hold a {type(value).__name__}")
 
 
@@ -305,7 +305,7 @@ if ormsgpack is not None:
         except _UNREADABLE as error:
             raise _unreadable(error) from error
         if mark != _MARK:
-            raise _unreadable(ValueError("bytes behind the value"))
+            raise _unreadable(ValueError("trailing bytes after the value"))
         return value
 
     encode, decode = _ormsgpack_encode, _ormsgpack_decode

@@ -46,7 +46,7 @@ def _is_map(value: object) -> bool:
 def _check_filter(filters: object, path: str) -> None:
     if not _is_map(filters):
         given = "None" if filters is None else f"a {type(filters).__name__}"
-        raise invalid(f"'{path}' is {given}: a filter is a map, and {{}} means all documents", path)
+        raise invalid(f"'{path}' is {given}: a filter must be a map, and {{}} matches all documents", path)
     for name, operand in cast("Mapping[str, object]", filters).items():
         if name in _CLAUSE_LISTS or (path.endswith(".$facet") and isinstance(operand, list)):
             _check_clauses(cast("object", operand), f"{path}.{name}")
@@ -65,7 +65,7 @@ def check_operations(operations: Iterable[Mapping[str, Any]]) -> bool:
     has_guards = False
     for operation in operations:
         if not _is_map(operation):
-            raise invalid(f"an operation is a map, not a {type(operation).__name__}", "operations")
+            raise invalid(f"an operation must be a map, not a {type(operation).__name__}", "operations")
         if not _OPERATION_FIELDS.issuperset(operation):
             name = next(str(each) for each in operation if each not in _OPERATION_FIELDS)
             raise invalid(f"{name!r} is not a field of an operation{suggestion(name, _OPERATION_FIELDS)}", name)

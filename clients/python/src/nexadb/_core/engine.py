@@ -113,7 +113,7 @@ class Engine:
 
     def __reduce__(self) -> NoReturn:
         """Called when a client, collection, cursor or writer is pickled or copied."""
-        raise TypeError("a client has connections and cannot be pickled or copied: make one in each process, from the same address")
+        raise TypeError("a client has connections and cannot be pickled or copied: create one in each process, with the same address")
 
     def after_fork(self) -> None:
         self._begin_anew()
@@ -171,7 +171,7 @@ class Engine:
     def begin(self, call: Call, timeout_ms: int | None) -> float:
         """Adds a call to `in_flight` and starts its time limit. The caller has to remove it from `in_flight` in any case."""
         if self.in_flight >= self.options.max_queue:
-            raise QueueFullError(f"{self.in_flight} operations wait already (maxQueue)")
+            raise QueueFullError(f"{self.in_flight} operations are already waiting (maxQueue)")
         self.in_flight += 1
         call.is_counted = True
         now = clock()
@@ -236,9 +236,9 @@ class Engine:
         elif kind == NOT_FOUND:
             error = server_error(decode(body), "NOT_FOUND")
         else:
-            return ProtocolError(f"the node answered with type 0x{kind:02x}, which fits no request of this kind")
+            return ProtocolError(f"unexpected response type 0x{kind:02x} for this request")
         if isinstance(error, ServerError) and error.code == "TIMEOUT":
-            return TimeoutError(f"the node gave up: {error}")
+            return TimeoutError(f"the request timed out on the node: {error}")
         return error
 
     def observe(self, call: Call, server: Server | None, error: NexaError, now: float) -> None:
@@ -287,8 +287,8 @@ class Engine:
     def timed_out(self, call: Call) -> NexaError:
         name = Request(call.type).name
         if call.is_write and call.first_sent_at:
-            return UnknownOutcomeError(f"{name} was sent and not answered in time: it may have been done", timeout=True)
-        return TimeoutError(f"{name} was not answered in time")
+            return UnknownOutcomeError(f"{name} timed out after it was sent, and may have been applied", timeout=True)
+        return TimeoutError(f"{name} timed out")
 
     # Telemetry
 

@@ -37,7 +37,7 @@ def to_extension(value: object) -> tuple[int, bytes] | None:
     if isinstance(value, re.Pattern):
         pattern = cast("re.Pattern[str] | re.Pattern[bytes]", value)
         if not isinstance(pattern.pattern, str):
-            raise TypeError("a regular expression matches text, not bytes")
+            raise TypeError("a regular expression must be a str pattern, not bytes")
         return REGEX, f"{pattern.pattern}\0{_options(cast('re.Pattern[str]', pattern))}".encode()
     return None
 

@@ -81,5 +81,5 @@ class Framer:
         if length > self.limit:
             return ProtocolError(f"the peer announced a frame of {length:,} bytes; the limit is {self.limit:,}")
         if kind not in RESPONSES:
-            return ProtocolError(f"the peer sent a frame of type 0x{kind:02x}, which is no answer")
-        return ProtocolError(f"the peer sent flags 0x{flags:04x} that were not agreed on")
+            return ProtocolError(f"the peer sent a frame of type 0x{kind:02x}, which is not a response")
+        return ProtocolError(f"the peer sent flags 0x{flags:04x} that were not negotiated")

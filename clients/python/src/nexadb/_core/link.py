@@ -86,7 +86,7 @@ class ServerInfo:
     @staticmethod
     def of(answer: object) -> ServerInfo:
         if not isinstance(answer, dict):
-            raise ProtocolError("the node greets with something that is no map")
+            raise ProtocolError("the response to CONNECT is not a map")
         fields = cast("dict[str, Any]", answer)
         names = fields.get("features")
 
@@ -176,11 +176,11 @@ class Link(Generic[W]):
             return None
         kind, flags, body = frames[0]
         if len(frames) > 1 or flags & ~FLAG_SLOW_DOWN:
-            raise ProtocolError("the node answered the greeting with more than was asked for")
+            raise ProtocolError("the node sent unexpected data after the response to CONNECT")
         if kind == ERROR:
             raise server_error(decode(body))
         if kind != SUCCESS:
-            raise ProtocolError(f"the node answered the greeting with type 0x{kind:02x}")
+            raise ProtocolError(f"the response to CONNECT has the unexpected type 0x{kind:02x}")
         info = ServerInfo.of(decode(body))
         granted = info.features
         self.told(info)
@@ -377,7 +377,7 @@ class Link(Generic[W]):
         if isinstance(waiter, Tombstone):
             waiter.frames += 1
             if waiter.frames > FLOOD_CHUNK_COUNT and self.has_ids:
-                raise ConnectionError("the node went on with a stream that was cancelled")
+                raise ConnectionError("the node continued a stream that was cancelled")
         elif isinstance(waiter, Bind):
             self._bound(waiter, kind, body)
         elif isinstance(waiter, Begin):
@@ -393,7 +393,7 @@ class Link(Generic[W]):
         prefix = _PREFIX.get(flags & (FLAG_REQUEST_ID | FLAG_TOKEN))
         if prefix is not None:
             if len(body) < prefix.size:
-                raise ProtocolError("the node sent a frame that is shorter than what its flags announce")
+                raise ProtocolError("the node sent a frame that is shorter than its flags require")
             numbers = prefix.unpack_from(body)
             body = body[prefix.size :]
             if flags & FLAG_REQUEST_ID:
@@ -402,11 +402,11 @@ class Link(Generic[W]):
                 position = (numbers[-2], numbers[-1])
         if request_id == 0:
             if kind == ERROR:
-                raise ConnectionError(f"the node ended the connection: {server_error(decode(body))}")
-            raise ProtocolError("the node sent an answer without the id that was agreed on")
+                raise ConnectionError(f"the node closed the connection: {server_error(decode(body))}")
+            raise ProtocolError("the node sent a response without a request id")
         if flags & FLAG_COMPRESSED:
             if not self.has_lz4:
-                raise ProtocolError("the node sent a compressed payload, which was not agreed on")
+                raise ProtocolError("the node sent a compressed payload, which was not negotiated")
             body = lz4.decompressed(memoryview(body), self.framer.limit)
         return request_id, position, body
 

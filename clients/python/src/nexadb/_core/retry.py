@@ -96,7 +96,7 @@ def _may_resend(call: Call, options: ClientOptions, has_op_id: bool, window: flo
 def refused(call: Call, error: NexaError) -> NexaError:
     """The error that the user gets. If an earlier attempt was lost, its outcome is unknown, whatever the last error says."""
     if isinstance(error, ServerError) and error.code == "UNKNOWN_TYPE":
-        return ServerError(error.code, f"the node is too old for this call: it does not know {Request(call.type).name}", error.details)
+        return ServerError(error.code, f"the node is too old for this call: it does not support {Request(call.type).name}", error.details)
     # TRANSACTION_LOST is about all requests with the `op_id`, not only about the last one.
     if call.is_in_doubt and isinstance(error, ServerError) and was_not_executed(error) and error.code != "TRANSACTION_LOST":
         return _still_unknown(error)
@@ -115,7 +115,7 @@ def _after_loss(call: Call, error: Sent, options: ClientOptions, has_op_id: bool
         return backoff(tries, _LEADERLESS_BASE, _LEADERLESS_MAX, rng) if tries > 1 else 0.0
     if not call.is_write:
         raise ConnectionError(str(error)) from cause
-    raise UnknownOutcomeError(f"a write was sent and its answer never came: {error}") from cause
+    raise UnknownOutcomeError(f"a write was sent and no response arrived: {error}") from cause
 
 
 def _is_remembered(call: Call, window: float, now: float) -> bool:
@@ -126,7 +126,7 @@ def _is_remembered(call: Call, window: float, now: float) -> bool:
 def check_repetition(call: Call, has_op_ids: bool, window: float, now: float) -> None:
     """Raises an error if the node may not know the `op_id` any more, because it would execute the write a second time."""
     if not has_op_ids or not _is_remembered(call, window, now):
-        raise UnknownOutcomeError("a write was sent, its answer never came, and the node would take its repetition for another write")
+        raise UnknownOutcomeError("a write was sent, no response arrived, and the node would not recognize a retry")
 
 
 def midway(error: Sent) -> NexaError:
@@ -160,7 +160,7 @@ def too_large(call: Call, byte_count: int, limit: int) -> NexaError:
 
 
 def _still_unknown(error: NexaError) -> UnknownOutcomeError:
-    unknown = UnknownOutcomeError(f"a write was sent, its answer never came, and {error}")
+    unknown = UnknownOutcomeError(f"a write was sent, no response arrived, and {error}")
     unknown.__cause__ = error
     return unknown
 

@@ -41,13 +41,13 @@ class StreamState:
             fields = decode(reply[2])
             stream = cast("dict[str, Any]", fields).get("stream") if isinstance(fields, dict) else None
             if not isinstance(stream, int):
-                raise ProtocolError("the node began a stream without its number")
+                raise ProtocolError("the node started a stream without an id")
             self.stream = stream
             return
         if kind == STREAM_CHUNK:
             self._allowed -= 1
             if self._allowed < -self.excess_max:
-                raise ProtocolError("the node sends more of a stream than it was allowed")
+                raise ProtocolError("the node exceeded the credit of a stream")
         elif kind != CHANGE_EVENT:
             self.is_complete = True
         self._replies.append(reply)
@@ -78,5 +78,5 @@ class StreamState:
         if kind == STREAM_CHUNK and isinstance(value, dict):
             value = cast("dict[str, Any]", value).get("documents")
         if not isinstance(value, list):
-            raise ProtocolError("the node answered with something that is no list of documents")
+            raise ProtocolError("the response is not an array of documents")
         return cast("list[dict[str, Any]]", value)

@@ -156,7 +156,7 @@ class Topology:
     def refused(self, server: Server, leader: Address | None, now: float) -> None:
         """A node responded that it is not the leader; `leader` is the address of the leader, if the node knows it."""
         server.is_ready = False
-        server.last_error = "it does not lead"
+        server.last_error = "not the leader"
         if leader is None or leader == server.address:
             server.failures += 1
             ceiling = min(_BACKOFF_MAX, _BACKOFF_MIN * 2 ** min(server.failures, 10))

@@ -33,4 +33,4 @@ def several_searches(vectors: Iterable[VectorLike], limit: int, options: request
 
 def _check_target(vector: VectorLike | None, like: Key | None) -> None:
     if (vector is None) == (like is None):
-        raise invalid("a vector search takes a vector, or like= with the key of a document", "vector")
+        raise invalid("a vector search requires a vector, or like= with the key of a document", "vector")

@@ -101,7 +101,7 @@ def _change_of(write: object) -> Change:
         message = requests.delete_by_filter(packed_target(write.filters), {"hint": write.hint, "collation": write.collation})
         return Change(message, isinstance(write, DeleteMany), is_delete=True)
     if not isinstance(write, (UpdateOne, UpdateMany, ReplaceOne)):
-        raise invalid(f"an operation is one of nexadb's InsertOne, UpdateOne and their like, not a {type(write).__name__}", "operations")
+        raise invalid(f"an operation must be a write model such as InsertOne or UpdateOne, not a {type(write).__name__}", "operations")
     sort = None if isinstance(write, UpdateMany) else write.sort
     options: requests.UpdateByFilterOptions = {"sort": sort, "upsert": write.upsert or None, "hint": write.hint, "collation": write.collation}
     if isinstance(write, ReplaceOne):

@@ -95,4 +95,4 @@ def _vector(name: str, numbers: Any) -> bytes:
             raise TypeError
         return struct.pack(f"<{len(numbers)}f", *numbers)
     except (TypeError, OverflowError):
-        raise ValueError(f"'{name}' is no list of finite float32 numbers") from None
+        raise ValueError(f"'{name}' is not a list of finite float32 numbers") from None

@@ -70,7 +70,7 @@ def checked_schema(schema: Any) -> Any:
     try:
         schema = pa.schema(schema)
     except (TypeError, ValueError) as error:
-        raise invalid(f"a schema is a pyarrow.Schema, or a map of names to Arrow types: {error}", "schema") from error
+        raise invalid(f"a schema must be a pyarrow.Schema, or a map of names to Arrow types: {error}", "schema") from error
     record_batch([], schema)
     return schema
 

@@ -38,7 +38,7 @@ def open_frame(frame: Any, key: str | None, vectors: Sequence[str], omit_nulls: 
     try:
         reader = pa.RecordBatchReader.from_stream(frame)
     except (TypeError, pa.ArrowInvalid) as error:
-        raise invalid(f"a frame is a pandas DataFrame or an Arrow table or stream, not a {type(frame).__name__}", "frame") from error
+        raise invalid(f"a frame must be a pandas DataFrame or an Arrow table or stream, not a {type(frame).__name__}", "frame") from error
     schema = reader.schema
     layout = Layout(schema.names, key, vectors, omit_nulls, keep_types, is_marked=is_marked(schema), stores_id=is_marked(schema, STORED_ID))
     layout.check_types(schema)

@@ -56,7 +56,7 @@ class Layout:
         """
         for name, count in Counter(names).items():
             if not isinstance(name, str):
-                raise invalid(f"a column name is a string, not {name!r}", "frame")
+                raise invalid(f"a column name must be a string, not {name!r}", "frame")
             if name in _MARKERS:
                 raise invalid(f"the column name '{name}' is reserved", "frame")
             if count > 1:
@@ -129,7 +129,7 @@ class Layout:
             return value
         if (integer := integer_of(value)) is None:
             raise invalid(
-                f"the key column '{column}' contains {value!r}: a key is a non-empty string, an integer, a UUID or an ObjectId", column
+                f"the key column '{column}' contains {value!r}: a key must be a non-empty string, an integer, a UUID or an ObjectId", column
             )
         if self._keeps_integers:
             return integer

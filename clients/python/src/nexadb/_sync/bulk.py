@@ -164,7 +164,7 @@ class BulkWriter(Generic[T]):
     def _check_process(self) -> None:
         """A child process must not send the copied items, and the copied lock may never be released."""
         if self._process != self._runner.engine.process:
-            raise ClosedError("this bulk writer belongs to the parent process: make another one here")
+            raise ClosedError("this bulk writer belongs to the parent process: create another one in this process")
 
     def _raise_failure(self) -> None:
         if self._failure is not None:
@@ -188,7 +188,7 @@ class BulkWriter(Generic[T]):
 
     def _end(self, error: BaseException) -> None:
         """After an error it is unknown which items of the batch were written, so the writer cannot number further items."""
-        self._failure = error if isinstance(error, Exception) else ClosedError("a batch of this bulk writer was given up")
+        self._failure = error if isinstance(error, Exception) else ClosedError("a batch of this bulk writer was abandoned")
 
     def _raise(self) -> None:
         errors = self.result.errors

@@ -129,7 +129,7 @@ class Connection:
             connection._greet(deadline)
         except Expired:
             channel.close()
-            raise ConnectionError(f"{text_of(server.address)} did not answer within {seconds} s") from None
+            raise ConnectionError(f"{text_of(server.address)} did not respond within {seconds} s") from None
         except NexaError:
             channel.close()
             raise
@@ -165,9 +165,9 @@ class Connection:
             if data:
                 return data
             if data is not None:
-                raise ConnectionError(f"{text_of(self.server.address)} ended the connection")
+                raise ConnectionError(f"{text_of(self.server.address)} closed the connection")
             if clock() >= deadline:
-                raise Expired("no answer in time")
+                raise Expired("timed out waiting for a response")
 
     def close(self, error: NexaError | None = None) -> None:
         self._end(error or ConnectionError("this client closed the connection"))
@@ -259,7 +259,7 @@ class Connection:
 
     def next(self, sink: Sink, deadline: float) -> Reply:
         if clock() >= deadline:
-            raise Expired("a stream did not end in time")
+            raise Expired("timed out waiting for the end of a stream")
         try:
             self.wait(sink, deadline)
             with self._lock:
@@ -398,7 +398,7 @@ class Connection:
         """Waits until the node accepts more data. Reads if no other thread does, because the node may wait for that."""
         remaining = deadline - clock()
         if remaining <= 0:
-            raise Expired("the node takes nothing")
+            raise Expired("timed out sending to the node")
         with self._lock:
             reads = not self._is_reading and self.link.info is not None
             self._is_reading = self._is_reading or reads
@@ -406,7 +406,7 @@ class Connection:
             if self._channel.wait(reads, True, min(remaining, TICK_SECONDS)):
                 self._receive(0.0)
             elif clock() - self._heard_at > PROBE_SECONDS and self.on_silence(self):
-                raise ConnectionError(f"{text_of(self.server.address)} accepts no data, and another node leads")
+                raise ConnectionError(f"{text_of(self.server.address)} accepts no data, and another node is the leader")
         finally:
             if reads:
                 self._hand_over()
@@ -440,7 +440,7 @@ class Connection:
             if not self._is_promoted(waiter):
                 if waiter.is_ready:
                     return
-                raise Expired("no answer in time")
+                raise Expired("timed out waiting for a response")
         self._read_for(waiter, deadline)
 
     def _is_promoted(self, waiter: Waiter) -> bool:
@@ -462,7 +462,7 @@ class Connection:
             while not waiter.is_ready:
                 remaining = deadline - clock()
                 if remaining <= 0:
-                    raise Expired("no answer in time")
+                    raise Expired("timed out waiting for a response")
                 try:
                     self._receive(remaining)
                 except NexaError as error:
@@ -496,12 +496,12 @@ class Connection:
         except (OSError, ValueError) as error:
             if isinstance(error, OSError) and is_foreign(error):
                 raise
-            raise ConnectionError(f"{text_of(self.server.address)} ended the connection: {error}") from error
+            raise ConnectionError(f"{text_of(self.server.address)} closed the connection: {error}") from error
         if data is None:
             self._probe()
             return
         if not data:
-            raise ConnectionError(f"{text_of(self.server.address)} ended the connection")
+            raise ConnectionError(f"{text_of(self.server.address)} closed the connection")
         self._heard_at, self._probed_at = clock(), 0.0
         if self._tls is not None:
             try:
@@ -545,5 +545,5 @@ class Connection:
         # Only after an unanswered PING: an idle change stream is silent, too.
         is_replaced = self.on_silence(self)
         if now - self._probed_at > (REPLACED_SECONDS if is_replaced else LOST_SECONDS - PROBE_SECONDS):
-            why = ", and another node leads" if is_replaced else ""
+            why = ", and another node is the leader" if is_replaced else ""
             raise ConnectionError(f"{text_of(self.server.address)} has been silent for {silence:.0f} s{why}")

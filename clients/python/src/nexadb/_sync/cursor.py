@@ -156,7 +156,7 @@ class Cursor(Generic[T]):
             elif self._sink is not None:
                 reply = self._sink.next(self._runner.engine.deadline(self._timeout_ms, clock()))
             else:
-                raise ClosedError("this cursor failed before")
+                raise ClosedError("this cursor has already failed")
             self._take(reply)
         except Expired:
             self.close()

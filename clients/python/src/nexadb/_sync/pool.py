@@ -238,13 +238,13 @@ class Pool:
         except AuthenticationError as error:
             self.log_in_again(connection, error)
         except NexaError as error:
-            log.debug("%s does not tell its members: %s", text_of(server.address), error)
+            log.debug("%s did not report its members: %s", text_of(server.address), error)
 
     def _grow(self, server: Server) -> None:
         try:
             self._add(server, is_further=True)
         except NexaError as error:
-            log.debug("no further connection to %s: %s", text_of(server.address), error)
+            log.debug("could not add a connection to %s: %s", text_of(server.address), error)
             server.is_login_refused = isinstance(error, AuthenticationError)
         finally:
             with self._lock:

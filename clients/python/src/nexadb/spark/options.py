@@ -111,13 +111,13 @@ class _Given:
     def number(self, name: str, high: int) -> int | None:
         text = self.text(name)
         if text is not None and not (text.isdecimal() and 1 <= int(text) <= high):
-            raise ConfigurationError(f"the option '{name}' is an integer from 1 to {high}, not {text!r}")
+            raise ConfigurationError(f"the option '{name}' must be an integer from 1 to {high}, not {text!r}")
         return None if text is None else int(text)
 
     def flag(self, name: str) -> bool:
         text = (self.text(name) or "false").lower()
         if text not in ("true", "false"):
-            raise ConfigurationError(f"the option '{name}' is true or false, not {text!r}")
+            raise ConfigurationError(f"the option '{name}' must be true or false, not {text!r}")
         return text == "true"
 
     def target(self) -> Target:
@@ -136,7 +136,7 @@ def _filter(text: str | None) -> Document:
     except (ValueError, RecursionError) as error:
         raise ConfigurationError(f"the option 'filter' is not valid: {error}") from error
     if type(value) is not dict:
-        raise ConfigurationError("the option 'filter' is a JSON object")
+        raise ConfigurationError("the option 'filter' must be a JSON object")
     return cast(Document, value)
 
 

@@ -41,7 +41,7 @@ final class Arguments {
             keyBytes((String) key);
         } else if (!Keys.isKey(key)) {
             throw new ValidationException(
-                    "a key is a string, an integer, a UUID or an ObjectId, not " + key.getClass().getSimpleName());
+                    "a key must be a string, an integer, a UUID or an ObjectId, not " + key.getClass().getSimpleName());
         }
         return key;
     }
@@ -76,7 +76,7 @@ final class Arguments {
     /** Rounds up, because 0 means no timeout. */
     static long millis(Duration timeout) {
         if (present("timeout", timeout).isNegative() || timeout.compareTo(Duration.ofMillis(Integer.MAX_VALUE)) > 0) {
-            throw new ValidationException("a timeout is between 0 and " + Integer.MAX_VALUE + " ms, not " + timeout);
+            throw new ValidationException("a timeout must be from 0 to " + Integer.MAX_VALUE + " ms, not " + timeout);
         }
         return timeout.plusNanos(999_999).toMillis();
     }

@@ -48,7 +48,7 @@ public final class ClientOptions {
     public static ClientOptions parse(String connectionString) {
         Matcher parts = Pattern.compile("(?is)nexadb(s?)://([^/?]*)/?([^?]*)\\??(.*)")
                 .matcher(String.valueOf(connectionString).strip());
-        require(parts.matches(), "a connection string starts with the scheme nexadb:// or nexadbs://");
+        require(parts.matches(), "a connection string must start with the scheme nexadb:// or nexadbs://");
         require(!connectionString.contains("#"), "a '#' in a connection string must be written %23");
         String authority = parts.group(2);
         String path = parts.group(3);

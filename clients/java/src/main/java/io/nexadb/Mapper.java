@@ -87,7 +87,7 @@ final class Mapper {
 
     static <T> Class<T> checkDocumentType(Class<T> type) {
         if (type != Document.class && (type == null || !type.isRecord())) {
-            throw new ValidationException("the type of documents is Document or a record, not " + type);
+            throw new ValidationException("the type of documents must be Document or a record, not " + type);
         } else if (type.isRecord()) {
             DOCUMENT_SHAPES.get(type);
         }
@@ -147,7 +147,7 @@ final class Mapper {
             return map;
         }
         if (!(value instanceof Record)) {
-            throw new ValidationException("a document is a map or a record, not " + describe(value));
+            throw new ValidationException("a document must be a map or a record, not " + describe(value));
         }
         Document fields = components((Record) value);
         fields.remove("_id", null);

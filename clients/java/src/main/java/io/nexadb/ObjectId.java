@@ -23,7 +23,7 @@ public record ObjectId(String hex) implements Serializable {
     /** Checks the digits and converts them to lower case. */
     public ObjectId {
         if (hex == null || !DIGITS.matcher(hex).matches()) {
-            throw new ValidationException("an ObjectId is 24 hexadecimal digits, not " + hex);
+            throw new ValidationException("an ObjectId must be 24 hexadecimal digits, not " + hex);
         }
         hex = hex.toLowerCase(Locale.ROOT);
     }

@@ -32,7 +32,7 @@ public final class WriteConcern {
      */
     public WriteConcern withTimeout(Duration timeout) {
         if (timeout.toMillis() < 1) {
-            throw new ValidationException("the timeout of a write concern is at least 1 ms, not " + timeout);
+            throw new ValidationException("the timeout of a write concern must be at least 1 ms, not " + timeout);
         }
         return with("wtimeout_ms", timeout.toMillis());
     }
