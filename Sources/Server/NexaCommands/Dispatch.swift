@@ -4,6 +4,7 @@ import NexaAccess
 import NexaDocumentModel
 import NexaDocuments
 import NexaStorage
+import NexaSystem
 import NexaWire
 
 extension Executor {
@@ -29,32 +30,52 @@ extension Executor {
         }
     }
 
+    /// Whether the last request has to be executed again, because it may have found its collection
+    /// on one side of a rename and read on the other: it would take a replaced collection for empty.
+    /// If the rename is not visible yet, the request waits.
+    @inline(never)
+    private func hasMissedRename(_ call: inout Call) throws(DocumentError) -> Bool {
+        let (lsn, known): (LSN, LSN) = (catalog.renameLSN, worker.settledRenameLSN)
+        if lsn != .max { worker.settledRenameLSN = min(lsn, engine.visibleLSN) }
+        // A transaction notices renames itself.
+        guard collectionID != 0, worker.transaction == nil,
+            lsn == .max || catalog.view.collection(id: collectionID)?.currentName.since ?? .max > known
+        else { return false }
+        if worker.settledRenameLSN == lsn { return true }
+        let now: UInt64 = MonotonicClock.nanoseconds()
+        guard try now < fields.deadline(of: call, node) ?? .max else {
+            throw DocumentError(.timeout, "The rename of the collection has not become visible in time")
+        }
+        call.pendingWait = (event: .time, deadline: now + 1_000_000)
+        throw .wouldBlock
+    }
+
     @inline(__always)
     private func handle(
         _ call: inout Call, _ payload: UnsafeRawBufferPointer, _ session: inout Session, _ principal: Principal?,
         _ output: OutputBytes
     ) throws(DocumentError) -> Outcome {
         switch call.type {
-        case .read: return try read(&call, session, output)
-        case .create: return try create(&call, session, output)
-        case .update: return try update(&call, session, output)
-        case .delete: return try delete(&call, session, output)
-        case .multiRead: return try multiRead(&call, session, output)
-        case .batchWrite: return try batchWrite(&call, payload, session, output)
-        case .query: return try query(&call, session, output)
-        case .count: return try count(&call, session, output)
-        case .distinct: return try distinct(&call, session, output)
-        case .splitPoints: return try splitPoints(&call, payload, session, output)
-        case .aggregate: return try aggregate(&call, session, output)
-        case .materialize: return try materialize(&call, session)
-        case .explain: return try explain(&call, payload, session)
-        case .vectorSearch: return try vectorSearch(&call, payload, session, output)
-        case .textSearch, .hybridSearch: return try textSearch(&call, payload, session, output)
-        case .commit: return try resolveCommit(&call, session, output)
+        case .read: return try ReadCommands(executor: self).read(&call, session, output)
+        case .create: return try WriteCommands(executor: self).create(&call, session, output)
+        case .update: return try WriteCommands(executor: self).update(&call, session, output)
+        case .delete: return try WriteCommands(executor: self).delete(&call, session, output)
+        case .multiRead: return try ReadCommands(executor: self).multiRead(&call, session, output)
+        case .batchWrite: return try BatchWriteCommand(executor: self).batchWrite(&call, payload, session, output)
+        case .query: return try QueryCommand(executor: self).query(&call, session, output)
+        case .count: return try CountCommand(executor: self).count(&call, session, output)
+        case .distinct: return try DistinctCommand(executor: self).distinct(&call, session, output)
+        case .splitPoints: return try SplitPointsCommand(executor: self).splitPoints(&call, payload, session, output)
+        case .aggregate: return try AggregateCommand(executor: self).aggregate(&call, session, output)
+        case .materialize: return try MaterializeCommand(executor: self).materialize(&call, session)
+        case .explain: return try ExplainCommand(executor: self).explain(&call, payload, session)
+        case .vectorSearch: return try VectorSearchCommand(executor: self).vectorSearch(&call, payload, session, output)
+        case .textSearch, .hybridSearch: return try TextSearchCommand(executor: self).textSearch(&call, payload, session, output)
+        case .commit: return try TransactionCommands(executor: self).resolveCommit(&call, session, output)
         case .begin, .abort: throw DocumentError(RequestFields.missing(.txn))
-        case .connect: return try connect(call, as: principal, &session, output)
-        case .bind: return try bind(call, &session, output)
-        case .disconnect: return disconnect(call, session, output)
+        case .connect: return try SessionCommands(executor: self).connect(call, as: principal, &session, output)
+        case .bind: return try SessionCommands(executor: self).bind(call, &session, output)
+        case .disconnect: return SessionCommands(executor: self).disconnect(call, session, output)
         case .status:
             let report = StatusReport(node: node, engine: engine.metrics(), visibility: session.visibility)
             return respond(report.reply, call, session, output)
@@ -63,23 +84,24 @@ extension Executor {
         case .slowQueries: return respond(try profiles.slowQueries(session), call, session, output)
         case .collectionLoad: return respond(profiles.collectionLoad(session), call, session, output)
         case .compact: return respond(try CompactCommand(node: node, fields: fields).run(payload, session), call, session, output)
-        case .cancel: return try cancel()
-        case .cursorCredit: return try cursorCredit()
-        case .listDatabases: return try listDatabases(&call, session, output)
-        case .listCollections: return try listCollections(&call, session, output)
-        case .createDatabase: return try createDatabase(&call, session, output)
-        case .dropDatabase: return try dropDatabase(&call, session, output)
-        case .createCollection: return try createCollection(&call, payload, session, output)
+        case .cancel: return try SessionCommands(executor: self).cancel()
+        case .cursorCredit: return try SessionCommands(executor: self).cursorCredit()
+        case .listDatabases: return try CatalogCommands(executor: self).listDatabases(&call, session, output)
+        case .listCollections: return try CatalogCommands(executor: self).listCollections(&call, session, output)
+        case .createDatabase: return try CatalogCommands(executor: self).createDatabase(&call, session, output)
+        case .dropDatabase: return try CatalogCommands(executor: self).dropDatabase(&call, session, output)
+        case .createCollection: return try CatalogCommands(executor: self).createCollection(&call, payload, session, output)
         case .renameCollection, .alterCollection, .alterIndex:
-            return respond(try alter(&call, payload, session), call, session, output)
-        case .describeCollection: return respond(try describeCollection(&call, session), call, session, output)
-        case .dropCollection: return try dropCollection(&call, session, output)
-        case .collectionStats: return try collectionStatistics(&call, payload, session)
-        case .getDatabaseStats: return try databaseStatistics(&call, payload, session)
-        case .queryToon, .exportToon: return try queryToon(&call, session, output)
-        case .importToon: return try importToon(&call, payload, session, output)
-        case .getVectors: return try getVectors(&call, session)
-        case .buildHNSWIndex: return try buildVectorIndex(&call, session)
+            return respond(try AlterCommands(executor: self).alter(&call, payload, session), call, session, output)
+        case .describeCollection:
+            return respond(try AlterCommands(executor: self).describeCollection(&call, session), call, session, output)
+        case .dropCollection: return try CatalogCommands(executor: self).dropCollection(&call, session, output)
+        case .collectionStats: return try StatisticsCommands(executor: self).collectionStatistics(&call, payload, session)
+        case .getDatabaseStats: return try StatisticsCommands(executor: self).databaseStatistics(&call, payload, session)
+        case .queryToon, .exportToon: return try ToonCommands(executor: self).queryToon(&call, session, output)
+        case .importToon: return try ToonCommands(executor: self).importToon(&call, payload, session, output)
+        case .getVectors: return try GetVectorsCommand(executor: self).getVectors(&call, session)
+        case .buildHNSWIndex: return try BuildHNSWIndexCommand(executor: self).buildVectorIndex(&call, session)
         case .createUser: return respond(try users.create(&call, payload, session), call, session, output)
         case .deleteUser: return respond(try users.delete(&call, payload, session), call, session, output)
         case .listUsers: return respond(users.list(), call, session, output)
@@ -90,10 +112,11 @@ extension Executor {
         case .snapshotHash: return .continuing(SnapshotHash(node.store))
         case .subscribeChanges: return try subscriptions.subscribe(session)
         case .unsubscribeChanges: return try subscriptions.unsubscribe()
-        case .updateByFilter, .deleteByFilter: return try changeByFilter(&call, session, output)
-        case .createIndex: return try createIndex(&call, payload, session, output)
-        case .dropIndex: return respond(try dropIndex(&call, session), call, session, output)
-        case .listIndexes: return respond(try listIndexes(&call, session), call, session, output)
+        case .updateByFilter, .deleteByFilter:
+            return try WriteByFilterCommands(executor: self).changeByFilter(&call, session, output)
+        case .createIndex: return try IndexCommands(executor: self).createIndex(&call, payload, session, output)
+        case .dropIndex: return respond(try IndexCommands(executor: self).dropIndex(&call, session), call, session, output)
+        case .listIndexes: return respond(try IndexCommands(executor: self).listIndexes(&call, session), call, session, output)
         // Responses, and messages between nodes, which client connections may not send.
         default: throw DocumentError.unknownType(call.type.rawValue)
         }

@@ -101,7 +101,7 @@ package final class Executor {
             if replicationState.hasOlderNode { try replicationState.refuseTypedValues(in: payload, of: type) }
             isParsed = true
             if fields.has(.txn) {
-                let outcome: Outcome = try executeInTransaction(&call, payload, &session, task, output)
+                let outcome: Outcome = try Statements(executor: self).execute(&call, payload, &session, task, output)
                 concern = call.concern
                 return outcome
             }
@@ -149,7 +149,7 @@ package final class Executor {
         if !session.isUnlimited { try access.authorize(call.type, session) }
         if let task { describe(to: task, session) }
         if replicationState.isClosed, messages.isWrite(call.type) { try admitter.admitWrite(&call) }
-        if !isStatement, claims.isActive.load(ordering: .relaxed) { try yieldToClaims(&call, session) }
+        if !isStatement, claims.isActive.load(ordering: .relaxed) { try Statements(executor: self).yieldToClaims(&call, session) }
         if fields.has(.opID) { try checkIdempotencyKey(call) }
         if fields.needsCheck { try checkFields(payload, as: call.type) }
         // A pattern, because `==` of another module's enum is called through its witness table.
@@ -175,11 +175,6 @@ package final class Executor {
         else { return }
         let names = fields.requestedNames(session)
         throw Catalog.noSuchCollection(names.collection, database: names.database)
-    }
-
-    /// Refuses the fields that a request of `type` would ignore.
-    func checkFields(_ payload: Bytes, as type: MessageType) throws(DocumentError) {
-        try RequestFields.reading { () throws(WireError) in try fields.check(payload, as: type) }
     }
 
     @inline(never)
@@ -212,17 +207,14 @@ package final class Executor {
         return .responded(hold: 0, commitCount: 0)
     }
 
+    /// Of the request just executed, while its payload is alive.
+    package var queryParts: QueryParts { QueryParts(fields) }
+
     /// Drops cached views of the engine, so that an idle thread keeps no memory of it alive.
     package func releaseViews() { worker.release() }
 
     /// Above this the engine delays writers, and their clients are asked to slow down.
     static let pressureMax = 0.5
-
-    /// On an event loop, sends a write to the work pool when the engine would make it wait.
-    @inline(__always)
-    func checkPressure() throws(DocumentError) {
-        if !mayBlock, engine.pressure > Self.pressureMax, engine.delaysWrites { throw .wouldBlock }
-    }
 
     private func pong(_ call: Call, _ output: OutputBytes) {
         let mark = begin(.pong, call, lsn: call.wantsToken ? readLSN(call) : 0, output)

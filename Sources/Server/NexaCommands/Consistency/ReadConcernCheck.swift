@@ -151,16 +151,16 @@ struct ReadConcernCheck {
     }
 }
 
-extension Executor {
+extension RequestHandler {
     /// The position at which this request reads. In a transaction, BEGIN has met the read concern.
     @inline(__always)
     func readPosition(_ call: inout Call) throws(DocumentError) -> LSN {
         let lsn = readLSN(call)
         guard
             fields.has(.after) || fields.has(.maxStalenessMilliseconds) || fields.has(.readConcern)
-                || readConcern.hasStrongerDefault && worker.transaction == nil || replicationState.refusesReads
+                || executor.readConcern.hasStrongerDefault && worker.transaction == nil || replicationState.refusesReads
         else { return lsn }
-        return try readConcern.position(&call, visible: lsn)
+        return try executor.readConcern.position(&call, visible: lsn)
     }
 
     /// The position at which a read of this connection reads: it covers what is acknowledged and the connection's own writes.

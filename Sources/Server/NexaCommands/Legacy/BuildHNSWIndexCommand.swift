@@ -7,7 +7,9 @@ import NexaQuery
 import NexaVectorIndex
 import NexaWire
 
-extension Executor {
+struct BuildHNSWIndexCommand: RequestHandler {
+    let executor: Executor
+
     func buildVectorIndex(_ call: inout Call, _ session: Session) throws(DocumentError) -> Outcome {
         let position = try readPosition(&call)
         guard let collection = try collection(session, create: false, missing: "Missing 'collection' field") else {

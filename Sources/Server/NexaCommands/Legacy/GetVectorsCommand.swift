@@ -113,7 +113,9 @@ package final class VectorKeyScan {
     }
 }
 
-extension Executor {
+struct GetVectorsCommand: RequestHandler {
+    let executor: Executor
+
     func getVectors(_ call: inout Call, _ session: Session) throws(DocumentError) -> Outcome {
         _ = try fields.text(.database)
         let database = fields.requestedDatabase(session)

@@ -48,7 +48,7 @@ private final class ToonQuery: LongOperation {
             if MonotonicClock.nanoseconds() - start >= budget.nanoseconds { return .paused }
         }
         page.removeAll(keepingCapacity: false)
-        try slice.executor.respondWithToon(
+        try ToonCommands(executor: slice.executor).respondWithToon(
             text, count: documentCount, (collection.database, collection.name), isExport: isExport, lsn: cursor.lsn, slice.call,
             slice.session, slice.output)
         return .responded(hold: cursor.lsn)
@@ -61,10 +61,12 @@ private final class ToonQuery: LongOperation {
     }
 }
 
-extension Executor {
+struct ToonCommands: RequestHandler {
+    let executor: Executor
+
     func queryToon(_ call: inout Call, _ session: Session, _ output: OutputBytes) throws(DocumentError) -> Outcome {
         let isExport = call.type == .exportToon
-        var spec = try querySpec(&call, session)
+        var spec = try QueryCommand(executor: executor).querySpec(&call, session)
         spec.shape.remove(.addsID)
         if isExport { spec.limit = min(spec.limit ?? ToonQuery.exportCountMax, ToonQuery.exportCountMax) }
         guard let collection = try collection(session, create: false, missing: "Missing 'collection' field") else {

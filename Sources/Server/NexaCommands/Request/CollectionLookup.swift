@@ -6,7 +6,7 @@ import NexaWire
 
 extension Executor {
     /// The collection that the request names, by text or by handle; nil if there is none and `create` is false.
-    func collection(
+    func lookUpCollection(
         _ session: Session, create: Bool, missing: StaticString
     ) throws(DocumentError) -> Collection? {
         if session.features.contains(.compact), let handle = fields.collectionHandle {
@@ -41,13 +41,6 @@ extension Executor {
         if !bound.utf8.elementsEqual(named) {
             throw DocumentError.badField(.database, "The handle is bound to the database '\(bound)': send BIND for another one")
         }
-    }
-
-    /// The collection that the request names. Throws NO_SUCH_COLLECTION if there is none.
-    func existingCollection(_ session: Session) throws(DocumentError) -> Collection {
-        if let collection = try collection(session, create: false, missing: "Missing 'collection' field") { return collection }
-        let names = fields.requestedNames(session)
-        throw Catalog.noSuchCollection(names.collection, database: names.database)
     }
 
     /// Collections are created in the work pool, since that takes a lock and may wait for memory.

@@ -24,7 +24,7 @@ extension RequestFields {
     }
 }
 
-extension Executor {
+extension RequestHandler {
     /// Rejects an `op_id` on a type of write that is not deduplicated.
     @inline(never)
     func checkIdempotencyKey(_ call: Call) throws(DocumentError) {

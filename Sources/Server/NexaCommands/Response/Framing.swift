@@ -6,7 +6,7 @@ import NexaDocumentModel
 import NexaSystem
 import NexaWire
 
-extension Executor {
+extension RequestHandler {
     /// Begins a response whose position is `lsn`.
     @inline(__always)
     func begin(_ type: MessageType, _ call: Call, lsn: LSN, _ output: OutputBytes) -> FrameMark {

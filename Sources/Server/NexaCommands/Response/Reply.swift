@@ -24,7 +24,7 @@ struct Reply {
     }
 }
 
-extension Executor {
+extension RequestHandler {
     func respond(_ reply: Reply, _ call: Call, _ session: Session, _ output: OutputBytes) -> Outcome {
         let mark = begin(.success, call, lsn: reply.lsn, output)
         reply.value.encode(into: output)

@@ -91,7 +91,7 @@ final class HelperPool: HelperThreads, @unchecked Sendable {
     }
 }
 
-extension Executor {
+extension RequestHandler {
     /// Lets the scan of the current request use helpers.
     func allowHelpers() {
         if mayBlock, worker.transaction == nil {

@@ -1,3 +1,4 @@
+import NexaCluster
 import NexaDocumentModel
 import NexaDocuments
 import NexaQuery
@@ -52,6 +53,16 @@ struct OperationSlice {
     var nanoseconds = LongWork.sliceNanoseconds
 
     var budget: StepBudget { StepBudget(nanoseconds: nanoseconds) }
+
+    /// Runs a step of a long write, which has to pass the gate again.
+    mutating func admitting(_ step: () throws(DocumentError) -> Bool) throws(DocumentError) -> Bool {
+        do throws(DocumentError) {
+            if executor.replicationState.isClosed { try executor.admitter.admitWrite(&call) }
+            return try step()
+        } catch {
+            throw error.code == .readOnly ? executor.admitter.refusedAsReadOnly(error, &call) : error
+        }
+    }
 
     /// Writes the final response of a read.
     func respond(_ fields: [MessagePackValue.Entry], at lsn: LSN) -> OperationStep {

@@ -328,8 +328,8 @@ package final class PoolTask: @unchecked Sendable {
         }
         guard let transaction else { return try step() }
         slice.call.wantsToken = false
-        let executor = slice.executor
-        let result = try executor.run(in: transaction, type, step)
+        let statements = Statements(executor: slice.executor)
+        let result = try statements.run(in: transaction, type, step)
         if case .responded = result { return .responded(hold: 0) }
         return result
     }

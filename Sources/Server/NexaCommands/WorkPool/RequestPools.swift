@@ -24,7 +24,7 @@ package final class RequestPools: Sendable {
         /// A point request that turns out to need work memory moves to `largeWrite` or `work`
         /// afterwards.
         init(_ type: MessageType, payloadByteCount: Int) {
-            let isSmall = payloadByteCount <= Executor.inlineBatchByteCountMax
+            let isSmall = payloadByteCount <= BatchWriteCommand.inlineBatchByteCountMax
             switch type {
             case .read, .begin, .abort: self = .pointRead
             case .commit: self = .pointWrite

@@ -10,7 +10,9 @@ import NexaStorage
 import NexaSystem
 import NexaWire
 
-extension Executor {
+struct AlterCommands: RequestHandler {
+    let executor: Executor
+
     func alter(_ call: inout Call, _ payload: Bytes, _ session: Session) throws(DocumentError) -> Reply {
         _ = try fields.text(.database)
         let (database, collection): CollectionNames = fields.requestedNames(session)
@@ -34,7 +36,9 @@ extension Executor {
         case .renameCollection:
             let options: CollectionOptions = try CollectionOptions(fields, payload, known: ["to", "to_database", "drop_target"])
             let (target, replaces): (CollectionName, Bool) = try options.renameTarget(from: database)
-            if !session.isUnlimited { try access.authorize(call.type, session.principal?.user, in: .database(target.database)) }
+            if !session.isUnlimited {
+                try executor.access.authorize(call.type, session.principal?.user, in: .database(target.database))
+            }
             return try run(.renameCollection, target.collection, target, "Collection renamed") { note throws(DocumentError) in
                 try catalog.renameCollection(name, to: target, replacing: replaces, durability: durability, note: note)
             }
@@ -57,25 +61,5 @@ extension Executor {
         _ = try readPosition(&call)
         let options: MessagePackValue = try existingCollection(session).options
         return Reply(options, at: catalog.view.lsn, hold: catalog.view.lsn)
-    }
-
-    /// Whether the last request has to be executed again, because it may have found its collection
-    /// on one side of a rename and read on the other: it would take a replaced collection for empty.
-    /// If the rename is not visible yet, the request waits.
-    @inline(never)
-    func hasMissedRename(_ call: inout Call) throws(DocumentError) -> Bool {
-        let (lsn, known): (LSN, LSN) = (catalog.renameLSN, worker.settledRenameLSN)
-        if lsn != .max { worker.settledRenameLSN = min(lsn, engine.visibleLSN) }
-        // A transaction notices renames itself.
-        guard collectionID != 0, worker.transaction == nil,
-            lsn == .max || catalog.view.collection(id: collectionID)?.currentName.since ?? .max > known
-        else { return false }
-        if worker.settledRenameLSN == lsn { return true }
-        let now: UInt64 = MonotonicClock.nanoseconds()
-        guard try now < fields.deadline(of: call, node) ?? .max else {
-            throw DocumentError(.timeout, "The rename of the collection has not become visible in time")
-        }
-        call.pendingWait = (event: .time, deadline: now + 1_000_000)
-        throw .wouldBlock
     }
 }

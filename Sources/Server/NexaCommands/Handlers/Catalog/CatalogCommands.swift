@@ -11,7 +11,9 @@ import NexaSettings
 import NexaSystem
 import NexaWire
 
-extension Executor {
+struct CatalogCommands: RequestHandler {
+    let executor: Executor
+
     // MARK: Lists
 
     /// An event loop sorts no more names than this.

@@ -9,14 +9,16 @@ import NexaSystem
 import NexaWire
 import Synchronization
 
-extension Executor {
+struct IndexCommands: RequestHandler {
+    let executor: Executor
+
     func createIndex(
         _ call: inout Call, _ payload: Bytes, _ session: Session, _ output: OutputBytes
     ) throws(DocumentError) -> Outcome {
         let operation = try fields.idempotencyKey()
         var request = IndexRequest(fields, payload)
         // A request that is refused must not leave a new collection behind.
-        request.collection = { [self] () throws(DocumentError) in
+        request.collection = { () throws(DocumentError) in
             try collection(session, create: false, for: operation, missing: "Missing 'collection' field")
         }
         request.requireCurrentFormats = replicationState.requireCurrentFormats

@@ -5,7 +5,9 @@ import NexaDocuments
 import NexaQuery
 import NexaWire
 
-extension Executor {
+struct StatisticsCommands: RequestHandler {
+    let executor: Executor
+
     func collectionStatistics(_ call: inout Call, _ payload: Bytes, _ session: Session) throws(DocumentError) -> Outcome {
         if fields.has(.getDatabaseStats), try fields.flag(.getDatabaseStats) == true {
             return try databaseStatistics(&call, payload, session)

@@ -5,7 +5,9 @@ import NexaDocumentModel
 import NexaDocuments
 import NexaWire
 
-extension Executor {
+struct BatchWriteCommand: RequestHandler {
+    let executor: Executor
+
     /// Payloads above this do not run on an event loop.
     static let inlineBatchByteCountMax = 8 << 10
 

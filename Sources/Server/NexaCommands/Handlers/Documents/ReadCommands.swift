@@ -4,7 +4,9 @@ import NexaDocumentModel
 import NexaDocuments
 import NexaWire
 
-extension Executor {
+struct ReadCommands: RequestHandler {
+    let executor: Executor
+
     /// More items than this do not run on an event loop.
     static let inlineItemCountMax = 64
 
@@ -15,7 +17,7 @@ extension Executor {
         let lsn = try readPosition(&call)
         let key = try fields.requiredKey("Missing 'collection' or 'key' field")
         if !session.writer.needsCollection, let collectionID = lastCollectionID(session) {
-            self.collectionID = collectionID
+            executor.collectionID = collectionID
             guard let document = try worker.read(collectionID, key: key, at: lsn, mayBlock: mayBlock) else {
                 respondNotFound(call, lsn: lsn, output)
                 return .responded(hold: 0, commitCount: 0)

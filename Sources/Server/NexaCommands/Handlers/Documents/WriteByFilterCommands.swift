@@ -8,7 +8,9 @@ import NexaQuery
 import NexaStorage
 import NexaWire
 
-extension Executor {
+struct WriteByFilterCommands: RequestHandler {
+    let executor: Executor
+
     func changeByFilter(_ call: inout Call, _ session: Session, _ output: OutputBytes) throws(DocumentError) -> Outcome {
         try checkPressure()
         if !mayBlock, try !namesItsDocument() { throw .wouldBlock }
@@ -104,21 +106,11 @@ extension Executor {
 
     // MARK: Steps
 
-    /// Runs one slice of a long write, which has to pass the gate again.
-    func admitting(_ call: inout Call, _ slice: () throws(DocumentError) -> Bool) throws(DocumentError) -> Bool {
-        do throws(DocumentError) {
-            if replicationState.isClosed { try admitter.admitWrite(&call) }
-            return try slice()
-        } catch {
-            throw error.code == .readOnly ? admitter.refusedAsReadOnly(error, &call) : error
-        }
-    }
-
     /// Responds for a change that has completed or was interrupted.
     fileprivate func end(_ change: FilterChange, _ call: Call, _ session: Session, _ output: OutputBytes) -> OperationStep {
         if worker.context.isKilled, !change.progress.isDone {
             // Clients continue after `done: false`; only an error stops their loop.
-            fail(killed(change.progress, call.type), session, requestID: call.requestID, into: output)
+            executor.fail(killed(change.progress, call.type), session, requestID: call.requestID, into: output)
         } else {
             respond(change, change.collection, isDone: change.progress.isDone, call, session, output)
         }
@@ -183,7 +175,7 @@ extension FilterChange: LongOperation {
     func step(_ slice: inout OperationSlice) throws(DocumentError) -> OperationStep {
         let (executor, budget) = (slice.executor, slice.budget)
         do throws(DocumentError) {
-            let isDone = try executor.admitting(&slice.call) { () throws(DocumentError) in
+            let isDone = try slice.admitting { () throws(DocumentError) in
                 try step(executor.worker, budget: budget)
             }
             guard isDone || (executor.node.isDraining && mayEnd) else { return .paused }
@@ -194,7 +186,7 @@ extension FilterChange: LongOperation {
     }
 
     func respondToCancellation(_ slice: OperationSlice) -> OperationStep {
-        slice.executor.end(self, slice.call, slice.session, slice.output)
+        WriteByFilterCommands(executor: slice.executor).end(self, slice.call, slice.session, slice.output)
     }
 
     func report(to status: inout RunningOperation.Status) {

@@ -8,11 +8,13 @@ import NexaStorage
 import NexaSystem
 import NexaWire
 
-extension Executor {
+struct WriteCommands: RequestHandler {
+    let executor: Executor
+
     func create(_ call: inout Call, _ session: Session, _ output: OutputBytes) throws(DocumentError) -> Outcome {
         if fields.has(.createDatabase), try fields.flag(.createDatabase) == true {
             if !mayBlock { throw .wouldBlock }
-            return try createDatabase(&call, session, output)
+            return try CatalogCommands(executor: executor).createDatabase(&call, session, output)
         }
         let shape: DocumentShape? = try fields.returnedShape(session)
         try checkPressure()
@@ -80,16 +82,6 @@ extension Executor {
         }
         end(mark, session, output)
         return .responded(hold: lsn, commitCount: 1)
-    }
-
-    func writeOptions(_ call: Call, _ session: Session) throws(DocumentError) -> WriteOptions {
-        var options = WriteOptions()
-        options.durability = call.durability(try fields.durability(default: node.durability))
-        options.usesIDField = session.writer.usesIDField
-        options.mayBlock = mayBlock
-        if fields.has(.upsert) { options.upserts = try fields.flag(.upsert) ?? false }
-        if fields.has(.ifMatch) { options.ifMatch = try fields.count(.ifMatch).map { LSN($0) } }
-        return options
     }
 
     private func respondToWrite(

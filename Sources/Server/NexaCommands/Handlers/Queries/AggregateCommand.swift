@@ -5,7 +5,9 @@ import NexaDocumentModel
 import NexaDocuments
 import NexaWire
 
-extension Executor {
+struct AggregateCommand: RequestHandler {
+    let executor: Executor
+
     func aggregateSpec(_ call: Call, _ session: Session) throws(DocumentError) -> AggregateSpec {
         guard let pipeline = try RequestFields.reading({ () throws(WireError) in try fields.array(.pipeline) }) else {
             throw DocumentError(
@@ -27,7 +29,7 @@ extension Executor {
         if let catalog = spec.snapshot?.catalog {
             found = catalog.collection(database: spec.database, name: fields.requestedNames(session).collection)
         }
-        spec.input = try searchInput(for: spec, in: found, session)
+        spec.input = try TextSearchCommand(executor: executor).searchInput(for: spec, in: found, session)
         return found
     }
 
@@ -37,7 +39,7 @@ extension Executor {
         try requireSpareTime()
         (spec.atLeast, spec.mayBlock) = (try readPosition(&call), mayBlock)
         let mode = try fields.streamMode(session)
-        if isTimedByChunk(mode) { spec.deadline = nil }
+        if QueryCommand(executor: executor).isTimedByChunk(mode) { spec.deadline = nil }
         let batchSize = try fields.batchSize()
         let found = try openInput(of: &spec, session, missing: "Missing 'collection' or 'pipeline' field")
         if !mayBlock, mode == .always || found?.secondaryIndexes.isEmpty != false { throw .wouldBlock }
@@ -46,6 +48,8 @@ extension Executor {
         let cursor = try worker.makeAggregation(found, spec)
         // For a collection that does not exist, the response still has the names from the request.
         let collection = found ?? .dropped(database: names.database, name: names.collection)
-        return try start(makeStream(cursor, mode, batchSize: batchSize, of: collection), cursor, call, session, output)
+        return try start(
+            QueryCommand(executor: executor).makeStream(cursor, mode, batchSize: batchSize, of: collection), cursor, call,
+            session, output)
     }
 }

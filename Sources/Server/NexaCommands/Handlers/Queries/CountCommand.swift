@@ -7,13 +7,15 @@ import NexaStorage
 import NexaSystem
 import NexaWire
 
-extension Executor {
+struct CountCommand: RequestHandler {
+    let executor: Executor
+
     func count(_ call: inout Call, _ session: Session, _ output: OutputBytes) throws(DocumentError) -> Outcome {
         let countsAll = try asksForAll()
         if !countsAll { try requireSpareTime() }
-        var spec = try querySpec(&call, session)
+        var spec = try QueryCommand(executor: executor).querySpec(&call, session)
         guard let collection = try collection(session, create: false, missing: "Missing 'collection' field") else {
-            return try respondEmpty(spec.filter, call, session, output)
+            return try QueryCommand(executor: executor).respondEmpty(spec.filter, call, session, output)
         }
         try fields.checkHint(collection)
         // The kept count of documents may be newer than what a follower shows.
@@ -55,7 +57,8 @@ private struct Counting: LongOperation {
         // A count appends no rows.
         guard try cursor.next(into: slice.output, budget: slice.budget).outcome == .done else { return .paused }
         advice.log(found: cursor.matchedCount, slice.executor.node)
-        slice.executor.respondToCount(cursor.matchedCount, at: cursor.lsn, collection, slice.call, slice.session, slice.output)
+        CountCommand(executor: slice.executor).respondToCount(
+            cursor.matchedCount, at: cursor.lsn, collection, slice.call, slice.session, slice.output)
         return .responded(hold: cursor.lsn)
     }
 

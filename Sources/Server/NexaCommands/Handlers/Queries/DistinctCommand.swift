@@ -5,7 +5,9 @@ import NexaDocuments
 import NexaQuery
 import NexaWire
 
-extension Executor {
+struct DistinctCommand: RequestHandler {
+    let executor: Executor
+
     func distinct(_ call: inout Call, _ session: Session, _ output: OutputBytes) throws(DocumentError) -> Outcome {
         try requireSpareTime()
         guard let field = try fields.text(.field) else {
@@ -21,7 +23,7 @@ extension Executor {
         spec.deadline = try fields.deadline(of: call, node)
         spec.resultByteCountMax = node.limits.frameByteCountMax
         guard let collection = try collection(session, create: false, missing: "Missing 'collection' or 'field' field") else {
-            return try respondEmpty(spec.filter, call, session, output)
+            return try QueryCommand(executor: executor).respondEmpty(spec.filter, call, session, output)
         }
         if !mayBlock, collection.secondaryIndexes.isEmpty { throw .wouldBlock }
         spec.mayBlock = mayBlock

@@ -9,23 +9,27 @@ import NexaSystem
 import NexaTelemetry
 import NexaWire
 
-extension Executor {
+struct ExplainCommand: RequestHandler {
+    let executor: Executor
+
     func explain(_ call: inout Call, _ payload: Bytes, _ session: Session) throws(DocumentError) -> Outcome {
         if fields.has(.pipeline) { return try explainPipeline(&call, payload, session) }
-        if SearchFields.hasText(fields, payload) { return try explainTextSearch(&call, payload, session) }
+        if SearchFields.hasText(fields, payload) {
+            return try TextSearchCommand(executor: executor).explainTextSearch(&call, payload, session)
+        }
         let vectorOptions = try VectorOptions(fields, payload)
         if fields.has(.vector) || vectorOptions.hasTarget {
             try fields.refuseCollation(in: "a vector search")
             try checkFields(payload, as: .vectorSearch)
-            return try explainSearch(&call, vectorOptions, session)
+            return try VectorSearchCommand(executor: executor).explainSearch(&call, vectorOptions, session)
         }
         try checkFields(payload, as: .query)
-        var spec = try querySpec(&call, session)
+        var spec = try QueryCommand(executor: executor).querySpec(&call, session)
         spec.page = try fields.page()
         spec.isExplained = true
         let collection: Collection = try existingCollection(session)
         let cursor = try worker.makeQuery(collection, spec)
-        let advice: IndexAdvice? = collection.unlessIndexed(NormalizedQuery(queryParts)?.advice)
+        let advice: IndexAdvice? = collection.unlessIndexed(NormalizedQuery(executor.queryParts)?.advice)
         return .continuing(
             Explaining(cursor: cursor, collection: collection, begin: MonotonicClock.nanoseconds(), advice: advice))
     }
@@ -33,10 +37,10 @@ extension Executor {
     private func explainPipeline(_ call: inout Call, _ payload: Bytes, _ session: Session) throws(DocumentError) -> Outcome {
         try checkFields(payload, as: .aggregate)
         let begin = MonotonicClock.nanoseconds()
-        var spec = try aggregateSpec(call, session)
+        var spec = try AggregateCommand(executor: executor).aggregateSpec(call, session)
         spec.atLeast = try readPosition(&call)
         spec.isExplained = true
-        let found = try openInput(of: &spec, session, missing: "Missing 'collection' field")
+        let found = try AggregateCommand(executor: executor).openInput(of: &spec, session, missing: "Missing 'collection' field")
         let collection: Collection = if let found { found } else { try existingCollection(session) }
         let cursor = try worker.makeAggregation(collection, spec)
         let advice = MessagePackValue.array(cursor.explainedStages.compactMap { $0["stage"] }).encoded().withUnsafeBytes {

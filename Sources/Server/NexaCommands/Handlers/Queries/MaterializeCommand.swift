@@ -9,12 +9,14 @@ import NexaReplication
 import NexaStorage
 import NexaWire
 
-extension Executor {
+struct MaterializeCommand: RequestHandler {
+    let executor: Executor
+
     func materialize(_ call: inout Call, _ session: Session) throws(DocumentError) -> Outcome {
         try call.applyWriteConcern(fields, node)
-        var spec: AggregateSpec = try aggregateSpec(call, session)
+        var spec: AggregateSpec = try AggregateCommand(executor: executor).aggregateSpec(call, session)
         spec.atLeast = engine.appliedLSN
-        let found = try openInput(of: &spec, session, missing: "Missing 'collection' field")
+        let found = try AggregateCommand(executor: executor).openInput(of: &spec, session, missing: "Missing 'collection' field")
         let work: Materialization = try Materialization(worker, found, spec, writeOptions(call, session))
         if work.isReplacing { try replicationState.requireCurrentFormats(for: "$out") }
         return .continuing(work)
@@ -26,7 +28,7 @@ extension Materialization: LongOperation {
 
     func step(_ slice: inout OperationSlice) throws(DocumentError) -> OperationStep {
         let (executor, budget) = (slice.executor, slice.budget)
-        guard try executor.admitting(&slice.call, { () throws(DocumentError) in try step(executor.worker, budget: budget) })
+        guard try slice.admitting({ () throws(DocumentError) in try step(executor.worker, budget: budget) })
         else {
             return .paused
         }

@@ -7,7 +7,13 @@ import NexaQuery
 import NexaSettings
 import NexaWire
 
-extension Executor {
+struct QueryCommand: RequestHandler {
+    let executor: Executor
+
+    /// The slice on an event loop. A QUERY is tried at any time, so this is about as long as a batch
+    /// of writes takes.
+    private static let trialNanoseconds: UInt64 = 500_000
+
     func query(_ call: inout Call, _ session: Session, _ output: OutputBytes) throws(DocumentError) -> Outcome {
         var spec = try querySpec(&call, session)
         spec.page = try fields.page()
@@ -29,7 +35,7 @@ extension Executor {
         let cursor = try worker.makeQuery(collection, spec)
         let rows = makeStream(cursor, mode, batchSize: batchSize, of: collection)
         rows.advice = ScanAdvice(cursor, spec, collection)
-        return try start(rows, cursor, nanoseconds: Self.queryTrialNanoseconds, call, session, output)
+        return try start(rows, cursor, nanoseconds: Self.trialNanoseconds, call, session, output)
     }
 
     /// A stream without `timeout_ms` runs at its client's pace: `request-timeout` applies to each
@@ -47,15 +53,15 @@ extension Executor {
     private func find(
         _ spec: QuerySpec, _ countMax: Int, _ collection: Collection, _ call: Call, _ session: Session, _ output: OutputBytes
     ) throws(DocumentError) -> Outcome? {
-        guard try finder.find(collection, spec, countMax: countMax) else { return nil }
-        let (start, lsn) = (output.byteCount, finder.lsn)
+        guard try executor.finder.find(collection, spec, countMax: countMax) else { return nil }
+        let (start, lsn) = (output.byteCount, executor.finder.lsn)
         let mark = begin(.success, call, lsn: lsn, output)
         session.writer.beginArray("documents", collection.names, output)
-        guard try finder.appendDocuments(collection, shape: spec.shape, to: output) else {
+        guard try executor.finder.appendDocuments(collection, shape: spec.shape, to: output) else {
             output.truncate(to: start)
             return nil
         }
-        session.writer.endArray(count: finder.count, output)
+        session.writer.endArray(count: executor.finder.count, output)
         try checkSize(mark, output)
         end(mark, session, output)
         return .responded(hold: lsn, commitCount: 0)

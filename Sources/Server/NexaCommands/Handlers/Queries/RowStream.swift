@@ -109,7 +109,7 @@ final class RowStream: LongOperation {
         writer.beginArray("documents", isPage: cursor.isPage, collection.names, output)
         takePage(output)
         writer.endArray(count: cursor.returnedCount == 0 ? cursor.matchedCount : cursor.returnedCount, output)
-        if cursor.isPage { Executor.writeNext(cursor.nextPage, output) }
+        if cursor.isPage { QueryCommand.writeNext(cursor.nextPage, output) }
         try slice.executor.checkSize(mark, output)
         slice.executor.end(mark, slice.session, output)
     }
@@ -144,7 +144,7 @@ final class RowStream: LongOperation {
         let (mark, output) = (beginFrame(.streamEnd, fieldCount: cursor.isPage ? 2 : 1, slice), slice.output)
         output.writeString("count")
         output.writeInt(cursor.returnedCount)
-        if cursor.isPage { Executor.writeNext(cursor.nextPage, output) }
+        if cursor.isPage { QueryCommand.writeNext(cursor.nextPage, output) }
         output.endFrame(mark)
     }
 

@@ -6,7 +6,9 @@ import NexaQuery
 import NexaSystem
 import NexaWire
 
-extension Executor {
+struct SplitPointsCommand: RequestHandler {
+    let executor: Executor
+
     private static let rangeCountMax: Int64 = 4096
 
     func splitPoints(

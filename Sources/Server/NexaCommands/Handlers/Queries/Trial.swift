@@ -6,35 +6,30 @@ import NexaQuery
 import NexaTelemetry
 import NexaWire
 
-extension Executor {
-    /// The slice of a QUERY, which is tried at any time: about as long as a batch of writes takes.
-    static let queryTrialNanoseconds: UInt64 = 500_000
-    /// The slice of a read that is tried only in spare time.
-    static let spareTrialNanoseconds: UInt64 = 1_000_000
-
+extension RequestHandler {
     /// Throws `wouldBlock` on an event loop that has other requests to serve.
     func requireSpareTime() throws(DocumentError) {
-        if !mayBlock, worker.transaction != nil || !takeSpareTime() { throw .wouldBlock }
+        if !mayBlock, worker.transaction != nil || !executor.takeSpareTime() { throw .wouldBlock }
     }
 
     /// Returns the work in the pool. An event loop completes it in one or two slices of
     /// `nanoseconds`, or throws `wouldBlock`.
     func start(
-        _ operation: any LongOperation, _ read: some TriedRead, nanoseconds: UInt64 = spareTrialNanoseconds, _ call: Call,
+        _ operation: any LongOperation, _ read: some TriedRead, nanoseconds: UInt64 = 1_000_000, _ call: Call,
         _ session: Session, _ output: OutputBytes
     ) throws(DocumentError) -> Outcome {
         let work = LongWork(operation)
         if mayBlock { return .work(work) }
         guard try read.triedScan?.isShort() == true else { throw .wouldBlock }
-        var slice = OperationSlice(executor: self, call: call, session: session, output: output, nanoseconds: nanoseconds)
+        var slice = OperationSlice(executor: executor, call: call, session: session, output: output, nanoseconds: nanoseconds)
         var step = try work.step(&slice)
         // The pool would start from the beginning.
         if step == .paused, read.triedScan!.isHalfDone { step = try work.step(&slice) }
         guard case .responded(let lsn, _) = step else { throw .wouldBlock }
         let scan = read.triedScan!
         scan.noteUse()
-        load.add(UInt64(scan.scannedCount), to: .documentsExamined, of: collectionID)
-        load.add(UInt64(scan.entryCount), to: .keysExamined, of: collectionID)
+        executor.load.add(UInt64(scan.scannedCount), to: .documentsExamined, of: executor.collectionID)
+        executor.load.add(UInt64(scan.entryCount), to: .keysExamined, of: executor.collectionID)
         return .responded(hold: lsn, commitCount: 0)
     }
 }

@@ -41,7 +41,7 @@ private struct ExplainedTextSearch: LongOperation {
     }
 }
 
-extension Executor {
+extension TextSearchCommand {
     func explainTextSearch(_ call: inout Call, _ payload: Bytes, _ session: Session) throws(DocumentError) -> Outcome {
         let start: UInt64 = MonotonicClock.nanoseconds()
         let isHybrid: Bool = fields.raw(.vector) != nil

@@ -90,7 +90,7 @@ struct SearchBuilder {
 
     private func makeVector(_ collection: Collection, _ spec: VectorSearchSpec) throws(DocumentError) -> VectorSearch {
         let search: VectorSearch = try executor.worker.makeVectorSearch(collection, spec, at: snapshot)
-        executor.logWarnings(of: search, spec.metric, in: collection)
+        VectorSearchCommand(executor: executor).logWarnings(of: search, spec.metric, in: collection)
         return search
     }
 
@@ -120,7 +120,8 @@ struct SearchBuilder {
     }
 
     private func vectorSpec(_ session: Session) throws(DocumentError) -> VectorSearchSpec {
-        var spec: VectorSearchSpec = try executor.vectorSpec(fields, VectorOptions(fields, payload), session)
+        var spec: VectorSearchSpec = try VectorSearchCommand(executor: executor).vectorSpec(
+            fields, VectorOptions(fields, payload), session)
         (spec.atLeast, spec.deadline) = (atLeast, deadline)
         return spec
     }

@@ -10,7 +10,9 @@ import NexaSystem
 import NexaTextIndex
 import NexaWire
 
-extension Executor {
+struct TextSearchCommand: RequestHandler {
+    let executor: Executor
+
     /// A search on an event loop that exceeds this restarts in the pool.
     private static let shortTextSearchNanoseconds: UInt64 = 1_000_000
     /// The most bytes of documents that an event loop returns, and that it highlights.
@@ -20,7 +22,7 @@ extension Executor {
     func textSearch(
         _ call: inout Call, _ payload: Bytes, _ session: Session, _ output: OutputBytes
     ) throws(DocumentError) -> Outcome {
-        if !mayBlock, !takeSpareTime() { throw .wouldBlock }
+        if !mayBlock, !executor.takeSpareTime() { throw .wouldBlock }
         let (builder, collection) = try prepareSearch(call.type, &call, payload, session)
         if mayBlock {
             let response = SearchResponse(
@@ -49,7 +51,7 @@ extension Executor {
     func prepareSearch(
         _ type: MessageType, _ call: inout Call, _ payload: Bytes, _ session: Session
     ) throws(DocumentError) -> (SearchBuilder, Collection) {
-        var builder: SearchBuilder = try SearchBuilder(self, type, fields, payload)
+        var builder: SearchBuilder = try SearchBuilder(executor, type, fields, payload)
         builder.atLeast = try readPosition(&call)
         builder.deadline = try fields.deadline(of: call, node)
         return (builder, try existingCollection(session))
@@ -60,7 +62,7 @@ extension Executor {
         for spec: AggregateSpec, in found: Collection?, _ session: Session
     ) throws(DocumentError) -> (any PipelineInput)? {
         guard let (stage, payload) = try SearchStage.first(in: spec.pipeline) else { return nil }
-        guard worker.transaction == nil else { throw Self.notTransactional("A pipeline that begins with a search") }
+        guard worker.transaction == nil else { throw Statements.notTransactional("A pipeline that begins with a search") }
         try fields.refuseCollation(in: "a pipeline that begins with a search")
         guard spec.hint == nil else {
             throw DocumentError.badField(.hint, "A pipeline that begins with a search takes no 'hint'")
@@ -76,7 +78,7 @@ extension Executor {
             let stageFields = RequestFields()
             try RequestFields.reading { () throws(WireError) in try stageFields.parse(payload, type: type, acceptsCompact: false)
             }
-            var builder: SearchBuilder = try SearchBuilder(self, type, stageFields, payload, isStage: true)
+            var builder: SearchBuilder = try SearchBuilder(executor, type, stageFields, payload, isStage: true)
             (builder.atLeast, builder.snapshot, builder.deadline) = (spec.atLeast, spec.snapshot?.data, spec.deadline)
             return SearchRows(try builder.make(collection, session))
         } catch {
@@ -107,7 +109,7 @@ private struct Searching: LongOperation {
     func step(_ slice: inout OperationSlice) throws(DocumentError) -> OperationStep {
         guard try response.step(budget: slice.budget) == .done else { return .paused }
         let (search, output) = (response.results.search, slice.output)
-        try slice.executor.respond(with: search, collection, slice.call, slice.session, output) {
+        try TextSearchCommand(executor: slice.executor).respond(with: search, collection, slice.call, slice.session, output) {
             output.append(response.encoded.bytes)
         }
         return .responded(hold: search.lsn)

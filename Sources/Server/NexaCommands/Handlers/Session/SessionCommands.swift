@@ -11,7 +11,9 @@ import NexaSystem
 import NexaTransactions
 import NexaWire
 
-extension Executor {
+struct SessionCommands: RequestHandler {
+    let executor: Executor
+
     /// Negotiates. A second CONNECT on a connection replaces what the first agreed on.
     func connect(
         _ call: Call, as principal: Principal?, _ session: inout Session, _ output: OutputBytes
@@ -26,8 +28,10 @@ extension Executor {
         if let username = try fields.text(.username) { agreed.username = String(decoding: username.prefix(120), as: UTF8.self) }
         agreed.principal = principal
         if principal == nil {
-            if let credentials = try access.credentials(), node.authenticator.checks(credentials) { return .logIn(credentials) }
-            if node.authenticator.isRequired { throw access.missingCredentials }
+            if let credentials = try executor.access.credentials(), node.authenticator.checks(credentials) {
+                return .logIn(credentials)
+            }
+            if node.authenticator.isRequired { throw executor.access.missingCredentials }
         }
         agreed.refresh(node.authenticator)
         if let purpose = try fields.text(.purpose), !purpose.isEmpty {
@@ -38,7 +42,7 @@ extension Executor {
             guard node.replication != nil else {
                 throw DocumentError(.unsupported, "This node accepts no followers: start it with --node-name NAME")
             }
-            if !agreed.isUnlimited { try access.authorize(.replHello, agreed) }
+            if !agreed.isUnlimited { try executor.access.authorize(.replHello, agreed) }
             return .replicate(as: agreed.principal)
         }
         if agreed.features.contains(.transactions) { agreed.transactions = TransactionTable() }

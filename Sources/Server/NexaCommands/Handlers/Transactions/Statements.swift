@@ -6,9 +6,11 @@ import NexaDocuments
 import NexaTransactions
 import NexaWire
 
-extension Executor {
+struct Statements: RequestHandler {
+    let executor: Executor
+
     @inline(never)
-    func executeInTransaction(
+    func execute(
         _ call: inout Call, _ payload: Bytes, _ session: inout Session, _ task: PoolTask?, _ output: OutputBytes
     ) throws(DocumentError) -> Outcome {
         guard let table = session.transactions else {
@@ -20,7 +22,7 @@ extension Executor {
             if call.type.isWrite { table.abortAll(error) }
             throw error
         }
-        transactionNumber = number
+        executor.transactionNumber = number
         if !mayBlock, table.hasOffloaded(number) { throw .wouldBlock }
         if fields.needsCheck, [.begin, .commit, .abort].contains(call.type) {
             do throws(DocumentError) { try checkFields(payload, as: call.type) } catch {
@@ -29,10 +31,11 @@ extension Executor {
                 throw error
             }
         }
+        let commands = TransactionCommands(executor: executor)
         switch call.type {
-        case .begin: return try begin(number, in: table, &call, payload, session, output)
-        case .commit: return try commit(number, in: table, &call, session, output)
-        case .abort: return abort(number, in: table, call, session, output)
+        case .begin: return try commands.begin(number, in: table, &call, payload, session, output)
+        case .commit: return try commands.commit(number, in: table, &call, session, output)
+        case .abort: return commands.abort(number, in: table, call, session, output)
         default: break
         }
         guard let open = table[number] else { throw OpenTransaction.notOpen }
@@ -40,8 +43,8 @@ extension Executor {
         defer { call.concern = nil }
         let outcome: Outcome = try run(in: open, call.type) { () throws(DocumentError) in
             try checkStatement(call.type, payload)
-            try admit(&call, payload, session, task, isStatement: true)
-            return try dispatch(&call, payload, &session, nil, output)
+            try executor.admit(&call, payload, session, task, isStatement: true)
+            return try executor.dispatch(&call, payload, &session, nil, output)
         }
         if case .responded = outcome { return .responded(hold: 0, commitCount: 0) }
         if case .work(let work) = outcome { work.transaction = open }
@@ -69,7 +72,7 @@ extension Executor {
                 open.abort(open.error(for: TransactionConflict(name, .catalog)))
             }
             try open.check()
-            let error: DocumentError = error.code == .notLeader ? Self.leadershipChanged : error
+            let error: DocumentError = error.code == .notLeader ? TransactionCommands.leadershipChanged : error
             if type.isWrite { open.abort(error) }
             throw error
         }
@@ -109,7 +112,7 @@ extension Executor {
         else { return }
         let names: CollectionNames = fields.requestedNames(session)
         let key: Bytes? = call.type == .update || call.type == .delete ? try? fields.requiredKey("") : nil
-        let claim = claims.first { target in
+        let claim = executor.claims.first { target in
             target.collection.database == names.database
                 && (fields.has(.operations) || target.collection.collection == names.collection)
                 && (key.flatMap { target.key?.bytes.elementsEqual($0) } ?? true)

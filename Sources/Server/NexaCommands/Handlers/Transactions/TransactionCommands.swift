@@ -13,7 +13,9 @@ import NexaWire
 import NexaWorkspace
 import Synchronization
 
-extension Executor {
+struct TransactionCommands: RequestHandler {
+    let executor: Executor
+
     static var leadershipChanged: DocumentError { lost("the leadership has changed") }
 
     private static func lost(_ reason: String) -> DocumentError {
@@ -25,7 +27,7 @@ extension Executor {
         _ number: UInt64, in table: TransactionTable, _ call: inout Call, _ payload: Bytes, _ session: Session,
         _ output: OutputBytes
     ) throws(DocumentError) -> Outcome {
-        if !session.isUnlimited { try access.authorize(.begin, session) }
+        if !session.isUnlimited { try executor.access.authorize(.begin, session) }
         if let open = table[number] {
             // The requests behind this BEGIN must not join the older transaction.
             let error: DocumentError = DocumentError.badField(.txn, "Transaction \(number) is already open: BEGIN does not nest")
@@ -33,7 +35,7 @@ extension Executor {
             throw error
         }
         let options: BeginOptions = try BeginOptions(fields, payload)
-        if !options.isReadOnly, replicationState.isClosed { try admitter.admitWrite(&call) }
+        if !options.isReadOnly, replicationState.isClosed { try executor.admitter.admitWrite(&call) }
         // Read before the snapshot: if it changes in between, the commit fails.
         let leadership: UInt64? = node.replication != nil && replicationState.leads ? replicationState.leadership : nil
         // COMMIT confirms a leadership by read index, but a follower's snapshot may be stale.
@@ -47,7 +49,7 @@ extension Executor {
         }
         if !targets.isEmpty, call.wait.claimOwner == nil {
             let request = Claims.Request(owner: id, targets: targets, nanoseconds: options.retry.claimNanoseconds)
-            if claims.mustWait(request, claimsIfFree: options.retry.isStarving) {
+            if executor.claims.mustWait(request, claimsIfFree: options.retry.isStarving) {
                 call.concern = nil
                 return .wait(RequestWait(event: .claim, deadline: deadline, claim: request))
             }
@@ -68,7 +70,7 @@ extension Executor {
             call.wantsToken = false
             return respond(Reply(["lsn": .uint(transaction.lsn)], at: 0), call, session, output)
         } catch {
-            claims.release(id)
+            executor.claims.release(id)
             throw error
         }
     }
@@ -99,7 +101,7 @@ extension Executor {
     ) throws(DocumentError) -> Outcome {
         guard let open = table[number] else {
             guard fields.raw(.opID) != nil else { throw OpenTransaction.notOpen }
-            if replicationState.isClosed { try admitter.admitWrite(&call) }
+            if replicationState.isClosed { try executor.admitter.admitWrite(&call) }
             return try resolveCommit(&call, session, output)
         }
         do throws(DocumentError) {
@@ -107,7 +109,7 @@ extension Executor {
                 do throws(DocumentError) {
                     return try commit(open, transaction, &call, session, output)
                 } catch {
-                    throw error.code == .readOnly ? admitter.refusedAsReadOnly(error, &call) : error
+                    throw error.code == .readOnly ? executor.admitter.refusedAsReadOnly(error, &call) : error
                 }
             }
             table[number] = nil
@@ -127,13 +129,13 @@ extension Executor {
         }
         func commitWithoutRecord() throws(DocumentError) -> Outcome {
             try checkLeadership()
-            try readConcern.confirm(&call, transaction.lsn, asLeader: open.leadership != nil)
+            try executor.readConcern.confirm(&call, transaction.lsn, asLeader: open.leadership != nil)
             return respond(Reply(["written": 0], at: transaction.lsn, hold: transaction.lsn), call, session, output)
         }
         guard transaction.workspace.hasWrites else { return try commitWithoutRecord() }
-        if replicationState.isClosed { try admitter.admitWrite(&call) }
+        if replicationState.isClosed { try executor.admitter.admitWrite(&call) }
         let byteCount: Int = transaction.workspace.writes.byteCount + transaction.readByteCount
-        if !mayBlock && byteCount > Self.inlineBatchByteCountMax { throw .wouldBlock }
+        if !mayBlock && byteCount > BatchWriteCommand.inlineBatchByteCountMax { throw .wouldBlock }
         try checkPressure()
         try call.applyWriteConcern(fields, node)
         try checkLeadership()
@@ -142,7 +144,7 @@ extension Executor {
         if let denied = writes.first(where: { !mayWrite(session, in: .database($0.collection.database)) }) {
             throw DocumentError(.forbidden, "Permission denied: the user may no longer write in '\(denied.collection.database)'")
         }
-        if claims.isActive.load(ordering: .relaxed), let conflict = claimed(writes, notBy: open) {
+        if executor.claims.isActive.load(ordering: .relaxed), let conflict = claimed(writes, notBy: open) {
             throw open.error(for: conflict)
         }
         let options: WriteOptions = try writeOptions(call, session)
@@ -156,7 +158,7 @@ extension Executor {
 
     private func claimed(_ writes: [FinalWrite], notBy open: OpenTransaction) -> TransactionConflict? {
         var key: DocumentKey = ""
-        let claim = claims.first(notOf: open.id) { target in
+        let claim = executor.claims.first(notOf: open.id) { target in
             if open.claimed.contains(where: target.overlaps) { return false }
             let write: FinalWrite? = writes.first {
                 CollectionName($0.collection) == target.collection && target.key?.bytes.elementsEqual($0.key) ?? true
@@ -186,7 +188,7 @@ extension Executor {
             return respond(Reply(["written": .int(Int64(count))], committedAt: lsn), call, session, output)
         case .fenced(let lsn):
             // The client runs the transaction again on this error, so it waits like a write.
-            fail(Self.lost("and its op_id is now spent"), session, requestID: call.requestID, into: output)
+            executor.fail(Self.lost("and its op_id is now spent"), session, requestID: call.requestID, into: output)
             return .responded(hold: lsn, commitCount: 1)
         case .conflict: preconditionFailure("a conflict is thrown")
         }

@@ -7,7 +7,7 @@ import NexaSystem
 import NexaVectorIndex
 import NexaWire
 
-extension Executor {
+extension VectorSearchCommand {
     func explainSearch(_ call: inout Call, _ options: VectorOptions, _ session: Session) throws(DocumentError) -> Outcome {
         let spec = try searchSpec(&call, options, session)
         let collection: Collection = try existingCollection(session)

@@ -9,7 +9,9 @@ import NexaSystem
 import NexaVectorIndex
 import NexaWire
 
-extension Executor {
+struct VectorSearchCommand: RequestHandler {
+    let executor: Executor
+
     /// A short search that exceeds this restarts in the pool. Twice the expected time, so that is
     /// rare.
     private static let shortSearchNanoseconds: UInt64 = 1_000_000
@@ -17,7 +19,7 @@ extension Executor {
     func vectorSearch(
         _ call: inout Call, _ payload: Bytes, _ session: Session, _ output: OutputBytes
     ) throws(DocumentError) -> Outcome {
-        if !mayBlock, fields.raw(.vector) == nil || !takeSpareTime() { throw .wouldBlock }
+        if !mayBlock, fields.raw(.vector) == nil || !executor.takeSpareTime() { throw .wouldBlock }
         var spec = try searchSpec(&call, VectorOptions(fields, payload), session)
         spec.mayBlock = mayBlock
         guard let collection = try collection(session, create: false, missing: "Missing 'collection' or 'vector' field") else {
@@ -160,7 +162,8 @@ private struct VectorSearching: LongOperation {
 
     func step(_ slice: inout OperationSlice) throws(DocumentError) -> OperationStep {
         guard try search.step(budget: slice.budget) == .done else { return .paused }
-        try slice.executor.respondToSearch(search, collection, slice.call, slice.session, slice.output)
+        try VectorSearchCommand(executor: slice.executor).respondToSearch(
+            search, collection, slice.call, slice.session, slice.output)
         return .responded(hold: search.lsn)
     }
 

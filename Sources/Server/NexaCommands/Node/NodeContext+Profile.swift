@@ -1,14 +1,7 @@
-// What an executor contributes to the slow-query log and traces.
-
 import NexaAccess
 import NexaDocuments
 import NexaTelemetry
 import NexaWire
-
-extension Executor {
-    /// Of the request just executed, while its payload is alive.
-    package var queryParts: QueryParts { QueryParts(fields) }
-}
 
 extension NodeContext {
     /// Begins the profile of a request. `shape` is that of `parts`.
