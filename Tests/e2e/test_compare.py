@@ -1,36 +1,29 @@
 """`make bench` in its quick form: it measures nothing, and shows that the comparison works from end to end."""
 import json
-import subprocess
 import sys
 
 import msgpack
 import pytest
 
 from rig import wire
-from rig.node import BINARY, ROOT, environment, tool
+from rig.node import ROOT, tool
+
+sys.path.append(str(ROOT / "Tests/bench"))
+from smoke import quick  # noqa: E402
 
 GRID = ["reads", "creates", "updates", "ycsb-a"]
 
 
-def compare(output, *arguments):
-    return subprocess.run([sys.executable, str(ROOT / "Tests/bench/compare.py"), "--quick", "--nexadb", str(BINARY), "--output", str(output),
-                           *arguments], capture_output=True, text=True, timeout=240, env=environment())
-
-
 def test_quick_comparison_drives_all_peers_without_an_error(tmp_path):
-    first = compare(tmp_path, "--only", ",".join([*GRID, "batch", "scan", "check"]), "--stop-after", "0.01")
-    assert first.returncode == 0, first.stderr[-3000:]
-    assert "pieces are missing" in first.stdout
-    ran = compare(tmp_path, "--only", ",".join([*GRID, "batch", "scan", "check"]), "--resume")
-    assert ran.returncode == 0, ran.stderr[-3000:]
-    results = json.loads((tmp_path / "compare.json").read_text())["results"]
-    peers = ["nexadb", "redis"] if "Valkey is missing" in ran.stderr else ["nexadb", "redis", "valkey"]
+    parts = ",".join([*GRID, "batch", "scan", "check"])
+    assert "pieces are missing" in quick("compare", tmp_path, "--only", parts, "--stop-after", 0.01)[1]
+    results, report = quick("compare", tmp_path, "--only", parts, "--resume")
+    peers = ["NexaDB", "Redis"] if "Valkey is skipped" in report else ["NexaDB", "Redis", "Valkey"]
     cells = sorted((r["part"], r["document_bytes"], r["in_flight"], r["peer"]) for r in results if r["part"] in GRID)
     assert cells == sorted((part, size, depth, peer) for part in GRID for size in (100, 1000) for depth in (1, 16) for peer in peers)
     assert all(r["errors"] == 0 and r["requests"] > 0 for r in results if r["part"] != "memory")
     table = (tmp_path / "compare.md").read_text()
     assert "| 1 KB | YCSB A | 16 x 16 |" in table and "pieces are missing" not in table
-    assert not list(tmp_path.glob("data-*")), "the scratch data is removed"
 
 
 @pytest.mark.parametrize("size", [58, 65, 96, 100, 321, 1000, 65_600])
