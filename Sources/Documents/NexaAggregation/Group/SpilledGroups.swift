@@ -1,4 +1,5 @@
 import NexaDocumentModel
+import NexaQuery
 import NexaWire
 
 /// The partial groups that a `$group` has spilled, which come back group by group in the order of their first rows.
@@ -26,8 +27,8 @@ final class SpilledGroups {
         self.work = work
         known = GroupTable([], for: "$group", work)
         knownRoomByteCount = min(Self.knownByteCountMax, byteCountMax / 2)
-        byHash = RecordSorter(for: "$group", byteCountMax: byteCountMax, work)
-        byOrdinal = RecordSorter(for: "$group", byteCountMax: byteCountMax, work)
+        byHash = RecordSorter(for: "$group", byteCountMax: byteCountMax, work.context)
+        byOrdinal = RecordSorter(for: "$group", byteCountMax: byteCountMax, work.context)
     }
 
     /// Groups have to be added in the order in which they appeared. Changes `record`.
@@ -49,6 +50,7 @@ final class SpilledGroups {
 
     /// Call after the last `add` until it returns true; false: the step's time is up. Then read `byOrdinal`.
     func finish() throws(DocumentError) -> Bool {
+        guard try byHash?.finish(work.isTimeUp) ?? true else { return false }
         while let (hash, bytes) = try byHash?.next() {
             if hash != currentHash { known.removeAll() }
             currentHash = hash
@@ -63,6 +65,6 @@ final class SpilledGroups {
         }
         byHash = nil
         known.removeAll()
-        return true
+        return try byOrdinal.finish(work.isTimeUp)
     }
 }

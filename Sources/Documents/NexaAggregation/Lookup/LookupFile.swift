@@ -1,4 +1,5 @@
 import NexaDocumentModel
+import NexaQuery
 import NexaWire
 
 /// The build side of a hash join that does not fit in memory: a static hash index over a temporary copy of the documents.
@@ -41,7 +42,7 @@ final class LookupFile {
     init(byteCountMax: Int, _ work: WorkClock) throws(DocumentError) {
         self.work = work
         file = try SpillStore(work.context)
-        sorter = RecordSorter(for: "$lookup", byteCountMax: byteCountMax, work)
+        sorter = RecordSorter(for: "$lookup", byteCountMax: byteCountMax, work.context)
         firstHashes = RowBuffer(work.context, for: "$lookup")
         page = RowBuffer(work.context, for: "$lookup")
         document = RowBuffer(work.context, for: "$lookup")
@@ -66,6 +67,7 @@ final class LookupFile {
 
     /// Writes the entries. Call after the last `add` until it returns true; false: the step's time is up.
     func finish() throws(DocumentError) -> Bool {
+        guard try sorter?.finish(work.isTimeUp) ?? true else { return false }
         while let (hash, place) = try sorter?.next() {
             let entry = Entry(
                 hash: hash, offset: place.loadUnaligned(as: Int.self),

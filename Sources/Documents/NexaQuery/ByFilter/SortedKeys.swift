@@ -36,33 +36,17 @@ final class SortedKeys {
             Match(
                 offset: keys.append(view.key), lsn: view.lsn, keyByteCount: Int32(view.key.count),
                 byteCount: Int32(clamping: view.bytes.count)))
-        var place: Int = heap.count - 1
-        while place > 0, isBefore(place, (place - 1) / 2) {
-            heap.swapAt(place, (place - 1) / 2)
-            place = (place - 1) / 2
-        }
+        heap.siftLastUp { isBelow(key($0), key($1)) }
     }
 
     func finish() { isFinished = true }
 
     /// False: no match is left.
     func moveNext(to found: FoundKeys, in collection: Collection) -> Bool {
-        guard let first: Match = heap.first else { return false }
+        guard let first = heap.popTop(isAbove: { isBelow(key($0), key($1)) }) else { return false }
         found.append(key: key(first), in: collection, lsn: first.lsn, byteCount: Int(first.byteCount))
-        heap.swapAt(0, heap.count - 1)
-        heap.removeLast()
-        var place: Int = 0
-        while 2 * place + 1 < heap.count {
-            var child: Int = 2 * place + 1
-            if child + 1 < heap.count, isBefore(child + 1, child) { child += 1 }
-            guard isBefore(child, place) else { break }
-            heap.swapAt(place, child)
-            place = child
-        }
         return true
     }
 
     private func key(_ match: Match) -> UnsafeRawBufferPointer { keys.bytes(at: match.offset, count: Int(match.keyByteCount)) }
-
-    private func isBefore(_ left: Int, _ right: Int) -> Bool { isBelow(key(heap[left]), key(heap[right])) }
 }

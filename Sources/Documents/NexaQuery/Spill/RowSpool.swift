@@ -22,7 +22,7 @@ package final class RowSpool {
     /// Ends the writing.
     package func finish() throws(DocumentError) {
         try file.endRun()
-        reader = file.makeReaders(byteCount: 0).first
+        reader = file.makeReaders().first
     }
 
     /// Appends the next chunk's rows to `output` and returns their number; nil after the last chunk.

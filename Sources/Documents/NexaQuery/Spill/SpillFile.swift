@@ -72,15 +72,17 @@ package final class SpillFile {
 
     // MARK: Writing
 
-    /// If it throws `wouldBlock`, nothing was appended.
-    func append(_ record: UnsafeRawBufferPointer) throws(DocumentError) {
+    /// `key` becomes the record's first 8 bytes. If it throws `wouldBlock`, nothing was appended.
+    func append(_ record: UnsafeRawBufferPointer, key: UInt64? = nil) throws(DocumentError) {
         try memory.grow(to: Self.bufferByteCount)
         let buffer = buffer ?? OutputBytes(capacity: Self.bufferByteCount)
         self.buffer = buffer
-        recordByteCountMax = max(recordByteCountMax, record.count)
-        if buffer.byteCount + 4 + record.count > Self.bufferByteCount { try flush() }
-        buffer.appendBE(UInt32(record.count))
-        if 4 + record.count <= Self.bufferByteCount { return buffer.append(record) }
+        let count = record.count + (key == nil ? 0 : 8)
+        recordByteCountMax = max(recordByteCountMax, count)
+        if buffer.byteCount + 4 + count > Self.bufferByteCount { try flush() }
+        buffer.appendBE(UInt32(count))
+        if let key { withUnsafeBytes(of: key) { buffer.append($0) } }
+        if 4 + count <= Self.bufferByteCount { return buffer.append(record) }
         try flush()
         for start in stride(from: 0, to: record.count, by: Self.dirtyByteCountMax) {
             if start > 0 { try context.check() }
@@ -124,9 +126,9 @@ package final class SpillFile {
 
     // MARK: Reading
 
-    /// Readers for all runs. Each reserves its buffer when it is first read. `byteCount` is a hint: their size together.
-    func makeReaders(byteCount: Int = 0) -> [SpillReader] {
-        runs.map { SpillReader(self, $0, byteCount: min(byteCount, MemoryReservation.spillFloorByteCount) / runs.count) }
+    /// Readers for all runs. Each reserves its buffer when it is first read.
+    func makeReaders(byteCountMin: Int = SpillReader.byteCountMin) -> [SpillReader] {
+        runs.map { SpillReader(self, $0, byteCountMin: byteCountMin) }
     }
 
     /// Fills `target`.

@@ -7,7 +7,7 @@ import NexaWire
 /// The buffer holds the run's largest record, so a reader that has started needs no more memory. It exists from the first `next`
 /// to the end of the run.
 final class SpillReader {
-    private static let byteCountMin: Int = 32 << 10
+    static let byteCountMin: Int = 32 << 10
     private static let byteCountMax: Int = 256 << 10
 
     /// Nil for a run in memory, and after the last record.
@@ -25,12 +25,11 @@ final class SpillReader {
 
     var context: WorkContext { memory.context }
 
-    init(_ file: SpillFile, _ run: SpillFile.Run, byteCount: Int = 0) {
+    init(_ file: SpillFile, _ run: SpillFile.Run, byteCountMin: Int = SpillReader.byteCountMin) {
         self.file = file
         (position, end) = (run.range.lowerBound, run.range.upperBound)
         memory = MemoryReservation(file.context, for: "A temporary file's buffer")
-        self.byteCount = min(
-            run.range.count, max(4 + run.recordByteCountMax, Self.byteCountMin, min(byteCount, Self.byteCountMax)))
+        byteCount = min(run.range.count, max(4 + run.recordByteCountMax, byteCountMin))
     }
 
     /// Takes ownership of `run`, whose memory the caller has reserved.

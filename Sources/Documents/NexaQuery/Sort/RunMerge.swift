@@ -1,13 +1,22 @@
 import NexaDocumentModel
 import NexaWire
 
-/// Merges sorted runs. Of equal records, that of the earlier run comes first, so the merge is stable.
+/// The merge of every external sort. Of equal records, that of the earlier run comes first, so the
+/// merge is stable.
 ///
-/// If the buffers of all runs do not fit into memory, adjacent runs are merged into longer ones first, in as many passes as it
-/// takes (Knuth, TAOCP 5.4.1). A pass needs `spillFloorByteCount` or two records, and writes a new file; the file before it is
-/// freed when the pass ends, unless its owner still holds it.
+/// If the buffers of all runs do not fit in memory, adjacent runs are merged into longer ones
+/// first, in as many passes as it takes (Knuth, TAOCP 5.4.1). A pass needs `requiredByteCount` or
+/// two records, and writes a new file; the previous file is freed when the pass ends, unless its
+/// owner still holds it.
 package struct RunMerge {
-    typealias Order = (UnsafeRawBufferPointer, UnsafeRawBufferPointer) -> Int32
+    /// An enum, not a closure, so that a comparison needs no indirect call or reference counting.
+    enum Order {
+        /// The records are `SortRecord`s.
+        case documents(SortOrder)
+        /// The records begin with a 64-bit key.
+        case key
+    }
+
     /// Counts work on so many bytes; true if the step has to pause.
     package typealias Clock = (Int) throws(DocumentError) -> Bool
 
@@ -20,10 +29,9 @@ package struct RunMerge {
     /// Buffers are enlarged up to this total.
     private static let bufferByteCountMax: Int = 8 << 20
 
-    /// Below 0 if the first record comes before the second.
     private let order: Order
-    /// For records of a sort, the same order.
-    private let sortOrder: SortOrder?
+    /// Buffers up to this total are required memory; further ones are used if memory is plentiful.
+    private let requiredByteCount: Int
     /// All runs in their order: those that this pass has written, is merging, and has not reached.
     private var written: [SpillReader] = []
     private var readers: [SpillReader] = []
@@ -35,17 +43,10 @@ package struct RunMerge {
     private var heap: ContiguousArray<Head> = []
 
     /// Call `prepare` until it returns true.
-    init(unprepared readers: [SpillReader], abbreviating sortOrder: SortOrder? = nil, order: @escaping Order) {
-        (self.order, self.sortOrder) = (order, sortOrder)
+    init(_ readers: [SpillReader], by order: Order, requiring byteCount: Int = 0) {
+        self.order = order
+        requiredByteCount = max(byteCount, MemoryReservation.spillFloorByteCount)
         waiting = readers[...]
-    }
-
-    /// Prepares without a pause; only cancellation and the deadline interrupt it.
-    init(_ readers: [SpillReader], order: @escaping Order) throws(DocumentError) {
-        self.init(unprepared: readers, order: order)
-        guard let context = readers.first?.context else { return }
-        var clock = StepClock(StepBudget(nanoseconds: .max), deadline: nil)
-        _ = try prepare { (byteCount) throws(DocumentError) in try clock.isTimeUp(after: byteCount, context) }
     }
 
     /// The lowest record, valid until `next`; nil: there is none left.
@@ -65,14 +66,22 @@ package struct RunMerge {
 
     @inline(__always)
     private func head(_ record: UnsafeRawBufferPointer, of run: Int) -> Head {
-        Head(key: sortOrder?.abbreviate(record) ?? AbbreviatedKey(), record: record, run: run)
+        switch order {
+        case .documents(let order): Head(key: order.abbreviate(record), record: record, run: run)
+        case .key: Head(key: AbbreviatedKey(record.loadUnaligned(as: UInt64.self)), record: record, run: run)
+        }
     }
 
     @inline(__always)
     private static func isAbove(_ left: Head, _ right: Head, _ order: Order) -> Bool {
-        if let isBefore: Bool = left.key.isBefore(right.key) { return isBefore }
-        let result = order(left.record, right.record)
+        if let isBefore = left.key.isBefore(right.key) { return isBefore }
+        let result = if case .documents(let order) = order { compare(left.record, right.record, order) } else { Int32(0) }
         return result != 0 ? result < 0 : left.run < right.run
+    }
+
+    @inline(never)
+    private static func compare(_ left: UnsafeRawBufferPointer, _ right: UnsafeRawBufferPointer, _ order: SortOrder) -> Int32 {
+        order.compare(left, right)
     }
 
     // MARK: Passes
@@ -107,14 +116,14 @@ package struct RunMerge {
     private mutating func chooseRuns() throws(DocumentError) {
         let all = written + waiting
         // The final merge requires one record only, because the operators after it need memory too.
-        let fittingCount = try Self.reserve(all[...], requiredCount: 1)
+        let fittingCount = try reserve(all[...], requiredCount: 1)
         if fittingCount == all.count {
             (readers, written, waiting, target, isFinal) = (all, [], [], nil, true)
         } else {
             for reader in all[..<fittingCount] { reader.unreserve() }
             if waiting.isEmpty { (waiting, written, target) = (all[...], [], nil) }
             if target == nil { target = try SpillFile(all[0].context) }
-            let count = try Self.reserve(waiting, requiredCount: 2)
+            let count = try reserve(waiting, requiredCount: 2)
             readers = Array(waiting.prefix(count))
             waiting = waiting.dropFirst(count)
         }
@@ -123,11 +132,11 @@ package struct RunMerge {
     }
 
     /// Reserves buffers for as many of the first `runs` as possible, and returns their number.
-    private static func reserve(_ runs: ArraySlice<SpillReader>, requiredCount: Int) throws(DocumentError) -> Int {
+    private func reserve(_ runs: ArraySlice<SpillReader>, requiredCount: Int) throws(DocumentError) -> Int {
         var byteCount = 0
         for (count, reader) in runs.enumerated() {
             byteCount += reader.byteCount
-            let isRequired = count < requiredCount || byteCount <= MemoryReservation.spillFloorByteCount
+            let isRequired = count < requiredCount || byteCount <= requiredByteCount
             guard try reader.reserve(isRequired: isRequired) else { return count }
         }
         return runs.count

@@ -16,6 +16,10 @@ package struct AbbreviatedKey: BitwiseCopyable {
 
     package init() {}
 
+    /// Loses no bits, so `isBefore` is nil only for equal keys.
+    @inline(__always)
+    init(_ key: UInt64) { (value, tie) = (key >> 2, key & 3 + 1) }
+
     @inline(__always)
     package init(_ bytes: UnsafeRawBufferPointer, isDescending: Bool = false, tie: UInt64 = 0) {
         guard let tag: UInt8 = bytes.first, tag & 0xE0 != 0xA0 else { return }

@@ -201,7 +201,7 @@ package final class ExternalSort {
     }
 
     private func begin(_ next: Phase, _ readers: [SpillReader]) {
-        merge = RunMerge(unprepared: readers, abbreviating: order) { [order] in order.compare($0, $1) }
+        merge = RunMerge(readers, by: .documents(order))
         (phase, mergedCount) = (next, 0)
     }
 

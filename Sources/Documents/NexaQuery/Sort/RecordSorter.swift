@@ -1,0 +1,95 @@
+import NexaDocumentModel
+import NexaWire
+
+/// A stable external sort of records by a 64-bit key, for operators that are already spilling.
+///
+///     add ─► buffer ─ sort ─► runs of [u64 key][record] in a `SpillFile` ─► `RunMerge` ─► next
+///
+/// Unlike `ExternalSort` it keeps no runs in memory, which its owner needs for a hash table. The
+/// buffer has a page for each run so far, so it grows with the square root of the data: 23 MiB for
+/// 16 GiB. The merge inherits that memory, and needs one pass unless records exceed a page.
+package final class RecordSorter {
+    private struct Entry {
+        let key: UInt64
+        /// The record's bytes in `buffer`.
+        let range: Range<Int32>
+    }
+
+    private static let pageByteCount = 16 << 10
+
+    private let byteCountMax: Int
+    private var memory: MemoryReservation
+    private var buffer = UnsafeMutableRawBufferPointer(start: nil, count: 0)
+    private var entries: ContiguousArray<Entry> = []
+    private var file: SpillFile?
+    private var merge: RunMerge?
+    /// Whether `next` has returned the merge's current record.
+    private var isConsumed = false
+
+    package init(for subject: StaticString, byteCountMax: Int, _ context: WorkContext) {
+        self.byteCountMax = byteCountMax
+        memory = MemoryReservation(context, for: subject)
+    }
+
+    deinit { buffer.deallocate() }
+
+    package func add(_ record: UnsafeRawBufferPointer, key: UInt64) throws(DocumentError) {
+        var start = Int(entries.last?.range.upperBound ?? 0)
+        if start + record.count > buffer.count || entries.count == entries.capacity {
+            try writeRun()
+            try growBuffer()
+            start = 0
+        }
+        guard record.count <= buffer.count else {
+            try file!.append(record, key: key)
+            return try file!.endRun()
+        }
+        entries.append(Entry(key: key, range: Int32(start)..<Int32(start + record.count)))
+        UnsafeMutableRawBufferPointer(rebasing: buffer[start...]).copyMemory(from: record)
+    }
+
+    private func growBuffer() throws(DocumentError) {
+        // Reads of single pages from the disk would take longer than all other work.
+        if file == nil { file = try SpillFile(memory.context, isCached: true) }
+        let pageCount = (file!.runs.count / 4 + 1) * 4
+        let count = max(min(MemoryReservation.spillFloorByteCount, byteCountMax), pageCount * Self.pageByteCount)
+        guard count > buffer.count else { return }
+        // The entries, and the scratch memory of their sort.
+        try memory.grow(to: count + count / 2 + count / 4)
+        buffer.deallocate()
+        buffer = .allocate(byteCount: count, alignment: 16)
+        entries = []
+        entries.reserveCapacity(count / 2 / MemoryLayout<Entry>.stride)
+    }
+
+    private func writeRun() throws(DocumentError) {
+        guard let file, !entries.isEmpty else { return }
+        entries.sort { $0.key < $1.key }
+        for entry in entries {
+            let record = buffer[Int(entry.range.lowerBound)..<Int(entry.range.upperBound)]
+            try file.append(UnsafeRawBufferPointer(rebasing: record), key: entry.key)
+        }
+        try file.endRun()
+        entries.removeAll(keepingCapacity: true)
+        try memory.context.check()
+    }
+
+    /// Ends the input. The records can be read once it has returned true. False: paused.
+    package func finish(_ isTimeUp: RunMerge.Clock) throws(DocumentError) -> Bool {
+        try writeRun()
+        if let readers = file.take()?.makeReaders(byteCountMin: Self.pageByteCount) {
+            merge = RunMerge(readers, by: .key, requiring: memory.byteCount)
+            buffer.deallocate()
+            (buffer, entries) = (UnsafeMutableRawBufferPointer(start: nil, count: 0), [])
+            memory.shrink()
+        }
+        return try merge?.prepare(isTimeUp) ?? true
+    }
+
+    /// The next record in order, valid until the next call.
+    package func next() throws(DocumentError) -> (key: UInt64, record: UnsafeRawBufferPointer)? {
+        if isConsumed { try merge?.next() }
+        isConsumed = true
+        return merge?.record.map { ($0.loadUnaligned(as: UInt64.self), UnsafeRawBufferPointer(rebasing: $0[8...])) }
+    }
+}
