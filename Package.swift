@@ -193,10 +193,11 @@ let documents = folder(
 
 let replication =
     folder("Replication", module("NexaReplication", ["NexaStorage", "NexaWire"]))
-    + folder("Server", module("NexaSettings", ["NexaDocuments", "NexaReplication", "NexaTLS"], unoptimised))
+    + folder(
+        "Server", module("NexaSettings", ["NexaDocuments", "NexaReplication", "NexaTLS", logging, nio("NIOHTTP1")], unoptimised))
     + folder(
         "Replication",
-        module("NexaCluster", ["NexaSettings", nio("NIOHTTP1")], inlined),
+        module("NexaCluster", ["NexaSettings"], inlined),
         module("NexaWitness", ["NexaSettings"], unoptimised))
 
 let backup = folder(
@@ -206,7 +207,7 @@ let backup = folder(
 
 let server = folder(
     "Server",
-    module("NexaTelemetry", ["NexaSettings", nio("NIOHTTP1")], inlined),
+    module("NexaTelemetry", ["NexaSettings"], inlined),
     module("NexaAccess", ["NexaCluster"]),
     module("NexaTransactions", ["NexaSettings"]),
     module("NexaResources", ["NexaSystem", logging, nio("NIOCore"), .product(name: "HeapModule", package: "swift-collections")]),

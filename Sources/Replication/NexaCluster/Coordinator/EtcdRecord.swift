@@ -7,6 +7,7 @@
 import NIOCore
 import NIOHTTP1
 import NexaReplication
+import NexaSettings
 
 package final class EtcdRecord: SharedRecord {
     private struct State {
@@ -87,56 +88,13 @@ package final class EtcdRecord: SharedRecord {
     }
 
     private func send(_ request: EtcdRequest, to endpoint: String, _ token: String?) -> EventLoopFuture<EtcdResponse> {
-        var head = HTTPRequestHead(version: .http1_1, method: .POST, uri: request.path)
-        head.headers = [
-            "Host": endpoint, "Content-Type": "application/json", "Content-Length": "\(request.body.utf8.count)",
-            "Connection": "close",
-        ]
-        if let token { head.headers.add(name: "Authorization", value: token) }
-        return connection.perform(endpoint) { [head] channel, response in
-            try channel.pipeline.syncOperations.addHTTPClientHandlers()
-            try channel.pipeline.syncOperations.addHandler(EtcdExchange(head, request.body, response))
-        }.flatMapErrorThrowing { error in
-            throw SharedRecordFailure("\(endpoint): \((error as? SharedRecordFailure)?.reason ?? "\(error)")")
-        }
+        var headers: HTTPHeaders = ["Host": endpoint, "Content-Type": "application/json", "Connection": "close"]
+        if let token { headers.add(name: "Authorization", value: token) }
+        return connection.perform(endpoint) {
+            HTTPClient($0, bodyByteCountMax: 1 << 20).post(ByteBuffer(string: request.body), to: request.path, headers: headers)
+        }.flatMapThrowing { response in
+            guard !response.isTruncated else { throw SharedRecordFailure("not an etcd response") }
+            return EtcdResponse(status: Int(response.head.status.code), body: response.body)
+        }.flatMapErrorThrowing { throw SharedRecordFailure("\(endpoint): \(CoordinatorConnection.reason($0))") }
     }
-}
-
-/// One HTTP request and its response.
-private final class EtcdExchange: ChannelInboundHandler {
-    typealias InboundIn = HTTPClientResponsePart
-    typealias OutboundOut = HTTPClientRequestPart
-
-    private static let bodyByteCountMax = 1 << 20
-
-    private let head: HTTPRequestHead
-    private let body: String
-    private let response: EventLoopPromise<EtcdResponse>
-    private var status = 0
-    private var received: [UInt8] = []
-
-    init(_ head: HTTPRequestHead, _ body: String, _ response: EventLoopPromise<EtcdResponse>) {
-        self.head = head
-        self.body = body
-        self.response = response
-    }
-
-    func channelActive(context: ChannelHandlerContext) {
-        context.write(wrapOutboundOut(.head(head)), promise: nil)
-        context.write(wrapOutboundOut(.body(.byteBuffer(ByteBuffer(string: body)))), promise: nil)
-        context.writeAndFlush(wrapOutboundOut(.end(nil)), promise: nil)
-    }
-
-    func channelRead(context: ChannelHandlerContext, data: NIOAny) {
-        switch unwrapInboundIn(data) {
-        case .head(let head): status = Int(head.status.code)
-        case .body(let part):
-            received += part.readableBytesView
-            if received.count > Self.bodyByteCountMax { response.fail(SharedRecordFailure("not an etcd response")) }
-        case .end: response.succeed(EtcdResponse(status: status, body: received))
-        }
-    }
-
-    func channelInactive(context: ChannelHandlerContext) { response.fail(SharedRecordFailure("it closed the connection")) }
-    func errorCaught(context: ChannelHandlerContext, error: any Error) { response.fail(CoordinatorConnection.failure(error)) }
 }

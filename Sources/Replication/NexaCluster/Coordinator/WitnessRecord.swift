@@ -42,8 +42,12 @@ package struct WitnessRecord: SharedRecord {
             output.endFrame(mark)
         }
         let request = Array(output.bytes)
-        return connection.perform(endpoint) { channel, response in
-            try channel.pipeline.syncOperations.addHandler(WitnessExchange(request, response))
+        return connection.perform(endpoint) { connector in
+            let response = connector.makePromise(of: MessagePackValue.self)
+            connector.connect { try $0.addHandler(WitnessExchange(request, response)) }
+                .map { channel in response.futureResult.whenComplete { _ in channel.close(promise: nil) } }
+                .cascadeFailure(to: response)
+            return response.futureResult
         }
     }
 }
@@ -68,8 +72,8 @@ private final class WitnessExchange: ChannelInboundHandler {
         context.writeAndFlush(wrapOutboundOut(ByteBuffer(bytes: request)), promise: nil)
     }
 
-    func channelInactive(context: ChannelHandlerContext) { response.fail(SharedRecordFailure("it closed the connection")) }
-    func errorCaught(context: ChannelHandlerContext, error: any Error) { response.fail(CoordinatorConnection.failure(error)) }
+    func channelInactive(context: ChannelHandlerContext) { response.fail(ExchangeFailure.closed) }
+    func errorCaught(context: ChannelHandlerContext, error: any Error) { response.fail(error) }
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
         var bytes = unwrapInboundIn(data)
