@@ -1,5 +1,6 @@
 import NexaDocumentModel
 import NexaDocuments
+import NexaQuery
 import NexaText
 import NexaWire
 

@@ -1,4 +1,5 @@
 import NexaDocumentModel
+import NexaQuery
 import NexaWire
 
 /// The stages that change the fields of a row.

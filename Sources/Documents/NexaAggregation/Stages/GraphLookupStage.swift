@@ -91,7 +91,7 @@ final class GraphLookupStage: JoinStage {
         program.begin(stage: number)
         program.variables[target.variable] = try program.value(Int(depth))
         defer { shaped.release() }
-        try target.shape.apply(to: document, of: document, program, into: shaped)
+        try target.shape.apply(to: document, program, into: shaped)
         _ = try documents.take(shaped.bytes)
     }
 

@@ -79,7 +79,7 @@ class JoinStage: Stage {
         unwind?.firstIndex = passedCount
         program.begin(stage: number)
         program.variables[target.variable] = array
-        try target.shape.apply(to: held.bytes, of: held.bytes, program, into: made)
+        try target.shape.apply(to: held.bytes, program, into: made)
     }
 
     private func passRow() throws(DocumentError) -> Flow {

@@ -1,44 +1,28 @@
-import CSupport
 import NexaDocumentModel
 import NexaQuery
 import NexaWire
 
-/// How `$project`, `$addFields` and `$unset` change a row: a tree of field names, each with what happens to the field.
+/// Applies a `ProjectionTree` to the rows of a pipeline, for `$project`, `$addFields` and `$unset`.
+/// Unlike the projection of a QUERY it can enlarge a row, so it accounts for memory and time.
 ///
-///     {$project: {name: 1, "address.city": 1, total: {$add: [...]}}}     including: other fields are dropped
+///     {$project: {name: 1, "address.city": 1, total: {$add: [...]}}}     other fields are dropped
 ///     {$project: {secret: 0}}   {$unset: "secret"}                        other fields stay
-///     {$addFields: {"address.full": "..."}}                               the same
+///     {$addFields: {"address.full": "..."}}                               other fields stay
 ///
-/// A path leads through maps, and through each map of an array. A computed field whose value is missing is left out.
+/// A path leads through maps, and through each map of an array. The maps on the path of a computed
+/// field are created where they are missing. A computed field whose value is missing is left out.
 final class RowShape {
-    enum Action {
-        case keep, drop
-        case compute(Int32)
-        case enter(RowShape)
-    }
+    typealias Action = ProjectionTree.Action
 
-    struct Field {
-        /// As MessagePack text, with its header.
-        let nameValue: [UInt8]
-        let name: [UInt8]
-        var action: Action
-    }
+    /// Beyond this many names, searching the map for each would take quadratic time.
+    private static let searchedCountMax = 64
 
-    let isIncluding: Bool
+    private let isIncluding: Bool
     /// False: an array on a path is replaced by a map, like a scalar.
     private let entersArrays: Bool
-    private(set) var fields: [Field] = []
-    /// Positions in `fields` by name. Without it, a stage of many fields takes quadratic time.
-    private var positions: [[UInt8]: Int] = [:]
-    /// Up to this many fields, a linear search is faster than `positions` and does not allocate.
-    private static let linearCountMax: Int = 64
-    /// Whether values are computed here or further down: then the maps of the path are created where they are missing.
-    private(set) var isComputing = false
+    private var root = ProjectionTree()
 
-    init(isIncluding: Bool, entersArrays: Bool = true) {
-        self.isIncluding = isIncluding
-        self.entersArrays = entersArrays
-    }
+    init(isIncluding: Bool, entersArrays: Bool = true) { (self.isIncluding, self.entersArrays) = (isIncluding, entersArrays) }
 
     /// The shape that changes exactly one field: the output of `$lookup`, or a field of `$unwind`.
     convenience init(_ action: Action, at path: [ArraySlice<UInt8>]) {
@@ -46,143 +30,100 @@ final class RowShape {
         _ = insert(path, action)
     }
 
-    /// Adds a path; false if the shape has it already, or has a path that begins with it or that it begins with.
-    func insert(_ path: [ArraySlice<UInt8>], _ action: Action) -> Bool {
-        if case .compute = action { isComputing = true }
-        let name = Array(path[0])
-        let known: Int? = positions[name]
-        guard path.count > 1 else {
-            if known != nil { return false }
-            append(name, action)
-            return true
-        }
-        if let known {
-            guard case .enter(let inner) = fields[known].action else { return false }
-            return inner.insert(Array(path[1...]), action)
-        }
-        let inner = RowShape(isIncluding: isIncluding, entersArrays: entersArrays)
-        append(name, .enter(inner))
-        return inner.insert(Array(path[1...]), action)
+    /// False if the shape has the path already, or a prefix or an extension of it.
+    func insert(_ path: [ArraySlice<UInt8>], _ action: Action) -> Bool { root.insert(path.indices, action) { path[$0] } }
+
+    /// Appends `row` in its new shape.
+    func apply(to row: ValueBytes, _ program: ExpressionProgram, into output: RowBuffer) throws(DocumentError) {
+        try apply(root, to: row, of: row, program, output)
     }
 
-    private func append(_ name: [UInt8], _ action: Action) {
-        let text = OutputBytes(capacity: name.count + 8)
-        name.withUnsafeBytes { text.writeString(bytes: $0) }
-        positions[name] = fields.count
-        fields.append(Field(nameValue: withExtendedLifetime(text) { Array(text.bytes) }, name: name, action: action))
-    }
-
-    // MARK: Application
-
-    /// Appends `map`, a part of `row`, in its new shape. `map` without bytes: it does not exist yet, and gets only computed
-    /// fields.
-    func apply(
-        to map: ValueBytes, of row: ValueBytes, _ program: ExpressionProgram, into output: RowBuffer
+    /// If `map` has no bytes, it does not exist yet and gets only computed fields.
+    private func apply(
+        _ tree: ProjectionTree, to map: ValueBytes, of row: ValueBytes, _ program: ExpressionProgram, _ output: RowBuffer
     ) throws(DocumentError) {
         let entries = FieldWalk(map)
         try program.work.note(map.count)
         try output.reserve()
-        // Which of many fields the map has: a search for each would take quadratic time.
-        var present: [Bool] = fields.count > Self.linearCountMax ? Array(repeating: false, count: fields.count) : []
-        let mark = MapHeaderMark(output.output, countMax: (entries?.fieldCount ?? 0) + fields.count)
+        var present = tree.nodes.count > Self.searchedCountMax ? Array(repeating: false, count: tree.nodes.count) : []
+        let mark = MapHeaderMark(output.output, countMax: (entries?.fieldCount ?? 0) + tree.nodes.count)
         var count = 0
         if var walk = entries {
             while walk.next() {
                 if !present.isEmpty { try program.work.note() }
-                guard let field = find(walk.name) else {
+                guard let index = tree.find(walk.name) else {
                     if isIncluding { continue }
                     try output.append(walk.entry)
                     count += 1
                     continue
                 }
-                if !present.isEmpty { present[field] = true }
-                switch fields[field].action {
+                if !present.isEmpty { present[index] = true }
+                switch tree.nodes[index].action {
                 case .keep:
                     try output.append(walk.entry)
                     count += 1
                 case .drop: break
                 case .compute(let expression):
-                    // An including shape writes its computed fields behind all kept ones, in the second loop.
-                    if !isIncluding { count += try compute(expression, fields[field], row, program, output) }
-                case .enter(let inner):
-                    let start = output.byteCount
-                    try output.append(fields[field].nameValue)
-                    if try inner.enter(walk.value, of: row, program, into: output) {
-                        count += 1
-                    } else {
-                        output.output.truncate(to: start)
-                    }
+                    // An inclusion writes its computed fields after all kept ones, in the next loop.
+                    if !isIncluding { count += try append(walk.name, program.evaluate(expression, row), to: output) }
+                case .enter:
+                    guard walk.value.isMap || (walk.value.isArray && entersArrays) || keepsScalars(tree.nodes[index].children)
+                    else { continue }
+                    try output.append(name: walk.name)
+                    try enter(tree.nodes[index].children, walk.value, of: row, program, output)
+                    count += 1
                 }
             }
         }
-        guard isComputing else { return mark.patch(output.output, count: count) }
-        for (index, field) in fields.enumerated() {
-            var isPresent: Bool { present.isEmpty ? Self.has(map, field) : present[index] }
-            // `has` searches the whole map.
+        for index in 0..<(tree.isComputing ? tree.nodes.count : 0) {
             try program.work.note(present.isEmpty ? map.count : 0)
-            switch field.action {
-            case .keep, .drop: continue
-            case .compute(let expression):
-                if isIncluding || !isPresent { count += try compute(expression, field, row, program, output) }
-            case .enter(let inner):
-                guard inner.isComputing, !isPresent else { continue }
-                try output.append(field.nameValue)
-                try inner.apply(to: .none, of: row, program, into: output)
-                count += 1
+            let storage = tree.nodes[index].name
+            try storage.span.withUnsafeBytes { name throws(DocumentError) in
+                var isPresent: Bool { present.isEmpty ? ExpressionProgram.field(map, name).count > 0 : present[index] }
+                switch tree.nodes[index].action {
+                case .compute(let expression) where isIncluding || !isPresent:
+                    count += try append(name, program.evaluate(expression, row), to: output)
+                case .enter where tree.nodes[index].children.isComputing && !isPresent:
+                    try output.append(name: name)
+                    try apply(tree.nodes[index].children, to: .none, of: row, program, output)
+                    count += 1
+                default: break
+                }
             }
         }
         mark.patch(output.output, count: count)
     }
 
-    /// Appends the value of a field that the path leads into; false if nothing is left of it.
+    /// Whether something is left of a value that the paths cannot enter.
+    private func keepsScalars(_ tree: ProjectionTree) -> Bool { !isIncluding || tree.isComputing }
+
+    /// Appends a value that the paths lead into.
     private func enter(
-        _ value: ValueBytes, of row: ValueBytes, _ program: ExpressionProgram, into output: RowBuffer
-    ) throws(DocumentError) -> Bool {
-        if value.isArray, entersArrays {
-            try output.reserve()
-            let start = output.output.writeOpenArrayHeader()
-            var count = 0
-            var elements = ElementWalk(value)
-            while let element = elements.next() {
-                try program.work.note()
-                if try enter(element, of: row, program, into: output) { count += 1 }
-            }
-            output.output.patchArrayHeader(at: start, count: count)
-        } else if value.isMap || isComputing {
-            try apply(to: value, of: row, program, into: output)
-        } else if isIncluding {
-            return false
-        } else {
-            try output.append(value)
+        _ tree: ProjectionTree, _ value: ValueBytes, of row: ValueBytes, _ program: ExpressionProgram, _ output: RowBuffer
+    ) throws(DocumentError) {
+        guard value.isArray, entersArrays else {
+            return try value.isMap || tree.isComputing ? apply(tree, to: value, of: row, program, output) : output.append(value)
         }
-        return true
+        try output.reserve()
+        let start = output.output.writeOpenArrayHeader()
+        var count = 0
+        var elements = ElementWalk(value)
+        while let element = elements.next() {
+            try program.work.note()
+            guard element.isMap || element.isArray || keepsScalars(tree) else { continue }
+            try enter(tree, element, of: row, program, output)
+            count += 1
+        }
+        output.output.patchArrayHeader(at: start, count: count)
     }
 
-    /// Appends the field if its value is not missing, and answers how many fields were appended: 1 or 0.
-    private func compute(
-        _ expression: Int32, _ field: Field, _ row: ValueBytes, _ program: ExpressionProgram, _ output: RowBuffer
-    ) throws(DocumentError) -> Int {
-        let value = try program.evaluate(expression, row)
+    /// Appends a computed field unless its value is missing. Returns the number of fields: 1 or 0.
+    private func append(_ name: UnsafeRawBufferPointer, _ value: ValueBytes, to output: RowBuffer) throws(DocumentError) -> Int {
         guard value.count > 0 else { return 0 }
         guard output.byteCount + value.count <= OutputStage.rowByteCountMax else { throw OutputStage.rowTooLarge }
-        try output.append(field.nameValue)
+        try output.append(name: name)
         try output.append(value)
         return 1
-    }
-
-    private func find(_ name: UnsafeRawBufferPointer) -> Int? {
-        if fields.count > Self.linearCountMax { return positions[Array(name)] }
-        for index in 0..<fields.count where fields[index].name.count == name.count {
-            if fields[index].name.withUnsafeBytes({ areEqual($0, name) }) { return index }
-        }
-        return nil
-    }
-
-    private static func has(_ map: ValueBytes, _ field: Field) -> Bool {
-        map.count > 0
-            && field.name.span.withUnsafeBytes {
-                nexa_mp_map_find(map.baseAddress, map.count, $0.baseAddress, $0.count).ptr != nil
-            }
     }
 }
 
@@ -197,7 +138,7 @@ final class ShapeStage: RewritingStage {
 
     override func take(_ row: ValueBytes) throws(DocumentError) -> Flow {
         program.begin(stage: number)
-        try shape.apply(to: row, of: row, program, into: made)
+        try shape.apply(to: row, program, into: made)
         return try handOn()
     }
 }

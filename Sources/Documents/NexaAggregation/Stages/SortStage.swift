@@ -57,7 +57,7 @@ final class SortStage: Stage {
         let sorter = sorter!
         var kept = row
         if let projection {
-            try projection.shape.apply(to: row, of: row, projection.program, into: projection.row)
+            try projection.shape.apply(to: row, projection.program, into: projection.row)
             kept = projection.row.bytes
         }
         defer { projection?.row.release() }

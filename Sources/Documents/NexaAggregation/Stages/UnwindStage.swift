@@ -1,5 +1,6 @@
 import CSupport
 import NexaDocumentModel
+import NexaQuery
 import NexaWire
 
 /// `$unwind`: a row for each element of an array, in which the element replaces the array.
@@ -109,7 +110,7 @@ final class UnwindStage: Stage {
     /// The row without the empty array, which has no element to replace it.
     private func without(_ row: ValueBytes) throws(DocumentError) -> ValueBytes {
         made.removeAll()
-        try removal.apply(to: row, of: row, program, into: made)
+        try removal.apply(to: row, program, into: made)
         return made.bytes
     }
 
@@ -119,7 +120,7 @@ final class UnwindStage: Stage {
         program.variables[variable] =
             try index.map { index throws(DocumentError) in try program.value(index) } ?? program.single.null
         shaped.removeAll()
-        try shape.apply(to: row, of: row, program, into: shaped)
+        try shape.apply(to: row, program, into: shaped)
         return try next.take(shaped.bytes)
     }
 }

@@ -51,6 +51,13 @@ final class RowBuffer {
         output.append(bytes)
     }
 
+    /// Appends a field's name as a MessagePack string.
+    @inline(__always)
+    func append(name: UnsafeRawBufferPointer) throws(DocumentError) {
+        try reserve(name.count)
+        output.writeString(bytes: name)
+    }
+
     func removeAll() { output.removeAll() }
 
     /// Removes all bytes, and frees the memory if it is large.

@@ -77,7 +77,7 @@ final class WindowStage: Stage {
             let row: ValueBytes = current.field(plan.arguments.count)
             for (function, variable) in plan.functions { program.variables[variable] = try function.value(at: current, row) }
             made.release()
-            try plan.shape.apply(to: row, of: row, program, into: made)
+            try plan.shape.apply(to: row, program, into: made)
             try current.advance()
             if try next.take(made.bytes) == .stop { return .stop }
             if try work.isTimeUp(after: made.byteCount) { return .pause }

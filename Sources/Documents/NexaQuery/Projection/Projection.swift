@@ -1,8 +1,8 @@
 import NexaDocumentModel
 import NexaWire
 
-/// The `projection` of a request, compiled to a tree of names, and its application to bytes: whole entries are copied, nested
-/// maps are entered only where a dotted path leads into them.
+/// The `projection` of a request, applied to a document's bytes: whole entries are copied, and
+/// nested maps are entered only where a dotted path leads into them.
 ///
 ///     {"name": 1, "address.city": 1}       include:  root ─ _id, name, address ─ city
 ///     {"address": {"city": 1}}             as "address.city"
@@ -13,10 +13,10 @@ import NexaWire
 /// `_id` is kept unless it is excluded. A dotted path enters the maps within arrays; other elements are left out when
 /// including and kept when excluding.
 package final class Projection {
-    static let pathCountMax = 1000
+    private static let pathCountMax = 1000
     private static let parentByteCountMax = 1024
 
-    private let root: ProjectionLevel
+    private let root: ProjectionTree
     private let isIncluding: Bool
     /// Whether the plain dialect's `id` may be put in front of a document that has none.
     private let allowsID: Bool
@@ -45,8 +45,8 @@ package final class Projection {
             var entries = Entries(filter: filter, collation: collation)
             try readList(&reader, into: &entries)
             try entries.operators?.seal()
-            let paths: [FieldPath] = entries.flags.map(\.path) + (entries.operators?.paths ?? [])
-            return paths.isEmpty ? nil : try Projection(including: paths, keepsID: true, entries.operators)
+            if entries.flags.isEmpty, entries.operators == nil { return nil }
+            return try Projection(entries.flags.map(\.path), isIncluding: true, keepsID: true, shape, entries.operators)
         case .map:
             return try compileMap(&reader, shape, filter, collation)
         default:
@@ -82,44 +82,35 @@ package final class Projection {
         // Where no field decides, `$slice` keeps the other fields and `$elemMatch` drops them.
         if includes || (excluded.isEmpty && (keepsID == true || operators?.hasSlice == false)) {
             operators?.moveMatchesToEnd()
-            return try Projection(including: included + (operators?.paths ?? []), keepsID: keepsID ?? true, operators)
+            return try Projection(included, isIncluding: true, keepsID: keepsID ?? true, shape, operators)
         }
         if excluded.isEmpty && keepsID == nil && operators == nil { return nil }
-        return try Projection(excluding: excluded, keepsID: keepsID ?? true, shape: shape, operators)
+        return try Projection(excluded, isIncluding: false, keepsID: keepsID ?? true, shape, operators)
     }
 
-    private init(including paths: [FieldPath], keepsID: Bool, _ operators: ProjectionOperators?) throws(DocumentError) {
-        self.operators = operators
-        var root = ProjectionLevel()
-        if keepsID { root.append("_id") }
-        for path in paths where !(keepsID && path.text == Array("_id".utf8)) { try root.insert(path) }
-        root.seal()
-        self.root = root
-        isIncluding = true
-        named = paths.reduce([]) { $0.union(ComputedFields(path: $1.text)) }
-        allowsID = keepsID || named.contains(.id)
-    }
-
-    private init(excluding paths: [FieldPath], keepsID: Bool, shape: DocumentShape, _ operators: ProjectionOperators?)
-        throws(DocumentError)
-    {
-        self.operators = operators
-        var root = ProjectionLevel()
-        if !keepsID { root.append("_id") }
-        for path in paths { try root.insert(path) }
-        var namesVector: Bool = false
-        if let operators {
-            // Only to find paths that overlap.
-            var all: ProjectionLevel = root
-            for path in operators.paths { try all.insert(path) }
-            namesVector = operators.paths.contains { $0.text.elementsEqual("vector".utf8) }
+    /// `paths` are those of the fields to keep, or those to drop, without the paths of `operators`.
+    private init(
+        _ paths: [FieldPath], isIncluding: Bool, keepsID: Bool, _ shape: DocumentShape, _ operators: ProjectionOperators?
+    ) throws(DocumentError) {
+        let (action, operatorPaths) = (isIncluding ? ProjectionTree.Action.keep : .drop, operators?.paths ?? [])
+        var root = ProjectionTree()
+        if keepsID == isIncluding { root.set("_id", action) }
+        for path in paths where !path.text.elementsEqual("_id".utf8) { try root.insert(path, action) }
+        // An exclusion keeps these fields anyway, but they must not overlap with its own.
+        var all = root
+        for path in operatorPaths { try all.insert(path, .keep) }
+        if isIncluding { root = all }
+        if shape.contains(.dropsVector), !isIncluding, !operatorPaths.contains(where: { $0.text.elementsEqual("vector".utf8) }) {
+            root.set("vector", .drop)
         }
-        if shape.contains(.dropsVector), !namesVector { root.append("vector") }
-        root.seal()
-        self.root = root
-        isIncluding = false
-        named = []
-        allowsID = keepsID && !root.nodes.contains { $0.name == Array("id".utf8) && $0.isLeaf }
+        (self.root, self.isIncluding, self.operators) = (root, isIncluding, operators)
+        named = isIncluding ? Self.computedFields(paths).union(Self.computedFields(operatorPaths)) : []
+        allowsID =
+            named.contains(.id) || (keepsID && !root.nodes.contains { $0.action == .drop && $0.name.elementsEqual("id".utf8) })
+    }
+
+    private static func computedFields(_ paths: [FieldPath]) -> ComputedFields {
+        paths.reduce([]) { $0.union(ComputedFields(path: $1.text)) }
     }
 
     // MARK: Application
@@ -167,11 +158,11 @@ package final class Projection {
         mark.patch(output, count: count + extra)
     }
 
-    private func bound(_ walk: FieldWalk, _ level: ProjectionLevel) -> Int {
+    private func bound(_ walk: FieldWalk, _ level: ProjectionTree) -> Int {
         isIncluding ? min(walk.fieldCount, level.nodes.count) : walk.fieldCount
     }
 
-    private func appendFields(_ start: FieldWalk, _ level: ProjectionLevel, to output: OutputBytes) -> Int {
+    private func appendFields(_ start: FieldWalk, _ level: ProjectionTree, to output: OutputBytes) -> Int {
         var walk = start
         var count = 0
         let countMax = isIncluding ? level.nodes.count : .max
@@ -183,7 +174,7 @@ package final class Projection {
                 }
                 continue
             }
-            if level.nodes[node].isLeaf {
+            if level.nodes[node].action != .enter {
                 guard isIncluding else { continue }
                 output.append(walk.entry)
             } else {
@@ -197,7 +188,7 @@ package final class Projection {
     }
 
     /// Appends a value that the paths lead into.
-    private func appendPart(of value: UnsafeRawBufferPointer, _ level: ProjectionLevel, to output: OutputBytes) {
+    private func appendPart(of value: UnsafeRawBufferPointer, _ level: ProjectionTree, to output: OutputBytes) {
         if let walk = FieldWalk(value) {
             let mark = MapHeaderMark(output, countMax: bound(walk, level))
             mark.patch(output, count: appendFields(walk, level, to: output))

@@ -22,8 +22,8 @@ final class ProjectionOperators {
     private let collation: Collation
     private(set) var paths: [FieldPath] = []
     private var operators: [Operator] = []
-    /// A leaf's `number` is its place in `operators`.
-    private var root = ProjectionLevel()
+    /// A leaf's number is its index in `operators`.
+    private var root = ProjectionTree()
     /// The path before `$`, and for each of its segments the filter's conditions on an array there.
     private var positional: (path: FieldPath, conditions: [PositionalCondition?])?
     /// The entries of a filter with all `$elemMatch`, which has the limits of any filter.
@@ -100,7 +100,6 @@ final class ProjectionOperators {
             try add(.elemMatch(condition), at: path)
         }
         elemMatches = []
-        root.seal()
     }
 
     func moveMatchesToEnd() {
@@ -112,7 +111,7 @@ final class ProjectionOperators {
         guard !path.name(0).elementsEqual("_id".utf8) else {
             throw Projection.refusal("takes no operators for '_id', which is not an array", at: path)
         }
-        try root.insert(path, number: operators.count)
+        try root.insert(path, .compute(Int32(operators.count)))
         paths.append(path)
         operators.append(operation)
     }
@@ -164,7 +163,7 @@ final class ProjectionOperators {
     }
 
     /// `segment`: the next one of the positional path, if that leads to this map through no array.
-    private func appendFields(_ start: FieldWalk, _ level: ProjectionLevel, segment: Int?) throws(DocumentError) -> Int {
+    private func appendFields(_ start: FieldWalk, _ level: ProjectionTree, segment: Int?) throws(DocumentError) -> Int {
         var walk: FieldWalk = start
         var count: Int = start.fieldCount
         while walk.next() {
@@ -172,13 +171,13 @@ final class ProjectionOperators {
                 copy.append(walk.entry)
                 continue
             }
-            let node: ProjectionLevel.Node = level.nodes[index]
+            let node = level.nodes[index]
             let isArray: Bool = walk.value.kind == .array
-            if node.isLeaf, case .elemMatch(let condition) = operators[node.number] {
+            if case .compute(let number) = node.action, case .elemMatch(let condition) = operators[Int(number)] {
                 if isArray, !movesMatches, let element = try first(condition, in: walk.value) {
                     appendField(walk.name, only: element)
                 } else {
-                    if isArray, movesMatches { movedArrays[node.number] = walk.value }
+                    if isArray, movesMatches { movedArrays[Int(number)] = walk.value }
                     count -= 1
                 }
                 continue
@@ -198,17 +197,17 @@ final class ProjectionOperators {
     }
 
     /// Paths enter maps only, not an array within an array.
-    private func append(_ value: UnsafeRawBufferPointer, _ level: ProjectionLevel, segment: Int?) throws(DocumentError) {
+    private func append(_ value: UnsafeRawBufferPointer, _ level: ProjectionTree, segment: Int?) throws(DocumentError) {
         guard !level.nodes.isEmpty, let walk = FieldWalk(value) else { return copy.append(value) }
         copy.writeMapHeader(walk.fieldCount)
         _ = try appendFields(walk, level, segment: segment)
     }
 
-    private func appendArray(_ array: UnsafeRawBufferPointer, _ node: ProjectionLevel.Node) throws(DocumentError) {
+    private func appendArray(_ array: UnsafeRawBufferPointer, _ node: ProjectionTree.Node) throws(DocumentError) {
         var reader = MessagePackReader(array)
         let total: Int = (try? reader.readArrayHeader()) ?? 0
         var kept: Range<Int> = 0..<total
-        if node.isLeaf, case .slice(let skip, let count) = operators[node.number] {
+        if case .compute(let number) = node.action, case .slice(let skip, let count) = operators[Int(number)] {
             let start: Int = skip < 0 ? max(total + skip, 0) : min(skip, total)
             kept = start..<min(start + count, total)
         }
