@@ -52,7 +52,7 @@ previous=$obj/csupport.stamp
 module() {
     local name=$1 sources
     shift
-    sources=$(find "${@/#/$(echo Sources/*/"$name")/}" -name '*.swift' ! -name 'CompiledFilter+Memory.swift')
+    sources=$(find "${@/#/$(echo Sources/*/"$name")/}" -name '*.swift')
     if stale "$obj/$name.o" $sources "$previous"; then
         echo "building $name"
         $swiftc $swift_flags -wmo -module-name "$name" -emit-module-path "$obj/$name.swiftmodule" \
@@ -70,8 +70,7 @@ module NexaStorage Exports.swift Replication/{ReplicatedRecord,LogPoint,ContentH
 module NexaWire .
 module NexaText .
 module NexaGeometry .
-module NexaDocumentModel Filter Update/{UpdateNumber,Decimal128+Arithmetic}.swift Basics/{Bytes,DocumentError}.swift \
-    Document/{ComputedFields,DocumentView,FieldWalk,Timestamp,Timestamp+Calendar}.swift
+module NexaDocumentModel .
 module NexaDocuments Changes/{ChangePosition,ResumeToken}.swift
 module NexaReplication Messages Position/{EpochHistory,EpochLimit}.swift Serving/ReplicationSlot.swift \
     Basics/{NodeID,ClusterConfiguration,ReplicationOptions,RetryTimer}.swift Gossip/NodeDirectory.swift

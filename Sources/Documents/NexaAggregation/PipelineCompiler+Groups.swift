@@ -69,7 +69,7 @@ extension PipelineCompiler {
         if let sortBy = findValue("sortBy", in: value) {
             let index: Int32 = try expressions.order(op, sortBy)
             order = program.orders[Int(index)]
-            argument = expressions.append(.init(op: .ranked, first: index), [argument])
+            argument = expressions.append(.ranked, first: index, [argument])
         }
         let limit: Int32 = try expressions.compile(findValue("n", in: value) ?? program.single[1])
         let selection = try Selection(operation, order: order, limit: limit, program, stage: number)
@@ -131,7 +131,7 @@ extension PipelineCompiler {
             ]
         }
         let operands = [key, fallback] + boundaries.map { expressions.constant($0) }
-        let range = expressions.append(.init(op: .bucket), operands)
+        let range = expressions.append(.bucket, operands)
         return [
             GroupStage(key: range, accumulators, byteCountMax: byteCountMax, program, stage: number, work),
             try sort(by: "_id", isDescending: false),

@@ -78,7 +78,7 @@ struct PipelineCompiler {
         var first: ExpressionCompiler = expressions
         first.stage = 1
         return try CompiledFilter.compile(
-            filter, shape: source.shape, text: text, expressions: ExpressionFilter(first, now: source.now),
+            filter, shape: source.shape, text: text, expressions: ExpressionFilter(first),
             collation: work.collation, limits: FilterLimits(mayBlock: work.mayBlock))
     }
 
@@ -257,7 +257,7 @@ struct PipelineCompiler {
             var subject: FilterSubject = subject
             subject.collation = work.collation
             subject.geo = geo
-            subject.expressions = ExpressionFilter(expressions, now: source.now)
+            subject.expressions = ExpressionFilter(expressions)
             let compiled: CompiledFilter = try CompiledFilter.compile(
                 value, on: subject, limits: FilterLimits(mayBlock: work.mayBlock))
             try program.charge(compiled.byteCount)

@@ -32,7 +32,7 @@ struct PipelineFields {
             return
         }
         // The `pipeline` of a `$lookup` reads other documents.
-        readReferences(in: name == "$lookup" ? findValue("let", in: value) ?? .none : value)
+        read(ComputedFields(readBy: name == "$lookup" ? findValue("let", in: value) ?? .none : value, readsRoot: &readsRoot))
         if var walk = FieldWalk(value) {
             var names = timeNames
             while walk.next() {
@@ -51,31 +51,6 @@ struct PipelineFields {
             timeNames = names
         }
         if ["$group", "$bucket", "$bucketAuto", "$sortByCount", "$count"].contains(name) && !readsRoot { available = [] }
-    }
-
-    mutating func readReferences(in value: ValueBytes) {
-        if let text = value.textBytes {
-            if text.elementsEqual("$$ROOT".utf8) { readsRoot = true }
-            for prefix in ["$", "$$ROOT.", "$$CURRENT."] where text.starts(with: prefix.utf8) {
-                read(ComputedFields(path: text.dropFirst(prefix.utf8.count)))
-            }
-        } else if var walk = FieldWalk(value) {
-            while walk.next() {
-                if !walk.isNamed("$literal") { readReferences(in: walk.value) }
-                // These operators name fields of the row without a `$`.
-                if walk.isNamed("$getField"), let name = (findValue("field", in: walk.value) ?? walk.value).textBytes {
-                    read(ComputedFields(path: name))
-                }
-                if findValue("output", in: walk.value) != nil,
-                    var keys = findValue("sortBy", in: walk.value).flatMap(FieldWalk.init)
-                {
-                    while keys.next() { read(ComputedFields(path: keys.name)) }
-                }
-            }
-        } else {
-            var elements = ElementWalk(value)
-            while let element = elements.next() { readReferences(in: element) }
-        }
     }
 
     /// Whether an expression returns server times unchanged.

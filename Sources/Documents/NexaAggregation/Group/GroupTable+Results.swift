@@ -65,14 +65,9 @@ extension GroupTable {
         var numbers: [Double] = []
         numbers.reserveCapacity(count)
         try eachElement(state) { value in numbers.append(UpdateNumber(value)?.asDouble ?? 0) }
-        let ranks = shares.map { Self.rank(ofShare: $0, among: count) }
+        let ranks = shares.map { AccumulatorState.rank(ofShare: $0, among: count) }
         try select(ranks.sorted()[...], in: 0..<count, of: &numbers)
         for rank in ranks { output.writeDouble(numbers[rank]) }
-    }
-
-    /// The position of a percentile among `count` ascending numbers.
-    static func rank(ofShare share: Double, among count: Int) -> Int {
-        max(0, min(count, Int((share * Double(count)).rounded(.up))) - 1)
     }
 
     /// Quickselect: moves the numbers with these ascending ranks to where a sort would put them. O(n log ranks.count).

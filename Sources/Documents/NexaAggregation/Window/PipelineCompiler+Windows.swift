@@ -238,11 +238,3 @@ extension PipelineCompiler {
 
     private static func clamped(_ offset: Int64) -> Int { Int(min(max(offset, -offsetMax), offsetMax)) }
 }
-
-extension ExpressionCompiler {
-    /// The node that reads a top-level field of any name.
-    fileprivate mutating func field(named name: UnsafeRawBufferPointer) -> Int32 {
-        program.names.append(.init(offset: Int32(program.pool.append(name)), count: Int32(name.count)))
-        return append(.init(op: .path, first: Int32(program.names.count - 1), count: 1), [])
-    }
-}

@@ -28,6 +28,33 @@ extension ComputedFields {
             }
     }
 
+    /// The fields that the expressions within `value` name. Sets `readsRoot` if one is `$$ROOT`.
+    package init(readBy value: ValueBytes, readsRoot: inout Bool) {
+        self = []
+        if let text = value.textBytes {
+            if text.elementsEqual("$$ROOT".utf8) { readsRoot = true }
+            for prefix in ["$", "$$ROOT.", "$$CURRENT."] where text.starts(with: prefix.utf8) {
+                formUnion(ComputedFields(path: text.dropFirst(prefix.utf8.count)))
+            }
+        } else if var walk = FieldWalk(value) {
+            while walk.next() {
+                if !walk.isNamed("$literal") { formUnion(ComputedFields(readBy: walk.value, readsRoot: &readsRoot)) }
+                // These operators name fields of the row without a `$`.
+                if walk.isNamed("$getField"), let name = (findValue("field", in: walk.value) ?? walk.value).textBytes {
+                    formUnion(ComputedFields(path: name))
+                }
+                if findValue("output", in: walk.value) != nil,
+                    var keys = findValue("sortBy", in: walk.value).flatMap(FieldWalk.init)
+                {
+                    while keys.next() { formUnion(ComputedFields(path: keys.name)) }
+                }
+            }
+        } else {
+            var elements = ElementWalk(value)
+            while let element = elements.next() { formUnion(ComputedFields(readBy: element, readsRoot: &readsRoot)) }
+        }
+    }
+
     /// Those of the fields that `document` does not store.
     package func missing(from document: DocumentView) -> ComputedFields {
         var missing = self

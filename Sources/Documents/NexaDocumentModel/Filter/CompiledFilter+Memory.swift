@@ -20,10 +20,7 @@ extension CompiledFilter {
         // The operands exist in a growing array and in its final copy.
         if filter.count > unreservedByteCountMax { try memory.grow(to: 3 * filter.count) }
         var subject = FilterSubject(documents: shape, text: text)
-        subject.collation = collation
-        subject.makeExpressions = { [context = memory.context] () throws(DocumentError) in
-            try context.filterExpressions(collation)
-        }
+        (subject.collation, subject.context) = (collation, memory.context)
         let compiled = try compile(filter, on: subject, limits: FilterLimits(mayBlock: memory.context.mode != .inline))
         let byteCount = compiled.byteCount
         if byteCount > unreservedByteCountMax { try memory.grow(to: byteCount) }
@@ -35,7 +32,7 @@ extension CompiledFilter {
     /// with `$text` too, as in MongoDB.
     package static func validate(_ filter: UnsafeRawBufferPointer, _ context: WorkContext) throws(DocumentError) {
         var subject = FilterSubject(text: TextSchema.placeholder, geo: .all)
-        subject.makeExpressions = { () throws(DocumentError) in try context.filterExpressions(.binary) }
+        subject.context = context
         _ = try compile(filter, on: subject, limits: FilterLimits(mayBlock: context.mode != .inline))
     }
 
@@ -47,13 +44,5 @@ extension CompiledFilter {
         }
         return 2 * Int(program.pool_len) + Self.memberByteCount * Int(program.member_count + program.node_count) + patterns
             + (text?.query.byteCount ?? 0) + (expressions?.byteCount ?? 0)
-    }
-}
-
-extension WorkContext {
-    /// The time of an expression has no small bound, so it never runs on an event loop.
-    fileprivate func filterExpressions(_ collation: Collation) throws(DocumentError) -> any FilterExpressions {
-        guard mode != .inline, let makeExpressions else { throw .wouldBlock }
-        return makeExpressions(self, nil, collation)
     }
 }

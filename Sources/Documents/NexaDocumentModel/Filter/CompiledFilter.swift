@@ -122,7 +122,7 @@ package final class CompiledFilter: @unchecked Sendable {
     /// this shape shows. `$text` is refused without `text`, and `$expr` without `expressions`.
     package static func compile(
         _ filter: UnsafeRawBufferPointer, shape: DocumentShape, text: (any TextSchemaSource)? = nil,
-        expressions: (any FilterExpressions)? = nil, collation: Collation = .binary, limits: FilterLimits = FilterLimits()
+        expressions: ExpressionFilter? = nil, collation: Collation = .binary, limits: FilterLimits = FilterLimits()
     ) throws(DocumentError) -> CompiledFilter {
         var subject = FilterSubject(documents: shape, text: text)
         (subject.expressions, subject.collation) = (expressions, collation)

@@ -1,31 +1,16 @@
-// `{$expr: expression}`: a condition in the expression language of pipelines, whose evaluator lies
-// in a higher module. Its bounds are derived when a scan is planned, because they may depend on the
-// outer row of a join.
+// `{$expr: expression}`: a condition in the expression language of pipelines. Its bounds are derived
+// when a scan is planned, because they may depend on the outer row of a join.
 
 import CSupport
 import NexaWire
 
-/// Compiles and evaluates the expressions of one filter. Confined to one thread at a time.
-package protocol FilterExpressions: AnyObject {
-    /// Returns the number for `holds`, and the computed fields that the expression names.
-    func compile(_ expression: UnsafeRawBufferPointer) throws(DocumentError) -> (number: Int32, fields: ComputedFields)
-    func holds(_ number: Int32, in document: UnsafeRawBufferPointer) throws(DocumentError) -> Bool
-    func bounds(_ number: Int32, _ derivation: inout BoundsDerivation) throws(DocumentError) -> ExpressionBounds
-    /// Whether one of the comparisons by which a plan may skip the document is false for it.
-    func refutes(_ number: Int32, _ document: UnsafeRawBufferPointer) -> Bool
-    /// Whether so much work has been done since the last call that a scan should read its clock.
-    func takeWork() -> Bool
-    /// `$$NOW` in microseconds since 1970, which another thread's copy of the filter has to share.
-    var now: Int64 { get }
-}
-
 /// One derivation of the bounds of all expressions of a filter.
-package struct BoundsDerivation {
+struct BoundsDerivation {
     /// Which comparisons are used: those with constants, and those with the variables of a join.
-    package let usesConstants: Bool
-    package let usesParameters: Bool
+    let usesConstants: Bool
+    let usesParameters: Bool
     /// The memory of the bounds so far, and of the plan that is made from them.
-    package var byteCount = 0
+    var byteCount = 0
 }
 
 /// A condition that compares a field with values of the outer row of a join.
@@ -43,7 +28,7 @@ package final class ExpressionCondition {
     fileprivate static let joinNumber: UInt32 = geoBit - 1
 
     /// Nil without `$expr`.
-    package fileprivate(set) var evaluator: (any FilterExpressions)?
+    package fileprivate(set) var evaluator: ExpressionFilter?
     fileprivate var join: (any JoinCondition)?
     /// The `$expr` and join conditions. `isRequired`: every match of the filter satisfies it.
     package fileprivate(set) var members: [(number: UInt32, isRequired: Bool, bounds: ExpressionBounds)] = []
@@ -138,11 +123,15 @@ extension FilterCompiler {
         _ name: UnsafeRawBufferPointer, _ operand: UnsafeRawBufferPointer, isRequired: Bool
     ) throws(DocumentError) {
         guard searches.count == 0 else { throw refuse(name, "cannot be used inside '$elemMatch'") }
-        if subject.expressions == nil { subject.expressions = try subject.makeExpressions?() }
+        if subject.expressions == nil, let context = subject.context {
+            // The time of an expression has no small bound, so it never runs on an event loop.
+            guard context.mode != .inline else { throw .wouldBlock }
+            subject.expressions = ExpressionFilter(context, now: (context.clock ?? .system).microseconds(), subject.collation)
+        }
         guard let evaluator = subject.expressions else {
             throw refuse(name, "is allowed only in the filter of a query or of a write by filter, and in $match")
         }
-        let (number, fields): (Int32, ComputedFields) = try evaluator.compile(operand)
+        let (number, fields) = try evaluator.compile(operand)
         appendExpression(UInt32(number), fields, isRequired: isRequired).evaluator = evaluator
     }
 

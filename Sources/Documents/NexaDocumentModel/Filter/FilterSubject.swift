@@ -9,9 +9,9 @@ package struct FilterSubject {
     package var collation: Collation = .binary
     /// What `$text` searches; nil: it is refused.
     package var text: (any TextSchemaSource)?
-    /// Evaluates `$expr`; nil: `makeExpressions` is called if one is needed. Without both it is refused.
-    package var expressions: (any FilterExpressions)?
-    package var makeExpressions: (() throws(DocumentError) -> any FilterExpressions)?
+    /// Evaluates `$expr`. If nil, one is created in `context`; without both, `$expr` is refused.
+    package var expressions: ExpressionFilter?
+    var context: WorkContext?
     /// A further condition of every match.
     package var join: (any JoinCondition)?
     package var geo: Geo

@@ -34,8 +34,6 @@ package final class WorkContext: @unchecked Sendable {
     package internal(set) var isCostly: Bool = false
     /// Nil: its scans use one thread.
     package var parallelism: Parallelism?
-    /// Makes the evaluator for the `$expr` of a filter; nil: such a request moves to the work pool.
-    package var makeExpressions: (@Sendable (WorkContext, _ now: Int64?, Collation) -> any FilterExpressions)?
     /// The store's clock, for `$$NOW` in a write by filter; nil: the machine's.
     package var clock: WallClock?
     private let allowanceByteCount: Int

@@ -36,9 +36,8 @@ extension UnsafeRawBufferPointer {
     }
 
     func forEachElement(_ body: (Bytes) -> Void) {
-        guard kind == .array else { return }
-        var reader = MessagePackReader(self)
-        for _ in 0..<((try? reader.readArrayHeader()) ?? 0) { body((try? reader.readRawValue()) ?? .none) }
+        var elements = ElementWalk(self)
+        while let element = elements.next() { body(element) }
     }
 
     /// None if it is not an array.

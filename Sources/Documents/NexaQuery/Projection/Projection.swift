@@ -18,7 +18,7 @@ package final class Projection {
 
     private let root: ProjectionTree
     private let isIncluding: Bool
-    /// Whether the plain dialect's `id` may be put in front of a document that has none.
+    /// Whether the plain dialect's `id` may be put before a document that has none.
     private let allowsID: Bool
     /// The computed fields that are included by name.
     private let named: ComputedFields
@@ -178,7 +178,7 @@ package final class Projection {
                 guard isIncluding else { continue }
                 output.append(walk.entry)
             } else {
-                guard Self.isContainer(walk.value) || !isIncluding else { continue }
+                guard walk.value.isMap || walk.value.isArray || !isIncluding else { continue }
                 output.writeString(bytes: walk.name)
                 appendPart(of: walk.value, level.nodes[node].children, to: output)
             }
@@ -194,24 +194,15 @@ package final class Projection {
             mark.patch(output, count: appendFields(walk, level, to: output))
             return
         }
-        var reader = MessagePackReader(value)
-        guard let count = try? reader.readArrayHeader() else { return output.append(value) }
+        guard value.isArray else { return output.append(value) }
         let start = output.writeOpenArrayHeader()
-        var kept = 0
-        for _ in 0..<count {
-            guard let element = try? reader.readRawValue() else { break }
-            if !Self.isContainer(element) && isIncluding { continue }
+        var (elements, kept) = (ElementWalk(value), 0)
+        while let element = elements.next() {
+            guard element.isMap || element.isArray || !isIncluding else { continue }
             appendPart(of: element, level, to: output)
             kept += 1
         }
         output.patchArrayHeader(at: start, count: kept)
-    }
-
-    private static func isContainer(_ value: UnsafeRawBufferPointer) -> Bool {
-        switch value.first {
-        case .some(0x80...0x9F), 0xDC, 0xDD, 0xDE, 0xDF: true
-        default: false
-        }
     }
 
     // MARK: Reading the request

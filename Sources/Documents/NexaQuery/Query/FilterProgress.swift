@@ -81,3 +81,17 @@ package struct FilterProgress {
         return isUp
     }
 }
+
+extension WorkClock {
+    /// A large row is evaluated in pieces, between which the request can end but not pause.
+    package func matches(_ row: ValueBytes, _ filter: CompiledFilter, _ progress: inout FilterProgress) throws(DocumentError)
+        -> Bool
+    {
+        try note(row.count)
+        // A copy, because a `$expr` in the filter uses this object too.
+        var clock = restOfStep
+        while true {
+            if let isMatch = try progress.judge(row, by: filter, &clock, context) { return isMatch }
+        }
+    }
+}

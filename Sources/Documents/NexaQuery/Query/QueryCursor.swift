@@ -183,13 +183,14 @@ package final class QueryCursor: TriedRead {
         let cutoff: () -> SortBound? = { [weak sorter] in sorter?.copyCutoff() }
         let now: Int64? = matches.filter.expressions?.evaluator?.now
         matches.divide(engine, context, cutoff: cutoff) {
-            [mode, shape, sortKeys, collation, text = matches.textSchema, make = now == nil ? nil : context.makeExpressions]
+            [mode, shape, sortKeys, collation, text = matches.textSchema]
             (context: WorkContext) throws(DocumentError) -> (
                 CompiledFilter, (any MorselEncoder)?
             ) in
             let filter: CompiledFilter = try filterBytes.span.withUnsafeBytes { bytes throws(DocumentError) in
                 try CompiledFilter.compile(
-                    bytes, shape: shape, text: text, expressions: make?(context, now, collation), collation: collation)
+                    bytes, shape: shape, text: text, expressions: now.map { ExpressionFilter(context, now: $0, collation) },
+                    collation: collation)
             }
             guard mode == .collecting else { return (filter, mode == .counting ? nil : DocumentEncoder(nil)) }
             let keys: [SortSpec.Key] = sortKeys.map { key in

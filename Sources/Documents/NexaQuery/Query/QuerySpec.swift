@@ -42,22 +42,6 @@ package struct QuerySpec {
     package init() {}
 }
 
-/// How much one step of a cursor may do.
-package struct StepBudget: Sendable {
-    /// Documents of one step.
-    package var documentCountMax: Int
-    /// Bytes of output after which a step ends; one document may go over it.
-    package var byteCountMax: Int
-    /// Time after which a step pauses, checked every few dozen documents.
-    package var nanoseconds: UInt64
-
-    package init(documentCountMax: Int = .max, byteCountMax: Int = 256 << 10, nanoseconds: UInt64 = 2_000_000) {
-        self.documentCountMax = documentCountMax
-        self.byteCountMax = byteCountMax
-        self.nanoseconds = nanoseconds
-    }
-}
-
 /// Why a step ended.
 package enum StepOutcome: Sendable {
     /// Documents or bytes of the budget are used up: a chunk is full.

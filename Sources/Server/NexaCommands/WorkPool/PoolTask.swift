@@ -5,7 +5,6 @@
 /// `EventLoop.execute` hands it back; only `ending` and `ticket` are accessed from both sides.
 
 import NIOCore
-import NexaAggregation
 import NexaDocumentModel
 import NexaDocuments
 import NexaQuery
@@ -143,7 +142,6 @@ package final class PoolTask: @unchecked Sendable {
         isCompressed = inflatedByteCount != nil
         lane = RequestPools.Lane(type, payloadByteCount: payloadByteCount)
         context = WorkContext(accountant, lane.isPoint ? .inline : .restartable)
-        context.makeExpressions = makeFilterExpressions
         self.storage = storage
         self.payload = payload
         guard storage == nil else { return }
