@@ -64,7 +64,8 @@ final class RowShape {
                     count += 1
                 case .drop: break
                 case .compute(let expression):
-                    // An inclusion writes its computed fields after all kept ones, in the next loop.
+                    // An inclusion writes its computed fields after all kept ones, in the next
+                    // loop.
                     if !isIncluding { count += try append(walk.name, program.evaluate(expression, row), to: output) }
                 case .enter:
                     guard walk.value.isMap || (walk.value.isArray && entersArrays) || keepsScalars(tree.nodes[index].children)

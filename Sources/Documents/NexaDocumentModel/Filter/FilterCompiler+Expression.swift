@@ -1,5 +1,5 @@
-// `{$expr: expression}`: a condition in the expression language of pipelines. Its bounds are derived
-// when a scan is planned, because they may depend on the outer row of a join.
+// `{$expr: expression}`: a condition in the expression language of pipelines. Its bounds are
+// derived when a scan is planned, because they may depend on the outer row of a join.
 
 import CSupport
 import NexaWire

@@ -16,11 +16,11 @@ package struct StepBudget: Sendable {
     }
 }
 
-/// Decides when a step reads the clock, and whether it has to end: because of a cancellation, the deadline or the end of its
-/// time.
+/// Decides when a step reads the clock, and whether it has to end: because of a cancellation, the
+/// deadline or the end of its time.
 ///
-/// Reading the clock costs about 25 ns. Once for every 64 documents, or every 256 KiB, keeps that below one percent.
-/// `FilterProgress` also reads it within a large document.
+/// Reading the clock costs about 25 ns. Once for every 64 documents, or every 256 KiB, keeps that
+/// below one percent. `FilterProgress` also reads it within a large document.
 package struct StepClock {
     private static let creditMax = 64
 

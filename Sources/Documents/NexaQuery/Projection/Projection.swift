@@ -10,8 +10,8 @@ import NexaWire
 ///     ["name", "age"]                       as include
 ///     {"tags": {"$slice": 3}}               see `ProjectionOperators`
 ///
-/// `_id` is kept unless it is excluded. A dotted path enters the maps within arrays; other elements are left out when
-/// including and kept when excluding.
+/// `_id` is kept unless it is excluded. A dotted path enters the maps within arrays; other elements
+/// are left out when including and kept when excluding.
 package final class Projection {
     private static let pathCountMax = 1000
     private static let parentByteCountMax = 1024
@@ -32,8 +32,9 @@ package final class Projection {
     /// Whether its conditions may take too long for an event loop.
     package var isCostly: Bool { operators?.weight ?? 0 > 32 }
 
-    /// Nil if `bytes` ask for no projection. If `shape` leaves out `vector`, an excluding projection does so, too.
-    /// `filter` is the request's, already checked, which the positional `$` needs. No bytes are kept.
+    /// Nil if `bytes` ask for no projection. If `shape` leaves out `vector`, an excluding
+    /// projection does so, too. `filter` is the request's, already checked, which the positional
+    /// `$` needs. No bytes are kept.
     package static func compile(
         _ bytes: UnsafeRawBufferPointer, shape: DocumentShape, filter: UnsafeRawBufferPointer, collation: Collation = .binary
     ) throws(DocumentError) -> Projection? {
@@ -115,7 +116,8 @@ package final class Projection {
 
     // MARK: Application
 
-    /// Appends the projected document as one map. Only operators throw, and then nothing is appended.
+    /// Appends the projected document as one map. Only operators throw, and then nothing is
+    /// appended.
     @inline(__always)
     package func append(_ document: DocumentView, to output: OutputBytes, shape: DocumentShape) throws(DocumentError) {
         guard let operators else { return appendMap(document, to: output, shape: shape) }
@@ -287,7 +289,8 @@ package final class Projection {
     private static func makePath(_ name: UnsafeRawBufferPointer, below parent: FieldPath?) throws(DocumentError) -> FieldPath {
         let path: FieldPath
         if let parent {
-            // Each nested path copies its parent, so a small request could otherwise take much memory.
+            // Each nested path copies its parent, so a small request could otherwise take much
+            // memory.
             guard parent.text.count <= parentByteCountMax else {
                 throw refusal("nests objects only below paths of at most \(parentByteCountMax) bytes", at: parent)
             }

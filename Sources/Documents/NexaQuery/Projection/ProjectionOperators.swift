@@ -1,7 +1,8 @@
 import NexaDocumentModel
 import NexaWire
 
-/// The operators of a projection, which shorten arrays: `$slice`, `$elemMatch` and the positional `$`.
+/// The operators of a projection, which shorten arrays: `$slice`, `$elemMatch` and the positional
+/// `$`.
 ///
 /// They are applied to a copy of the document, from which the projection then takes its fields. So
 /// projections without them pay nothing. Confined to one thread at a time.
@@ -14,7 +15,8 @@ final class ProjectionOperators {
     }
 
     /// The limit of the bytes of searched arrays times the weight of their conditions, in one
-    /// document. A search cannot be interrupted, and the worst ones take half a second for this much.
+    /// document. A search cannot be interrupted, and the worst ones take half a second for this
+    /// much.
     private static let workMax: Int = 1 << 28
     /// A larger copy is freed after its document.
     private static let keptByteCountMax: Int = 256 << 10

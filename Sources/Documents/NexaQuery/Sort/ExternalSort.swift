@@ -8,9 +8,10 @@ import NexaWire
 ///                ▲                             ├─ merge ─► runs on disk ─ merge ─► result     (memory is short)
 ///                └──── the first `capacity` ───┘                                              (twice as many are held)
 ///
-/// A block is small enough to be sorted within the processor's cache and without a pause. Everything else is a merge, which can
-/// pause after any record, and no buffer is ever reallocated at more than a block's size. With a `capacity`, the last record of
-/// a merge becomes the cutoff, and later documents that sort after it are not copied.
+/// A block is small enough to be sorted within the processor's cache and without a pause.
+/// Everything else is a merge, which can pause after any record, and no buffer is ever reallocated
+/// at more than a block's size. With a `capacity`, the last record of a merge becomes the cutoff,
+/// and later documents that sort after it are not copied.
 ///
 /// After `wouldBlock`, the call that threw may be repeated. Confined to one thread at a time.
 package final class ExternalSort {
@@ -55,7 +56,8 @@ package final class ExternalSort {
     /// Records taken from `merge`.
     private var mergedCount: Int = 0
 
-    /// `capacity`: the most documents that are needed. `byteCountMax`: it spills above this even if memory is plentiful.
+    /// `capacity`: the most documents that are needed. `byteCountMax`: it spills above this even if
+    /// memory is plentiful.
     package init(
         _ spec: SortSpec, computing available: ComputedFields = [], behind start: PagePosition? = nil, capacity: Int,
         byteCountMax: Int = .max, _ context: WorkContext
@@ -83,7 +85,8 @@ package final class ExternalSort {
 
     // MARK: Collecting
 
-    /// Adds a document. Pending work is done first, without a pause; call `resume` instead where a step can pause.
+    /// Adds a document. Pending work is done first, without a pause; call `resume` instead where a
+    /// step can pause.
     package func offer(_ document: DocumentView) throws(DocumentError) {
         guard capacity > 0 else { return }
         if isPending { try complete() }
@@ -97,7 +100,8 @@ package final class ExternalSort {
         add(byteCount: byteCount) { [values, revision] in SortRecord.write(document, values, revision: revision, to: $0) }
         let isPrunable = heldCount / 2 >= capacity
         guard isShort || runs.count > runCount || (isPrunable && heldCount >= Self.pruneCountMin) else { return }
-        // Pruning copies the records that it keeps. The next block is reserved now, while spilling is still an alternative.
+        // Pruning copies the records that it keeps. The next block is reserved now, while spilling
+        // is still an alternative.
         let held = runByteCount + block.byteCount
         let wanted = (isPrunable ? 2 * held : held) + Self.footprint(ofBlock: min(2 * held, blockByteCount))
         if held <= byteCountMax, held < MemoryReservation.spillFloorByteCount || (!isShort && memory.tryGrow(to: wanted)) {
@@ -140,7 +144,8 @@ package final class ExternalSort {
         }
     }
 
-    /// The arena with its spare capacity, its sorted copy, and the places with the buffer of their sort.
+    /// The arena with its spare capacity, its sorted copy, and the places with the buffer of their
+    /// sort.
     private static func footprint(ofBlock byteCount: Int) -> Int { 4 * byteCount }
 
     /// A large record is a run of its own, which saves a copy.
@@ -237,7 +242,8 @@ package final class ExternalSort {
         _ = try resume { (byteCount) throws(DocumentError) in try clock.isTimeUp(after: byteCount, context) }
     }
 
-    /// Moves the first `capacity` records of the merge to a run on disk or back into memory. False: paused.
+    /// Moves the first `capacity` records of the merge to a run on disk or back into memory. False:
+    /// paused.
     private func drain(_ isTimeUp: RunMerge.Clock) throws(DocumentError) -> Bool {
         if phase == .spilling, file == nil { file = try SpillFile(memory.context) }
         while mergedCount < capacity, let record = merge!.record {
@@ -262,7 +268,8 @@ package final class ExternalSort {
 
     // MARK: Reading
 
-    /// The next document in the order, valid until `advance`; nil after the last one or after `capacity`.
+    /// The next document in the order, valid until `advance`; nil after the last one or after
+    /// `capacity`.
     package var current: SortRecord? {
         guard mergedCount < capacity, let bytes = merge?.record else { return nil }
         return SortRecord(bytes: bytes, valueCount: order.valueCount)

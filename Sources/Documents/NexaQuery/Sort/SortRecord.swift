@@ -4,12 +4,14 @@ import NexaSystem
 import NexaTable
 import NexaWire
 
-/// A document as a sort holds it, in memory and on disk. Its sort values are located once, when it is written.
+/// A document as a sort holds it, in memory and on disk. Its sort values are located once, when it
+/// is written.
 ///
 ///     | CF, LSN | flags | key size | value ... | key | document |        value = | offset in the record | size |
 ///          9        1        4        8 each
 ///
-/// The LSN is MessagePack, so that it can be the sort value of `_rev`. A value of size 0 is missing (offset 0) or an empty array.
+/// The LSN is MessagePack, so that it can be the sort value of `_rev`. A value of size 0 is missing
+/// (offset 0) or an empty array.
 package struct SortRecord {
     static let revisionByteCount: Int = 9
     private static let keySizeOffset: Int = 10
@@ -75,7 +77,8 @@ package struct SortRecord {
     }
 }
 
-/// The order of a sort: by its values, then by the documents' keys, so it is total. Results are below 0 if `left` comes first.
+/// The order of a sort: by its values, then by the documents' keys, so it is total. Results are
+/// below 0 if `left` comes first.
 struct SortOrder {
     let valueCount: Int
     let collation: Collation

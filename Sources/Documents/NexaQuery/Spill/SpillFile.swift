@@ -8,9 +8,10 @@ import NexaWire
 ///
 ///     run = record ...        record = [u32 byte count, big-endian][bytes]
 ///
-/// The file is unlinked as soon as it is open, so its space is freed when it is closed, also by a crash. It is closed, and stops
-/// counting against `max-temp-space`, when neither its owner nor a reader with unread records refers to it. Its pages are evicted
-/// from the page cache, which a control group charges to the node.
+/// The file is unlinked as soon as it is open, so its space is freed when it is closed, also by a
+/// crash. It is closed, and stops counting against `max-temp-space`, when neither its owner nor a
+/// reader with unread records refers to it. Its pages are evicted from the page cache, which a
+/// control group charges to the node.
 package final class SpillFile {
     struct Run {
         let range: Range<UInt64>
@@ -19,9 +20,11 @@ package final class SpillFile {
     }
 
     private static let bufferByteCount: Int = 32 << 10
-    /// The most dirty bytes in the page cache, so that the sync of a commit never waits for more of this file.
+    /// The most dirty bytes in the page cache, so that the sync of a commit never waits for more of
+    /// this file.
     private static let dirtyByteCountMax: Int = 512 << 10
-    /// All files are created under one name. A crash before the unlink thus leaves one empty file, which the next one replaces.
+    /// All files are created under one name. A crash before the unlink thus leaves one empty file,
+    /// which the next one replaces.
     private static let creation = NexaLock()
 
     package let context: WorkContext
@@ -36,7 +39,8 @@ package final class SpillFile {
     private var recordByteCountMax: Int = 0
     private(set) var runs: [Run] = []
 
-    /// `isCached`: pages stay in the page cache once they are written back, for a file that is read repeatedly and at random.
+    /// `isCached`: pages stay in the page cache once they are written back, for a file that is read
+    /// repeatedly and at random.
     package init(_ context: WorkContext, isCached: Bool = false) throws(DocumentError) {
         try context.beginSpill()
         let host = context.accountant.host
@@ -90,7 +94,8 @@ package final class SpillFile {
         }
     }
 
-    /// Ends a run, which consists of the records since the end of the last one, and frees the buffer.
+    /// Ends a run, which consists of the records since the end of the last one, and frees the
+    /// buffer.
     func endRun() throws(DocumentError) {
         try flush()
         runs.append(Run(range: (runs.last?.range.upperBound ?? 0)..<position, recordByteCountMax: recordByteCountMax))

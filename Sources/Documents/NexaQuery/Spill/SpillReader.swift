@@ -4,8 +4,8 @@ import NexaWire
 
 /// Reads the records of one run, from a `SpillFile` or from memory.
 ///
-/// The buffer holds the run's largest record, so a reader that has started needs no more memory. It exists from the first `next`
-/// to the end of the run.
+/// The buffer holds the run's largest record, so a reader that has started needs no more memory. It
+/// exists from the first `next` to the end of the run.
 final class SpillReader {
     static let byteCountMin: Int = 32 << 10
     private static let byteCountMax: Int = 256 << 10
@@ -20,7 +20,8 @@ final class SpillReader {
     private(set) var byteCount: Int = 0
     /// The bytes in the buffer that are still to be returned as records.
     private var unread: Range<Int> = 0..<0
-    /// The current record, valid until `next`; nil before the first `next` and after the last record.
+    /// The current record, valid until `next`; nil before the first `next` and after the last
+    /// record.
     private(set) var record: UnsafeRawBufferPointer?
 
     var context: WorkContext { memory.context }
