@@ -21,7 +21,7 @@ final class RandomSeek {
     private let collection: Collection
     private let lsn: LSN
     private let documentCount: Int
-    private let presence: Presence?
+    private let ttlFilter: TTLFilter?
     private let stage: SampleStage
     private let computed: ComputedFields
     private var sampler: EntrySampler?
@@ -46,7 +46,7 @@ final class RandomSeek {
         else { return nil }
         (engine, self.collection, lsn, documentCount) = (source.engine, collection, scan.lsn, count)
         (self.stage, self.computed) = (stage, computed)
-        presence = Presence(of: collection, source.store.clock)
+        ttlFilter = TTLFilter(of: collection, source.store.clock)
         memory = MemoryReservation(stage.work.context, for: "$sample")
     }
 
@@ -71,7 +71,7 @@ final class RandomSeek {
                 examinedCount += 1
                 byteCount += document.bytes.count
                 try memory.grow(to: (seen.count + 1) * Self.hashByteCount)
-                if presence?.includes(document.bytes) ?? true, seen.insert(DocumentWorker.hash(key)).inserted {
+                if ttlFilter?.includes(document.bytes) ?? true, seen.insert(DocumentWorker.hash(key)).inserted {
                     _ = try stage.take(computed.added(to: document, in: &buffer))
                 }
             }

@@ -115,7 +115,7 @@ final class AdaptiveJoin: RowSource {
         defer { reader.release() }
         guard let document = try reader.document(engineKey[0], at: snapshot.lsn) else { return .more }
         work.joinedDocumentCount += 1
-        guard Presence(of: collection, source.store.clock, snapshot)?.includes(document.bytes) ?? true else { return .more }
+        guard TTLFilter(of: collection, source.store.clock, snapshot)?.includes(document.bytes) ?? true else { return .more }
         residual?.next = sink
         return try (residual ?? sink).take(search.computed.added(to: document, in: &buffer))
     }

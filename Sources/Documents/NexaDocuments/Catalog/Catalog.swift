@@ -11,7 +11,7 @@ import Synchronization
 /// - A change is one atomic batch; the view is replaced after its commit, so nothing is in the view that is not in the log.
 /// - A collection's id is used again only by a collection that replaces it.
 /// - A drop is one batch of range deletes and removals of catalog entries. It commits and sets `isDropped` under all key latches,
-///   and writers check `isDropped` under a latch: no document is written behind a drop.
+///   and writers check `isDropped` under a latch: no document is written after a drop.
 /// - A database of very many collections is dropped in several such batches, the last of which removes the entry of the database.
 ///   After a crash between two of them the database still exists, with the remaining collections, and can be dropped again.
 /// - One change runs at a time (`changes`); readers take the view without waiting for one (`published`).
@@ -73,7 +73,7 @@ package final class Catalog: Sendable {
 
     // MARK: Databases
 
-    /// Makes a database that does not exist yet. Answers false, and the position of the newest change, if it existed.
+    /// Makes a database that does not exist yet. Returns false, and the position of the newest change, if it existed.
     package func createDatabase(
         _ name: String, durability: Durability = .disk, note: OperationNote? = nil
     ) throws(DocumentError) -> (isNew: Bool, lsn: LSN) {
@@ -157,7 +157,7 @@ package final class Catalog: Sendable {
         return try drop([collection], database: nil, durability, note)
     }
 
-    /// Fixes the dimensions of a collection that has none yet, and answers those that hold from now on: the caller's, or
+    /// Fixes the dimensions of a collection that has none yet, and returns those that hold from now on: the caller's, or
     /// what another writer declared first.
     func declareFirstVector(_ count: Int, in collection: Collection, _ durability: Durability) throws(DocumentError) -> Int {
         changes.lock()

@@ -13,7 +13,7 @@ import NexaWire
 ///     [0 0 0 0] 'u' [name]                  MessagePack map {role, password, created_at, password_changed_at?, key?,
 ///                                           key_prefix?, databases?}
 ///
-/// The entries of remembered operations lie behind these (`IdempotencyRecord`).
+/// The entries of idempotency records follow these (`IdempotencyRecord`).
 /// Ids start at 1 and are never reused: 'n' grows in the batch that creates a collection or an index, and never shrinks.
 /// Unknown fields of the maps are ignored by a reader, so that later versions may add some.
 package enum CatalogRecord {

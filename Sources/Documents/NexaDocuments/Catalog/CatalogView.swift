@@ -12,7 +12,7 @@ package final class CatalogView: Sendable {
     package let users: UserTable
     /// The id of the next collection.
     let nextCollectionID: UInt32
-    /// The position of the newest change in this view: an answer made from it may be sent only when this is durable.
+    /// The position of the newest change in this view: a response made from it may be sent only when this is durable.
     package let lsn: LSN
 
     init(table: CollectionTable, users: UserTable, nextCollectionID: UInt32, lsn: LSN) {

@@ -12,7 +12,7 @@ import Synchronization
 ///     [ u32 BE collection id ][ key of the document, 1 to 1,024 bytes ]
 ///
 /// Invariant: a drop commits and sets `isDropped` under all key latches, and writers check it under a latch, so that no document
-/// can be written behind the range delete (see `Catalog.drop`).
+/// can be written after the range delete (see `Catalog.drop`).
 package final class Collection: Sendable {
     package static let prefixByteCount = 4
 

@@ -9,7 +9,7 @@ import NexaWire
 /// The first bit tells the ids of indexes from those of collections, whose names are in their catalog entries. Code that reads
 /// the log or the store asks for the kind, handles the kinds that concern it, and skips the others and ids that it does not know.
 package enum KeySpace: Hashable, Sendable {
-    /// Id 0: the catalog's own entries, and remembered operations behind them.
+    /// Id 0: the catalog's own entries, and idempotency records after them.
     case catalog
     /// Documents by their keys.
     case collection(CollectionName)

@@ -7,7 +7,7 @@ import Synchronization
 
 /// A secondary index: its definition, of which only the TTL can change, and its state.
 ///
-/// Every write behind the record that creates the index maintains its entries. `IndexBuild` adds the entries of older documents.
+/// Every write after the record that creates the index maintains its entries. `IndexBuild` adds the entries of older documents.
 /// Invariant: what writers read of an index changes under all key latches; only the position of the build changes under the
 /// latches of the documents that it passes.
 package final class Index: Sendable {
@@ -70,7 +70,7 @@ package final class Index: Sendable {
 
     // MARK: Building
 
-    /// Notes that the build has written the entries of all documents up to this key. Of the documents behind it, only those have
+    /// Notes that the build has written the entries of all documents up to this key. Of the documents after it, only those have
     /// entries that were written after the index was created.
     package func pass(through key: [UInt8]?, in epoch: Epoch) { lock.withLock { passed = (key, epoch) } }
 

@@ -44,7 +44,7 @@ final class TTLPolicy: Sendable, Equatable {
 }
 
 /// The TTL visibility check of one query: excludes documents that had expired when it began.
-package struct Presence {
+package struct TTLFilter {
     private let ttl: TTLPolicy
     private let now: Int64
 

@@ -42,7 +42,7 @@ package final class ContentWalk {
         entries = engine.makeReader().makeIterator(lowerBound: nil, upperBound: nil, at: snapshot.lsn, fillCache: false)
     }
 
-    /// Reads up to `entryCountMax` entries and `byteCountMax` bytes, at least one entry, and answers the key spaces that ended
+    /// Reads up to `entryCountMax` entries and `byteCountMax` bytes, at least one entry, and returns the key spaces that ended
     /// meanwhile.
     package func step(entryCountMax: Int, byteCountMax: UInt64) throws(StorageError) -> [Part] {
         var parts: [Part] = []

@@ -4,13 +4,13 @@ import NexaStorage
 import NexaSystem
 import NexaWire
 
-/// Writes the index entries of the documents that are older than the index, while other writes go on.
+/// Writes the index entries of the documents that are older than the index, while other writes continue.
 ///
 ///     scan ──► entries of some hundred documents ──► latches of these documents ──► unchanged? ──► commit, with the position
 ///
 /// A document that was written after the index was created has its entries already (`Index.hasEntries`). The build skips it, and
 /// also the documents that change between the scan and the latches. Each commit stores the position of the build: after a
-/// restart, or on a new leader, the build goes on there. Helpers may compute entries ahead of it (`ParallelScan`).
+/// restart, or on a new leader, the build continues there. Helpers may compute entries ahead of it (`ParallelScan`).
 /// Confined to one thread.
 package final class IndexBuild {
     /// The most documents of one record: enough that the cost of a record hardly matters, and few enough that writers hardly wait
@@ -51,7 +51,7 @@ package final class IndexBuild {
     /// The size of `entries` in a batch, where each repeats the key of its document.
     private var entryByteCount: Int = 0
     private var position: [UInt8]?
-    /// The scan, at the document behind `position`. It may show an old state: `commit` skips the documents that have changed
+    /// The scan, at the document after `position`. It may show an old state: `commit` skips the documents that have changed
     /// since.
     private var documents: MatchScan?
     /// Holds the memory of helpers, which the build does without rather than wait for it.
@@ -62,7 +62,7 @@ package final class IndexBuild {
     /// As `IndexValues.notes`.
     private var notes: UInt8 = 0
 
-    /// Goes on where the notes of the index say that an earlier build ended.
+    /// Continues where the notes of the index say that an earlier build ended.
     package init(_ store: DocumentStore, _ index: Index, parallelism: Parallelism? = nil) throws(DocumentError) {
         scanContext = WorkContext(store.memory, .restartable)
         scanContext.parallelism = parallelism
@@ -98,7 +98,7 @@ package final class IndexBuild {
             park()
             try store.catalog.finishIndex(index, .ready)
         } catch  where error.code == .duplicate || error.code == .tooLarge || error.code == .badRequest {
-            // One of two documents with the same value may have expired. If so it is removed, and the build goes on.
+            // One of two documents with the same value may have expired. If so it is removed, and the build continues.
             let keys = error.details.compactMap(\.value.stringValue).map { Array($0.utf8) }
             park()
             if try store.makeWorker().purgeExpired(keys, of: collection) > 0 { return false }

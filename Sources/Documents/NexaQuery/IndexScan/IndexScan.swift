@@ -67,7 +67,7 @@ package final class IndexScan: DocumentSource, SourceDocuments {
 
     var lsn: LSN { document?.lsn ?? snapshot.lsn }
     var isValid: Bool { !isAtEnd }
-    var isPassed: Bool { document == nil }
+    var isSkipped: Bool { document == nil }
     var documentKey: UnsafeRawBufferPointer { DocumentWorker.documentKey(batch.documentKey) }
     var value: UnsafeRawBufferPointer { document?.bytes ?? .none }
 
@@ -76,7 +76,7 @@ package final class IndexScan: DocumentSource, SourceDocuments {
         return workByteCount
     }
 
-    func stand() throws(DocumentError) -> IndexScan? {
+    func seek() throws(DocumentError) -> IndexScan? {
         if isAtEnd { return nil }
         // After a pause the document has to be fetched again, and the prepared ones begin with it.
         if document == nil, !isRepeated {

@@ -50,7 +50,7 @@ final class TieScan {
     /// after the ties that it has found.
     func fill(_ batch: inout IndexBatch) throws(DocumentError) -> Bool {
         document = nil
-        guard scannedCount < scannedCountMax, let iterator = try documents.stand(), iterator.isValid else {
+        guard scannedCount < scannedCountMax, let iterator = try documents.seek(), iterator.isValid else {
             if !position.isEmpty { top.start = (sortKey, position) }
             return false
         }

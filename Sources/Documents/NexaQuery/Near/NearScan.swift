@@ -40,7 +40,7 @@ final class NearScan: DocumentSource, SourceDocuments {
     }
 
     var lsn: LSN { document?.lsn ?? snapshot.lsn }
-    var isPassed: Bool { document == nil }
+    var isSkipped: Bool { document == nil }
     var documentKey: UnsafeRawBufferPointer { DocumentWorker.documentKey(key[0]) }
     var value: UnsafeRawBufferPointer { document?.bytes ?? .none }
 
@@ -55,7 +55,7 @@ final class NearScan: DocumentSource, SourceDocuments {
         return order.scannedCount - reportedCount
     }
 
-    func stand() throws(DocumentError) -> NearScan? {
+    func seek() throws(DocumentError) -> NearScan? {
         if document == nil, key.count > 0 { try load() }
         return isValid ? self : nil
     }
@@ -104,7 +104,7 @@ extension MatchScan {
         _ request: MatchRequest, bounds: FilterBounds?, keyRange: KeyRange, _ context: WorkContext
     ) throws(DocumentError) {
         let engine: Engine = store.engine
-        let presence: Presence? = Presence(of: collection, store.clock, request.snapshot)
+        let ttlFilter = TTLFilter(of: collection, store.clock, request.snapshot)
         let snapshot: Snapshot = request.snapshot ?? engine.makeSnapshot(atLeast: request.atLeast)
         if collection.hasKeptIndexes { try engine.waitUntilApplied(snapshot.lsn, mayBlock: request.mayBlock) }
         let reader: Reader = engine.makeReader(for: snapshot, mayBlock: request.mayBlock)
@@ -152,7 +152,7 @@ extension MatchScan {
         plan.estimate = request.count ?? engine.entryCount(under: index.id, at: snapshot.lsn)?.count
         index.header.noteUse(at: WallClock.system.microseconds())
         let scan = NearScan(order, repeating: planned.isMultikey ? near : nil, snapshot, reader, collection, context)
-        self.init(.near(scan), filter, plan, presence)
+        self.init(.near(scan), filter, plan, ttlFilter)
     }
 }
 

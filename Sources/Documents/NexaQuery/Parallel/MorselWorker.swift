@@ -22,17 +22,17 @@ final class MorselWorker {
     let context: WorkContext
     private let scan: CollectionScan
     private let filter: CompiledFilter
-    private let presence: Presence?
+    private let ttlFilter: TTLFilter?
     /// Nil: the matches are only counted.
     private let encoder: (any MorselEncoder)?
 
     init(
-        _ scan: CollectionScan, _ filter: CompiledFilter, _ presence: Presence?, _ encoder: (any MorselEncoder)?,
+        _ scan: CollectionScan, _ filter: CompiledFilter, _ ttlFilter: TTLFilter?, _ encoder: (any MorselEncoder)?,
         _ context: WorkContext
     ) {
         self.scan = scan
         self.filter = filter
-        self.presence = presence
+        self.ttlFilter = ttlFilter
         self.encoder = encoder
         self.context = context
     }
@@ -43,12 +43,12 @@ final class MorselWorker {
         scan.move(from: morsel.start, to: morsel.end)
         defer { scan.park() }
         try encoder?.begin(morsel)
-        if let documents = try scan.stand() { try read(documents, into: morsel) }
+        if let documents = try scan.seek() { try read(documents, into: morsel) }
         morsel.rest = scan.remainingRange()?.start ?? morsel.end
     }
 
     private func read(_ documents: EngineIterator, into morsel: Morsel) throws(DocumentError) {
-        let (scan, filter, presence, encoder, context) = (scan, filter, presence, encoder, context)
+        let (scan, filter, ttlFilter, encoder, context) = (scan, filter, ttlFilter, encoder, context)
         var clock = StepClock(Self.budget, deadline: nil)
         var progress = FilterProgress()
         while documents.isValid {
@@ -59,7 +59,7 @@ final class MorselWorker {
             guard let isMatch = try progress.judge(view, by: filter, &clock, context) else { return }
             morsel.scannedCount += 1
             var isFull: Bool = false
-            if isMatch, presence?.includes(view.bytes) ?? true {
+            if isMatch, ttlFilter?.includes(view.bytes) ?? true {
                 morsel.matchedCount += 1
                 try encoder?.encode(view, to: morsel)
                 isFull = morsel.isFull

@@ -47,11 +47,11 @@ extension MatchScan {
             return
         }
         let engine = store.engine
-        let presence = Presence(of: collection, store.clock, request.snapshot)
+        let ttlFilter = TTLFilter(of: collection, store.clock, request.snapshot)
         let snapshot = request.snapshot ?? engine.makeSnapshot(atLeast: request.atLeast)
         if collection.hasKeptIndexes { try engine.waitUntilApplied(snapshot.lsn, mayBlock: request.mayBlock) }
         let reader = engine.makeReader(for: snapshot, mayBlock: request.mayBlock)
-        let requirements = PlanRequirements(request, filter, store.optimizations, hasTTL: presence != nil)
+        let requirements = PlanRequirements(request, filter, store.optimizations, hasTTL: ttlFilter != nil)
         var keyRange = keyRange
         if let start = request.start, let order = requirements.order, order.fields.isEmpty {
             keyRange = keyRange.intersection(
@@ -80,7 +80,7 @@ extension MatchScan {
             let bounds = bounds ?? filter.bounds(coversRegions: collection.hasKeptIndexes)
             cached = byKeys == nil ? CachedPlans(scans, bounds, request) : nil
             if let (scan, plan) = try cached?.find() {
-                self.init(.index(scan), filter, plan, presence, isCountable: !plan.isFiltered && requirements.unreadCount > 0)
+                self.init(.index(scan), filter, plan, ttlFilter, isCountable: !plan.isFiltered && requirements.unreadCount > 0)
                 begin(request)
                 return
             }
@@ -100,14 +100,14 @@ extension MatchScan {
                 (plan.estimate, plan.rejected) = (byKeys.path.estimate, other)
                 let scan = KeyScan(
                     engine, snapshot, reader, collection, byKeys.path, in: keyRange, count: isOrdered ? request.count : nil)
-                self.init(.keys(scan), rest, plan, presence, isCountable: !plan.isFiltered && requirements.unreadCount == .max)
+                self.init(.keys(scan), rest, plan, ttlFilter, isCountable: !plan.isFiltered && requirements.unreadCount == .max)
                 return
             }
             plan.rejected.append(byKeys.rejection)
         }
         let source = scans.source(of: choice.chosen, reader)
         if case .index(let scan) = source { try cached?.consider(scan, choice.chosen) }
-        self.init(source, filter, plan, presence, isCountable: choice.chosen.isExact && requirements.unreadCount > 0)
+        self.init(source, filter, plan, ttlFilter, isCountable: choice.chosen.isExact && requirements.unreadCount > 0)
         begin(request)
         if request.mayReplan, store.optimizations.contains(.replanning) { replanning = Replanning(choice, scans) }
         if request.needsRanges, choice.chosen.isCollectionScan,

@@ -9,7 +9,7 @@ extension KeyRange {
     {
         let ranges = alternatives.map(intersection)
         var present: [KeyRange] = []
-        for range in ranges where try CollectionScan(snapshot, reader, collection, range: range).stand()?.isValid == true {
+        for range in ranges where try CollectionScan(snapshot, reader, collection, range: range).seek()?.isValid == true {
             present.append(range)
         }
         return present.count > 1 ? self : present.first ?? ranges[0]

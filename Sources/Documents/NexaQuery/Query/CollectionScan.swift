@@ -67,7 +67,7 @@ final class CollectionScan: DocumentSource {
     }
 
     /// Opens the iterator at the next document, if it is not open. Nil if there is nothing to read.
-    func stand() throws(DocumentError) -> EngineIterator? {
+    func seek() throws(DocumentError) -> EngineIterator? {
         if let iterator { return iterator }
         if isAtEnd || !lower.lexicographicallyPrecedes(upper) { return nil }
         let fresh = reader.makeIterator(lowerBound: resumeKey ?? lower, upperBound: upper, at: lsn)

@@ -13,7 +13,7 @@ protocol DocumentSource: AnyObject {
     /// The position of the snapshot. It may be above the one that other clients read, so that a client sees its own writes.
     var lsn: LSN { get }
     /// The documents, positioned at the next one or at the end. Nil: there are none.
-    func stand() throws(DocumentError) -> Documents?
+    func seek() throws(DocumentError) -> Documents?
     /// Moves `documents` to the next document.
     func advance(_ documents: Documents) throws(DocumentError)
     /// The current document is a match, which may let the source leave out later ones.
@@ -36,7 +36,7 @@ protocol SourceDocuments {
     var lsn: LSN { get }
     /// There is no document at this place, and the caller has to `advance`. This occurs only in sources that look up documents
     /// one by one.
-    var isPassed: Bool { get }
+    var isSkipped: Bool { get }
     /// False if the value was restored from an index entry, and has only the fields that are read.
     var isFetched: Bool { get }
     /// It passes no further document until `MatchScan.reconsider` has told the caller to sort.
@@ -51,7 +51,7 @@ extension SourceDocuments {
 }
 
 extension EngineIterator: SourceDocuments {
-    @inline(__always) var isPassed: Bool { false }
+    @inline(__always) var isSkipped: Bool { false }
     @inline(__always) func takeWork() -> Int { 0 }
     @inline(__always) var documentKey: UnsafeRawBufferPointer { DocumentWorker.documentKey(key) }
 }

@@ -54,7 +54,7 @@ final class KeyScan: DocumentSource, SourceDocuments {
 
     var lsn: LSN { document?.lsn ?? snapshot.lsn }
     var isValid: Bool { place < keys.count || place < windowEnd || stream != nil }
-    var isPassed: Bool { document == nil }
+    var isSkipped: Bool { document == nil }
     var documentKey: UnsafeRawBufferPointer { DocumentWorker.documentKey(window[place - windowStart]) }
     var value: UnsafeRawBufferPointer { document?.bytes ?? .none }
 
@@ -63,7 +63,7 @@ final class KeyScan: DocumentSource, SourceDocuments {
         return work
     }
 
-    func stand() throws(DocumentError) -> KeyScan? {
+    func seek() throws(DocumentError) -> KeyScan? {
         if document == nil { try load() }
         return isValid ? self : nil
     }

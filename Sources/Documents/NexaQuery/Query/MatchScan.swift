@@ -26,7 +26,7 @@ package struct MatchScan {
     /// A larger document throws `wouldBlock`: an event loop cannot pause within one.
     var documentByteCountMax = Int.max
     var rejectedRanges: IndexRanges?
-    private let presence: Presence?
+    private let ttlFilter: TTLFilter?
     /// Every entry of the source is a match, so they can be counted or skipped without their
     /// documents.
     private var isCountable: Bool
@@ -39,12 +39,12 @@ package struct MatchScan {
     package var scannedCount: Int { readCount + (indexScan?.scannedCount ?? 0) }
 
     init(
-        _ source: Source, _ filter: CompiledFilter, _ plan: QueryPlan, _ presence: Presence?, isCountable: Bool = false
+        _ source: Source, _ filter: CompiledFilter, _ plan: QueryPlan, _ ttlFilter: TTLFilter?, isCountable: Bool = false
     ) {
         self.source = source
         self.filter = filter
         self.plan = plan
-        self.presence = presence
+        self.ttlFilter = ttlFilter
         self.isCountable = isCountable
     }
 
@@ -168,9 +168,9 @@ package struct MatchScan {
     ) {
         guard case .collection(let scan) = source, let parallelism = context.parallelism else { return }
         parallel = ParallelScan(engine, scan, filterByteCount: filter.byteCount, parallelism, context, cutoff: cutoff) {
-            [presence] (scan: CollectionScan, context: WorkContext) throws(DocumentError) -> MorselWorker in
+            [ttlFilter] (scan: CollectionScan, context: WorkContext) throws(DocumentError) -> MorselWorker in
             let (filter, encoder) = try copy(context)
-            return MorselWorker(scan, filter, presence, encoder, context)
+            return MorselWorker(scan, filter, ttlFilter, encoder, context)
         }
     }
 
@@ -241,14 +241,14 @@ package struct MatchScan {
     private mutating func next<Documents: DocumentSource>(
         in source: Documents, _ body: (DocumentView) throws(DocumentError) -> Void
     ) throws(DocumentError) -> [UInt8]? {
-        guard let documents = try source.stand() else { return nil }
-        while documents.isValid && documents.isPassed { try source.advance(documents) }
+        guard let documents = try source.seek() else { return nil }
+        while documents.isValid && documents.isSkipped { try source.advance(documents) }
         guard documents.isValid else { return nil }
         let key = Array(documents.documentKey)
         guard let view = DocumentView(key: documents.documentKey, value: documents.value, lsn: documents.lsn) else {
             throw QueryCursor.damage(documents.documentKey)
         }
-        if try filter.evaluate(view), presence?.includes(view.bytes) ?? true { try body(view) }
+        if try filter.evaluate(view), ttlFilter?.includes(view.bytes) ?? true { try body(view) }
         progress = FilterProgress()
         try source.advance(documents)
         return key
@@ -258,21 +258,21 @@ package struct MatchScan {
         in source: Documents, _ clock: inout StepClock, _ context: WorkContext,
         _ body: (DocumentView) throws(DocumentError) -> StepOutcome?
     ) throws(DocumentError) -> StepOutcome {
-        guard let documents = try source.stand() else { return .done }
+        guard let documents = try source.seek() else { return .done }
         // Its reference is counted once, not for each document.
         let filter = filter
         // All entries of the index are matches, so the filter need not be evaluated.
         let isCertain = !plan.isFiltered
         let replanning = replanning
         while documents.isValid {
-            if let replanning, documents.isPassed || replanning.tick(),
+            if let replanning, documents.isSkipped || replanning.tick(),
                 replanning.check(documentCount: scannedCount, entryCount: entryCount, matchedCount: matchedCount)
             {
                 return .paused
             }
             let value = documents.value
             if try clock.isTimeUp(after: value.count + documents.takeWork(), context) { return .paused }
-            if documents.isPassed {
+            if documents.isSkipped {
                 if documents.needsSort { return .paused }
                 try source.advance(documents)
                 continue
@@ -285,7 +285,7 @@ package struct MatchScan {
             }
             if documents.isFetched { readCount += 1 }
             var outcome: StepOutcome?
-            if isMatch, presence?.includes(view.bytes) ?? true {
+            if isMatch, ttlFilter?.includes(view.bytes) ?? true {
                 if replanning?.admits(key) ?? true {
                     matchedCount += 1
                     outcome = try body(view)

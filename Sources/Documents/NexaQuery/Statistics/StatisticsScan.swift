@@ -56,7 +56,7 @@ package final class StatisticsScan {
             if readsDocuments, scan == nil {
                 scan = CollectionScan(snapshot, engine.makeReader(), collections[current], range: KeyRange())
             }
-            if let scan, let documents = try scan.stand() {
+            if let scan, let documents = try scan.seek() {
                 while documents.isValid {
                     let byteCount = documents.value.count
                     if try clock.isTimeUp(after: byteCount, context) { return .paused }

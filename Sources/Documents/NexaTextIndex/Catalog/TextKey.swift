@@ -47,7 +47,7 @@ package enum TextKey {
         }
     }
 
-    /// Adds `content` to the batch, behind the tag.
+    /// Adds `content` to the batch, after the tag.
     package static func put(_ content: UnsafeRawBufferPointer, as key: UnsafeRawBufferPointer, to batch: WriteBatch) {
         batch.put(key: key, valueByteCount: 1 + content.count) { value in
             value[0] = valueTag

@@ -4,7 +4,7 @@ import NexaDocuments
 
 /// Merges segments into one, in steps, without the documents that were deleted when it began.
 ///
-/// It merges the keys first, which renumbers the documents, and then the terms. Folds go on
+/// It merges the keys first, which renumbers the documents, and then the terms. Folds continue
 /// meanwhile; `result` carries their deletions over. Confined to one thread.
 final class SegmentMerge {
     private static let dropped: UInt32 = .max

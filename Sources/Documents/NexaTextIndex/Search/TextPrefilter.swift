@@ -34,7 +34,7 @@ final class TextPrefilter {
     }
 
     /// Reads the index entries that `rejectedCount` fetches have paid for. Returns false if the
-    /// step's time is up. If the set outgrows the free memory, the search goes on fetching.
+    /// step's time is up. If the set outgrows the free memory, the search keeps fetching.
     func advance(rejectedCount: Int, _ clock: inout StepClock, _ context: WorkContext) throws(DocumentError) -> Bool {
         let allowed: Int = rejectedCount * Self.entriesPerFetch
         guard let scan, isReading || allowed >= max(plan.estimate ?? 0, 2 * entryCount) else { return true }

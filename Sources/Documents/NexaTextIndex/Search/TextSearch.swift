@@ -44,7 +44,7 @@ package final class TextSearch {
     private let plan: TextPlan
     private let ranking: TextRanking
     private let filter: CompiledFilter
-    private let presence: Presence?
+    private let ttlFilter: TTLFilter?
     private let shape: DocumentShape
     private let deadline: UInt64?
     private let limit: Int
@@ -79,7 +79,7 @@ package final class TextSearch {
             store, index, at: snapshot ?? store.engine.makeSnapshot(atLeast: spec.atLeast), mayBlock: spec.mayBlock)
         plan = try TextPlan(query, source, context)
         if !spec.mayBlock, try !plan.prepare() { throw .wouldBlock }
-        presence = Presence(of: collection, store.clock, snapshot)
+        ttlFilter = TTLFilter(of: collection, store.clock, snapshot)
         // A larger round costs little beside the fetches of candidates that a filter rejects.
         let surplus: Int = !filter.matchesEverything ? 16 : query.hasPhrases ? 3 : 1
         ranking = TextRanking(plan, expectedCount: (spec.limit + spec.skip) * surplus, scoreMin: spec.scoreMin)
@@ -154,7 +154,7 @@ package final class TextSearch {
         readCount += 1
         if !passes {
             try noteRejection()
-        } else if presence?.includes(document.bytes) ?? true, !query.hasPhrases || query.matches(document.bytes) {
+        } else if ttlFilter?.includes(document.bytes) ?? true, !query.hasPhrases || query.matches(document.bytes) {
             matchedCount += 1
             if matchedCount > skip { try keep(document, score) }
         }

@@ -23,7 +23,7 @@ final class CandidateDocuments {
     /// The size of the last document evaluated.
     private(set) var lastByteCount = 0
     private let filter: CompiledFilter
-    private let presence: Presence?
+    private let ttlFilter: TTLFilter?
     private let lsn: LSN
     private let engine: Engine
     private let reader: Reader
@@ -39,7 +39,7 @@ final class CandidateDocuments {
     init(_ source: VectorSource) {
         candidates = PartitionCandidates(collectionID: source.collection.id, source.context)
         filter = source.filter
-        presence = source.presence
+        ttlFilter = source.ttlFilter
         lsn = source.snapshot.lsn
         engine = source.store.engine
         reader = source.store.engine.makeReader(mayBlock: source.mayBlock)
@@ -87,7 +87,7 @@ final class CandidateDocuments {
         guard let isMatch = try progress.judge(document, by: filter, &clock, context) else { return .paused }
         readCount += 1
         lastByteCount = document.bytes.count
-        guard isMatch, presence?.includes(document.bytes) ?? true, let vector = vectorReader.vector(of: document) else {
+        guard isMatch, ttlFilter?.includes(document.bytes) ?? true, let vector = vectorReader.vector(of: document) else {
             return .noMatch
         }
         matchedCount += 1

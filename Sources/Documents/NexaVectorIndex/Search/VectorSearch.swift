@@ -71,8 +71,8 @@ package final class VectorSearch {
         filterMemory = memory
         let field = try VectorFieldName(spec.field)
         let snapshot = snapshot ?? store.engine.makeSnapshot(atLeast: spec.atLeast)
-        let presence = Presence(of: collection, store.clock, snapshot)
-        targets = try VectorTarget.targets(of: spec, field, store, collection, snapshot, presence, context)
+        let ttlFilter = TTLFilter(of: collection, store.clock, snapshot)
+        targets = try VectorTarget.targets(of: spec, field, store, collection, snapshot, ttlFilter, context)
         let reader = VectorReader(field, dimensions: targets[0].query.dimensions)
         if field.isDefault, let expected = collection.vectorDimensions {
             guard expected == reader.dimensions else { throw VectorField.mismatch(expected: expected, actual: reader.dimensions) }
@@ -80,7 +80,7 @@ package final class VectorSearch {
             try collection.checkIndexed(.vector(dimensions: reader.dimensions), at: field.path)
         }
         source = VectorSource(
-            store: store, collection: collection, filter: filter, presence: presence, snapshot: snapshot, vectorReader: reader,
+            store: store, collection: collection, filter: filter, ttlFilter: ttlFilter, snapshot: snapshot, vectorReader: reader,
             metric: spec.metric, isExact: spec.isExact, mayBlock: spec.mayBlock, context: context, cache: spec.cache)
         if case .vectors = spec.wanted { hasVectorList = true } else { hasVectorList = false }
         shape = spec.shape

@@ -8,7 +8,7 @@ struct VectorSource {
     let store: DocumentStore
     let collection: Collection
     let filter: CompiledFilter
-    let presence: Presence?
+    let ttlFilter: TTLFilter?
     let snapshot: Snapshot
     let vectorReader: VectorReader
     let metric: VectorMetric
@@ -20,7 +20,7 @@ struct VectorSource {
     let cache: VectorCache?
 
     /// Every document of the collection is among them.
-    var isWhole: Bool { filter.matchesEverything && presence == nil }
+    var isWhole: Bool { filter.matchesEverything && ttlFilter == nil }
 
     /// Returns the cheapest scan of these documents.
     func makeScan() throws(DocumentError) -> MatchScan {

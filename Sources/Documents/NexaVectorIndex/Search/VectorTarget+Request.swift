@@ -7,11 +7,11 @@ import NexaWire
 extension VectorTarget {
     /// One target for each query vector of a request. Throws BAD_REQUEST for anything but vectors.
     ///
-    /// `snapshot` and `presence` determine whether the document of `like` exists.
+    /// `snapshot` and `ttlFilter` determine whether the document of `like` exists.
     static func targets(
         of spec: VectorSearchSpec, _ field: VectorFieldName, _ store: DocumentStore, _ collection: Collection,
         _ snapshot: Snapshot,
-        _ presence: Presence?, _ context: WorkContext
+        _ ttlFilter: TTLFilter?, _ context: WorkContext
     ) throws(DocumentError) -> [VectorTarget] {
         let memory = ResultMemory(byteCountMax: spec.resultByteCountMax, context)
         func target(_ query: VectorQuery, ownKey: [UInt8]? = nil) -> VectorTarget {
@@ -30,7 +30,7 @@ extension VectorTarget {
             let reader = store.engine.makeReader(mayBlock: spec.mayBlock)
             let engineKey = Array(collection.keySpace.lower) + key.bytes
             let query = try engineKey.span.withUnsafeBytes { bytes throws(DocumentError) in
-                guard let document = try reader.document(bytes, at: snapshot.lsn), presence?.includes(document.bytes) ?? true
+                guard let document = try reader.document(bytes, at: snapshot.lsn), ttlFilter?.includes(document.bytes) ?? true
                 else { throw noVector(key, "There is no document with the id") }
                 guard let value = field.path.find(in: document.bytes),
                     case .vector = VectorField.judge(value, VectorBuffer())

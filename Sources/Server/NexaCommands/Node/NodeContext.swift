@@ -64,7 +64,7 @@ package final class NodeContext: Sendable {
     package let streamCount = Atomic<Int>(0)
     /// No new requests are taken.
     private let draining = Atomic<Bool>(false)
-    /// The log failed: answers that wait for it must not be sent.
+    /// The log failed: responses that wait for it must not be sent.
     private let failed = Atomic<Bool>(false)
 
     private let metricsLock = NexaLock()

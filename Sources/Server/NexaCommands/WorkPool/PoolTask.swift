@@ -92,7 +92,7 @@ package final class PoolTask: @unchecked Sendable {
 
     // The event loop's side.
     package private(set) var lane: RequestPools.Lane
-    /// The requests behind it on its connection wait for it.
+    /// The requests after it on its connection wait for it.
     package var holdsConnection = false
     /// The number of keys that `upcoming` had.
     package var upcomingCount: Int = 0

@@ -22,7 +22,7 @@ package protocol RowCursor: AnyObject {
     /// How it finds its documents; nil: there are none.
     var searchPlan: QueryPlan? { get }
     var isPage: Bool { get }
-    /// Once done: the token of the page behind this one.
+    /// Once done: the token of the page after this one.
     var nextPage: [UInt8]? { get }
 
     /// Appends whole rows, without a list header, until the budget or the rows are used up.

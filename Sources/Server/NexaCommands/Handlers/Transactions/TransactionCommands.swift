@@ -29,7 +29,7 @@ struct TransactionCommands: RequestHandler {
     ) throws(DocumentError) -> Outcome {
         if !session.isUnlimited { try executor.access.authorize(.begin, session) }
         if let open = table[number] {
-            // The requests behind this BEGIN must not join the older transaction.
+            // The requests after this BEGIN must not join the older transaction.
             let error: DocumentError = DocumentError.badField(.txn, "Transaction \(number) is already open: BEGIN does not nest")
             open.abort(error)
             throw error
