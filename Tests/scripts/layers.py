@@ -13,19 +13,14 @@ from pathlib import Path
 from typing import Any
 
 ROOT = Path(__file__).resolve().parents[2]
-#: For each folder of Sources, the other folders and single modules that its modules may import.
-ALLOWED: dict[str, set[str]] = {
-    "Protocol": set(),
-    "Engine": set(),
-    "Client": {"Protocol"},
-    "Documents": {"Engine", "Protocol"},
-    "Replication": {"Engine", "Protocol", "NexaDocumentModel", "NexaDocuments", "NexaSettings"},
-    "Backup": {"Client", "Documents", "Engine", "Protocol", "NexaReplication"},
-    "Server": {"Backup", "Documents", "Engine", "Protocol", "Replication", "NexaBlockingClient"},
-    "Tools": {"Backup", "Client", "Documents", "Engine", "Protocol", "Replication", "NexaAccess", "NexaSettings"},
-}
+DIAGRAM = (ROOT / "docs/internals/architecture.md").read_text()
+#: The solid arrows between the folders of Sources.
+ARROWS = {source: targets.split(" & ") for source, targets in re.findall(r"^ +(\w+) --> (.*)$", DIAGRAM, re.MULTILINE)}
+#: The dotted ones, as pairs of a folder and a module.
+EXCEPTIONS = {(source, module) for source, modules in re.findall(r"^ +(\w+) -\. (.*) \.->", DIAGRAM, re.MULTILINE)
+              for module in modules.split(", ")}
 #: The folder of each module.
-FOLDERS = {path.name: path.parent.name for folder in ALLOWED for path in ROOT.glob(f"Sources/{folder}/*/")}
+FOLDERS = {path.name: path.parent.name for path in ROOT.glob("Sources/*/Nexa*/")}
 IMPORT = re.compile(r"^(?:@\w+ |\w+ )*import (\w+)$", re.MULTILINE)
 
 #: The dependencies of each target. Package.swift makes the indirect ones direct.
@@ -40,13 +35,17 @@ def read_targets() -> dict[str, Any]:
     return {target["name"]: target for target in package["targets"]}
 
 
+def reachable(folder: str) -> set[str]:
+    return {folder}.union(*map(reachable, ARROWS.get(folder, [])))
+
+
 def violation(graph: Graph, module: str, other: str) -> str | None:
     """Why `module` may not import `other`."""
     if other in graph and other not in graph[module]:
         return f"{module} does not depend on it in Package.swift"
     folder, other_folder = FOLDERS.get(module), FOLDERS.get(other)
-    if folder and other_folder and not {other, other_folder} & (ALLOWED[folder] | {folder}):
-        return f"Sources/{folder} may not use Sources/{other_folder}"
+    if folder and other_folder and other_folder not in reachable(folder) and (folder, other) not in EXCEPTIONS:
+        return f"Sources/{folder} may not use Sources/{other_folder} (docs/internals/architecture.md)"
     return None
 
 
@@ -58,7 +57,7 @@ def main() -> int:
              for name in sorted({"NexaClientTLS"} | graph["NexaClientTLS"])
              if any("unsafeFlags" in setting["kind"] for setting in targets[name]["settings"])]
     folders = [*ROOT.glob("Sources/*/"), *ROOT.glob("Tests/*Tests/"), ROOT / "Tests/NexaTestKit"]
-    for folder in sorted(inner for outer in folders for inner in (outer.glob("*/") if outer.name in ALLOWED else [outer])):
+    for folder in sorted(inner for outer in folders for inner in (outer.glob("*/") if outer.name in FOLDERS.values() else [outer])):
         if folder.name not in graph:
             found.append(f"{folder.relative_to(ROOT)} is not a target in Package.swift")
             continue
