@@ -27,7 +27,7 @@ def check_probes(report: Report, link: wire.Wire, probes: list[dict], name: str)
 
 def built(running: Node) -> list[str]:
     """The names of the indexes that this process has built."""
-    return sorted(re.findall(r"index built.*\bindex=(\w+)", running.log.read_text()))
+    return sorted(re.findall(r"index built.*\bindex=(\w+)", running.output()))
 
 
 def rebuilt(running: Node, link: wire.Wire) -> list[str]:

@@ -68,7 +68,7 @@ def main(old: str, new: str) -> int:
     running: list[Node] = []
 
     def member(binary: str, index: int, *options: str) -> Node:
-        return nodes.member(binary, folder / f"n{index + 1}", ports, index, *options).__enter__()
+        return nodes.member(binary, folder / f"n{index + 1}", ports, index, *options).start()
 
     def streams(leader: int, name: str) -> bool:
         return any(name in line and "streaming" in line

@@ -15,7 +15,7 @@ def template(text: str, folder: Path) -> str:
 
 def start_line(node: Node, folder: Path) -> str:
     with node:
-        return template(re.search(r".*listening on .*", node.log.read_text())[0], folder)
+        return template(re.search(r".*listening on .*", node.output())[0], folder)
 
 
 def lines(leader: Node, folder: Path) -> dict:
