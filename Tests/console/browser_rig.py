@@ -132,3 +132,19 @@ class Console:
             route.fulfill(path=path, headers={"Content-Security-Policy": POLICY})
         else:
             route.fulfill(status=404)
+
+
+def open_document(console, collection, key):
+    console.open(f"#/d/default/c/{collection}/documents").button(key).click()
+    return console.page.get_by_label("Document", exact=True)
+
+
+def save(console):
+    console.button("Save").click()
+    expect(console.page.locator("dialog")).to_have_count(0)
+
+
+def open_collection(console, api, name):
+    api("PUT", f"/collections/{name}")
+    expect(console.open(f"#/d/default/c/{name}/documents").button("Import")).to_be_visible()
+    return console.page

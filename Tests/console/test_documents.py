@@ -5,7 +5,7 @@ import struct
 
 import msgpack
 import pytest
-from browser_rig import MARKUP
+from browser_rig import MARKUP, open_document, save
 from playwright.sync_api import expect
 
 from rig import wire
@@ -15,20 +15,10 @@ EXACT = ('"z":1,"10":"ten","2":"two","__proto__":{"x":1},"max":18446744073709551
          '"at":{"$date":"2026-01-01T00:00:00.123456789Z"},"bytes":{"$binary":"AAEC"},"nan":{"$double":"NaN"},"a.b":null')
 
 
-def open_document(console, collection, key):
-    console.open(f"#/d/default/c/{collection}/documents").button(key).click()
-    return console.page.get_by_label("Document", exact=True)
-
-
 def replace(editor, old, new):
     text = editor.input_value()
     assert old in text
     editor.fill(text.replace(old, new, 1))
-
-
-def save(console):
-    console.button("Save").click()
-    expect(console.page.locator("dialog")).to_have_count(0)
 
 
 def stored(api, collection, key):

@@ -5,6 +5,7 @@ import io
 import json
 
 import pytest
+from browser_rig import open_collection
 from playwright.sync_api import expect
 
 from rig.waiting import wait_until
@@ -94,12 +95,6 @@ def test_records_survive_the_boundaries_of_chunks(console):
     for name, text in ("a.csv", table.getvalue()), ("a.json", json.dumps(documents, ensure_ascii=False)):
         assert len(text.encode()) > 256 << 10
         assert [json.loads(each) for each in read(console, name, text.encode())] == documents
-
-
-def open_collection(console, api, name):
-    api("PUT", f"/collections/{name}")
-    expect(console.open(f"#/d/default/c/{name}/documents").button("Import")).to_be_visible()
-    return console.page
 
 
 def drop(console, name, text):

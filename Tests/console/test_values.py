@@ -6,10 +6,9 @@ import uuid
 
 import msgpack
 import pytest
+from browser_rig import open_collection, open_document, save
 from msgpack import ExtType, Timestamp
 from playwright.sync_api import expect
-from test_documents import open_document, save
-from test_files import open_collection
 
 from rig import wire
 from rig.node import tool

@@ -2,18 +2,21 @@
 import os
 import random
 import subprocess
-import sys
 import time
 from pathlib import Path
 
 import pytest
 
-sys.path.insert(0, str(Path(__file__).parent))
-from rig import cluster as rig_cluster  # noqa: E402
-from rig import network as rig_network  # noqa: E402
-from rig import node as rig_node  # noqa: E402
-from rig import proxy as rig_proxy  # noqa: E402
-from rig.scale import IS_SOAK, scaled  # noqa: E402
+from rig import cluster as rig_cluster
+from rig import network as rig_network
+from rig import node as rig_node
+from rig import proxy as rig_proxy
+from rig.archive import Repository
+from rig.certificates import Authority
+from rig.gateway import Http
+from rig.plain import PlainClient, connect
+from rig.scale import IS_SOAK, scaled
+from rig.slow_disk import loaded, slow  # noqa: F401
 
 REPORT: list[str] = []
 CORE = {line for line in (Path(__file__).parent / "core.txt").read_text().splitlines() if line.startswith("test_")}
@@ -169,13 +172,43 @@ def chaos_rounds():
 
 
 @pytest.fixture(scope="module")
-def node(tmp_path_factory):
-    """One running node for the tests of a module, which use collections of their own; a crash of it fails the module."""
-    one = rig_node.Node(tmp_path_factory.mktemp("module") / "node")
-    one.start()
-    yield one
-    assert one.alive, f"the node died:\n{one.output()[-3000:]}"
-    assert one.stop() == 0
+def node(request, tmp_path_factory):
+    """One running node for the tests of a module, with the module's NODE_OPTIONS. It must survive
+    them and stop cleanly. If the module sets CHECKS_DATA, `nexadb check` must then pass."""
+    options = getattr(request.module, "NODE_OPTIONS", ())
+    with rig_node.Node(tmp_path_factory.mktemp("module") / "node", *options) as one:
+        yield one
+        assert one.alive, f"the node died:\n{one.output()[-3000:]}"
+        assert one.stop() == 0, one.output()[-3000:]
+    if getattr(request.module, "CHECKS_DATA", False):
+        rig_node.tool_ok("check", str(one.data))
+
+
+@pytest.fixture
+def link(node):
+    with connect(node) as one:
+        yield one
+
+
+@pytest.fixture
+def db(node):
+    with PlainClient(node.port) as client:
+        yield client
+
+
+@pytest.fixture
+def api(node):
+    return Http(node)
+
+
+@pytest.fixture(scope="module")
+def authority(tmp_path_factory):
+    return Authority(tmp_path_factory.mktemp("authority"))
+
+
+@pytest.fixture
+def repository(tmp_path):
+    return Repository(tmp_path / "backups")
 
 
 @pytest.fixture

@@ -12,12 +12,6 @@ COMPARISONS = {"$gt": operator.gt, "$gte": operator.ge, "$lt": operator.lt, "$lt
 ROUND_COUNT = scaled(1, 100, "NEXA_PATH_ROUNDS")
 
 
-@pytest.fixture
-def db(node):
-    with PlainClient(node.port) as client:
-        yield client
-
-
 def holds(values, name, operand):
     """The values are integers, null, or the integers of an array."""
     if name in ("$ne", "$nin", "$not"):

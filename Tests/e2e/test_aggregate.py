@@ -6,8 +6,8 @@ import msgpack
 import pytest
 
 from rig import aggregate_model, wire
-from rig.node import Node
 
+NODE_OPTIONS = ("--memory", "64MiB", "--durability", "os")
 ORDERS = [
     {"_id": "a", "item": "pen", "price": 2, "count": 10, "tags": ["blue", "office"], "to": {"city": "Oslo", "zip": 1}},
     {"_id": "b", "item": "ink", "price": 5.5, "count": 2, "tags": [], "to": {"city": "Rome"}},
@@ -20,17 +20,11 @@ DATE = msgpack.Timestamp(1_700_000_000, 250_000_000)  # 2023-11-14T22:13:20.250Z
 
 
 @pytest.fixture(scope="module")
-def node(tmp_path_factory):
-    with Node(tmp_path_factory.mktemp("aggregate") / "node", "--memory", "64MiB", "--durability", "os") as one:
-        with one.wire() as link:
-            fill(link, "orders", ORDERS)
-            fill(link, "cities", CITIES)
-        yield one
-        assert one.alive, one.output()[-3000:]
-
-
-def fill(link, name, documents):
-    assert link.ask(wire.BATCH_WRITE, {"collection": name, "documents": documents}).type == wire.SUCCESS
+def node(node):
+    with node.wire() as link:
+        link.insert("orders", ORDERS)
+        link.insert("cities", CITIES)
+    return node
 
 
 def run(link, *pipeline, collection="orders", **options):
@@ -212,7 +206,7 @@ def test_doubles_are_rounded_by_their_exact_value(node, rng):
 
 def test_a_hint_names_the_index_that_a_pipeline_reads(node, name):
     with node.wire() as link:
-        fill(link, name, [{"_id": f"{n:03}", "a": n % 10, "b": n % 7} for n in range(200)])
+        link.insert(name, [{"_id": f"{n:03}", "a": n % 10, "b": n % 7} for n in range(200)])
         for field in ("a", "b"):
             assert link.ask(wire.CREATE_INDEX, {"collection": name, "keys": {field: 1}}).value["state"] == "ready"
 
@@ -265,7 +259,7 @@ def test_answers_of_both_dialects_and_of_nothing(node):
 def test_rows_come_as_a_stream(node, name):
     with node.wire() as link:
         link.connect(dialect="plain", features=["stream"])
-        fill(link, name, [{"_id": f"{n:05}", "list": list(range(20))} for n in range(500)])
+        link.insert(name, [{"_id": f"{n:05}", "list": list(range(20))} for n in range(500)])
         for stages, count in ([{"$unwind": "$list"}], 10_000), ([{"$unwind": "$list"}, {"$group": {"_id": {"k": "$_id", "l": "$list"}}}], 10_000):
             link.send(wire.AGGREGATE, {"collection": name, "pipeline": stages, "batch_size": 3_000, "stream": True})
             begin = link.recv()
@@ -294,7 +288,7 @@ def test_random_pipelines_against_a_plain_walk(node, rng, report, name):
     documents = [{"_id": f"{n:04}", **aggregate_model.random_document(rng)} for n in range(100)]
     wrong = []
     with node.wire() as link:
-        fill(link, name, documents)
+        link.insert(name, documents)
         for _ in range(250):
             pipeline = aggregate_model.random_pipeline(rng)
             expected = aggregate_model.run(documents, pipeline)

@@ -7,8 +7,9 @@ import pytest
 from msgpack import Timestamp
 
 from rig import wire
-from rig.node import Node
+from rig.node import metric
 
+NODE_OPTIONS = ("--memory", "256MiB", "--durability", "os")
 # With 256 MiB a request spills beyond 40 MiB and can require 60 MiB. A padding in each document makes 72 MB.
 COUNT, PADDING = 6_000, "x" * 12_000
 RANDOM = random.Random(39)
@@ -17,13 +18,11 @@ DOCUMENTS = [{"_id": f"{n:04}", "k": RANDOM.randrange(1_500), "v": RANDOM.randra
 
 
 @pytest.fixture(scope="module")
-def node(tmp_path_factory):
-    with Node(tmp_path_factory.mktemp("aggregate-expressions") / "node", "--memory", "256MiB", "--durability", "os") as one:
-        with one.wire(timeout=120) as link:
-            for name, documents in (("many", DOCUMENTS), ("one", [{"_id": "one"}])):
-                assert link.ask(wire.BATCH_WRITE, {"collection": name, "documents": documents}).type == wire.SUCCESS
-        yield one
-        assert one.alive, one.output()[-3000:]
+def node(node):
+    with node.wire(timeout=120) as link:
+        for name, documents in (("many", DOCUMENTS), ("one", [{"_id": "one"}])):
+            assert link.ask(wire.BATCH_WRITE, {"collection": name, "documents": documents}).type == wire.SUCCESS
+    return node
 
 
 def ask(node, collection, *pipeline, **options):
@@ -33,7 +32,7 @@ def ask(node, collection, *pipeline, **options):
 
 def run(node, *pipeline, spills=False):
     def spilled_bytes():
-        return int(re.search(r"^nexadb_spilled_bytes_total (\d+)", node.http("/metrics")[1], re.M)[1])
+        return int(metric(node, "nexadb_spilled_bytes_total"))
     before = spilled_bytes()
     answer = ask(node, "many", *pipeline)
     assert answer.type == wire.SUCCESS, answer.value

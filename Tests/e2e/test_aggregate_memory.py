@@ -2,13 +2,13 @@
 import contextlib
 import os
 import random
-import re
 
 import pytest
 
 from rig import aggregate_model, filter_model, wire
-from rig.node import Node
+from rig.node import metric
 
+NODE_OPTIONS = ("--memory", "256MiB", "--durability", "os")
 # With 256 MiB a request spills beyond 40 MiB and can require 60 MiB. The padding of all documents is 54 MB.
 COUNT, PADDING = 12_000, "x" * 4_500
 ODD_KEYS = [None, [], [None], 7.0, 2.5, "7", [7, 7, 8], [[7]], {"a": 1}, {"a": 1.0}, True, -1, 2**64 - 1]
@@ -28,19 +28,12 @@ DOCUMENTS = make_documents()
 
 
 @pytest.fixture(scope="module")
-def node(tmp_path_factory):
-    with Node(tmp_path_factory.mktemp("aggregate-memory") / "node", "--memory", "256MiB", "--durability", "os") as one:
-        with one.wire(timeout=120) as link:
-            fill(link, "slim", DOCUMENTS)
-            fill(link, "padded", [{**document, "pad": PADDING} for document in DOCUMENTS])
-            fill(link, "one", [{"_id": "one", "list": list(range(1_000)), "text": "x" * 1_000_000}])
-        yield one
-        assert one.alive, one.output()[-3000:]
-
-
-def fill(link, name, documents):
-    for start in range(0, len(documents), 500):
-        assert link.ask(wire.BATCH_WRITE, {"collection": name, "documents": documents[start:start + 500]}).type == wire.SUCCESS
+def node(node):
+    with node.wire(timeout=120) as link:
+        link.insert("slim", DOCUMENTS, batch=500)
+        link.insert("padded", [{**document, "pad": PADDING} for document in DOCUMENTS], batch=500)
+        link.insert("one", [{"_id": "one", "list": list(range(1_000)), "text": "x" * 1_000_000}], batch=500)
+    return node
 
 
 def ask(node, collection, *pipeline):
@@ -49,7 +42,7 @@ def ask(node, collection, *pipeline):
 
 
 def spilled_bytes(node):
-    return int(re.search(r"^nexadb_spilled_bytes_total (\d+)", node.http("/metrics")[1], re.M)[1])
+    return int(metric(node, "nexadb_spilled_bytes_total"))
 
 
 def run(node, collection, *pipeline, spills=False):
@@ -89,7 +82,7 @@ def test_the_groups_of_a_facet_share_the_memory(node):
 def test_lookup_finds_what_a_filter_finds(node, name, foreign):
     keys = [*ODD_KEYS, "hot", "absent", 3, [9, "hot", 3, 9], [5] * 30 + list(range(30))]
     with node.wire() as link:
-        fill(link, name, [{"_id": f"{n:02}", "v": key} for n, key in enumerate(keys)] + [{"_id": "without"}])
+        link.insert(name, [{"_id": f"{n:02}", "v": key} for n, key in enumerate(keys)] + [{"_id": "without"}], batch=500)
     join = [{"$lookup": {"from": foreign, "localField": "v", "foreignField": "f", "as": "found"}}, {"$project": {"found": "$found._id"}}]
     rows = run(node, name, {"$facet": {"rows": join}}, spills=foreign == "padded")[0]["rows"]
     values = {repr(document.get("f")): document for document in DOCUMENTS}

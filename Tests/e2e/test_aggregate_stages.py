@@ -5,9 +5,9 @@ import random
 import pytest
 
 from rig import wire
-from rig.node import Node
-from rig.transaction_link import metric
+from rig.node import metric
 
+NODE_OPTIONS = ("--memory", "64MiB", "--durability", "os", "--request-timeout", "120s")
 # The padding of all documents, 48 MB, exceeds the work memory of a node with 64 MiB.
 COUNT, PADDING = 6_000, "x" * 8_000
 RANDOM = random.Random(39)
@@ -18,15 +18,13 @@ for each in DOCUMENTS:
 
 
 @pytest.fixture(scope="module")
-def node(tmp_path_factory):
-    with Node(tmp_path_factory.mktemp("stages") / "node", "--memory", "64MiB", "--durability", "os", "--request-timeout", "120s") as one:
-        with one.wire(timeout=120) as link:
-            for name, more in (("slim", {}), ("indexed", {}), ("padded", {"pad": PADDING})):
-                for start in range(0, COUNT, 200):
-                    ok(link, wire.BATCH_WRITE, collection=name, documents=[each | more for each in DOCUMENTS[start:start + 200]])
-            ok(link, wire.CREATE_INDEX, collection="indexed", keys="k")
-        yield one
-        assert one.alive, one.output()[-3000:]
+def node(node):
+    with node.wire(timeout=120) as link:
+        for name, more in (("slim", {}), ("indexed", {}), ("padded", {"pad": PADDING})):
+            for start in range(0, COUNT, 200):
+                link.ok(wire.BATCH_WRITE, collection=name, documents=[each | more for each in DOCUMENTS[start:start + 200]])
+        link.ok(wire.CREATE_INDEX, collection="indexed", keys="k")
+    return node
 
 
 @pytest.fixture
@@ -35,14 +33,8 @@ def link(node):
         yield one
 
 
-def ok(link, kind, **fields):
-    response = link.ask(kind, fields)
-    assert response.type == wire.SUCCESS, response.value
-    return response.value
-
-
 def run(link, collection, *pipeline):
-    return ok(link, wire.AGGREGATE, collection=collection, pipeline=list(pipeline))
+    return link.ok(wire.AGGREGATE, collection=collection, pipeline=list(pipeline))
 
 
 def spills(node):
@@ -63,7 +55,7 @@ def test_a_pipeline_runs_on_the_documents_of_each_row(node, link, other):
 def test_a_hash_join_whose_entries_do_not_fit_either(node, link):
     """2,000,000 values have 48 MB of entries, and a request spills beyond 40 MiB. Each is in two documents."""
     for start in range(0, 5_000, 500):
-        ok(link, wire.BATCH_WRITE, collection="lists",
+        link.ok(wire.BATCH_WRITE, collection="lists",
            documents=[{"_id": f"{n:04}", "l": list(range(200 * n, 200 * n + 400))} for n in range(start, start + 500)])
     before = spills(node)
     rows = run(link, "slim", {"$set": {"at": {"$multiply": ["$n", 167]}}}, {"$lookup": {"from": "lists", "localField": "at", "foreignField": "l", "as": "in"}},
@@ -156,9 +148,9 @@ def test_buckets_do_not_depend_on_spilling(node, link):
 def test_an_expression_filters_reads(link, collection):
     filters = {"k": {"$lt": 100}, "$or": [{"g": 0}, {"$expr": {"$gt": ["$v", "$k"]}}]}
     expected = [each["n"] for each in DOCUMENTS if each["k"] < 100 and (each["g"] == 0 or each["v"] > each["k"])]
-    assert [each["n"] for each in ok(link, wire.QUERY, collection=collection, filters=filters, sort="n", limit=COUNT)] == expected
-    assert ok(link, wire.COUNT, collection=collection, filters=filters)["count"] == len(expected)
-    assert ok(link, wire.COUNT, collection=collection, filters={"$expr": {"$eq": ["$id", "00007"]}})["count"] == 1
+    assert [each["n"] for each in link.ok(wire.QUERY, collection=collection, filters=filters, sort="n", limit=COUNT)] == expected
+    assert link.ok(wire.COUNT, collection=collection, filters=filters)["count"] == len(expected)
+    assert link.ok(wire.COUNT, collection=collection, filters={"$expr": {"$eq": ["$id", "00007"]}})["count"] == 1
 
 
 @pytest.mark.parametrize("kind, fields", [
@@ -167,7 +159,7 @@ def test_an_expression_filters_reads(link, collection):
 def test_a_failed_expression_fails_the_request(link, kind, fields):
     refusal = link.ask(kind, {"collection": "slim", "filters": {"$nor": [{"$expr": {"$divide": [1, "$n"]}}]}, **fields})
     assert (refusal.code, refusal.value["operator"]) == ("BAD_FILTER", "$divide")
-    assert ok(link, wire.COUNT, collection="slim", filters={"n": 0, "v": DOCUMENTS[0]["v"]})["count"] == 1
+    assert link.ok(wire.COUNT, collection="slim", filters={"n": 0, "v": DOCUMENTS[0]["v"]})["count"] == 1
 
 
 def test_an_expression_is_refused_where_it_cannot_be_evaluated(link):

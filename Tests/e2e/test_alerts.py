@@ -12,15 +12,14 @@ from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
-from test_full_disk import write_until_refused
-from test_repair import Rot
 
 from rig import wire
 from rig.archive import Repository, wait_restorable
 from rig.certificates import Authority, openssl
 from rig.cluster import PATIENT, Cluster, create
-from rig.faults import fill_up
-from rig.node import ROOT, Node, tool
+from rig.damage import Rot
+from rig.faults import fill_up, write_until_refused
+from rig.node import ROOT, Node, tool_ok
 from rig.ports import free_ports
 from rig.prometheus import RULES, Prometheus, promtool
 from rig.thirdparty import Witness
@@ -37,8 +36,7 @@ NANOSECONDS = ["nexadb_engine_log_nanoseconds_total", "nexadb_engine_write_delay
 
 
 def run(*arguments):
-    done = tool(*map(str, arguments))
-    assert done.returncode == 0, done.stdout + done.stderr
+    tool_ok(*map(str, arguments))
 
 
 def instance(node):

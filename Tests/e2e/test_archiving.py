@@ -7,17 +7,12 @@ import time
 import pytest
 
 from rig import wire
-from rig.archive import Repository, backup_status, moment, wait_restorable
+from rig.archive import backup_status, moment, wait_restorable
 from rig.cluster import Cluster, ClusterNode
-from rig.node import BINARY, StartFailed, environment
+from rig.node import BINARY, StartFailed, environment, metric
 from rig.ports import free_ports
-from rig.transaction_link import Link, metric
+from rig.transaction_link import Link
 from rig.waiting import holds, wait_until
-
-
-@pytest.fixture
-def repository(tmp_path):
-    return Repository(tmp_path / "backups")
 
 
 def put(node, *keys):

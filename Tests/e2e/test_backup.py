@@ -7,59 +7,23 @@ import threading
 import time
 from pathlib import Path
 
-import msgpack
 import pytest
 
 from rig import wire
-from rig.node import BINARY, StartFailed, environment, tool
+from rig.background import Background
+from rig.backups import backup, content, fill, made, restored
+from rig.node import BINARY, StartFailed, environment, tool, tool_ok
 from rig.waiting import wait_until
 
 
-def backup(command, repository, *more, timeout=60, env=None):
-    return tool("backup", command, str(repository), *map(str, more), timeout=timeout, env=env)
-
-
-def made(repository, node, *more, timeout=60, env=None) -> dict:
-    """A backup that has to succeed, as its summary."""
-    ran = backup("create", repository, "--port", node.port, "--json", *more, timeout=timeout, env=env)
-    assert ran.returncode == 0, ran.stderr
-    return json.loads(ran.stdout)
-
-
-def restored(repository, name, node, *more):
-    """The data directory of `node`, which is not started yet, from a backup."""
-    ran = backup("restore", repository, name, node.data, "--json", *more)
-    assert ran.returncode == 0, ran.stderr
-    return json.loads(ran.stdout)
-
-
-def content(node, collection) -> dict[str, bytes]:
-    """Every document's bytes by its key."""
-    with node.wire(timeout=30) as link:
-        link.connect(features=["stream"], dialect="plain")
-        answer = link.ask(wire.QUERY, {"collection": collection, "filters": {}, "limit": 1_000_000})
-        documents = []
-        if answer.type == wire.STREAM_START:
-            while (chunk := link.recv()).type == wire.STREAM_CHUNK:
-                documents += chunk.value["documents"]
-                link.send(wire.CURSOR_CREDIT, {"stream": answer.value["stream"], "credit": 1})
-            assert chunk.type == wire.STREAM_END, chunk
-        else:
-            assert answer.type == wire.SUCCESS, answer
-            documents = answer.value
-    return {d["id"]: msgpack.packb(d) for d in documents}
-
-
-class Writer:
+class Writer(Background):
     """Writes batches one after the other and keeps the position at which each was acknowledged."""
 
     def __init__(self, node, number, size=20, bytes_each=300):
         self.node, self.number, self.size, self.filler = node, number, size, os.urandom(bytes_each // 2).hex()
         self.acknowledged: list[int] = []  # LSN of batch i
         self.slowest = 0.0
-        self.failure = None
-        self.stopping = threading.Event()
-        self.thread = threading.Thread(target=self.run, daemon=True)
+        super().__init__(self.run)
 
     def key(self, batch, row):
         return f"w{self.number}-{batch:07}-{row:03}"
@@ -68,7 +32,7 @@ class Writer:
         try:
             with self.node.wire() as link:
                 link.connect(features=["token"], dialect="plain")
-                while not self.stopping.is_set():
+                while not self.done.is_set():
                     batch = len(self.acknowledged)
                     begun = time.monotonic()
                     answer = link.ask(wire.BATCH_WRITE, {"operations": [
@@ -81,26 +45,8 @@ class Writer:
         except Exception as error:  # Told to the test, which fails with it.
             self.failure = error
 
-    def __enter__(self):
-        self.thread.start()
-        return self
-
-    def __exit__(self, *_):
-        self.stopping.set()
-        self.thread.join(30)
-        assert not self.thread.is_alive() and self.failure is None, self.failure
-
     def keys_up_to(self, lsn):
         return {self.key(batch, row) for batch, position in enumerate(self.acknowledged) if position <= lsn for row in range(self.size)}
-
-
-def fill(node, count, collection="docs", start=0, filler=200):
-    with node.wire() as link:
-        for first in range(start, start + count, 500):
-            answer = link.ask(wire.BATCH_WRITE, {"operations": [
-                {"op": "create", "collection": collection, "data": {"_id": f"k{i:07}", "n": i, "filler": os.urandom(filler // 2).hex()}}
-                for i in range(first, min(first + 500, start + count))]})
-            assert answer.type == wire.SUCCESS, answer
 
 
 def files_of(repository, name) -> set[tuple[int, str]]:
@@ -302,8 +248,7 @@ def test_users_come_along_and_an_admin_is_asked_for(make_node, tmp_path):
     secret.write_text("s3cret\n")
 
     def user(name, role, *more):
-        ran = tool("user", "add", name, "--role", role, "--new-password-file", str(secret), *more)
-        assert ran.returncode == 0, ran.stderr
+        tool_ok("user", "add", name, "--role", role, "--new-password-file", str(secret), *more)
     user("root", "admin", "--data-dir", str(node.data))
     node.start()
     as_root = ["--user", "root", "--password-file", str(secret)]
@@ -385,10 +330,9 @@ def test_large_backup_figures(make_node, tmp_path, report):
     with node.wire(timeout=120) as link:
         for index in range(rounds):
             filler = os.urandom(400).hex()
-            answer = link.ask(wire.BATCH_WRITE, {"operations": [
+            link.ok(wire.BATCH_WRITE, {"operations": [
                 {"op": "create", "collection": "docs", "data": {"_id": f"{index:06}-{row:04}", "filler": filler, "pad": os.urandom(60)}}
                 for row in range(batch)]})
-            assert answer.type == wire.SUCCESS, answer
 
     def p99(seconds, until=None):
         times, stop = [], time.monotonic() + seconds

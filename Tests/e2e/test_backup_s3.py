@@ -7,9 +7,9 @@ import signal
 import subprocess
 
 import pytest
-from test_backup import backup, content, fill, made
 
 from rig import s3
+from rig.backups import backup, content, fill, made
 from rig.certificates import Authority
 from rig.node import BINARY, Node, environment
 from rig.ports import free_ports

@@ -5,34 +5,21 @@ import threading
 import time
 
 import pytest
-from test_http import Http
 
 from rig import wire
 from rig.changes import Watcher
-from rig.node import Node, tool
+from rig.gateway import Http
+from rig.node import tool_ok
+from rig.plain import own
 from rig.waiting import wait_until
 
-OWN = ("_id", "id", "_created_at", "_updated_at")
+NODE_OPTIONS = ("--http-port", "0")
 PEOPLE = [
     {"_id": "anna", "age": 31, "city": "Bonn", "tags": ["a", "b"]},
     {"_id": "ben", "age": 25, "city": "Bonn"},
     {"_id": "cara", "age": 47, "city": "Rome"},
     {"_id": "dan", "age": 25, "city": "Rome"},
 ]
-
-
-@pytest.fixture(scope="module")
-def node(tmp_path_factory):
-    with Node(tmp_path_factory.mktemp("by_filter") / "node", "--http-port", "0") as one:
-        yield one
-        assert one.alive, one.output()[-3000:]
-
-
-@pytest.fixture
-def link(node):
-    with node.wire() as link:
-        link.connect(dialect="plain")
-        yield link
 
 
 @pytest.fixture
@@ -48,10 +35,6 @@ def people(link, name):
 
 def ages(ask):
     return {one["_id"]: one.get("age") for one in ask(wire.QUERY)}
-
-
-def user(document):
-    return {name: value for name, value in document.items() if name not in OWN}
 
 
 # One document
@@ -85,7 +68,7 @@ def test_a_replacement_keeps_the_id_and_the_time_of_creation(people):
     before = people(wire.READ, key="cara")
     assert people(wire.UPDATE_BY_FILTER, filters={"age": 47}, data={"name": "Cara"}) == {"matched": 1, "modified": 1, "done": True}
     after = people(wire.READ, key="cara")
-    assert user(after) == {"name": "Cara"} and after["_created_at"] == before["_created_at"]
+    assert own(after) == {"name": "Cara"} and after["_created_at"] == before["_created_at"]
     assert people(wire.UPDATE_BY_FILTER, filters={"name": "Cara"}, data={"_id": "other"})["code"] == "BAD_UPDATE"
     assert people(wire.UPDATE_BY_FILTER, filters={"name": "Cara"}, data={"_id": "cara", "name": "Cara"})["modified"] == 0
 
@@ -173,8 +156,8 @@ def test_thousands_in_batches_that_say_how_far_they_came(link, name):
 def test_an_upsert_makes_a_document_from_filter_and_body(link, name, filters, body, made):
     answer = link.ask(wire.UPDATE_BY_FILTER, {"collection": name, "filters": filters, **body, "upsert": True, "return": "after"}).value
     assert (answer["matched"], answer["modified"], answer["done"]) == (0, 0, True)
-    assert answer["document"]["_id"] == answer["upserted_id"] and user(answer["document"]) == made
-    assert [user(one) for one in link.ask(wire.QUERY, {"collection": name}).value] == [made]
+    assert answer["document"]["_id"] == answer["upserted_id"] and own(answer["document"]) == made
+    assert [own(one) for one in link.ask(wire.QUERY, {"collection": name}).value] == [made]
 
 
 def test_the_key_of_an_upsert(link, name):
@@ -201,9 +184,8 @@ def test_concurrent_upserts_and_increments_lose_nothing(node, name):
         with node.wire() as link:
             link.connect(dialect="plain")
             for number in range(rounds):
-                answer = link.ask(wire.UPDATE_BY_FILTER, {
+                link.ok(wire.UPDATE_BY_FILTER, {
                     "collection": name, "filters": {"name": f"c{(first + number) % 16}"}, "updates": {"$inc": {"n": 1}}, "upsert": True})
-                assert answer.type == wire.SUCCESS, answer.value
     crew = [threading.Thread(target=work, args=(number,), daemon=True) for number in range(8)]
     [one.start() for one in crew]
     [one.join(60) for one in crew]
@@ -428,8 +410,7 @@ def test_over_http(node, name):
 
 def test_in_the_shell(node, name):
     def shell(*statements):
-        ran = tool("shell", "--port", str(node.port), *[part for each in statements for part in ("-e", f"db.{name}.{each}")])
-        assert ran.returncode == 0, ran
+        ran = tool_ok("shell", "--port", str(node.port), *[part for each in statements for part in ("-e", f"db.{name}.{each}")])
         return [json.loads(line) for line in ran.stdout.splitlines()]
     shell('insertMany([{_id: "a", n: 1}, {_id: "b", n: 1}, {_id: "c", n: 5}])')
     assert shell("updateMany({n: 1}, {$inc: {n: 1}})", "updateOne({n: 9}, {$set: {m: 1}}, {upsert: true})")[0] == {"matched": 2, "modified": 2}

@@ -1,20 +1,12 @@
 """Catalogs of many collections, and the work memory of index builds, vector trainings and vector searches."""
-import re
 import struct
 import threading
 from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
 
 from rig import wire
 from rig.waiting import wait_until
 
 MIB = 1 << 20
-
-
-def ask(link, kind, **fields):
-    answer = link.ask(kind, fields)
-    assert answer.type == wire.SUCCESS, answer
-    return answer.value
 
 
 def ask_all(link, kind, requests):
@@ -25,26 +17,17 @@ def ask_all(link, kind, requests):
             assert answer.type == wire.SUCCESS, answer
 
 
-def load(link, collection, documents, batch=1_000):
-    for start in range(0, len(documents), batch):
-        ask(link, wire.BATCH_WRITE, collection=collection, documents=documents[start:start + batch])
-
-
 def vector(rng, dimensions):
     return struct.pack(f"<{dimensions}f", *(rng.random() - 0.5 for _ in range(dimensions)))
 
 
-def peak_bytes(node):
-    return int(re.search(r"VmHWM:\s+(\d+)", Path(f"/proc/{node.pid}/status").read_text())[1]) * 1024
-
-
 def is_idle(link):
-    listed = ask(link, wire.LIST_OPERATIONS)
+    listed = link.ok(wire.LIST_OPERATIONS)
     return listed["memory"]["granted_bytes"] == 0 and not [each for each in listed["operations"] if each.get("collection")]
 
 
 def indexes(link, collection):
-    return {index["name"]: index["state"] for index in ask(link, wire.LIST_INDEXES, collection=collection)["indexes"]}
+    return {index["name"]: index["state"] for index in link.ok(wire.LIST_INDEXES, collection=collection)["indexes"]}
 
 
 def test_a_large_catalog_is_the_same_on_a_follower_and_after_a_restart(cluster):
@@ -63,7 +46,7 @@ def test_a_large_catalog_is_the_same_on_a_follower_and_after_a_restart(cluster):
 
     def is_right(node):
         with node.wire() as link:
-            return ask(link, wire.LIST_COLLECTIONS)["collections"] == sorted(kept) and all(
+            return link.ok(wire.LIST_COLLECTIONS)["collections"] == sorted(kept) and all(
                 indexes(link, name) == ({"a": "ready"} if number % 2 else {}) for number, name in enumerate(kept))
 
     assert is_right(leader)
@@ -78,7 +61,7 @@ def test_indexes_are_built_in_little_memory_beside_heavy_groups(make_node, rng):
     node = make_node("node", "--memory", "256MiB", "--durability", "os").start()
     link = node.wire(timeout=120)
     documents = [{"_id": str(number), "vector": vector(rng, 16), "text": f"{number:0400}"} for number in range(12_000)]
-    load(link, "c", documents)
+    link.insert("c", documents, batch=1000)
     pipeline = [{"$group": {"_id": "$text", "all": {"$push": "$text"}}}, {"$count": "n"}]
     done, results = threading.Event(), []
 
@@ -93,36 +76,36 @@ def test_indexes_are_built_in_little_memory_beside_heavy_groups(make_node, rng):
     for thread in threads:
         thread.start()
     try:
-        built = ask(link, wire.CREATE_INDEX, collection="c", keys={"vector": 1}, vector={"metric": "cosine"})
-        plain = ask(link, wire.CREATE_INDEX, collection="c", keys={"text": 1})
+        built = link.ok(wire.CREATE_INDEX, collection="c", keys={"vector": 1}, vector={"metric": "cosine"})
+        plain = link.ok(wire.CREATE_INDEX, collection="c", keys={"text": 1})
     finally:
         done.set()
         for thread in threads:
             thread.join()
     assert (built["state"], built["vectors"], plain["state"], plain["entries"]) == ("ready", 12_000, "ready", 12_000)
     assert len(results) >= 8 and all(result == [{"n": 12_000}] for result in results), results
-    assert ask(link, wire.VECTOR_SEARCH, collection="c", vector=documents[7]["vector"], limit=1)[0]["id"] == "7"
+    assert link.ok(wire.VECTOR_SEARCH, collection="c", vector=documents[7]["vector"], limit=1)[0]["id"] == "7"
     wait_until(lambda: is_idle(link), "release of all work memory")
-    assert peak_bytes(node) < 320 * MIB
+    assert node.peak_bytes() < 320 * MIB
 
 
 def test_many_large_vector_searches_share_the_work_memory(make_node, rng):
     node = make_node("node", "--memory", "256MiB", "--durability", "os").start()
     link = node.wire(timeout=120)
-    load(link, "c", [{"_id": str(number), "vector": vector(rng, 4), "text": "x" * 50_000} for number in range(200)])
+    link.insert("c", [{"_id": str(number), "vector": vector(rng, 4), "text": "x" * 50_000} for number in range(200)], batch=1000)
     targets = [vector(rng, 4) for _ in range(30)]
 
     def search(_):
         with node.wire(timeout=120) as own:
-            return [len(results) for results in ask(own, wire.VECTOR_SEARCH, collection="c", vectors=targets[:12], skip=19, limit=1)]
+            return [len(results) for results in own.ok(wire.VECTOR_SEARCH, collection="c", vectors=targets[:12], skip=19, limit=1)]
 
     # Each holds 12 MB of documents.
     with ThreadPoolExecutor(24) as pool:
         assert list(pool.map(search, range(24))) == [[1] * 12] * 24
-    assert [len(results) for results in ask(link, wire.VECTOR_SEARCH, collection="c", vectors=targets[:12], limit=20)] == [20] * 12
+    assert [len(results) for results in link.ok(wire.VECTOR_SEARCH, collection="c", vectors=targets[:12], limit=20)] == [20] * 12
     refused = link.ask(wire.VECTOR_SEARCH, {"collection": "c", "vectors": targets, "limit": 20})
     assert refused.code == "RESULT_TOO_LARGE" and "16 MiB" in refused.value["error"], refused
-    checked = ask(link, wire.EXPLAIN, collection="c", vectors=targets[:4], limit=20, check=True)
+    checked = link.ok(wire.EXPLAIN, collection="c", vectors=targets[:4], limit=20, check=True)
     assert (checked["recall"], checked["documents_returned"]) == (1, 80)
     wait_until(lambda: is_idle(link), "release of all work memory")
-    assert peak_bytes(node) < 256 * MIB
+    assert node.peak_bytes() < 256 * MIB

@@ -8,52 +8,11 @@ import time
 import pytest
 
 from rig import wire
-from rig.changes import CHANGE_EVENT, Replica, Watcher, stored
-from rig.node import tool
+from rig.changes import CHANGE_EVENT, Watcher, ended, finish, replay, stored, write_at_random
+from rig.node import tool, tool_ok
 from rig.waiting import wait_until
 
 ALTER_USER = 0x12
-
-
-def write_at_random(link: wire.Wire, rng: random.Random, collection: str, count: int, keys: int = 60):
-    """Creates, updates, deletes and batches on few keys, so that most of them meet what others did."""
-    for number in range(count):
-        key = f"k{rng.randrange(keys)}"
-        roll = rng.random()
-        if roll < 0.35:
-            link.ask(wire.CREATE, {"collection": collection, "data": {"_id": key, "n": number, "text": "x" * rng.randrange(900)}})
-        elif roll < 0.65:
-            updates = {rng.choice("abcdefghijkl"): number for _ in range(rng.randrange(1, 4))}
-            link.ask(wire.UPDATE, {"collection": collection, "key": key, "updates": updates, "upsert": rng.random() < 0.3})
-        elif roll < 0.8:
-            link.ask(wire.DELETE, {"collection": collection, "key": key})
-        else:
-            operations = [random_operation(rng, number, keys) for _ in range(rng.randrange(1, 12))]
-            link.ask(wire.BATCH_WRITE, {"collection": collection, "operations": operations, "atomic": rng.random() < 0.5,
-                                        "ordered": rng.random() < 0.5})
-
-
-def random_operation(rng: random.Random, number: int, keys: int) -> dict:
-    key, kind = f"k{rng.randrange(keys)}", rng.choice(["create", "put", "update", "delete"])
-    if kind in ("create", "put"):
-        return {"op": kind, "data": {"_id": key, "batch": number}}
-    return {"op": kind, "key": key, **({"updates": {"u": number}} if kind == "update" else {})}
-
-
-def finish(link: wire.Wire, collection: str):
-    """A last write that a watcher can wait for."""
-    assert link.ask(wire.CREATE, {"collection": collection, "data": {"_id": "the end"}}).type == wire.SUCCESS
-
-
-def ended(events: list[dict]) -> bool:
-    return bool(events) and events[-1].get("documentKey") == {"_id": "the end"}
-
-
-def replay(events: list[dict]) -> Replica:
-    replica = Replica()
-    for event in events:
-        replica.apply(event)
-    return replica
 
 
 def test_a_replica_of_events_alone_equals_the_collection(node, rng):
@@ -230,7 +189,7 @@ def test_who_falls_out_of_the_log_is_cut_off_and_told_why(make_node):
         for _ in range(40):
             for _ in range(5):
                 link.ask(wire.BATCH_WRITE, {"collection": "big", "documents": [{"text": random.randbytes(1 << 20)}]})
-            lost = metric(node, 'nexadb_subscriptions_lost_total{reason="slow"}')
+            lost = node.metric('nexadb_subscriptions_lost_total{reason="slow"}')
             if lost:
                 break
         assert lost == 1
@@ -240,13 +199,6 @@ def test_who_falls_out_of_the_log_is_cut_off_and_told_why(make_node):
         again = silent.ask(wire.SUBSCRIBE_CHANGES, {"resume_after": answer.value["resume_token"]})
         assert again.code == "HISTORY_LOST"
         assert silent.ask(wire.PING, {}).type == wire.PONG, "the connection goes on"
-
-
-def metric(node, line: str) -> float:
-    for row in node.http("/metrics")[1].splitlines():
-        if row.startswith(line):
-            return float(row.rsplit(" ", 1)[1])
-    raise AssertionError(f"no sample {line}")
 
 
 def test_several_subscriptions_of_one_connection(node):
@@ -355,8 +307,7 @@ def test_a_token_of_another_store_is_not_taken_for_one_of_this(make_node):
 def test_a_user_hears_of_the_databases_that_are_his_as_long_as_they_are(make_node, tmp_path):
     node, secret, password = make_node("guarded"), tmp_path / "secret", "s3cret pass"
     secret.write_text(password + "\n")
-    made = tool("user", "add", "root", "--role", "admin", "--new-password-file", str(secret), "--data-dir", str(node.data))
-    assert made.returncode == 0, made.stderr
+    tool_ok("user", "add", "root", "--role", "admin", "--new-password-file", str(secret), "--data-dir", str(node.data))
     node.start()
     with node.wire() as root, node.wire() as reader:
         root.connect(username="root", password=password)
@@ -381,8 +332,7 @@ def test_watch_prints_what_happens_and_goes_on(make_node):
         for key in "abc":
             link.ask(wire.CREATE, {"collection": "c", "data": {"_id": key}})
     def watch(token):
-        done = tool("watch", "c", "--port", str(node.port), "--count", "1", "--resume", token)
-        assert done.returncode == 0, done.stderr
+        done = tool_ok("watch", "c", "--port", str(node.port), "--count", "1", "--resume", token)
         return json.loads(done.stdout)
     first = watch(base64.b64encode(start).decode())
     second = watch(first["resume_token"])
@@ -412,4 +362,4 @@ def test_five_hundred_subscribers_hear_the_same(make_node, report):
     finally:
         for link in links:
             link.close()
-    wait_until(lambda: metric(node, "nexadb_subscriptions ") == 0, "no subscription is left")
+    wait_until(lambda: node.metric("nexadb_subscriptions ") == 0, "no subscription is left")

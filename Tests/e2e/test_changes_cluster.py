@@ -2,34 +2,23 @@
 import random
 import threading
 import time
-
-from test_changes import ended, finish, replay, write_at_random
+from functools import partial
 
 from rig import wire
-from rig.changes import Watcher, stored
+from rig.background import Background
+from rig.changes import Watcher, ended, finish, replay, stored, write_at_random
 from rig.cluster import PATIENT
 from rig.node import tool
 from rig.waiting import holds, ticks, wait_until
 
 
-class Writers:
+class Writers(Background):
     """Threads that write at random to whoever leads, until they are told to stop."""
 
     def __init__(self, cluster, rng: random.Random, collection: str, count: int = 2):
-        self.cluster, self.collection, self.done = cluster, collection, threading.Event()
+        self.cluster, self.collection = cluster, collection
         self.rounds = 0
-        self.threads = [threading.Thread(target=self.run, args=(random.Random(rng.random()),), daemon=True) for _ in range(count)]
-
-    def __enter__(self):
-        for thread in self.threads:
-            thread.start()
-        return self
-
-    def __exit__(self, *_):
-        self.done.set()
-        for thread in self.threads:
-            thread.join(30)
-            assert not thread.is_alive(), "a writer does not end"
+        super().__init__(*(partial(self.run, random.Random(rng.random())) for _ in range(count)))
 
     def wait_progress(self):
         target = self.rounds + 20
@@ -136,8 +125,7 @@ def test_nothing_is_told_before_it_is_committed(cluster):
         three[1].freeze()
         three[2].freeze()
         try:
-            answer = link.ask(wire.CREATE, {"collection": "held", "data": {"_id": "k"}, "w": 1})
-            assert answer.type == wire.SUCCESS
+            link.ok(wire.CREATE, {"collection": "held", "data": {"_id": "k"}, "w": 1})
             holds(lambda: watcher.events == [], "no event", 0.7)
         finally:
             three[1].thaw()

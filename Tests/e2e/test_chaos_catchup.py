@@ -156,8 +156,7 @@ def test_a_follower_of_a_follower_counts_reads_its_writes_and_finds_another_way(
     with Crew(c, rng) as crew:
         crew.wait(100)
         with leader.wire() as link:
-            answer = link.ask(wire.UPDATE, {"collection": "registers", "key": "k0", "updates": {"other": 1}, "w": 3, "wtimeout_ms": 5000})
-            assert answer.type == wire.SUCCESS, "the last of a chain counts"
+            link.ok(wire.UPDATE, {"collection": "registers", "key": "k0", "updates": {"other": 1}, "w": 3, "wtimeout_ms": 5000})
         assert direct.record_bytes == direct_before, "the last gets its records from the one in the middle"
         middle.kill()
         crew.wait(50)

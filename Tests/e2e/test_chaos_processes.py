@@ -9,7 +9,7 @@ import pytest
 from rig import wire
 from rig.cluster import ids
 from rig.faults import Fault, fill_up, needs_strace, rot, written
-from rig.node import StartFailed, tool
+from rig.node import StartFailed, tool_ok
 from rig.scale import scaled
 from rig.sessions import Crew, Flood
 
@@ -71,8 +71,7 @@ def test_a_cluster_is_restarted_node_by_node_again_and_again(cluster, rng, repor
                 follower.start()
                 c.settle(leader)
             heir = rng.choice(others(c, leader))
-            answer = tool("switchover", leader.address, "--to", heir.name, timeout=40)
-            assert answer.returncode == 0, answer.stdout + answer.stderr
+            tool_ok("switchover", leader.address, "--to", heir.name, timeout=40)
             assert leader.stop() == 0
             leader.start()
             leader = heir

@@ -4,10 +4,9 @@ import re
 import shlex
 import shutil
 
-from test_repair import EAGER, Rot, fill
-
 from rig.cluster import Cluster, admin, create, ids
-from rig.node import ROOT, tool
+from rig.damage import EAGER, Rot, fill
+from rig.node import ROOT, tool, tool_ok
 
 
 def status(*nodes) -> tuple[int, dict[str, tuple[str, str]]]:
@@ -70,8 +69,7 @@ def test_status_shows_the_ailment_of_a_member(cluster):
 def test_the_leader_is_removed_through_a_follower(cluster):
     c = cluster(3)
     c.wait(lambda: status(c[0]) == HEALTHY, "a healthy cluster")
-    removed = tool("cluster", "remove", c[1].address, "--name", "n1")
-    assert removed.returncode == 0, removed.stderr
+    tool_ok("cluster", "remove", c[1].address, "--name", "n1")
     leader = c.wait_leader()
     assert leader is not c[0]
     c.wait(lambda: status(c[0]) == (0, {**HEALTHY[1], "n1": ("no", "ok")}), "a follower without a vote")
@@ -83,8 +81,7 @@ def test_the_leader_is_removed_through_a_follower(cluster):
 
 def test_verify_names_indexes(cluster):
     c = cluster(2)
-    made = tool("shell", "--port", str(c[0].port), "-e", 'db.users.insert({email: "a"})', "-e", "db.users.createIndex({email: 1})")
-    assert made.returncode == 0, made.stderr
+    tool_ok("shell", "--port", str(c[0].port), "-e", 'db.users.insert({email: "a"})', "-e", "db.users.createIndex({email: 1})")
     verified = tool("cluster", "verify", c[0].address, c[1].address)
     assert verified.returncode == 0 and "default.users index email_1" in verified.stdout and "key space" not in verified.stdout, verified
 

@@ -9,27 +9,19 @@ import urllib.parse
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from test_http import Http
 
 from rig import manual, wire
 from rig.archive import Repository
 from rig.differential.mongodb import encode as bson
-from rig.node import ROOT, Node, tool
+from rig.gateway import Http
+from rig.node import ROOT, tool, tool_ok
 from rig.transaction_link import Link
 from rig.transfer import load
 
+NODE_OPTIONS = ("--http-port", "0", "--memory", "128MiB")
+CHECKS_DATA = True
 CASELESS = {"locale": "en", "strength": 2}
 NAMES = ["bob", "Ann", "Émile", "ann", "Zoe", "emil", "BOB"]
-
-
-@pytest.fixture(scope="module")
-def node(tmp_path_factory):
-    with Node(tmp_path_factory.mktemp("collation") / "node", "--http-port", "0", "--memory", "128MiB") as one:
-        yield one
-        assert one.alive, one.output()[-3000:]
-        assert one.stop() == 0
-        checked = tool("check", str(one.data))
-        assert checked.returncode == 0, checked
 
 
 @pytest.fixture
@@ -248,8 +240,7 @@ def test_http(node, name):
 def test_the_shell(node, name):
     def rows(*statements):
         text = "\n".join(statements).replace("db.c.", f"db.{name}.").replace("CASELESS", '{locale: "en", strength: 2}')
-        ran = tool("shell", "--port", str(node.port), "--mode", "jsonl", "-e", text)
-        assert ran.returncode == 0, ran
+        ran = tool_ok("shell", "--port", str(node.port), "--mode", "jsonl", "-e", text)
         return [json.loads(line) for line in ran.stdout.splitlines()]
 
     rows(f"db.c.insertMany({json.dumps([{'_id': each, 'name': each} for each in NAMES])})", "db.c.createIndex({name: 1}, {collation: CASELESS})")

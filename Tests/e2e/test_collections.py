@@ -6,28 +6,19 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from msgpack import Timestamp
-from test_http import Http
 
 from rig import proxy, wire
 from rig.archive import Repository, moment
 from rig.changes import Watcher
 from rig.differential.mongodb import encode as bson
-from rig.node import Node, tool
+from rig.gateway import Http
 from rig.transaction_link import Link, new_op_id
 from rig.transfer import load
 from rig.waiting import wait_until
 
+NODE_OPTIONS = ("--http-port", "0", "--memory", "64MiB")
+CHECKS_DATA = True
 ADULTS = {"$jsonSchema": {"required": ["age"], "properties": {"age": {"bsonType": "int", "minimum": 18}}}}
-
-
-@pytest.fixture(scope="module")
-def node(tmp_path_factory):
-    with Node(tmp_path_factory.mktemp("collections") / "node", "--http-port", "0", "--memory", "64MiB") as one:
-        yield one
-        assert one.alive, one.output()[-3000:]
-        assert one.stop() == 0
-        checked = tool("check", str(one.data))
-        assert checked.returncode == 0, checked
 
 
 @pytest.fixture

@@ -3,8 +3,8 @@ import json
 import time
 
 import pytest
-from test_http import Http
 
+from rig.gateway import Http
 from rig.node import Node, tool
 
 

@@ -3,21 +3,14 @@ import os
 import threading
 
 import pytest
-from test_http import Http
 
 from rig import wire
-from rig.node import Node
+from rig.gateway import Http
+from rig.plain import OWN
 
-OWN = ("_id", "id", "_created_at", "_updated_at")
+NODE_OPTIONS = ("--http-port", "0", "--threads", "2", "--durability", "os")
 STORED = {"cup": {"stock": 1}, "mug": {"stock": 0}}
 IN_STOCK = {"stock": {"$gte": 1}}
-
-
-@pytest.fixture(scope="module")
-def node(tmp_path_factory):
-    with Node(tmp_path_factory.mktemp("conditions") / "node", "--http-port", "0", "--threads", "2", "--durability", "os") as one:
-        yield one
-        assert one.alive, one.output()[-3000:]
 
 
 class Shop:

@@ -6,7 +6,7 @@ import msgpack
 import pytest
 
 from rig import proxy, wire
-from rig.node import Node, tool
+from rig.node import Node, tool_ok
 from rig.plain import PlainClient
 from rig.waiting import wait_until
 
@@ -95,14 +95,7 @@ def test_entries_restore_the_types_and_the_order_of_the_fields(tmp_path, rng, is
             check(db, link, documents)
         assert [each["entries"] for each in db.call(wire.LIST_INDEXES, {"collection": "c"})["indexes"]] == [len(documents)]
         assert node.stop() == 0
-    checked = tool("check", str(tmp_path / "data"))
-    assert checked.returncode == 0, checked.stdout + checked.stderr
-
-
-@pytest.fixture
-def db(node):
-    with PlainClient(node.port) as client:
-        yield client
+    tool_ok("check", str(tmp_path / "data"))
 
 
 def test_id_is_added_unless_the_document_has_its_own(db, name):

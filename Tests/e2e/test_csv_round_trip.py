@@ -1,7 +1,5 @@
 """CSV and TSV: paths, formula escapes, inferred types, and export, import, export of random documents."""
 import base64
-import csv
-import io
 import math
 import struct
 
@@ -9,23 +7,7 @@ import msgpack
 import pytest
 
 from rig.node import tool
-from rig.plain import PlainClient
-from rig.transfer import dump, load
-
-
-def export(node, *arguments):
-    ran = tool("export", "--port", str(node.port), *map(str, arguments))
-    assert ran.returncode == 0, ran
-    return ran
-
-
-def insert(node, collection, documents):
-    with PlainClient(node.port, features=[]) as client:
-        client.batch(collection, documents=documents)
-
-
-def rows(file, delimiter=","):
-    return list(csv.reader(io.StringIO(file.read_bytes().decode(), newline=""), delimiter=delimiter))
+from rig.transfer import dump, export, insert, load, rows
 
 
 @pytest.fixture

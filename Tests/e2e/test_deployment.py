@@ -15,7 +15,7 @@ import yaml
 from rig import wire
 from rig.cluster import create
 from rig.local_cluster import HAPROXY, LocalCluster
-from rig.node import BINARY, DIRECT, ROOT, environment, tool
+from rig.node import BINARY, DIRECT, ROOT, environment, tool, tool_ok
 from rig.ports import free_ports
 from rig.waiting import wait_until
 
@@ -43,8 +43,7 @@ def test_a_local_cluster_starts_is_shown_survives_a_lost_disk_and_stops(local):
     roles = {line.split()[0]: line.split()[2] for line in shown.splitlines() if line.startswith("n")}
     assert roles == {"n1": "leader", "n2": "follower", "n3": "follower"}, shown
     # Another leader, then the first node comes back with an empty disk: it joins and founds nothing.
-    moved = tool("switchover", f"127.0.0.1:{cluster.port}", "--to", "n2")
-    assert moved.returncode == 0, moved.stdout + moved.stderr
+    tool_ok("switchover", f"127.0.0.1:{cluster.port}", "--to", "n2")
     pid = cluster.pid("n1")
     os.kill(pid, 9)
     wait_until(lambda: b"serve" not in command_of(pid), "n1 is gone")
@@ -112,8 +111,7 @@ def test_haproxy_finds_the_leader_for_writes_and_followers_for_reads(local):
 
     # With no follower left, reads go to the leader. They are removed first, or it would lose its quorum.
     for name in ("n1", "n2"):
-        removed = tool("cluster", "remove", f"127.0.0.1:{cluster.port + 20}", "--name", name)
-        assert removed.returncode == 0, removed.stderr
+        tool_ok("cluster", "remove", f"127.0.0.1:{cluster.port + 20}", "--name", name)
         os.kill(cluster.pid(name), 9)
     wait_until(lambda: cluster.role_behind(reads) == "leader", "the leader behind the port for reads")
 
@@ -161,8 +159,7 @@ def test_haproxy_sizes_its_tables_by_maxconn_and_not_by_the_descriptor_limit(tmp
 
 def accepts(arguments: list[str]) -> dict[str, str]:
     """The settings that a node would use with these arguments of `serve`."""
-    printed = tool("serve", *arguments, "--print-config")
-    assert printed.returncode == 0, printed.stderr
+    printed = tool_ok("serve", *arguments, "--print-config")
     return {name.strip(): value.strip() for name, value in (line.split("=", 1) for line in printed.stdout.splitlines())}
 
 

@@ -3,16 +3,14 @@ node starts, reads, deletes, drops and compacts."""
 import os
 
 import pytest
-from test_full_disk import takes_writes
 
 from rig import wire
 from rig.archive import Repository, backup_status, moment, wait_restorable
 from rig.changes import Watcher
 from rig.cluster import Cluster, ids
-from rig.faults import fill_up
-from rig.node import tool
+from rig.faults import fill_up, takes_writes
+from rig.node import metric, tool_ok
 from rig.plain import PlainClient, Refused
-from rig.transaction_link import metric
 from rig.waiting import wait_until
 
 PAD_BYTES = 200_000
@@ -90,8 +88,7 @@ def test_a_node_filled_with_its_own_data_restarts_deletes_and_compacts(node):
     with PlainClient(node.port) as client:
         for key in set(keys) - set(keys[::4]):
             client.delete("big", key)
-    compacted = tool("compact", "--port", str(node.port))
-    assert compacted.returncode == 0, compacted
+    tool_ok("compact", "--port", str(node.port))
     wait_recovered(node)
     assert ids(node, "big") == keys[::4]
 

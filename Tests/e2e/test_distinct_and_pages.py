@@ -3,22 +3,16 @@ import json
 
 import msgpack
 import pytest
-from test_http import Http
 
 from rig import wire
-from rig.node import Node, tool
+from rig.gateway import Http
+from rig.node import tool, tool_ok
 
+NODE_OPTIONS = ("--http-port", "0", "--memory", "64MiB", "--durability", "os")
 CITIES = [
     {"_id": "a", "city": "Rome", "age": 30}, {"_id": "b", "city": "Oslo", "age": 25}, {"_id": "c", "city": ["Rome", "Bern"], "age": 25},
     {"_id": "d", "age": 41}, {"_id": "e", "city": None, "age": 30.0}, {"_id": "f", "city": "Oslo", "age": 19},
 ]
-
-
-@pytest.fixture(scope="module")
-def node(tmp_path_factory):
-    with Node(tmp_path_factory.mktemp("distinct") / "node", "--http-port", "0", "--memory", "64MiB", "--durability", "os") as one:
-        yield one
-        assert one.alive, one.output()[-3000:]
 
 
 def fill(link, name, documents=CITIES):
@@ -159,8 +153,7 @@ def test_distinct_over_http_and_in_the_shell(node, name):
 def test_the_shell_shows_a_page_with_its_token(node, name):
     with node.wire() as link:
         fill(link, name)
-    ran = tool("shell", "--port", str(node.port), "-e", f'QUERY {{collection: "{name}", page: true, limit: 2}}')
-    assert ran.returncode == 0, ran.stderr
+    ran = tool_ok("shell", "--port", str(node.port), "-e", f'QUERY {{collection: "{name}", page: true, limit: 2}}')
     page = json.loads(ran.stdout)
     assert [each["_id"] for each in page["documents"]] == ["a", "b"] and page["next"]
 

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from rig.node import ROOT, tool
+from rig.node import ROOT, tool_ok
 
 PAGES = sorted([ROOT / "README.md", *(ROOT / "docs").rglob("*.md")])
 # What the pages call besides nexadb takes flags of its own.
@@ -14,8 +14,7 @@ OTHERS = re.compile(r"\b(openssl|curl|docker|podman|redis|systemctl|useradd|kube
 
 
 def printed(*arguments: str) -> dict[str, str]:
-    shown = tool("serve", "--print-config", *arguments)
-    assert shown.returncode == 0, shown.stderr
+    shown = tool_ok("serve", "--print-config", *arguments)
     return {name.strip(): value.strip() for name, value in (line.split("=", 1) for line in shown.stdout.splitlines())}
 
 
@@ -39,8 +38,7 @@ def test_every_setting_is_documented_with_its_default_and_no_other(tmp_path):
 
 @cache
 def help_of(*command: str) -> str:
-    shown = tool(*command, "--help")
-    assert shown.returncode == 0, shown.stderr
+    shown = tool_ok(*command, "--help")
     return shown.stdout
 
 

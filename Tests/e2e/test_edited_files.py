@@ -4,12 +4,11 @@ import pytest
 
 from rig import wire
 from rig.certificates import Authority
-from rig.node import tool
+from rig.node import tool, tool_ok
 
 
 def printed(*arguments: str, env: dict | None = None) -> dict[str, str]:
-    shown = tool("serve", "--print-config", *arguments, env=env)
-    assert shown.returncode == 0, shown.stderr
+    shown = tool_ok("serve", "--print-config", *arguments, env=env)
     return {name.strip(): value.strip() for name, value in (line.split("=", 1) for line in shown.stdout.splitlines())}
 
 
@@ -103,13 +102,11 @@ def test_variables_keep_what_docker_leaves_around_a_value():
     ids=["Unix", "Windows", "Notepad", "UTF-16", "no end"])
 def test_a_password_file_holds_the_password_that_is_typed(make_node, tmp_path, content):
     (tmp_path / "password").write_bytes(content)
-    made = tool("user", "add", "ann", "--role", "admin", "--data-dir", str(tmp_path / "node"), "--new-password-file", str(tmp_path / "password"))
-    assert made.returncode == 0, made.stderr
+    tool_ok("user", "add", "ann", "--role", "admin", "--data-dir", str(tmp_path / "node"), "--new-password-file", str(tmp_path / "password"))
     node = make_node().start()
     with node.wire() as c:
         assert c.ask(wire.CONNECT, {"username": "ann", "password": "s3cret word"}).type != wire.ERROR
-    asked = tool("ping", "--port", str(node.port), "--user", "ann", "--password-file", str(tmp_path / "password"), "--count", "1")
-    assert asked.returncode == 0, asked.stderr
+    tool_ok("ping", "--port", str(node.port), "--user", "ann", "--password-file", str(tmp_path / "password"), "--count", "1")
 
 
 def test_a_node_reads_its_password_file_alike_or_says_why_not(make_node, tmp_path):

@@ -5,10 +5,10 @@ import subprocess
 import threading
 
 import pytest
-from test_securing import blocks
 
 from rig import wire
 from rig.certificates import Authority
+from rig.manual import security_blocks
 from rig.ports import free_ports
 from rig.thirdparty import ETCD, PASSWORD, Etcd
 from rig.waiting import wait_until
@@ -40,7 +40,7 @@ def coordination(node) -> str:
 @pytest.mark.skipif(not ETCD, reason="no etcd: `Tests/scripts/setup.sh e2e` installs etcd-server")
 def test_etcd_with_users_takes_the_documented_certificate_and_explains_a_common_name(make_node, tmp_path):
     authority = Authority(tmp_path)
-    recipe, = [block for block in blocks("TLS") if "openssl req" in block]
+    recipe, = [block for block in security_blocks("TLS") if "openssl req" in block]
     # The recipe makes an authority in the same files.
     subprocess.run(["bash", "-ec", recipe], cwd=tmp_path, check=True, capture_output=True, timeout=30)
     (tmp_path / "password").write_text(PASSWORD + "\n")

@@ -9,22 +9,17 @@ import struct
 import time
 
 import pytest
-from test_host_environment import without_system_call
 
 from rig import wire
 from rig.certificates import Authority
+from rig.faults import without_system_call
 from rig.gray import STALL_SECONDS, gray_box
 from rig.node import metric, take_stalls
 from rig.pagecache import needs_compiler
+from rig.plain import ask
 from rig.waiting import wait_until
 
 COSTLY_PATTERN = "a[ab]{900}c"
-
-
-def ask(link, kind, **fields):
-    response = link.ask(kind, {"collection": "c", **fields})
-    assert response.type == wire.SUCCESS, response
-    return response.value
 
 
 def reset(link):

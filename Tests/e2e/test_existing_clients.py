@@ -1,10 +1,13 @@
 """Nothing forgotten: every method of the existing clients has a test in one of the files that this one reads."""
+import importlib
+
 import pytest
-import test_clients_catalog  # noqa: F401
-import test_clients_documents  # noqa: F401
-import test_clients_queries  # noqa: F401
 
 from rig.existing_clients import COVERED, One, Three
+
+# Their `@covers` marks fill COVERED.
+for subject in ("catalog", "documents", "queries"):
+    importlib.import_module(f"test_clients_{subject}")
 
 
 @pytest.mark.parametrize("client", [Three, One])

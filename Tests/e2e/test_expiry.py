@@ -157,8 +157,7 @@ def test_unique_values_of_what_is_over_are_free(node, name):
         changed = link.ask(wire.UPDATE_BY_FILTER, {"collection": name, "filters": {"mail": "c"}, "updates": {"$set": {"mail": "d"}}})
         assert changed.value["modified"] == 1
         end("e")
-        made = link.ask(wire.UPDATE_BY_FILTER, {"collection": name, "filters": {"mail": "e"}, "updates": {"$set": {"n": 1}}, "upsert": True})
-        assert made.type == wire.SUCCESS, made.value
+        link.ok(wire.UPDATE_BY_FILTER, {"collection": name, "filters": {"mail": "e"}, "updates": {"$set": {"n": 1}}, "upsert": True})
         refused = create(link, name, "3", mail="d")
         assert refused.type == wire.DUPLICATE and refused.value["id"] == "1", refused.value
         assert sorted(document["mail"] for document in link.ask(wire.QUERY, {"collection": name}).value) == ["b", "d", "e"]

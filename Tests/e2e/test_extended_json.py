@@ -6,14 +6,14 @@ from urllib.parse import quote
 
 import pytest
 from msgpack import Timestamp
-from test_http import Http
-from test_types import own
 
 from rig import wire
-from rig.node import Node, tool
-from rig.plain import PlainClient, Refused
+from rig.gateway import Http
+from rig.node import tool_ok
+from rig.plain import Refused, own
 from rig.typed import decimal, object_id, regex, uuid
 
+NODE_OPTIONS = ("--http-port", "0", "--durability", "os")
 #: Ascending values of each type, as (Extended JSON, typed value, conversion). The doubles of 0.1 and
 #: 19.90 are above and below their decimals.
 KINDS = {
@@ -26,22 +26,8 @@ RANGES = {"$gt": operator.gt, "$gte": operator.ge, "$lt": operator.lt, "$lte": o
 WARNING = "X-Nexa-Warning"
 
 
-@pytest.fixture(scope="module")
-def node(tmp_path_factory):
-    with Node(tmp_path_factory.mktemp("extended") / "node", "--http-port", "0", "--durability", "os") as one:
-        yield one
-
-
-@pytest.fixture
-def db(node):
-    with PlainClient(node.port) as client:
-        yield client
-
-
 def run(node, command, *arguments):
-    result = tool(command, "--port", str(node.port), *map(str, arguments))
-    assert result.returncode == 0, result.stderr
-    return result
+    return tool_ok(command, "--port", str(node.port), *map(str, arguments))
 
 
 def shell(node, *statements):

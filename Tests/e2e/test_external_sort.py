@@ -7,11 +7,11 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from rig import wire
-from rig.node import Node, tool
+from rig.node import metric, tool_ok
 from rig.waiting import wait_until
 
 # With this `memory`, a sort spills at 40 MiB.
-FLAGS = ("--memory", "256MiB", "--durability", "os", "--request-timeout", "600s")
+NODE_OPTIONS = ("--memory", "256MiB", "--durability", "os", "--request-timeout", "600s")
 COUNT, PAD = 6_000, "p" * 8_000
 MISSING = object()
 
@@ -37,23 +37,8 @@ ASCENDING = [each["_id"] for each in sorted(BY_ID, key=rank)]
 MIXED = [each["_id"] for each in sorted(sorted(BY_ID, key=lambda each: rank(each, True), reverse=True), key=lambda each: each["g"])]
 
 
-def ask(link, kind, **fields):
-    answer = link.ask(kind, fields)
-    assert answer.type == wire.SUCCESS, answer
-    return answer.value
-
-
-def fill(link, name, documents, batch=500):
-    for start in range(0, len(documents), batch):
-        ask(link, wire.BATCH_WRITE, collection=name, documents=documents[start:start + batch])
-
-
 def ids(documents):
     return [each["_id"] for each in documents]
-
-
-def metric(node, name):
-    return next(int(float(line.split()[1])) for line in node.http("/metrics")[1].splitlines() if line.startswith(f"nexadb_{name} "))
 
 
 def temporary_files(node):
@@ -67,16 +52,14 @@ def temporary_files(node):
 
 
 def wait_until_released(node):
-    wait_until(lambda: not metric(node, "temporary_bytes") and not temporary_files(node), lambda: f"the removal of {temporary_files(node)}")
+    wait_until(lambda: not metric(node, "nexadb_temporary_bytes") and not temporary_files(node), lambda: f"the removal of {temporary_files(node)}")
 
 
 @pytest.fixture(scope="module")
-def node(tmp_path_factory):
-    with Node(tmp_path_factory.mktemp("sort") / "node", *FLAGS) as one:
-        with one.wire(timeout=120) as link:
-            fill(link, "big", DOCUMENTS)
-        yield one
-        assert one.alive, one.output()[-3000:]
+def node(node):
+    with node.wire(timeout=120) as link:
+        link.insert("big", DOCUMENTS, batch=500)
+    return node
 
 
 @pytest.fixture
@@ -88,9 +71,9 @@ def link(node):
 
 @pytest.fixture
 def spills(node):
-    before = metric(node, "spilled_bytes_total")
+    before = metric(node, "nexadb_spilled_bytes_total")
     yield
-    assert metric(node, "spilled_bytes_total") - before > 30 << 20
+    assert metric(node, "nexadb_spilled_bytes_total") - before > 30 << 20
 
 
 @pytest.mark.parametrize("query, expected", [
@@ -99,49 +82,48 @@ def spills(node):
     ({"sort": "v", "skip": 5_500, "limit": 20}, ASCENDING[5_500:5_520]),
 ], ids=["all", "skip", "top-k with skip"])
 def test_a_query_spills(link, spills, query, expected):
-    assert ids(ask(link, wire.QUERY, collection="big", projection=["g"], **query)) == expected
+    assert ids(link.ok(wire.QUERY, collection="big", projection=["g"], **query)) == expected
 
 
 def test_a_small_limit_does_not_spill(node, link):
-    before = metric(node, "spilled_bytes_total")
+    before = metric(node, "nexadb_spilled_bytes_total")
     for limit in (1, 70, 600):
-        assert ids(ask(link, wire.QUERY, collection="big", projection=["g"], sort="v", limit=limit)) == ASCENDING[:limit]
-    assert metric(node, "spilled_bytes_total") == before
+        assert ids(link.ok(wire.QUERY, collection="big", projection=["g"], sort="v", limit=limit)) == ASCENDING[:limit]
+    assert metric(node, "nexadb_spilled_bytes_total") == before
 
 
 def test_pages_of_a_spilled_sort(link, spills):
     query = {"collection": "big", "projection": ["g"], "sort": {"g": 1, "v": -1}}
-    first = ask(link, wire.QUERY, **query, page=True, limit=5_600)
-    last = ask(link, wire.QUERY, **query, page=first["next"], limit=COUNT - 5_600)
+    first = link.ok(wire.QUERY, **query, page=True, limit=5_600)
+    last = link.ok(wire.QUERY, **query, page=first["next"], limit=COUNT - 5_600)
     assert (ids(first["documents"] + last["documents"]), last["next"]) == (MIXED, None)
 
 
 def test_a_spilled_sort_by_revision(link, spills):
-    found = ask(link, wire.QUERY, collection="big", projection=["g"], sort="-_rev", rev=True)
+    found = link.ok(wire.QUERY, collection="big", projection=["g"], sort="-_rev", rev=True)
     assert [(-each["_rev"], each["_id"]) for each in found] == sorted((-each["_rev"], each["_id"]) for each in found)
     assert len({each["_rev"] for each in found}) == COUNT // 500 and len(found) == COUNT
 
 
 def test_explain_toon_and_the_sort_stage(link, spills):
     query = {"collection": "big", "projection": ["g"], "sort": "v"}
-    assert ask(link, wire.EXPLAIN, **query)["documents_returned"] == COUNT
-    lines = ask(link, wire.QUERY_TOON, **query)["data"].splitlines()
+    assert link.ok(wire.EXPLAIN, **query)["documents_returned"] == COUNT
+    lines = link.ok(wire.QUERY_TOON, **query)["data"].splitlines()
     assert lines[1] == f"documents[{COUNT}]{{_id,g}}:" and [line.strip().split(",")[0].strip('"') for line in lines[2:-1]] == ASCENDING
-    rows = ask(link, wire.AGGREGATE, collection="big", pipeline=[{"$sort": {"v": 1}}, {"$project": {"n": {"$strLenCP": "$pad"}}}])
+    rows = link.ok(wire.AGGREGATE, collection="big", pipeline=[{"$sort": {"v": 1}}, {"$project": {"n": {"$strLenCP": "$pad"}}}])
     assert rows == [{"_id": each, "n": len(PAD)} for each in ASCENDING]
 
 
 def test_export_sorts_any_size(node, spills, tmp_path):
     file = tmp_path / "sorted.jsonl"
-    done = tool("export", "big", str(file), "--sort", "v", "--fields", "g", "--port", str(node.port), timeout=300)
-    assert done.returncode == 0, done.stderr
+    tool_ok("export", "big", str(file), "--sort", "v", "--fields", "g", "--port", str(node.port), timeout=300)
     assert ids(json.loads(line) for line in file.read_text().splitlines()) == ASCENDING
 
 
 def test_many_sorts_spill_at_once(node, link, spills):
     def run(_):
         with node.wire(timeout=600) as own:
-            return ids(ask(own, wire.QUERY, collection="big", projection=["g"], sort="v", filters={"g": {"$lt": 2}}))
+            return ids(own.ok(wire.QUERY, collection="big", projection=["g"], sort="v", filters={"g": {"$lt": 2}}))
 
     wanted = {each["_id"] for each in DOCUMENTS if each["g"] < 2}
     with ThreadPoolExecutor(24) as pool:
@@ -150,27 +132,27 @@ def test_many_sorts_spill_at_once(node, link, spills):
 
 def test_large_documents_are_merged_in_several_passes(node, link, name):
     values = [4, 8, 0, 6, 2, 7, 1, 5, 3]
-    fill(link, name, [{"v": value, "pad": "p" * (15 << 20)} for value in values], batch=1)
-    before = metric(node, "spilled_bytes_total")
-    assert [each["v"] for each in ask(link, wire.QUERY, collection=name, projection=["v"], sort="v")] == sorted(values)
-    assert metric(node, "spilled_bytes_total") - before > (len(values) + 1) * (15 << 20)
+    link.insert(name, [{"v": value, "pad": "p" * (15 << 20)} for value in values], batch=1)
+    before = metric(node, "nexadb_spilled_bytes_total")
+    assert [each["v"] for each in link.ok(wire.QUERY, collection=name, projection=["v"], sort="v")] == sorted(values)
+    assert metric(node, "nexadb_spilled_bytes_total") - before > (len(values) + 1) * (15 << 20)
 
 
 def test_the_limit_of_temporary_space(make_node):
-    node = make_node("small", *FLAGS, "--max-temp-space", "8MiB").start()
+    node = make_node("small", *NODE_OPTIONS, "--max-temp-space", "8MiB").start()
     with node.wire(timeout=120) as link:
-        fill(link, "big", DOCUMENTS)
+        link.insert("big", DOCUMENTS, batch=500)
         answer = link.ask(wire.QUERY, {"collection": "big", "projection": ["g"], "sort": "v"})
         assert (answer.code, answer.value["setting"]) == ("RESULT_TOO_LARGE", "max-temp-space"), answer
         wait_until_released(node)
-        assert ids(ask(link, wire.QUERY, collection="big", projection=["g"], sort="v", limit=5)) == ASCENDING[:5]
+        assert ids(link.ok(wire.QUERY, collection="big", projection=["g"], sort="v", limit=5)) == ASCENDING[:5]
 
 
 @pytest.mark.parametrize("last, header", [({"a": 0, "b": "é"}, "documents[3000]{_id,a,b}:"), ({"a": [0], "b": "é"}, "documents[3000]:")])
 def test_toon_is_a_table_only_if_the_last_document_fits_too(link, name, last, header):
     documents = [{"_id": f"k{n:04}", "a": n, "b": "é"} for n in range(2_999)] + [{"_id": "last", **last}]
-    fill(link, name, documents)
-    answer = ask(link, wire.QUERY_TOON, collection=name, projection=["a", "b"])
+    link.insert(name, documents, batch=500)
+    answer = link.ok(wire.QUERY_TOON, collection=name, projection=["a", "b"])
     if "{" in header:
         lines = [f"  {each['_id']},{each['a']},é" for each in documents]
     else:
@@ -181,21 +163,21 @@ def test_toon_is_a_table_only_if_the_last_document_fits_too(link, name, last, he
 
 def test_distinct_values_over_many_merges(link, name, rng):
     documents = [{"v": [rng.randrange(40_000) for _ in range(1_000)]} for _ in range(60)]
-    fill(link, name, documents)
+    link.insert(name, documents, batch=500)
     expected = sorted({value for each in documents for value in each["v"]})
-    assert ask(link, wire.DISTINCT, collection=name, field="v")["values"] == expected
-    assert ask(link, wire.DISTINCT, collection=name, field="v", limit=3_000)["values"] == expected[:3_000]
+    assert link.ok(wire.DISTINCT, collection=name, field="v")["values"] == expected
+    assert link.ok(wire.DISTINCT, collection=name, field="v", limit=3_000)["values"] == expected[:3_000]
 
 
 def test_documents_with_many_index_entries_are_returned_once(link, name):
     """Computing a document's entries once for each of them would take minutes."""
-    ask(link, wire.CREATE_INDEX, collection=name, keys="v", name="by_v")
-    fill(link, name, [{"_id": "a", "v": list(range(5, 40_000))}, {"_id": "b", "v": list(range(0, 40_000, 2))}, {"_id": "c", "v": [7, 9]}])
-    found = ask(link, wire.QUERY, collection=name, filters={"v": {"$gte": 3}}, hint="by_v", projection=["_id"], timeout_ms=120_000)
+    link.ok(wire.CREATE_INDEX, collection=name, keys="v", name="by_v")
+    link.insert(name, [{"_id": "a", "v": list(range(5, 40_000))}, {"_id": "b", "v": list(range(0, 40_000, 2))}, {"_id": "c", "v": [7, 9]}], batch=500)
+    found = link.ok(wire.QUERY, collection=name, filters={"v": {"$gte": 3}}, hint="by_v", projection=["_id"], timeout_ms=120_000)
     assert ids(found) == ["b", "a", "c"]
 
 
 def test_the_deadline_ends_one_condition_on_a_very_large_array(link, name):
     """It is the only condition and the only document, and takes seconds."""
-    fill(link, name, [{"v": [1] * (15 << 20)}])
+    link.insert(name, [{"v": [1] * (15 << 20)}], batch=500)
     assert link.ask(wire.COUNT, {"collection": name, "filters": {"v": {"$in": list(range(2, 20_000))}}, "timeout_ms": 200}).code == "TIMEOUT"

@@ -1,39 +1,15 @@
 """A disk that is full, and has room again: the node refuses by name, reads on, and takes writes again without anybody's help."""
 import errno
-import random
 import shutil
 import time
 
-from rig import wire
-from rig.faults import fill_up
+from rig.faults import fill_up, takes_writes, write_until_refused
 from rig.pagecache import PageCache, build, needs_compiler
-from rig.plain import PlainClient, Refused
+from rig.plain import PlainClient
 from rig.waiting import holds, wait_until
 
 MIB = 1 << 20
-# Nothing that the log could make smaller.
-PAD = random.Random(1).randbytes(60_000)
 REFUSED = ("STORAGE_FAILED", "READ_ONLY")
-
-
-def write_until_refused(node, written: list[str]) -> Refused:
-    """Creates documents of 60 kB; gives the refusal."""
-    deadline = time.monotonic() + 60
-    with PlainClient(node.port) as c:
-        while time.monotonic() < deadline:
-            try:
-                written.append(c.create("c", {"_id": f"k{len(written)}", "pad": PAD})["_id"])
-            except Refused as refusal:
-                return refusal
-    raise AssertionError("the disk is full, and nobody says so")
-
-
-def takes_writes(node, key: str) -> bool:
-    try:
-        with PlainClient(node.port) as c:
-            return c.create("c", {"_id": key})["_id"] == key
-    except (Refused, wire.Closed, OSError):
-        return False
 
 
 def check(node, written: list[str]):

@@ -5,30 +5,24 @@ import re
 from urllib.parse import quote
 
 import pytest
-from test_backup import made, restored
-from test_http import Http
 
 from rig import manual, proxy, sphere, wire
+from rig.backups import made, restored
 from rig.differential.mongodb import encode
-from rig.node import ROOT, Node, tool
+from rig.gateway import Http
+from rig.node import ROOT, tool_ok
 from rig.plain import PlainClient, Refused
 from rig.sphere import EARTH_RADIUS, point
 from rig.terminal import Terminal
 from rig.transactions import Conflict, Session
 from rig.transfer import load
 
+NODE_OPTIONS = ("--http-port", "0")
 ROME, GEO = [12.5, 41.9], {"loc": "2dsphere"}
 LINE = {"type": "LineString", "coordinates": [[1, 1], [2, 2]]}
 SQUARE = [[0, 0], [9, 0], [9, 9], [0, 9], [0, 0]]
 # From east to west, so that the order of keys is not that of the distance from the origin.
 ROW = [{"_id": key, "loc": point([4 - number, 0])} for number, key in enumerate("abcd")]
-
-
-@pytest.fixture(scope="module")
-def node(tmp_path_factory):
-    with Node(tmp_path_factory.mktemp("geo") / "node", "--http-port", "0") as one:
-        yield one
-        assert one.alive, one.output()[-3000:]
 
 
 @pytest.fixture
@@ -274,8 +268,7 @@ def test_the_shell_and_export_keep_the_order(node, db, name, tmp_path):
     finally:
         shell.child.close(force=True)
     assert re.findall(r'"_id": "(k\d\d)"', shown) == expected
-    ran = tool("export", name, str(tmp_path / "near.ndjson"), "--port", str(node.port), "--filter", json.dumps(near([0, 0])), "--limit", "3")
-    assert ran.returncode == 0, ran.stderr
+    tool_ok("export", name, str(tmp_path / "near.ndjson"), "--port", str(node.port), "--filter", json.dumps(near([0, 0])), "--limit", "3")
     assert [json.loads(line)["_id"] for line in (tmp_path / "near.ndjson").read_text().splitlines()] == expected[:3]
 
 
@@ -305,8 +298,7 @@ def test_the_index_survives_a_crash_a_backup_and_replication(cluster, make_node,
         with Session(each, collection="c") as db:
             assert found(db, near([0, 0]), hint="loc_2dsphere") == list("dcba")
     assert copy.stop() == 0
-    checked = tool("check", str(copy.data))
-    assert checked.returncode == 0, checked.stdout + checked.stderr
+    tool_ok("check", str(copy.data))
 
 
 def test_a_cluster_refuses_the_index_until_all_members_know_it(proxied, monkeypatch):

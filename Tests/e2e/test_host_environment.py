@@ -2,28 +2,12 @@
 import os
 import shutil
 import subprocess
-import sys
 from pathlib import Path
 
 import pytest
 
 from rig import wire
-
-
-def without_system_call(name: str) -> list[str]:
-    """Runs its arguments under a seccomp filter that fails one system call with EPERM, as profiles
-    do for calls that are newer than they are."""
-    return [sys.executable, "-c", f"""
-import ctypes, errno, os, sys
-ALLOW, ERRNO = 0x7FFF0000, 0x00050000
-seccomp = ctypes.CDLL("libseccomp.so.2")
-seccomp.seccomp_init.restype = ctypes.c_void_p
-context = ctypes.c_void_p(seccomp.seccomp_init(ALLOW))
-call = seccomp.seccomp_syscall_resolve_name(b"{name}")
-assert seccomp.seccomp_rule_add_array(context, ERRNO | errno.EPERM, call, 0, None) == 0
-assert seccomp.seccomp_load(context) == 0
-os.execv(sys.argv[1], sys.argv[1:])
-"""]
+from rig.faults import without_system_call
 
 
 def test_a_node_serves_where_seccomp_denies_epoll_pwait2(make_node):

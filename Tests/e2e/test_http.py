@@ -11,53 +11,11 @@ import time
 
 import pytest
 
-from rig.node import ROOT, Node, environment
+from rig.gateway import Http, raw
+from rig.node import ROOT, environment
 from rig.waiting import holds, wait_until
 
-JSON = {"Content-Type": "application/json"}
-
-
-class Http:
-    """One kept connection."""
-
-    def __init__(self, node, **headers):
-        self.port, self.headers = node.http_port, headers
-        self.connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=20)
-
-    def __call__(self, method, path, body=None, **headers):
-        if body is not None and not isinstance(body, (str, bytes)):
-            body = json.dumps(body)
-        named = {name.replace("_", "-"): value for name, value in {**self.headers, **headers}.items()}
-        if body is not None and "Content-Type" not in named:
-            named.update(JSON)
-        self.connection.request(method, path, body, named)
-        self.last = self.connection.getresponse()
-        data = self.last.read()
-        if "json" in (self.last.headers["Content-Type"] or "") and "ndjson" not in self.last.headers["Content-Type"] and data:
-            return self.last.status, json.loads(data)
-        return self.last.status, data
-
-
-@pytest.fixture(scope="module")
-def node(tmp_path_factory):
-    with Node(tmp_path_factory.mktemp("http") / "node", "--http-port", "0", "--memory", "64MiB") as one:
-        yield one
-        assert one.alive, one.output()[-3000:]
-        assert one.stop() == 0
-
-
-@pytest.fixture
-def api(node):
-    return Http(node)
-
-
-def raw(node, data: bytes, until_close=True) -> bytes:
-    with socket.create_connection(("127.0.0.1", node.http_port), timeout=10) as s:
-        s.sendall(data)
-        answer = b""
-        while chunk := s.recv(65536):
-            answer += chunk
-        return answer
+NODE_OPTIONS = ("--http-port", "0", "--memory", "64MiB")
 
 
 def test_document_lives_and_dies(api, name):

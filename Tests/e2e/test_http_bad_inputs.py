@@ -8,23 +8,15 @@ import time
 
 import pytest
 
-from rig.node import Node
 from rig.wire import CONNECT, request
 
 GROWTH_LIMIT = 64 << 20
 #: The node's limits of time in this file.
 LIMITS = ("--frame-timeout", "700ms", "--http-idle-timeout", "1s")
+NODE_OPTIONS = ("--http-port", "0", "--memory", "64MiB", *LIMITS)
 GET = b"GET /status HTTP/1.1\r\nHost: localhost\r\n"
 POST = b"POST /collections/bad HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\n"
 CLOSED = "closed"
-
-
-@pytest.fixture(scope="module")
-def node(tmp_path_factory):
-    with Node(tmp_path_factory.mktemp("bad") / "node", "--http-port", "0", "--memory", "64MiB", *LIMITS) as one:
-        yield one
-        assert one.alive, one.output()[-3000:]
-        assert one.stop() == 0
 
 
 def exchange(node, *pieces: bytes, pause=0.0, ends=True, within=6.0) -> str:

@@ -1,18 +1,11 @@
 """POST /batch: guarded writes to several collections."""
 import pytest
-from test_http import Http
 
-from rig.node import Node
+from rig.gateway import Http
 
+NODE_OPTIONS = ("--http-port", "0", "--memory", "64MiB")
 TAKE = {"op": "update", "collection": "stock", "key": "tea", "filters": {"left": {"$gte": 2}}, "updates": {"$inc": {"left": -2}}}
 ORDER = {"op": "create", "collection": "orders", "data": {"item": "tea"}}
-
-
-@pytest.fixture(scope="module")
-def node(tmp_path_factory):
-    with Node(tmp_path_factory.mktemp("batch") / "node", "--http-port", "0", "--memory", "64MiB") as one:
-        yield one
-        assert one.stop() == 0
 
 
 @pytest.fixture

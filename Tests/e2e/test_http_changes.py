@@ -1,15 +1,15 @@
 """Change streams over HTTP. The events themselves are those of the protocol, and tested with it."""
 import contextlib
 import json
-import re
 import socket
 
 import pytest
-from test_http import Http
 
-from rig.node import Node
+from rig.gateway import Http
+from rig.node import metric
 from rig.waiting import wait_until
 
+NODE_OPTIONS = ("--http-port", "0", "--memory", "256MiB", "--durability", "os")
 
 class Stream:
     def __init__(self, node, query, **headers):
@@ -38,26 +38,10 @@ class Stream:
         self.connection.close()
 
 
-@pytest.fixture(scope="module")
-def node(tmp_path_factory):
-    with Node(tmp_path_factory.mktemp("changes") / "node", "--http-port", "0", "--memory", "256MiB", "--durability", "os") as one:
-        yield one
-        assert one.stop() == 0
-
-
-@pytest.fixture
-def api(node):
-    return Http(node)
-
-
 @pytest.fixture
 def follow(node):
     with contextlib.ExitStack() as streams:
         yield lambda query: streams.enter_context(contextlib.closing(Stream(node, query)))
-
-
-def metric(node, name):
-    return int(re.search(rf"(?m)^{name} (\d+)", node.http("/metrics")[1])[1])
 
 
 def test_each_write_is_a_line(api, follow, name):

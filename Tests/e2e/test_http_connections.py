@@ -9,40 +9,15 @@ import threading
 import time
 
 import pytest
-from test_http import Http
 
 from rig import wire
 from rig.certificates import Authority
 from rig.cluster import Cluster
-from rig.node import Node
+from rig.gateway import STATUS, Http, opened, until_end
 from rig.waiting import ticks, wait_until
 
-STATUS = b"GET /status HTTP/1.1\r\nHost: localhost\r\n"
-
-
-@pytest.fixture(scope="module")
-def node(tmp_path_factory):
-    with Node(tmp_path_factory.mktemp("connections") / "node", "--http-port", "0", "--memory", "64MiB", "--durability", "os",
-              "--http-idle-timeout", "20s", "--frame-timeout", "2s", "--write-timeout", "2s") as one:
-        yield one
-        assert one.alive, one.output()[-3000:]
-        assert one.stop() == 0
-
-
-@pytest.fixture
-def api(node):
-    return Http(node)
-
-
-def opened(node, timeout=10):
-    return socket.create_connection(("127.0.0.1", node.http_port), timeout=timeout)
-
-
-def until_end(peer) -> bytes:
-    data = b""
-    while more := peer.recv(1 << 16):
-        data += more
-    return data
+NODE_OPTIONS = ("--http-port", "0", "--memory", "64MiB", "--durability", "os",
+                "--http-idle-timeout", "20s", "--frame-timeout", "2s", "--write-timeout", "2s")
 
 
 @pytest.mark.parametrize("head", [

@@ -4,12 +4,12 @@ import re
 from urllib.parse import urljoin
 
 import pytest
-from test_http import Http
-from test_http_users import basic
 
 from rig.certificates import Authority
-from rig.node import ROOT, Node
+from rig.gateway import Http, basic
+from rig.node import ROOT
 
+NODE_OPTIONS = ("--http-port", "0", "--memory", "64MiB", "--durability", "os")
 ASSETS = ROOT / "Sources/Server/NexaConsole/Assets"
 TYPES = {".html": "text/html; charset=utf-8", ".js": "text/javascript; charset=utf-8", ".css": "text/css; charset=utf-8",
          ".svg": "image/svg+xml"}
@@ -20,14 +20,13 @@ ROOT_LOGIN = basic("root", "root-secret")
 
 
 @pytest.fixture(scope="module")
-def node(tmp_path_factory):
+def node(node):
     """Requires a login."""
-    with Node(tmp_path_factory.mktemp("console") / "node", "--http-port", "0", "--memory", "64MiB", "--durability", "os") as one:
-        api = Http(one)
-        assert api("GET", "/auth/session") == (
-            200, {"status": "success", "username": None, "role": "admin", "databases": {}, "authentication": False})
-        assert api("POST", "/users", {"username": "root", "password": "root-secret", "role": "admin"})[0] == 201
-        yield one
+    api = Http(node)
+    assert api("GET", "/auth/session") == (
+        200, {"status": "success", "username": None, "role": "admin", "databases": {}, "authentication": False})
+    assert api("POST", "/users", {"username": "root", "password": "root-secret", "role": "admin"})[0] == 201
+    return node
 
 
 def test_every_file_is_served_without_a_login(node):

@@ -7,8 +7,8 @@ import socket
 import time
 
 import pytest
-from test_http import Http
-from test_http_connections import STATUS, opened, until_end
+
+from rig.gateway import STATUS, Http, opened, until_end
 
 TEXT = "x" * (12 << 20)
 

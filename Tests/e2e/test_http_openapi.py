@@ -10,24 +10,23 @@ from pathlib import Path
 
 import pytest
 from openapi_spec_validator import OpenAPIV31SpecValidator, validate
-from test_http import Http
 
 from conftest import SEED
-from rig.node import ROOT, Node, environment
+from rig.gateway import Http
+from rig.node import ROOT, environment
 
+NODE_OPTIONS = ("--http-port", "0", "--memory", "64MiB", "--durability", "os", "--auth", "auto")
 #: What the parts of the document make together.
 SOURCE = subprocess.run([sys.executable, ROOT / "Tests/scripts/generate.py", "--openapi"], capture_output=True, text=True, check=True).stdout
 EXAMPLES = os.environ.get("NEXA_SCHEMATHESIS_EXAMPLES", "8")
 
 
 @pytest.fixture(scope="module")
-def node(tmp_path_factory):
+def node(node):
     """A node with an administrator, so that users made at random lock nobody out; `key` is the administrator's."""
-    with Node(tmp_path_factory.mktemp("openapi") / "node", "--http-port", "0", "--memory", "64MiB", "--durability", "os", "--auth", "auto") as one:
-        root = {"username": "keeper-of-this-test", "password": "a long password", "role": "admin"}
-        one.key = Http(one)("POST", "/users", root)[1]["api_key"]
-        yield one
-        assert one.alive, one.output()[-3000:]
+    root = {"username": "keeper-of-this-test", "password": "a long password", "role": "admin"}
+    node.key = Http(node)("POST", "/users", root)[1]["api_key"]
+    return node
 
 
 def test_the_document_is_valid_and_the_one_that_the_node_serves(node):

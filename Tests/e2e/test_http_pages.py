@@ -3,17 +3,11 @@ import random
 import threading
 
 import pytest
-from test_http import Http
 
 from rig import wire
-from rig.node import Node
+from rig.gateway import Http
 
-
-@pytest.fixture(scope="module")
-def node(tmp_path_factory):
-    with Node(tmp_path_factory.mktemp("pages") / "node", "--http-port", "0", "--memory", "64MiB", "--durability", "os") as one:
-        yield one
-        assert one.alive, one.output()[-3000:]
+NODE_OPTIONS = ("--http-port", "0", "--memory", "64MiB", "--durability", "os")
 
 
 def walk(api: Http, name: str, options: str, by: str):

@@ -4,26 +4,15 @@ import json
 import subprocess
 
 import pytest
-from test_http import Http
 
+from rig.gateway import Http
 from rig.node import Node
 
+NODE_OPTIONS = ("--http-port", "0", "--memory", "64MiB", "--durability", "os")
 IDS = [
     "100%", "%2F", "a%20b", "a/b", "/", "a b", " ", "a\"b'c", "a+b", "?x=1", "#top", "a&b=c", "line\nbreak", "\t", "\x00", "é", "東京", "👩‍🚀",
     "e\u0301", "a;b", "a\\b", "<a>", "query", "bulk", "documents", "indexes", "stats", ".", "..", "...", ".hidden", "~", "x" * 1024,
 ]
-
-
-@pytest.fixture(scope="module")
-def node(tmp_path_factory):
-    with Node(tmp_path_factory.mktemp("paths") / "node", "--http-port", "0", "--memory", "64MiB", "--durability", "os") as one:
-        yield one
-        assert one.alive, one.output()[-3000:]
-
-
-@pytest.fixture
-def api(node):
-    return Http(node)
 
 
 def as_browsers_send(address: str) -> str:

@@ -3,22 +3,10 @@ import threading
 import time
 
 import pytest
-from test_http import Http
 
 from rig import wire
-from rig.node import Node
 
-
-@pytest.fixture(scope="module")
-def node(tmp_path_factory):
-    with Node(tmp_path_factory.mktemp("queries") / "node", "--http-port", "0", "--memory", "64MiB", "--durability", "os") as one:
-        yield one
-        assert one.alive, one.output()[-3000:]
-
-
-@pytest.fixture
-def api(node):
-    return Http(node)
+NODE_OPTIONS = ("--http-port", "0", "--memory", "64MiB", "--durability", "os")
 
 
 def test_a_body_drops_no_filter_and_no_sort(api, name):

@@ -4,21 +4,10 @@ import json
 import socket
 
 import pytest
-from test_http import Http, raw
 
-from rig.node import Node
+from rig.gateway import raw
 
-
-@pytest.fixture(scope="module")
-def node(tmp_path_factory):
-    with Node(tmp_path_factory.mktemp("standards") / "node", "--http-port", "0", "--memory", "64MiB", "--durability", "os") as one:
-        yield one
-        assert one.alive, one.output()[-3000:]
-
-
-@pytest.fixture
-def api(node):
-    return Http(node)
+NODE_OPTIONS = ("--http-port", "0", "--memory", "64MiB", "--durability", "os")
 
 
 def test_a_put_has_no_tag_but_tells_the_revision(api, name):

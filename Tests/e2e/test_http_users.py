@@ -1,24 +1,16 @@
 """Users over HTTP: changed whole or not at all, and nobody goes on with a password that is gone."""
-import base64
 import socket
 
 import pytest
-from test_http import Http
 
-from rig.node import Node
+from rig.gateway import Http, basic
 
-
-def basic(user, password):
-    return "Basic " + base64.b64encode(f"{user}:{password}".encode()).decode()
-
+NODE_OPTIONS = ("--http-port", "0", "--memory", "64MiB", "--durability", "os", "--auth", "auto", "--frame-timeout", "5s")
 
 @pytest.fixture(scope="module")
-def node(tmp_path_factory):
-    with Node(tmp_path_factory.mktemp("users") / "node", "--http-port", "0", "--memory", "64MiB", "--durability", "os", "--auth", "auto",
-              "--frame-timeout", "5s") as one:
-        assert Http(one)("POST", "/users", {"username": "root", "password": "root-secret", "role": "admin"})[0] == 201
-        yield one
-        assert one.alive, one.output()[-3000:]
+def node(node):
+    assert Http(node)("POST", "/users", {"username": "root", "password": "root-secret", "role": "admin"})[0] == 201
+    return node
 
 
 @pytest.fixture

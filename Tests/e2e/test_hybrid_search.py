@@ -4,10 +4,10 @@ import threading
 from collections import Counter
 
 import pytest
-from test_text_search import ask, connect, ids
 
 from rig import wire
-from rig.text_model import INDEX, Corpus
+from rig.plain import ask, connect
+from rig.text_model import INDEX, Corpus, ids
 
 TEXT, VECTOR = "bap ben bor", [1, 0.5, 0, -1]
 

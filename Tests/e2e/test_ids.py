@@ -7,26 +7,20 @@ from urllib.parse import quote
 
 import pytest
 from msgpack import ExtType
-from test_http import Http
-from test_types import OID, UID, run
 
 from rig import proxy, typed, wire
 from rig.changes import Watcher
+from rig.gateway import Http
 from rig.node import Node, tool
 from rig.plain import PlainClient, Refused
 from rig.transaction_link import Link, new_op_id
-from rig.typed import decimal, object_id, uuid
+from rig.transfer import run
+from rig.typed import OID, UID, decimal, object_id, uuid
 
+NODE_OPTIONS = ("--http-port", "0", "--durability", "os")
 EACH = pytest.mark.parametrize("key", [0, -1, 2**64 - 1, uuid(UID), object_id(OID)], ids=["0", "negative", "uint64", "uuid", "objectId"])
 #: An id, its type and text in a URL, and its Extended JSON.
 SPELLED = [(7, "integer", "7", 7), (uuid(UID), "uuid", UID, {"$uuid": UID}), (object_id(OID), "objectId", OID, {"$oid": OID})]
-
-
-@pytest.fixture(scope="module")
-def node(tmp_path_factory):
-    with Node(tmp_path_factory.mktemp("ids") / "node", "--http-port", "0", "--durability", "os") as one:
-        yield one
-        assert one.alive, one.output()[-3000:]
 
 
 @pytest.fixture

@@ -6,17 +6,12 @@ import msgpack
 import pytest
 
 from rig.node import tool
-from rig.transfer import Running, dump, load, position
+from rig.transfer import Running, dump, fields, load, position
 
 PEOPLE = "name,city,age\nAnn,Köln,41\nBob,Łódź,7\nИван,東京,30\n"
 AGE_AS_TEXT = "warning: stored 1 column of numbers as strings; --infer-types or --types age=int stores numbers\n"
 PEOPLE_DOCUMENTS = [{"name": "Ann", "city": "Köln", "age": "41"}, {"name": "Bob", "city": "Łódź", "age": "7"},
                     {"name": "Иван", "city": "東京", "age": "30"}]
-
-
-def fields(node, collection):
-    """The documents of a collection without their ids, which say only in which order they came."""
-    return [{key: value for key, value in document.items() if key != "_id"} for document in dump(node, collection)]
 
 
 def check(file, *arguments, code):

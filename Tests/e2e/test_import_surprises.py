@@ -6,12 +6,12 @@ import shlex
 import subprocess
 
 import pytest
-from test_import_formats import DATE, cell, fields, row, text, time, workbook
 
 from rig import wire
+from rig.import_files import DATE, cell, row, text, time, workbook
 from rig.node import BINARY, environment, tool
 from rig.plain import PlainClient
-from rig.transfer import dump, load, summary
+from rig.transfer import dump, fields, load, summary
 
 OLD = [{"_id": "old"}]
 

@@ -4,25 +4,19 @@ import threading
 import time
 
 import pytest
-from test_http import Http
 
 from rig import wire
-from rig.node import Node, tool
+from rig.gateway import Http
+from rig.node import tool, tool_ok
 from rig.waiting import wait_until
 
+NODE_OPTIONS = ("--http-port", "0", "--memory", "64MiB")
 PEOPLE = [
     {"_id": "anna", "age": 31, "city": "Bonn", "tags": ["a", "b"], "mail": "anna@x"},
     {"_id": "ben", "age": 25, "city": "Bonn"},
     {"_id": "cara", "age": 47, "city": "Rome", "mail": "cara@x"},
     {"_id": "dan", "age": 25, "city": "Rome"},
 ]
-
-
-@pytest.fixture(scope="module")
-def node(tmp_path_factory):
-    with Node(tmp_path_factory.mktemp("indexes") / "node", "--http-port", "0", "--memory", "64MiB") as one:
-        yield one
-        assert one.alive, one.output()[-3000:]
 
 
 @pytest.fixture
@@ -202,8 +196,7 @@ def test_one_is_built_while_others_write_and_after_a_kill(make_node, rng):
         # [1, 2] has three entries: its elements, and itself.
         assert index()["entries"] == documents + 2 * lists
     assert node.stop() == 0
-    checked = tool("check", str(node.data))
-    assert checked.returncode == 0, checked.stdout + checked.stderr
+    tool_ok("check", str(node.data))
 
 
 def test_followers_have_them_and_a_new_leader_keeps_them(cluster):
@@ -224,11 +217,9 @@ def test_followers_have_them_and_a_new_leader_keeps_them(cluster):
 
 def test_a_backup_brings_them_back(node, people, name, tmp_path, make_node):
     people(wire.CREATE_INDEX, keys="mail", unique=True, sparse=True)
-    made = tool("backup", "create", str(tmp_path / "copies"), "--port", str(node.port), "--json")
-    assert made.returncode == 0, made.stderr
+    made = tool_ok("backup", "create", str(tmp_path / "copies"), "--port", str(node.port), "--json")
     other = make_node("other")
-    restored = tool("backup", "restore", str(tmp_path / "copies"), json.loads(made.stdout)["name"], str(other.data))
-    assert restored.returncode == 0, restored.stderr
+    tool_ok("backup", "restore", str(tmp_path / "copies"), json.loads(made.stdout)["name"], str(other.data))
     with other.start().wire() as link:
         (index,) = link.ask(wire.LIST_INDEXES, {"collection": name}).value["indexes"]
         assert (index["name"], index["unique"], index["state"]) == ("mail_1", True, "ready")
@@ -253,8 +244,7 @@ def test_http_and_metrics_tell_of_them(node, people, name):
 def test_import_makes_them_when_all_is_in(node, name, tmp_path):
     source = tmp_path / "people.jsonl"
     source.write_text("".join(json.dumps(one) + "\n" for one in PEOPLE))
-    ran = tool("import", name, str(source), "--port", str(node.port), "--index", "mail", "--index", "city,-age")
-    assert ran.returncode == 0, ran.stderr
+    tool_ok("import", name, str(source), "--port", str(node.port), "--index", "mail", "--index", "city,-age")
     with node.wire() as link:
         told = link.ask(wire.LIST_INDEXES, {"collection": name}).value["indexes"]
     assert [(index["name"], index["entries"]) for index in told] == [("mail_1", 4), ("city_1_age_-1", 4)]
@@ -264,8 +254,7 @@ def test_import_makes_them_when_all_is_in(node, name, tmp_path):
 def test_the_shell_knows_them(node, people, name):
     statements = [f"db.{name}.createIndex({{mail: 1}}, {{unique: true, partialFilterExpression: {{mail: {{$exists: true}}}}}})",
                   f"db.{name}.getIndexes()", f"db.{name}.dropIndex({{mail: 1}})", f"db.{name}.getIndexes()"]
-    ran = tool("shell", "--port", str(node.port), *[part for statement in statements for part in ("-e", statement)])
-    assert ran.returncode == 0, ran.stderr
+    ran = tool_ok("shell", "--port", str(node.port), *[part for statement in statements for part in ("-e", statement)])
     made, listed, dropped = [json.loads(line) for line in ran.stdout.splitlines()]
     assert (made["name"], made["unique"], made["entries"]) == ("mail_1", True, 2)
     assert listed["name"] == "mail_1" and dropped["message"] == "Index dropped"

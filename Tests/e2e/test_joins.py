@@ -6,8 +6,8 @@ import pytest
 from msgpack import Timestamp
 
 from rig import wire
-from rig.node import Node
-from rig.transaction_link import Link, metric
+from rig.node import Node, metric
+from rig.transaction_link import Link
 from rig.typed import decimal, object_id, uuid
 from rig.waiting import wait_until
 

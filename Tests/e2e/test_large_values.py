@@ -60,9 +60,7 @@ def test_scans_that_release_their_iterators_between_slices_return_the_same(make_
 
     with node.wire(timeout=60) as connection:
         def ask(message_type, **fields):
-            response = connection.ask(message_type, {"collection": "c", **fields})
-            assert response.type == wire.SUCCESS, response.value
-            return response.value
+            return connection.ok(message_type, {"collection": "c", **fields})
 
         ask(wire.BATCH_WRITE, documents=[{"n": n, "rank": n * 7_919 % count, "pair": n // 2} for n in range(count)])
         for field in ("rank", "pair"):

@@ -164,8 +164,7 @@ def test_connections_leave_descriptors_to_the_log_and_the_tables(make_node):
         flood = [stack.enter_context(wire.Wire(node.port, timeout=20)) for _ in range(300)]
         # More than a segment of the log, and several tables.
         for number in range(100):
-            answer = flood[0].ask(wire.CREATE, {"collection": "c", "data": {"_id": str(number), "pad": os.urandom(500_000).hex()}})
-            assert answer.type == wire.SUCCESS, answer
+            flood[0].ok(wire.CREATE, {"collection": "c", "data": {"_id": str(number), "pad": os.urandom(500_000).hex()}})
         assert node.http("/health") == (200, "ok\n"), "a crowded node can still be looked at"
     with node.wire() as after:
         assert after.ask(wire.COUNT, {"collection": "c"}).value["count"] == 100

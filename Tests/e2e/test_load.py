@@ -1,6 +1,5 @@
 """Many connections, slow readers, slow writers: memory per connection is bounded and printed, and the other clients notice little."""
 import json
-import re
 import subprocess
 import sys
 import threading
@@ -10,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from rig import wire
+from rig.node import metric
 from rig.plain import PlainClient
 from rig.waiting import ticks, wait_until
 
@@ -164,7 +164,7 @@ def test_a_reader_that_asks_on_and_takes_nothing_is_closed(make_node):
         c.create("storm", {"_id": "large", "text": "x" * 60_000})
 
     def waiting() -> int:
-        return int(re.search(r"^nexadb_buffered_bytes (\d+)", node.http("/metrics")[1], re.M)[1])
+        return int(metric(node, "nexadb_buffered_bytes"))
 
     reader, end = wire.Wire(node.port, receive_buffer=4096), time.monotonic() + 30
     while waiting() < 200 * KiB:

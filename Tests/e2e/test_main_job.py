@@ -8,7 +8,7 @@ import urllib.parse
 
 import pytest
 
-from rig.node import DIRECT, ROOT, tool
+from rig.node import DIRECT, ROOT, tool_ok
 
 #: As a German spreadsheet saves it: Windows-1252, semicolons, decimal commas, CRLF, empty rows at the end.
 SAVED = ("Stadt;Einwohner;Fläche;Fluss\r\nMünchen;1512491;310,7;Isar\r\nKöln;1087353;405,01;Rhein\r\n"
@@ -73,8 +73,7 @@ def answers(node, clients) -> dict:
         assert ran.returncode == 0, ran.stderr
         return json.loads(ran.stdout)
 
-    lines = tool("shell", address, "--mode", "jsonl", "-e", "db.cities.find()", "-e", 'db.cities.find({Fluss: "Rhein"}).sort({_id: 1})')
-    assert lines.returncode == 0, lines.stderr
+    lines = tool_ok("shell", address, "--mode", "jsonl", "-e", "db.cities.find()", "-e", 'db.cities.find({Fluss: "Rhein"}).sort({_id: 1})')
     shown = [json.loads(line) for line in lines.stdout.splitlines() if line.startswith("{")]
     return {
         "HTTP": by_http(f"http://127.0.0.1:{http_port}"),
@@ -87,9 +86,8 @@ def answers(node, clients) -> dict:
 def test_a_spreadsheet_goes_in_is_found_by_everybody_and_outlives_the_node(make_node, clients, tmp_path):
     node = make_node("node", "--http-port", "0").start()
     (tmp_path / "Städte.csv").write_bytes(SAVED)
-    ran = tool("import", "--port", str(node.port), "cities", str(tmp_path / "Städte.csv"), "--id-field", "Stadt",
-               "--types", "Einwohner=int,Fläche=double")
-    assert ran.returncode == 0, ran.stdout + ran.stderr
+    tool_ok("import", "--port", str(node.port), "cities", str(tmp_path / "Städte.csv"), "--id-field", "Stadt",
+            "--types", "Einwohner=int,Fläche=double")
     for _ in range(2):
         for who, (documents, rhine) in answers(node, clients).items():
             assert {key: {name: one[name] for name in CITIES[key]} for key, one in documents.items()} == CITIES, who

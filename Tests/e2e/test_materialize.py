@@ -2,9 +2,9 @@
 import concurrent.futures
 
 import pytest
-from test_http import Http
 
 from rig import wire
+from rig.gateway import Http
 from rig.node import Node, tool
 from rig.transaction_link import Link
 from rig.waiting import wait_until

@@ -3,7 +3,7 @@ import pytest
 
 from rig import wire
 from rig.cluster import ClusterNode
-from rig.node import tool
+from rig.node import tool, tool_ok
 from rig.ports import free_ports
 
 
@@ -14,8 +14,7 @@ def names(node) -> set[str]:
 def write(node, key: str) -> None:
     """A write that a majority has."""
     with node.wire(timeout=20) as link:
-        answer = link.ask(wire.CREATE, {"collection": "c", "data": {"_id": key}, "w": "majority", "timeout_ms": 15_000})
-        assert answer.type == wire.SUCCESS, answer.value
+        link.ok(wire.CREATE, {"collection": "c", "data": {"_id": key}, "w": "majority", "timeout_ms": 15_000})
 
 
 def has(node, key: str) -> bool:
@@ -62,8 +61,7 @@ def test_a_fourth_node_becomes_a_member_and_counts(three, newcomer):
     write(newcomer, "under the new one")
 
     # An old member goes, and nobody waits for it.
-    removed = tool("cluster", "remove", newcomer.address, "--name", "n2")
-    assert removed.returncode == 0, removed.stderr
+    tool_ok("cluster", "remove", newcomer.address, "--name", "n2")
     c[1].kill()
     c.wait(lambda: names(c[0]) == names(c[2]) == names(newcomer) == {"n1", "n3", "n4"}, "the others to know it")
     c[0].kill()

@@ -12,11 +12,13 @@ import msgpack
 import pytest
 
 from rig import wire
-from rig.node import ROOT, tool
+from rig.node import ROOT
 from rig.scale import scaled
 
 sys.path.insert(0, str(ROOT / "Tests/Fuzz"))
 from node_requests import DIMENSIONS, KEYS, Requests  # noqa: E402
+
+from rig.node import tool_ok
 
 REQUEST_COUNT = scaled(1200, 2500, "NEXA_FUZZ_REQUESTS")
 # Random drops and deletes empty the small collections, so they are recreated this often.
@@ -152,7 +154,6 @@ def test_random_requests_do_not_break_the_node(make_node, rng, report, carry):
             fuzzer.recreate_small()
         fuzzer.step()
     assert node.stop() == 0, node.output()[-3000:]
-    checked = tool("check", str(node.data))
-    assert checked.returncode == 0, checked
+    tool_ok("check", str(node.data))
     report(f"node fuzzing from id {first_id:#x}: {dict(fuzzer.outcomes.most_common())}")
     assert fuzzer.outcomes["executed"] > REQUEST_COUNT / 2, "most requests have to get past validation"

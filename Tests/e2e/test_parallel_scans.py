@@ -3,9 +3,9 @@ import os
 from pathlib import Path
 
 import pytest
-from test_write_limits import ask
 
 from rig import wire
+from rig.plain import ask
 
 COUNT = 60_000
 GROUP = {"$group": {"_id": "$items.k", "sum": {"$sum": "$f"}, "first": {"$first": "$n"}, "last": {"$last": "$n"}}}

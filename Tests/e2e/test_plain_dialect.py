@@ -8,15 +8,9 @@ import msgpack
 import pytest
 
 from rig import lz4block, wire
-from rig.plain import PlainClient, Refused
+from rig.plain import PlainClient, Refused, own
 
 ALL_FEATURES = ["request_id", "token", "lz4", "stream", "compact", "duplicate"]
-
-
-@pytest.fixture
-def db(node):
-    with PlainClient(node.port) as client:
-        yield client
 
 
 @pytest.fixture
@@ -24,10 +18,6 @@ def full(node):
     """A connection in the plain dialect with every feature."""
     with PlainClient(node.port, features=ALL_FEATURES) as client:
         yield client
-
-
-def own(document):
-    return {k: v for k, v in document.items() if k not in ("_id", "id", "_created_at", "_updated_at")}
 
 
 # The plan's promises

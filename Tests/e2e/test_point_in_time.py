@@ -11,11 +11,6 @@ from rig.transaction_link import Link
 
 
 @pytest.fixture
-def repository(tmp_path):
-    return Repository(tmp_path / "backups")
-
-
-@pytest.fixture
 def source(make_node, repository):
     node = make_node("data", *repository.settings(), "--http-port", "0").start()
     wait_restorable(node)

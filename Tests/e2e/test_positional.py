@@ -3,8 +3,8 @@ docs/using/updates.md."""
 import pytest
 
 from rig import wire
+from rig.plain import OWN
 
-OWN = ("_id", "id", "_created_at", "_updated_at")
 ITEMS = {"items": [{"sku": "a", "n": 1}, {"sku": "b", "n": 1}, {"sku": "b", "n": 5}]}
 
 

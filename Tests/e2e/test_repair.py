@@ -1,90 +1,14 @@
 """Damaged tables: the scrub and reads find them, a single node says what is affected, and a member of a cluster repairs itself."""
-import random
 import threading
-from pathlib import Path
 
 import pytest
 
 from rig import wire
 from rig.cluster import PATIENT, admin, ids
-from rig.node import StartFailed, tool
+from rig.damage import DOCUMENTS, EAGER, SMALL, Rot, assert_whole, fill, overwrite, repairs, tables
+from rig.node import StartFailed, metric, tool
 
-SMALL = ("--memory", "16MiB")
-EAGER = (*SMALL, "--scrub-interval", "200ms", "--scrub-rate", "64MiB")
 NO_SCRUB = (*SMALL, "--scrub-rate", "0")
-DOCUMENTS = 600
-
-
-def status(node) -> dict:
-    with node.wire(timeout=10) as link:
-        return link.ask(wire.STATUS, {}).value
-
-
-def metric(node, name: str) -> float:
-    return next(float(row.split()[1]) for row in node.http("/metrics")[1].splitlines() if row.startswith(name + " "))
-
-
-def tables(node) -> list[Path]:
-    return list((node.data / "sst").glob("*.sst"))
-
-
-def fill(node) -> None:
-    """One small collection, and behind it one that does not fit in the memtables."""
-    noise = random.Random(1)
-    with node.wire(timeout=60) as link:
-        assert link.ask(wire.CREATE, {"collection": "intact", "data": {"_id": "a"}}).type == wire.SUCCESS
-        for start in range(0, DOCUMENTS, 20):
-            batch = [{"_id": f"{n:05}", "pad": noise.randbytes(5000).hex()} for n in range(start, start + 20)]
-            assert link.ask(wire.BATCH_WRITE, {"collection": "big", "documents": batch}).type == wire.SUCCESS
-
-
-def overwrite(path: Path, offset: int) -> None:
-    with open(path, "r+b") as file:
-        file.seek(offset)
-        file.write(b"\xa5" * 64)
-
-
-class Rot:
-    """Keeps 64 bytes of one table overwritten: a compaction that has read them already may still replace the table."""
-
-    def __init__(self, node, at=lambda size: size // 2):
-        self.node, self.at, self.victim = node, at, None
-
-    def strike(self) -> None:
-        if self.victim and self.victim.exists():
-            return
-        try:
-            # A table that is still being written has no footer.
-            whole = [path for path in tables(self.node) if path.stat().st_size > 100_000 and is_whole(path)]
-            if whole:
-                self.victim = max(whole, key=lambda path: path.stat().st_size)
-                overwrite(self.victim, self.at(self.victim.stat().st_size))
-        except FileNotFoundError:
-            self.victim = None
-
-    def until_found(self, provoke=lambda: None) -> "Rot":
-        seen = self.node.output().count("a table is damaged")
-
-        def found() -> bool:
-            if self.node.output().count("a table is damaged") > seen:
-                return True
-            self.strike()
-            provoke()
-            return False
-        self.node.wait_until(found, "report of the damage")
-        return self
-
-    def is_repaired(self) -> bool:
-        """Strikes again if a compaction has replaced the table: a repair is counted before it removes any file."""
-        is_gone = not self.victim or not self.victim.exists()
-        count = repairs(self.node)
-        if is_gone and count == 0:
-            self.strike()
-        return count == 1
-
-
-def is_whole(path: Path) -> bool:
-    return tool("dump", "sst", str(path)).returncode == 0
 
 
 def read_all(node) -> set[str]:
@@ -92,19 +16,6 @@ def read_all(node) -> set[str]:
     with node.wire(timeout=30) as link:
         answers = [link.ask(wire.READ, {"collection": "big", "key": f"{n:05}"}) for n in range(DOCUMENTS)]
     return {answer.code for answer in answers if answer.type != wire.SUCCESS}
-
-
-def repairs(node) -> int:
-    return status(node)["integrity"]["repairs"]
-
-
-def assert_whole(c) -> None:
-    c.settle(c.wait_leader())
-    verified = tool("cluster", "verify", *[node.address for node in c.nodes])
-    assert verified.returncode == 0, verified.stdout + verified.stderr
-    for node in c.nodes:
-        assert node.http("/health") == (200, "ok\n") and node.http("/readyz")[0] == 200
-        assert not list(node.data.glob("rollback/*")), "nothing was rolled back"
 
 
 class Load(threading.Thread):
@@ -210,7 +121,7 @@ def test_without_a_healthy_member_the_data_stays(cluster):
 def test_a_member_that_cannot_open_its_store_names_the_way_out(cluster):
     c = cluster(3, *NO_SCRUB)
     fill(c[0])
-    c.wait(lambda: status(c[2])["engine"]["flushes"] > 0, "a table")
+    c.wait(lambda: c[2].status()["engine"]["flushes"] > 0, "a table")
     assert c[2].stop() == 0
     for path in tables(c[2]):
         overwrite(path, path.stat().st_size - 100)
@@ -226,8 +137,8 @@ def test_a_member_that_cannot_open_its_store_names_the_way_out(cluster):
 def test_a_single_node_says_what_is_affected(make_node, finder):
     node = make_node("node", *(EAGER if finder == "scrub" else NO_SCRUB)).start()
     fill(node)
-    node.wait_until(lambda: status(node)["engine"]["flushes"] > 0, "table")
-    assert node.http("/health")[0] == 200 and status(node)["integrity"]["damage"] is None
+    node.wait_until(lambda: node.status()["engine"]["flushes"] > 0, "table")
+    assert node.http("/health")[0] == 200 and node.status()["integrity"]["damage"] is None
     rot = Rot(node)
     if finder == "scrub":
         rot.until_found()
@@ -244,7 +155,7 @@ def test_a_single_node_says_what_is_affected(make_node, finder):
 
     code, text = node.http("/health")
     assert code == 503 and rot.victim.name in text and "Affected: default.big." in text and "nexadb backup restore" in text
-    assert status(node)["status"] == "degraded" and status(node)["integrity"]["damage"]["collections"] == ["default.big"]
+    assert node.status()["status"] == "degraded" and node.status()["integrity"]["damage"]["collections"] == ["default.big"]
     assert metric(node, "nexadb_damaged_tables") == metric(node, "nexadb_damaged_tables_found_total") == 1
     refused = tool("resync", f"127.0.0.1:{node.port}")
     assert refused.returncode == 1 and "no cluster" in refused.stderr, refused

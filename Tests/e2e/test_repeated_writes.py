@@ -1,12 +1,11 @@
 """Writes with an `op_id` are done once, however often they are sent: through crashes, failovers and lost connections."""
 import os
-import re
 import threading
 import time
 
 from rig import wire
 from rig.cluster import PATIENT
-from rig.node import tool
+from rig.node import metric, tool_ok
 from rig.repeater import Repeater
 from rig.scale import scaled
 from rig.waiting import wait_until
@@ -60,8 +59,7 @@ def test_every_write_is_done_once_through_failover_and_switchover(cluster, rng, 
         with node.wire() as link:
             for one in crew:
                 one.check(link)
-    verdict = tool("cluster", "verify", *[node.address for node in c.nodes], timeout=60)
-    assert verdict.returncode == 0, verdict.stdout + verdict.stderr
+    tool_ok("cluster", "verify", *[node.address for node in c.nodes], timeout=60)
     report(f"op_id: {sum(len(one.answered) for one in crew)} writes for a majority, two failovers and a switchover, "
            f"{sum(one.repeats for one in crew)} repeats, each write done once")
 
@@ -125,11 +123,10 @@ def test_the_load_generator_names_its_writes_and_the_node_tells_what_it_remember
     node.start()
     for mix in ("create", "batch"):
         before = remembered_bytes(node)
-        ran = tool("bench", "--port", str(node.port), "--mix", mix, "--op-id", "--requests", "200", "--batch-size", "20", "--warm-up", "0")
-        assert ran.returncode == 0, ran.stdout + ran.stderr
+        tool_ok("bench", "--port", str(node.port), "--mix", mix, "--op-id", "--requests", "200", "--batch-size", "20", "--warm-up", "0")
         assert remembered_bytes(node) - before >= 200 * 67
     assert "nexadb_op_id_repeats_total 0" in node.http("/metrics")[1]
 
 
 def remembered_bytes(node) -> int:
-    return int(re.search(r"^nexadb_op_id_newest_bytes (\d+)", node.http("/metrics")[1], re.MULTILINE)[1])
+    return int(metric(node, "nexadb_op_id_newest_bytes"))

@@ -1,34 +1,25 @@
 """Leaders that die under load, followers that join late: no write that was acknowledged by a majority is ever missing."""
 import itertools
 import shutil
-import threading
 import time
+from functools import partial
 
 from rig import wire
+from rig.background import Background
 from rig.cluster import admin, ids
 from rig.node import tool
 
 
-class Writers:
+class Writers(Background):
     """Threads that write with `w: majority` to whoever leads, and note what was acknowledged and what may have happened."""
 
     def __init__(self, cluster, count: int = 3):
-        self.cluster, self.done = cluster, threading.Event()
+        self.cluster = cluster
         self.leader = cluster[0]
         self.acknowledged: set[str] = set()
         self.attempted: set[str] = set()
         self.unexpected: list = []
-        self.threads = [threading.Thread(target=self.write, args=(index,), daemon=True) for index in range(count)]
-
-    def __enter__(self):
-        for thread in self.threads:
-            thread.start()
-        return self
-
-    def __exit__(self, *_):
-        self.done.set()
-        for thread in self.threads:
-            thread.join()
+        super().__init__(*(partial(self.write, index) for index in range(count)))
 
     def write(self, index: int):
         numbers = itertools.count()

@@ -1,36 +1,29 @@
 """What people do to a cluster: compare its nodes, hand leadership over, look after slots."""
 import json
 import shutil
-import threading
 import time
 
 import airportsdata
 import pytest
 
 from rig import wire
+from rig.background import Background
 from rig.cluster import PATIENT, ClusterNode, admin, create, ids
-from rig.node import BINARY, MORE_FLAGS, tool
+from rig.node import BINARY, MORE_FLAGS, tool, tool_ok
 from rig.ports import free_ports
 
 
-class Load:
+class Load(Background):
     """A thread that writes one document after the other to whoever leads; what was answered, and how long the longest answer took."""
 
+    ends_within_seconds = 20
+
     def __init__(self, cluster, prefix: str = "k", **options):
-        self.cluster, self.prefix, self.options, self.done = cluster, prefix, options, threading.Event()
+        self.cluster, self.prefix, self.options = cluster, prefix, options
         self.acknowledged: list[str] = []
         self.refused: list[wire.Answer] = []
         self.slowest = 0.0
-        self.thread = threading.Thread(target=self.run, daemon=True)
-
-    def __enter__(self):
-        self.thread.start()
-        return self
-
-    def __exit__(self, *_):
-        self.done.set()
-        self.thread.join(20)
-        assert not self.thread.is_alive(), "the load does not end"
+        super().__init__(self.run)
 
     def run(self):
         leader, count = self.cluster[0], 0
@@ -76,8 +69,7 @@ def test_verify_finds_nodes_equal_while_they_are_written_to(cluster):
             assert answer.returncode == 0, answer.stdout + answer.stderr
             assert "equal: n1, n2, n3 at LSN" in answer.stdout
         # Whoever is named first: the leader says where.
-        answer = tool("cluster", "verify", c[2].address, c[0].address, "--json", timeout=60)
-        assert answer.returncode == 0, answer.stderr
+        answer = tool_ok("cluster", "verify", c[2].address, c[0].address, "--json", timeout=60)
         found = json.loads(answer.stdout)
         assert found["equal"] is True and found["nodes"] == ["n1", "n3"]
         names = {(row["database"], row["name"]): row["entries"] for row in found["collections"]}
@@ -154,8 +146,7 @@ def test_a_switchover_makes_writes_wait_and_then_sends_them_to_the_new_leader(cl
     c = cluster()
     with Load(c, "one", w=1) as one, Load(c, "majority", w="majority") as majority:
         c.wait(lambda: min(len(one.acknowledged), len(majority.acknowledged)) > 50 or one.refused or majority.refused, "some load")
-        answer = tool("switchover", c[0].address, "--to", "n2", timeout=30)
-        assert answer.returncode == 0, answer.stdout + answer.stderr
+        answer = tool_ok("switchover", c[0].address, "--to", "n2", timeout=30)
         counts = [len(load.acknowledged) for load in (one, majority)]
         c.wait(lambda: all(len(load.acknowledged) > n + 50 for load, n in zip((one, majority), counts, strict=True)), "load on the new leader")
     for load in (one, majority):
@@ -251,8 +242,7 @@ def test_add_follower_makes_room_says_how_and_waits(cluster, tmp_path):
     port = free_ports(1)[0]
     add = ("cluster", "add-follower", c[0].address, "--name", "n3", "--address", f"127.0.0.1:{port}")
     assert tool("cluster", "add-follower", c[0].address, "--name", "n1", "--address", f"127.0.0.1:{port}").returncode == 1
-    answer = tool(*add, "--write", str(tmp_path / "n3.conf"))
-    assert answer.returncode == 0, answer.stdout + answer.stderr
+    answer = tool_ok(*add, "--write", str(tmp_path / "n3.conf"))
     assert "n3" in admin(c[0], "cluster", "slots").stdout
     assert tool(*add, "--wait", "1").returncode == 5, "nobody started it"
     third = ClusterNode(tmp_path / "n3", "n3", port, "--config", str(tmp_path / "n3.conf"))
@@ -289,8 +279,7 @@ def test_records_travel_compressed_where_it_was_asked_for(cluster, report, mode)
             assert link.recv().type == wire.SUCCESS
         one_by_one = arrived()
         for start in range(500, 10_000, 100):
-            answer = link.ask(wire.BATCH_WRITE, {"collection": "airports", "documents": airports[start:start + 100]})
-            assert answer.type == wire.SUCCESS
+            link.ok(wire.BATCH_WRITE, {"collection": "airports", "documents": airports[start:start + 100]})
     leader, follower = arrived(), c[1].replication()
     assert follower["received_wire_bytes"] == leader["sent_wire_bytes"]
     raw, sent = leader["sent_bytes"] - before["sent_bytes"], leader["sent_wire_bytes"] - before["sent_wire_bytes"]

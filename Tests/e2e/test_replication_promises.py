@@ -6,7 +6,7 @@ import pytest
 
 from rig import wire
 from rig.cluster import PATIENT, admin, create, ids
-from rig.node import tool
+from rig.node import tool, tool_ok
 
 
 def test_a_token_makes_a_follower_wait_for_the_write(cluster):
@@ -84,8 +84,7 @@ def test_a_linearizable_read_shows_nothing_that_a_later_leader_may_lack(proxied)
         # The followers have the leader's question by now; their answers are on the way for a second.
         time.sleep(0.3)
         c.proxy.hold(*c.ways(c[0], "out"))
-        written = writer.ask(wire.UPDATE, {"collection": "t", "key": "k", "updates": {"v": "lost"}, "w": 1})
-        assert written.type == wire.SUCCESS
+        writer.ok(wire.UPDATE, {"collection": "t", "key": "k", "updates": {"v": "lost"}, "w": 1})
         answer = reader.recv()
         assert answer.code == "STALE_READ" and "not known to be committed" in answer.value["error"], (answer, answer.value)
 
@@ -255,8 +254,7 @@ def test_switchover_hands_over_without_losing_a_write(cluster):
         c.wait(lambda: len(acknowledged) > 100, "some load")
         answer = admin(c[0], "switchover", timeout=30)
         assert answer.returncode != 0, "without --to there is nobody to hand over to"
-        answer = tool("switchover", c[0].address, "--to", "n2", timeout=30)
-        assert answer.returncode == 0, answer.stdout + answer.stderr
+        answer = tool_ok("switchover", c[0].address, "--to", "n2", timeout=30)
         before = len(acknowledged)
         c.wait(lambda: len(acknowledged) > before + 100, "load on the new leader")
     finally:

@@ -10,16 +10,17 @@ from urllib.parse import urlencode
 
 import msgpack
 import pytest
-from test_http import Http
 
 from rig import wire
-from rig.node import ROOT, Node
+from rig.gateway import Http
+from rig.node import ROOT
 
 sys.path.insert(0, str(ROOT / "Tests/scripts"))
 from requestgen import outputs  # noqa: E402
 from requestgen.emit import gateway  # noqa: E402
 from requestgen.load import load  # noqa: E402
 
+NODE_OPTIONS = ("--http-port", "0", "--durability", "os", "--auth", "off")
 TABLE = load(ROOT / outputs.TABLE)
 OPENAPI = outputs.openapi_document(ROOT, TABLE)
 EXAMPLES = {request.name: json.loads(request.example) for request in TABLE.requests}
@@ -28,16 +29,14 @@ INVALID_JSON = {"$ext": {"type": 99, "data": "Pw=="}}
 
 
 @pytest.fixture(scope="module")
-def node(tmp_path_factory):
-    with Node(tmp_path_factory.mktemp("fields") / "node", "--http-port", "0", "--durability", "os", "--auth", "off") as one:
-        with one.wire() as link:
-            for name in ("users", "items", "articles"):
-                link.ask(wire.CREATE, {"collection": name, "data": {"_id": "ann", "title": "mug", "vector": [1, 0]}})
-            link.ask(wire.CREATE, {"collection": "articles", "data": {"_id": "7"}})
-            link.ask(wire.CREATE_INDEX, {"collection": "articles", "keys": "title", "text": {}})
-            link.ask(wire.CREATE_USER, {"username": "ann", "password": "correct horse", "role": "admin"})
-        yield one
-        assert one.alive, one.output()[-3000:]
+def node(node):
+    with node.wire() as link:
+        for name in ("users", "items", "articles"):
+            link.ask(wire.CREATE, {"collection": name, "data": {"_id": "ann", "title": "mug", "vector": [1, 0]}})
+        link.ask(wire.CREATE, {"collection": "articles", "data": {"_id": "7"}})
+        link.ask(wire.CREATE_INDEX, {"collection": "articles", "keys": "title", "text": {}})
+        link.ask(wire.CREATE_USER, {"username": "ann", "password": "correct horse", "role": "admin"})
+    return node
 
 
 @pytest.fixture

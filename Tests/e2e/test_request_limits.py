@@ -12,18 +12,12 @@ LIST_OPERATIONS, KILL_OPERATION = 0x34, 0x35
 ENDLESS = {"collection": "pairs", "pipeline": [{"$unwind": "$a"}, {"$unwind": "$b"}, {"$count": "n"}]}
 
 
-def ask(link, kind, **fields):
-    answer = link.ask(kind, fields)
-    assert answer.type == wire.SUCCESS, answer
-    return answer.value
-
-
 def operations(link):
-    return ask(link, LIST_OPERATIONS)["operations"]
+    return link.ok(LIST_OPERATIONS)["operations"]
 
 
 def load_pairs(link):
-    ask(link, wire.BATCH_WRITE, collection="pairs", documents=[{"a": list(range(3000)), "b": list(range(3000))}] * 200)
+    link.ok(wire.BATCH_WRITE, collection="pairs", documents=[{"a": list(range(3000)), "b": list(range(3000))}] * 200)
 
 
 @pytest.mark.parametrize("transport", ["tcp", "tls"])
@@ -44,7 +38,7 @@ def test_a_closed_connection_ends_its_read_and_a_half_closed_one_gets_its_respon
             link.send(wire.AGGREGATE, ENDLESS)
             socket.socket.shutdown(link.socket, socket.SHUT_WR)
             (running,) = wait_until(lambda: [each for each in operations(watcher) if each["age_ms"] > 100])
-            assert ask(watcher, KILL_OPERATION, operation=running["id"]) == {"killed": True}
+            assert watcher.ok(KILL_OPERATION, operation=running["id"]) == {"killed": True}
             answer = link.recv()
             assert (answer.code, answer.value["error"]) == ("CANCELLED", "The request was killed (KILL_OPERATION)")
 
@@ -75,7 +69,7 @@ def test_a_short_query_passes_many_endless_ones(make_node):
             for number in range(8):
                 link.send(wire.AGGREGATE, ENDLESS, request_id=number + 1)
         wait_until(lambda: len(operations(other)) == 64)
-        assert ask(other, wire.COUNT, collection="pairs", filters={"a": 0})["count"] == 200
+        assert other.ok(wire.COUNT, collection="pairs", filters={"a": 0})["count"] == 200
         assert len(operations(other)) == 64
         for link in links:
             link.close()
@@ -87,7 +81,7 @@ def test_idle_streams_are_spooled_when_a_request_waits_for_their_memory(make_nod
     count = 2_400
     with node.wire(timeout=60) as link:
         for start in range(0, count, 400):
-            ask(link, wire.BATCH_WRITE, collection="c", documents=[{"n": n, "text": "x" * 10_000} for n in range(start, start + 400)])
+            link.ok(wire.BATCH_WRITE, collection="c", documents=[{"n": n, "text": "x" * 10_000} for n in range(start, start + 400)])
         streams = []
         for _ in range(2):
             reader = node.wire(timeout=60)
@@ -96,7 +90,7 @@ def test_idle_streams_are_spooled_when_a_request_waits_for_their_memory(make_nod
         held = wait_until(lambda: (now := operations(link)) and all(each["state"] == "idle" for each in now) and now)
         assert [each["memory_bytes"] > 20 << 20 for each in held] == [True, True]
         # The result and its copy need 30 MiB, which the two sorts do not leave.
-        assert len(ask(link, wire.QUERY, collection="c", limit=1_500, stream=False)) == 1_500
+        assert len(link.ok(wire.QUERY, collection="c", limit=1_500, stream=False)) == 1_500
         wait_until(lambda: any(each["temporary_bytes"] > 20 << 20 and each["memory_bytes"] < 2 << 20 for each in operations(link)))
         for reader, stream in streams:
             reader.send(wire.CURSOR_CREDIT, {"stream": stream, "credit": 10_000})
@@ -107,4 +101,4 @@ def test_idle_streams_are_spooled_when_a_request_waits_for_their_memory(make_nod
             assert (answer.type, answer.value["count"]) == (wire.STREAM_END, count)
             assert numbers == list(reversed(range(count)))
             reader.close()
-        wait_until(lambda: not any(ask(link, LIST_OPERATIONS)["memory"][name] for name in ("granted_bytes", "temporary_bytes")))
+        wait_until(lambda: not any(link.ok(LIST_OPERATIONS)["memory"][name] for name in ("granted_bytes", "temporary_bytes")))

@@ -12,7 +12,7 @@ import pytest
 from rig import wire
 from rig.certificates import Authority
 from rig.cluster import Cluster
-from rig.node import tool
+from rig.node import tool, tool_ok
 from rig.waiting import wait_until
 
 ANN = {"username": "ann", "password": "made-up"}
@@ -109,8 +109,7 @@ def test_only_an_administrator_with_a_tool_gets_a_reserved_connection(make_node)
                              ({"client": "nexadb-status"}, "UNAUTHENTICATED")):
             with node.wire() as link:
                 assert link.ask(wire.CONNECT, fields).code == code and link.at_end(), fields
-        shown = tool("status", "--port", str(node.port), env={"NEXADB_USER": "ann", "NEXADB_PASSWORD": ANN["password"]})
-        assert shown.returncode == 0, shown.stderr
+        tool_ok("status", "--port", str(node.port), env={"NEXADB_USER": "ann", "NEXADB_PASSWORD": ANN["password"]})
 
 
 def test_http_clients_share_the_descriptors_and_give_them_back(make_node):

@@ -2,25 +2,19 @@
 import json
 
 import pytest
-from test_http import Http
 
 from rig import wire
 from rig.changes import Watcher
-from rig.node import Node, tool
+from rig.gateway import Http
+from rig.node import tool
+from rig.plain import own
 from rig.transactions import Session
 
-OWN = ("_id", "id", "_created_at", "_updated_at")
+NODE_OPTIONS = ("--http-port", "0")
 ORDER = {"_id": "a", "price": 4, "count": 3, "note": "new", "lines": [{"sku": "x", "n": 1}, {"sku": "y", "n": 2}, {"sku": "z", "n": 2}]}
 TOTAL = [{"$set": {"total": {"$multiply": ["$price", "$count"]}}}, {"$unset": ["note", "lines"]}]
 TOTALLED = {"price": 4, "count": 3, "total": 12}
 OPERATORS = {"Content_Type": "application/vnd.nexadb.update+json"}
-
-
-@pytest.fixture(scope="module")
-def node(tmp_path_factory):
-    with Node(tmp_path_factory.mktemp("reshaping") / "node", "--http-port", "0") as one:
-        yield one
-        assert one.alive, one.output()[-3000:]
 
 
 @pytest.fixture
@@ -30,10 +24,6 @@ def ask(node, name):
         link.connect(dialect="plain")
         link.ask(wire.CREATE, {"collection": name, "data": ORDER})
         yield lambda kind, **fields: link.ask(kind, {"collection": name, **fields}).value
-
-
-def user(document: dict) -> dict:
-    return {name: value for name, value in document.items() if name not in OWN}
 
 
 def shell(node, name: str, statement: str) -> tuple[int, list, str]:
@@ -47,11 +37,11 @@ def shell(node, name: str, statement: str) -> tuple[int, list, str]:
 def test_every_read_takes_projection_operators(node, name, ask, projection):
     expected, conditions = {"lines": [{"sku": "y", "n": 2}]}, {"lines.n": 2}
     assert ask(wire.CREATE_INDEX, keys={"note": "text"})["state"] == "ready"
-    assert user(ask(wire.QUERY, filters=conditions, projection=projection, sort={"price": 1})[0]) == expected
-    assert user(ask(wire.TEXT_SEARCH, text="new", filters=conditions, projection=projection)[0]["document"]) == expected
-    assert user(Http(node)("POST", f"/collections/{name}/query", {"filter": conditions, "fields": projection})[1]["documents"][0]) == expected
-    assert user(shell(node, name, f"findOne({json.dumps(conditions)}, {json.dumps(projection)})")[1][0]) == expected
-    assert user(ask(wire.DELETE_BY_FILTER, filters=conditions, projection=projection, **{"return": "before"})["document"]) == expected
+    assert own(ask(wire.QUERY, filters=conditions, projection=projection, sort={"price": 1})[0]) == expected
+    assert own(ask(wire.TEXT_SEARCH, text="new", filters=conditions, projection=projection)[0]["document"]) == expected
+    assert own(Http(node)("POST", f"/collections/{name}/query", {"filter": conditions, "fields": projection})[1]["documents"][0]) == expected
+    assert own(shell(node, name, f"findOne({json.dumps(conditions)}, {json.dumps(projection)})")[1][0]) == expected
+    assert own(ask(wire.DELETE_BY_FILTER, filters=conditions, projection=projection, **{"return": "before"})["document"]) == expected
 
 
 def test_a_positional_projection_without_an_element_fails_before_the_write(ask):
@@ -84,9 +74,9 @@ def test_every_update_takes_a_pipeline(node, name, ask, way, updates):
     elif way == "transaction":
         with Session(node, collection=name) as session:
             transaction = session.begin()
-            assert user(transaction.ask(wire.UPDATE, key="a", updates=updates)) == TOTALLED
+            assert own(transaction.ask(wire.UPDATE, key="a", updates=updates)) == TOTALLED
             assert transaction.ask(wire.UPDATE_BY_FILTER, filters={"total": 12}, updates=updates)["matched"] == 1
-            assert user(ask(wire.READ, key="a")) == user(ORDER)
+            assert own(ask(wire.READ, key="a")) == own(ORDER)
             transaction.commit()
     elif way == "patch":
         assert Http(node)("PATCH", f"/collections/{name}/a", updates)[0] == 400
@@ -96,14 +86,14 @@ def test_every_update_takes_a_pipeline(node, name, ask, way, updates):
     else:
         assert shell(node, name, f"updateOne({{_id: 'a'}}, {json.dumps(updates)}, {{arrayFilters: [{{e: 1}}]}})")[0] != 0
         shell(node, name, f"updateOne({{_id: 'a'}}, {json.dumps(updates)})")
-    assert user(ask(wire.READ, key="a")) == TOTALLED
+    assert own(ask(wire.READ, key="a")) == TOTALLED
 
 
 def test_an_upsert_by_key_starts_from_the_key(ask):
     count = [{"$set": {"key": "$_id", "n": {"$add": [{"$ifNull": ["$n", 0]}, 1]}}}]
-    assert [user(ask(wire.UPDATE, key="b", updates=count, upsert=True)) for _ in range(2)] == [{"key": "b", "n": 1}, {"key": "b", "n": 2}]
+    assert [own(ask(wire.UPDATE, key="b", updates=count, upsert=True)) for _ in range(2)] == [{"key": "b", "n": 1}, {"key": "b", "n": 2}]
     ask(wire.BATCH_WRITE, operations=[{"op": "update", "key": "c", "updates": count, "upsert": True}] * 3)
-    assert user(ask(wire.READ, key="c")) == {"key": "c", "n": 3}
+    assert own(ask(wire.READ, key="c")) == {"key": "c", "n": 3}
 
 
 def test_server_fields_are_read_but_not_written(ask):
@@ -111,7 +101,7 @@ def test_server_fields_are_read_but_not_written(ask):
     ask(wire.UPDATE, key="a", updates=[{"$set": {"was": ["$id", "$_rev", "$_created_at"], "_created_at": "never"}}])
     ask(wire.UPDATE, key="a", updates=[{"$replaceWith": {"$mergeObjects": ["$$ROOT", {"key": "$id"}]}}])
     after = ask(wire.READ, key="a")
-    assert user(after) == user(ORDER) | {"was": ["a", before["_rev"], before["_created_at"]], "key": "a"}
+    assert own(after) == own(ORDER) | {"was": ["a", before["_rev"], before["_created_at"]], "key": "a"}
     assert after["_created_at"] == before["_created_at"]
     assert "id" not in ask(wire.AGGREGATE, pipeline=[{"$project": {"stored": "$$ROOT"}}])[0]["stored"]
 
@@ -147,7 +137,7 @@ def test_a_refused_pipeline_changes_nothing(ask, stages, code, words):
     assert refusal["code"] == code and words in refusal["error"], refusal
     batch = ask(wire.BATCH_WRITE, atomic=False, ordered=False, operations=[{"op": "update", "key": "a", "updates": stages}, {"op": "create", "data": {}}])
     assert (batch["count"], [error["code"] for error in batch["errors"]]) == (1, [code])
-    assert user(ask(wire.READ, key="a")) == user(ORDER)
+    assert own(ask(wire.READ, key="a")) == own(ORDER)
 
 
 def test_a_pipeline_may_change_the_numbers_of_a_vector(ask):

@@ -2,15 +2,8 @@
 import pytest
 
 from rig import wire
-from rig.plain import PlainClient
 from rig.transaction_link import Link
 from rig.typed import object_id
-
-
-@pytest.fixture
-def db(node):
-    with PlainClient(node.port) as client:
-        yield client
 
 
 def pages(db, request, size):

@@ -17,18 +17,12 @@ def log_in(node, user: str, **fields) -> wire.Wire:
     return link
 
 
-def done(link: wire.Wire, request: int, **fields):
-    answer = link.ask(request, fields)
-    assert answer.type == wire.SUCCESS, answer
-    return answer.value
-
-
 def secure(node) -> wire.Wire:
     """Creates the admin ann, and bob, who may write in `shop`. Returns a connection of ann."""
     with node.wire() as link:
-        done(link, wire.CREATE_USER, username="ann", password=PASSWORD, role="admin")
+        link.ok(wire.CREATE_USER, username="ann", password=PASSWORD, role="admin")
     admin = log_in(node, "ann")
-    done(admin, wire.CREATE_USER, username="bob", password=PASSWORD, role="write", databases={"shop": "write"})
+    admin.ok(wire.CREATE_USER, username="bob", password=PASSWORD, role="write", databases={"shop": "write"})
     return admin
 
 
@@ -50,8 +44,8 @@ def gateway_metrics(node, user: str) -> str:
 def test_metrics_name_only_visible_databases(shop):
     node, admin = shop
     for database, collection in (("shop", "orders"), ("payroll", "salaries")):
-        done(admin, wire.CREATE, database=database, collection=collection, data={"n": 1})
-        done(admin, wire.CREATE_INDEX, database=database, collection=collection, keys={"n": 1})
+        admin.ok(wire.CREATE, database=database, collection=collection, data={"n": 1})
+        admin.ok(wire.CREATE_INDEX, database=database, collection=collection, keys={"n": 1})
     restricted = gateway_metrics(node, "bob")
     assert 'collection="orders"' in restricted and "payroll" not in restricted and "salaries" not in restricted
     assert 'collection="salaries"' in gateway_metrics(node, "ann")
@@ -59,11 +53,11 @@ def test_metrics_name_only_visible_databases(shop):
 
 def test_a_rename_between_databases_does_not_name_the_hidden_one(shop):
     node, admin = shop
-    done(admin, wire.CREATE, database="shop", collection="orders", data={})
+    admin.ok(wire.CREATE, database="shop", collection="orders", data={})
     with log_in(node, "bob") as bob:
-        done(bob, wire.SUBSCRIBE_CHANGES, database="shop")
-        done(admin, wire.RENAME_COLLECTION, database="shop", collection="orders", to_database="payroll", to="salaries")
-        done(admin, wire.RENAME_COLLECTION, database="payroll", collection="salaries", to_database="shop", to="back")
+        bob.ok(wire.SUBSCRIBE_CHANGES, database="shop")
+        admin.ok(wire.RENAME_COLLECTION, database="shop", collection="orders", to_database="payroll", to="salaries")
+        admin.ok(wire.RENAME_COLLECTION, database="payroll", collection="salaries", to_database="shop", to="back")
         left, arrived = bob.recv().value, bob.recv().value
     assert (left["operationType"], left["ns"], left.get("to")) == ("dropCollection", {"db": "shop", "coll": "orders"}, None)
     assert arrived["operationType"] == "renameCollection" and arrived["ns"] == arrived["to"] == {"db": "shop", "coll": "back"}
@@ -76,17 +70,17 @@ def test_a_rename_between_databases_does_not_name_the_hidden_one(shop):
 ], ids=["grant", "password", "user"])
 def test_a_revocation_ends_streams_and_change_streams(shop, change, fields, code):
     node, admin = shop
-    done(admin, wire.BATCH_WRITE, database="shop", collection="c", documents=[{"n": n} for n in range(10)])
+    admin.ok(wire.BATCH_WRITE, database="shop", collection="c", documents=[{"n": n} for n in range(10)])
     with log_in(node, "bob", features=["stream"]) as reader, log_in(node, "bob") as watcher, log_in(node, "bob") as asker:
         reader.send(wire.QUERY, {"database": "shop", "collection": "c", "stream": True, "batch_size": 1})
         stream = reader.recv().value["stream"]
         assert [reader.recv().type for _ in range(2)] == [wire.STREAM_CHUNK] * 2
         for link in (watcher, asker):
-            done(link, wire.SUBSCRIBE_CHANGES, database="shop")
-        done(admin, change, username="bob", **fields)
+            link.ok(wire.SUBSCRIBE_CHANGES, database="shop")
+        admin.ok(change, username="bob", **fields)
         # A request in between brings the session up to date, which must not pass for a check of its subscription.
         asker.send(wire.STATUS, {})
-        done(admin, wire.CREATE, database="shop", collection="c", data={})
+        admin.ok(wire.CREATE, database="shop", collection="c", data={})
         assert watcher.recv().code == "SUBSCRIPTION_LOST"
         frames = [asker.recv(), asker.recv()]
         assert CHANGE_EVENT not in [frame.type for frame in frames] and "SUBSCRIPTION_LOST" in [frame.code for frame in frames]
@@ -96,15 +90,15 @@ def test_a_revocation_ends_streams_and_change_streams(shop, change, fields, code
 
 def test_a_stream_ends_when_its_collection_moves_to_a_hidden_database(shop):
     node, admin = shop
-    done(admin, wire.BATCH_WRITE, database="shop", collection="c", documents=[{"n": n} for n in range(10)])
+    admin.ok(wire.BATCH_WRITE, database="shop", collection="c", documents=[{"n": n} for n in range(10)])
     with log_in(node, "bob", features=["stream"]) as bob:
         bob.send(wire.QUERY, {"database": "shop", "collection": "c", "stream": True, "batch_size": 1})
         stream = bob.recv().value["stream"]
         assert [bob.recv().type for _ in range(2)] == [wire.STREAM_CHUNK] * 2
-        done(admin, wire.CREATE_DATABASE, database="payroll")
+        admin.ok(wire.CREATE_DATABASE, database="payroll")
         bob.send(wire.CURSOR_CREDIT, {"stream": stream, "credit": 1})
         assert bob.recv().type == wire.STREAM_CHUNK, "other changes of the catalog do not end it"
-        done(admin, wire.RENAME_COLLECTION, database="shop", collection="c", to_database="payroll", to="salaries")
+        admin.ok(wire.RENAME_COLLECTION, database="shop", collection="c", to_database="payroll", to="salaries")
         bob.send(wire.CURSOR_CREDIT, {"stream": stream, "credit": 100})
         ended = bob.recv()
     assert ended.code == "NO_SUCH_COLLECTION" and "payroll" not in str(ended.value)
@@ -122,19 +116,19 @@ def test_a_follower_delivers_no_change_after_a_revocation(cluster, tmp_path):
     with secure(leader) as admin:
         wait_until(knows_bob, "bob on the follower")
         with log_in(follower, "bob") as bob:
-            done(bob, wire.SUBSCRIBE_CHANGES, database="shop")
-            done(admin, ALTER_USER, username="bob", databases={"other": "read"})
-            done(admin, wire.CREATE, database="shop", collection="c", data={})
+            bob.ok(wire.SUBSCRIBE_CHANGES, database="shop")
+            admin.ok(ALTER_USER, username="bob", databases={"other": "read"})
+            admin.ok(wire.CREATE, database="shop", collection="c", data={})
             assert bob.recv().code == "SUBSCRIPTION_LOST"
 
 
 def test_the_logs_of_requests_forget_a_revoked_database(shop):
     node, admin = shop
-    done(admin, wire.BATCH_WRITE, database="shop", collection="c", documents=[{"n": n} for n in range(5000)])
+    admin.ok(wire.BATCH_WRITE, database="shop", collection="c", documents=[{"n": n} for n in range(5000)])
     with log_in(node, "bob") as bob:
         def logged() -> list:
-            return [entry for entry in done(bob, wire.SLOW_QUERIES)["queries"] if entry["database"] == "shop"]
+            return [entry for entry in bob.ok(wire.SLOW_QUERIES)["queries"] if entry["database"] == "shop"]
 
-        wait_until(lambda: done(bob, wire.DISTINCT, database="shop", collection="c", field="n") and logged(), "a slow query")
-        done(admin, ALTER_USER, username="bob", databases={"other": "read"})
+        wait_until(lambda: bob.ok(wire.DISTINCT, database="shop", collection="c", field="n") and logged(), "a slow query")
+        admin.ok(ALTER_USER, username="bob", databases={"other": "read"})
         assert not logged()

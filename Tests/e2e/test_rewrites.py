@@ -2,9 +2,9 @@
 import re
 
 import pytest
-from test_http import Http
 
 from rig import wire
+from rig.gateway import Http
 from rig.node import Node
 from rig.plain import PlainClient, Refused
 

@@ -4,21 +4,19 @@ import tarfile
 
 from rig import wire
 from rig.cluster import admin, create, ids
-from rig.node import ROOT, tool
+from rig.node import ROOT, tool, tool_ok
 
 # Without elections a leader keeps accepting `w: 1` while its followers are down.
 MANUAL = ("--failover", "off")
 
 
 def shell(node, *statements: str) -> str:
-    done = tool("shell", "--port", str(node.port), *(word for statement in statements for word in ("-e", statement)))
-    assert done.returncode == 0, done.stderr
+    done = tool_ok("shell", "--port", str(node.port), *(word for statement in statements for word in ("-e", statement)))
     return done.stdout
 
 
 def export(directory, *options: str) -> str:
-    done = tool("rollback", "export", str(directory), *options)
-    assert done.returncode == 0, done.stderr
+    done = tool_ok("rollback", "export", str(directory), *options)
     return done.stdout
 
 
@@ -88,10 +86,8 @@ def test_rolled_back_writes_are_exported_by_name_and_can_be_applied(cluster, tmp
     documents.write_text(export(moved, *chosen))
     deletes.write_text(export(moved, *chosen, "--deletes"))
     assert len(documents.read_text().splitlines()) == 2
-    imported = tool("import", "orders", str(documents), "--database", "shop", "--mode", "replace", "--port", str(c[1].port))
-    assert imported.returncode == 0, imported.stderr
-    deleted = tool("shell", "--port", str(c[1].port), str(deletes))
-    assert deleted.returncode == 0, deleted.stderr
+    tool_ok("import", "orders", str(documents), "--database", "shop", "--mode", "replace", "--port", str(c[1].port))
+    tool_ok("shell", "--port", str(c[1].port), str(deletes))
     assert orders(c[1]) == before
 
     typo = tool("rollback", "export", str(moved), "--collection", "orders")

@@ -5,35 +5,27 @@ import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from test_http import Http
 
 from rig import wire
-from rig.node import BINARY, Node, environment, tool
+from rig.gateway import Http
+from rig.node import BINARY, environment, metric, tool
+from rig.operations import AGGREGATE, ENDLESS, fill, listed, running
 from rig.terminal import INTERRUPT, Terminal
 from rig.waiting import wait_until
 
-JOIN = [{"$lookup": {"from": "pairs", "localField": "k", "foreignField": "k", "as": "other"}}, {"$unwind": "$other"}]
-#: 100^6 rows in constant memory.
-ENDLESS = [{"$match": {"k": "secret"}}, *JOIN * 5, {"$count": "n"}]
-AGGREGATE = {"collection": "pairs", "pipeline": ENDLESS}
+NODE_OPTIONS = ("--http-port", "0", "--durability", "os")
 STATEMENT = f"db.pairs.aggregate({json.dumps(ENDLESS)})"
 MANY = 20_000
 #: No document matches the conditions before the last, so that a change of all documents takes long.
 SLOW_FILTER = {"$or": [*({"list": {"$lt": -n}} for n in range(1, 450)), {"list": 0}]}
 
 
-def fill(link, collection="pairs", documents=({"k": "secret"},) * 100):
-    assert link.ask(wire.BATCH_WRITE, {"collection": collection, "documents": list(documents)}).type == wire.SUCCESS
-
-
 @pytest.fixture(scope="module")
-def node(tmp_path_factory):
-    with Node(tmp_path_factory.mktemp("operations") / "node", "--http-port", "0", "--durability", "os") as one:
-        with one.wire() as link:
-            fill(link)
-            fill(link, "many", ({"_id": f"{n:06}", "list": list(range(100))} for n in range(MANY)))
-        yield one
-        assert one.alive, one.output()[-3000:]
+def node(node):
+    with node.wire() as link:
+        fill(link)
+        fill(link, "many", ({"_id": f"{n:06}", "list": list(range(100))} for n in range(MANY)))
+    return node
 
 
 @pytest.fixture
@@ -43,22 +35,8 @@ def observer(node):
         wait_until(lambda: not listed(link), "no operation is left")
 
 
-def listed(link) -> list[dict]:
-    return link.ask(wire.LIST_OPERATIONS, {}).value["operations"]
-
-
-def running(link, condition=lambda entry: entry["collection"]) -> dict:
-    found = []
-    wait_until(lambda: found.extend(filter(condition, listed(link))) or found, "an operation")
-    return found[0]
-
-
 def kill(link, entry) -> bool:
     return link.ask(wire.KILL_OPERATION, {"operation": entry["id"]}).value["killed"]
-
-
-def metric(node, name: str) -> float:
-    return float(re.search(rf"(?m)^{re.escape(name)} (\S+)$", node.http("/metrics")[1])[1])
 
 
 def start(node, *command: str) -> subprocess.Popen:

@@ -10,21 +10,16 @@ import subprocess
 import sys
 
 import pytest
-from test_tls import options
 
 from rig import wire
-from rig.certificates import Authority
+from rig.certificates import Authority, options
 from rig.cluster import Cluster, create
-from rig.node import BINARY, ROOT, StartFailed, environment, tool
+from rig.manual import security_blocks
+from rig.node import BINARY, ROOT, StartFailed, environment, metric, tool
 from rig.waiting import wait_until
 
 ANN = {"username": "ann", "password": "ann pw"}
 NODE = {"username": "node", "password": "node pw"}
-
-
-def blocks(heading: str) -> list[str]:
-    section = re.search(rf"^#+ {heading}\n(.*?)^##", (ROOT / "docs/operating/security.md").read_text(), re.S | re.M)[1]
-    return re.findall(r"```sh\n(.*?)```", section, re.S)
 
 
 class Operator:
@@ -36,7 +31,7 @@ class Operator:
         (directory / "bin/nexadb").symlink_to(BINARY.resolve())
         self.shell = subprocess.Popen(["bash", "-ec", 'exec 3<&0 4>&1; while read -r <&3; do . ./block.sh; echo "@done -"; done'], text=True,
                                       stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, cwd=directory, env=environment())
-        _, roll = blocks("Securing a running cluster")
+        _, roll = security_blocks("Securing a running cluster")
         # The test restarts the node and fetches its metrics; descriptor 3 carries its replies.
         self.run(f"""PATH=$PWD/bin:$PATH ETC=$PWD NODES={shlex.quote(" ".join(node.address for node in group.nodes))}
             reconfigure() {{ cat >> "$1.conf"; echo "@restart $1" >&4; read -r <&3; }}
@@ -84,7 +79,7 @@ class Writer:
 
 
 def test_the_documented_procedures_lose_no_write_and_cause_no_error(tmp_path, report):
-    recipe, = [block for block in blocks("TLS") if "openssl req" in block]
+    recipe, = [block for block in security_blocks("TLS") if "openssl req" in block]
     subprocess.run(["bash", "-ec", recipe], cwd=tmp_path, check=True, capture_output=True, timeout=30)
     for name in ("ann", "node", "app"):
         (tmp_path / f"{name}.password").write_text(f"{name}-pw\n")
@@ -102,14 +97,14 @@ def test_the_documented_procedures_lose_no_write_and_cause_no_error(tmp_path, re
         cleanup.callback(writer.process.kill)
         writer.use(f"nexadb://{hosts}/?w=majority")
 
-        allow, prefer, require = blocks("Enabling TLS")
+        allow, prefer, require = security_blocks("Enabling TLS")
         operator.run(allow)
         operator.run(prefer)
         assert sum(node.metric("nexadb_tls_plaintext_connections") for node in group.nodes) > 0
         writer.use(f"nexadbs://{secure}")
         operator.run(require)
 
-        transitional, users, on = blocks("Enabling authentication")
+        transitional, users, on = security_blocks("Enabling authentication")
         operator.run(transitional)
         operator.run(users)
         assert sum(node.metric("nexadb_anonymous_requests_total") for node in group.nodes) > 0
@@ -170,7 +165,7 @@ def test_with_auth_transitional_a_login_is_optional_but_binding(make_node):
     node = make_node("node", "--auth", "transitional").start()
 
     def anonymous_requests():
-        return int(re.search(r"\nnexadb_anonymous_requests_total (\d+)", node.http("/metrics")[1])[1])
+        return int(metric(node, "nexadb_anonymous_requests_total"))
     with node.wire() as anonymous, node.wire() as reader:
         assert anonymous.ask(wire.CREATE_USER, {**ANN, "role": "admin"}).type == wire.SUCCESS
         key = anonymous.ask(wire.CREATE_USER, {"username": "eye", "password": "eye", "role": "read"}).value["api_key"]

@@ -14,7 +14,7 @@ import pytest
 
 from rig import wire
 from rig.certificates import Authority
-from rig.node import BINARY, environment, tool
+from rig.node import BINARY, environment, tool, tool_ok
 from rig.ports import free_ports
 from rig.terminal import HOME, INTERRUPT, LEFT, SEARCH, TAB, UP, Terminal, needs_libedit, stop
 from rig.waiting import wait_until
@@ -50,8 +50,7 @@ def fill(node, name, count, make=lambda n: {"_id": f"{n:06}", "n": n}):
         link.connect(dialect="plain")
         for start in range(0, count, 5000):
             documents = [make(n) for n in range(start, min(start + 5000, count))]
-            answer = link.ask(wire.BATCH_WRITE, {"collection": name, "documents": documents, "durability": "os"})
-            assert answer.type == wire.SUCCESS, answer.value
+            link.ok(wire.BATCH_WRITE, {"collection": name, "documents": documents, "durability": "os"})
 
 
 @needs_libedit
@@ -455,8 +454,7 @@ def test_the_password_is_asked_for_and_not_shown(make_node, tmp_path):
     secret = tmp_path / "password"
     secret.write_text("s3cret pass\n")
     node = make_node("guarded")
-    made = tool("user", "add", "root", "--role", "admin", "--new-password-file", str(secret), "--data-dir", str(node.data))
-    assert made.returncode == 0, made.stderr
+    tool_ok("user", "add", "root", "--role", "admin", "--new-password-file", str(secret), "--data-dir", str(node.data))
     node.start()
     one = Terminal(node.port, f"nexadb://root@127.0.0.1:{node.port}/shop", term="dumb")
     one.read_until("Password for root: ")
@@ -492,8 +490,7 @@ def test_a_password_file_from_windows_has_the_same_password(make_node, tmp_path)
     for name, content in {"windows": b"s3cret\r\nanother line\r\n", "unix": b"s3cret\n"}.items():
         (tmp_path / name).write_bytes(content)
     node = make_node("guarded")
-    made = tool("user", "add", "root", "--role", "admin", "--new-password-file", str(tmp_path / "windows"), "--data-dir", str(node.data))
-    assert made.returncode == 0, made.stderr
+    tool_ok("user", "add", "root", "--role", "admin", "--new-password-file", str(tmp_path / "windows"), "--data-dir", str(node.data))
     node.start()
     for name in ("unix", "windows"):
         ran = tool("status", "--port", str(node.port), "--user", "root", "--password-file", str(tmp_path / name))

@@ -26,12 +26,6 @@ INDEXES = [
 ]
 
 
-@pytest.fixture
-def db(node):
-    with PlainClient(node.port) as client:
-        yield client
-
-
 def instant(text: str) -> datetime.datetime:
     return datetime.datetime.fromisoformat(text).replace(tzinfo=datetime.UTC)
 

@@ -4,15 +4,15 @@ import subprocess
 import time
 
 import pytest
-from test_disk_reads import loaded, slow  # noqa: F401
-from test_http import Http
-from test_running_operations import AGGREGATE, fill, metric, running
 
 from rig import pagecache, wire
 from rig.cluster import PATIENT
-from rig.node import BINARY, Node, environment, tool
+from rig.gateway import Http
+from rig.node import BINARY, environment, metric, tool
+from rig.operations import AGGREGATE, fill, running
 from rig.waiting import wait_until
 
+NODE_OPTIONS = ("--http-port", "0", "--durability", "os", "--slow-query-threshold", "1ms")
 COUNT = 2_000
 #: Matches nothing, at a cost of 100 x 100 comparisons for each document.
 COSTLY = [{"list": {"$lt": -n}} for n in range(1, 101)]
@@ -25,31 +25,23 @@ def selective(city: str) -> dict:
     return {"$or": [*COSTLY, {"list": 99, "city": city}], "$and": [{"$nor": COSTLY}, {"city": city}]}
 
 
-def ok(link, message_type: int, **fields):
-    response = link.ask(message_type, fields)
-    assert response.type == wire.SUCCESS, response
-    return response.value
-
-
 def people(link, collection: str):
     fill(link, collection, ({"_id": f"{n:05}", "city": f"secret{n % 50}", "age": n % 90, "list": list(range(100))} for n in range(COUNT)))
 
 
 def logged(link, **wanted) -> dict:
     found = []
-    wait_until(lambda: found.extend(entry for entry in ok(link, wire.SLOW_QUERIES, limit=1000)["queries"]
+    wait_until(lambda: found.extend(entry for entry in link.ok(wire.SLOW_QUERIES, limit=1000)["queries"]
                                     if wanted.items() <= entry.items()) or found, f"an entry with {wanted}")
     assert sum(found[0][phase] for phase in PHASES) == pytest.approx(found[0]["duration_ms"], abs=0.01)
     return found[0]
 
 
 @pytest.fixture(scope="module")
-def node(tmp_path_factory):
-    with Node(tmp_path_factory.mktemp("slow") / "node", "--http-port", "0", "--durability", "os", "--slow-query-threshold", "1ms") as one:
-        with one.wire() as link:
-            fill(link)
-        yield one
-        assert one.alive, one.output()[-3000:]
+def node(node):
+    with node.wire() as link:
+        fill(link)
+    return node
 
 
 def test_a_slow_query_is_logged_without_values_and_its_suggested_index_helps(node, name):
@@ -57,7 +49,7 @@ def test_a_slow_query_is_logged_without_values_and_its_suggested_index_helps(nod
         people(link, name)
         begin = time.time()
         for city in ("secret1", "secret2"):
-            assert len(ok(link, wire.QUERY, collection=name, filters=selective(city), sort={"age": -1}, limit=7)) == 7
+            assert len(link.ok(wire.QUERY, collection=name, filters=selective(city), sort={"age": -1}, limit=7)) == 7
         entry = logged(link, type="QUERY", collection=name)
         assert begin <= entry["time"] <= time.time() and entry["duration_ms"] <= (time.time() - begin) * 1000
         assert entry["client"] == "{}:{}".format(*link.socket.getsockname())
@@ -76,14 +68,14 @@ def test_a_slow_query_is_logged_without_values_and_its_suggested_index_helps(nod
         assert entry["shape"] in printed and f"suggested index: {statement}" in printed
         assert entry["client"] in tool("slow", "--recent", "--port", str(node.port)).stdout
         assert any("slow query" in line and entry["client"] in line and "duration_ms=" in line for line in node.output().splitlines())
-        assert "secret" not in printed + node.output() + str(ok(link, wire.SLOW_QUERIES, limit=1000))
+        assert "secret" not in printed + node.output() + str(link.ok(wire.SLOW_QUERIES, limit=1000))
         assert metric(node, "nexadb_slow_queries_total") >= 2
 
         explain = {"collection": name, "filters": {"city": "secret1"}, "sort": {"age": -1}, "limit": 7}
-        assert ok(link, wire.EXPLAIN, **explain)["suggested_index"] == entry["suggested_index"]
-        assert ok(link, wire.EXPLAIN, collection=name, filters={"age": {"$gt": 5}})["suggested_index"] is None
+        assert link.ok(wire.EXPLAIN, **explain)["suggested_index"] == entry["suggested_index"]
+        assert link.ok(wire.EXPLAIN, collection=name, filters={"age": {"$gt": 5}})["suggested_index"] is None
         assert tool("shell", "--port", str(node.port), "-e", statement).returncode == 0
-        after = ok(link, wire.EXPLAIN, **explain)
+        after = link.ok(wire.EXPLAIN, **explain)
         assert (after["documents_examined"], after["suggested_index"], shape()["suggested_index"]) == (7, None, None)
 
 
@@ -99,7 +91,7 @@ def test_a_slow_query_is_logged_without_values_and_its_suggested_index_helps(nod
 def test_an_index_is_suggested_only_where_it_would_help(node, name, message_type, fields, suggested):
     with node.wire() as link:
         people(link, name)
-        ok(link, message_type, collection=name, **fields)
+        link.ok(message_type, collection=name, **fields)
         entry = logged(link, collection=name, plan="collection scan")
         assert (entry["documents_examined"], entry["suggested_index"]) == (COUNT, suggested)
         assert "secret" not in str(entry)
@@ -135,20 +127,20 @@ def test_the_time_that_a_stream_waits_for_its_client_does_not_count(node, name):
 
 
 @pagecache.needs_compiler
-def test_a_wait_for_the_disk_is_named(slow):  # noqa: F811
+def test_a_wait_for_the_disk_is_named(slow):
     node, disk = slow
     disk[2] = 120_000
     with node.wire() as link:
-        ok(link, wire.READ, collection="c", key="k03000")
+        link.ok(wire.READ, collection="c", key="k03000")
         entry = logged(link, type="READ", collection="c")
-        assert ok(link, wire.SLOW_QUERIES)["threshold_ms"] == 100
+        assert link.ok(wire.SLOW_QUERIES)["threshold_ms"] == 100
     assert entry["disk_ms"] >= 120 and "k03000" not in str(entry)
 
 
 def test_a_wait_for_followers_is_named(cluster):
     c = cluster(3, *PATIENT)
     with c[0].wire() as link:
-        ok(link, wire.CREATE, collection="c", data={}, wtimeout_ms=15_000)
+        link.ok(wire.CREATE, collection="c", data={}, wtimeout_ms=15_000)
         for follower in c.nodes[1:]:
             follower.freeze()
         assert link.ask(wire.CREATE, {"collection": "c", "data": {}, "wtimeout_ms": 1000}).code == "WRITE_CONCERN_TIMEOUT"
@@ -165,20 +157,20 @@ def test_a_wait_for_followers_is_named(cluster):
 def test_users_see_their_own_queries_and_the_load_of_their_databases(make_node):
     node = make_node("node", "--auth", "auto", "--slow-query-threshold", "1ms", "--slow-query-values").start()
     with node.wire() as root, node.wire() as ann, node.wire() as bob:
-        ok(root, wire.CREATE_USER, username="root", password=PASSWORD, role="admin")
+        root.ok(wire.CREATE_USER, username="root", password=PASSWORD, role="admin")
         root.connect(username="root", password=PASSWORD)
         people(root, "people")
         assert [ann.ask(one, {}).code for one in (wire.SLOW_QUERIES, wire.COLLECTION_LOAD)] == ["UNAUTHENTICATED"] * 2
         for link, user, database in ((ann, "ann", "default"), (bob, "bob", "shop")):
-            ok(root, wire.CREATE_USER, username=user, password=PASSWORD, role="read", databases={database: "read"})
+            root.ok(wire.CREATE_USER, username=user, password=PASSWORD, role="read", databases={database: "read"})
             link.connect(username=user, password=PASSWORD)
-        ok(ann, wire.COUNT, collection="people", filters={"city": {"$ne": "Rome"}, "$nor": COSTLY})
+        ann.ok(wire.COUNT, collection="people", filters={"city": {"$ne": "Rome"}, "$nor": COSTLY})
         for link in (ann, root):
             assert logged(link, type="COUNT", user="ann")["request"].startswith('{"filter": {"city": {"$ne": "Rome"}')
-            assert [row["collection"] for row in ok(link, wire.COLLECTION_LOAD)["collections"]] == ["people"]
-        assert {entry["user"] for entry in ok(ann, wire.SLOW_QUERIES)["queries"]} == {"ann"}
-        assert "people" not in str(ok(bob, wire.SLOW_QUERIES)) + str(ok(bob, wire.COLLECTION_LOAD))
-        assert logged(root, type="CREATE_USER") and PASSWORD not in str(ok(root, wire.SLOW_QUERIES)) + node.output()
+            assert [row["collection"] for row in link.ok(wire.COLLECTION_LOAD)["collections"]] == ["people"]
+        assert {entry["user"] for entry in ann.ok(wire.SLOW_QUERIES)["queries"]} == {"ann"}
+        assert "people" not in str(bob.ok(wire.SLOW_QUERIES)) + str(bob.ok(wire.COLLECTION_LOAD))
+        assert logged(root, type="CREATE_USER") and PASSWORD not in str(root.ok(wire.SLOW_QUERIES)) + node.output()
 
 
 def test_the_log_can_be_turned_off(make_node):
@@ -186,7 +178,7 @@ def test_the_log_can_be_turned_off(make_node):
     with node.wire() as link:
         fill(link)
         assert link.ask(wire.AGGREGATE, {**AGGREGATE, "timeout_ms": 120}).code == "TIMEOUT"
-        assert ok(link, wire.SLOW_QUERIES) == {"threshold_ms": None, "total": 0, "queries": [], "shapes": []}
+        assert link.ok(wire.SLOW_QUERIES) == {"threshold_ms": None, "total": 0, "queries": [], "shapes": []}
     assert "is off" in tool("slow", "--port", str(node.port)).stdout
 
 
@@ -198,8 +190,8 @@ def test_requests_are_counted_for_their_collections(node, name):
         requests += [(wire.READ, {"collection": one, "key": "0"}) for one in names for _ in range(2)]
         requests += [(wire.QUERY, {"collection": one}) for one in names] + [(wire.LIST_INDEXES, {"collection": names[0]})]
         for message_type, fields in requests:
-            ok(link, message_type, **fields)
-        ok(link, wire.DROP_COLLECTION, collection=names.pop())
+            link.ok(message_type, **fields)
+        link.ok(wire.DROP_COLLECTION, collection=names.pop())
     rows = {row["collection"]: row for row in Http(node)("GET", "/load")[1]["collections"] if row["collection"].startswith(name)}
     assert rows.keys() == set(names)
     assert {(row["writes"], row["reads"], row["queries"], row["documents_examined"]) for row in rows.values()} == {(3, 2, 1, 3)}
@@ -213,7 +205,7 @@ def test_top_shows_the_collections_that_are_in_use(node, name, options):
         command = [BINARY, "top", "--port", str(node.port), "--interval", "0.2", "--count", "3", *options]
         with subprocess.Popen(command, stdout=subprocess.PIPE, text=True, env=environment()) as top:
             while top.poll() is None:
-                ok(link, wire.READ, collection=name, key="a")
+                link.ok(wire.READ, collection=name, key="a")
             lines = top.stdout.read().splitlines()
     assert top.returncode == 0
     if options:

@@ -9,7 +9,7 @@ import pytest
 
 from rig import wire
 from rig.certificates import Authority
-from rig.node import ROOT, tool
+from rig.node import ROOT, tool_ok
 from rig.sandbox import allowed
 
 UNIT = ROOT / "cluster/systemd/nexadb.service"
@@ -37,8 +37,7 @@ def test_a_node_lives_under_the_rules_of_its_unit(make_node, tmp_path):
         for number in range(60):
             assert c.ask(wire.CREATE, {"collection": "c", "data": {"n": number, "pad": os.urandom(500_000).hex()}}).type == wire.SUCCESS
         assert c.ask(wire.COUNT, {"collection": "c", "filter": {"n": {"$gte": 30}}}).value["count"] == 30
-    saved = tool("backup", "create", str(tmp_path / "backups"), "--port", str(node.port), "--tls-ca", str(authority.ca))
-    assert saved.returncode == 0, saved.stderr
+    tool_ok("backup", "create", str(tmp_path / "backups"), "--port", str(node.port), "--tls-ca", str(authority.ca))
     os.kill(node.pid, signal.SIGHUP)
     node.wait_until(lambda: "certificate reloaded" in node.output(), "the reload")
     assert node.stop() == 0, node.output()

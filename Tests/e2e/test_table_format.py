@@ -4,10 +4,9 @@ import json
 import random
 import struct
 
-from test_backup import backup, content, made, restored
-from test_repair import EAGER, SMALL, assert_whole, overwrite, repairs, tables
-
 from rig import wire
+from rig.backups import backup, content, made, restored
+from rig.damage import EAGER, SMALL, assert_whole, overwrite, repairs, tables
 from rig.node import tool
 
 ORDERS = 24_000

@@ -4,12 +4,14 @@ import subprocess
 import sys
 
 import pytest
-from test_http import Http
 
 from rig import proxy, wire
-from rig.node import ROOT, Node, environment, tool
-from rig.text_model import INDEX, Corpus
+from rig.gateway import Http
+from rig.node import ROOT, environment, tool, tool_ok
+from rig.plain import ask, connect
+from rig.text_model import INDEX, Corpus, ids
 
+NODE_OPTIONS = ("--http-port", "0", "--memory", "64MiB")
 WARES = [
     {"_id": "mug", "title": "🍵 Red mug", "body": "Keeps tea warm.", "stock": 3, "vector": [1, 0]},
     {"_id": "pot", "title": "Teapot", "body": "A blue pot that fills six mugs with tea.", "stock": 0, "vector": [0.8, 0.6]},
@@ -17,37 +19,13 @@ WARES = [
 ]
 
 
-def ask(link, kind, collection, **fields):
-    response = link.ask(kind, {"collection": collection, **fields})
-    assert response.type == wire.SUCCESS, response.value
-    return response.value
-
-
-def connect(node):
-    link = node.wire()
-    link.connect(dialect="plain")
-    return link
-
-
 @pytest.fixture(scope="module")
-def node(tmp_path_factory):
+def node(node):
     """A node with the indexed collection `wares`."""
-    with Node(tmp_path_factory.mktemp("text") / "node", "--http-port", "0", "--memory", "64MiB") as one:
-        with connect(one) as link:
-            ask(link, wire.BATCH_WRITE, "wares", documents=WARES)
-            ask(link, wire.CREATE_INDEX, "wares", keys=["title", "body"], text={"weights": {"title": 3}})
-        yield one
-        assert one.alive, one.output()[-3000:]
-
-
-@pytest.fixture
-def link(node):
-    with connect(node) as connected:
-        yield connected
-
-
-def ids(hits):
-    return [hit["id"] for hit in hits]
+    with connect(node) as link:
+        ask(link, wire.BATCH_WRITE, "wares", documents=WARES)
+        ask(link, wire.CREATE_INDEX, "wares", keys=["title", "body"], text={"weights": {"title": 3}})
+    return node
 
 
 def test_rankings_survive_changes_and_a_crash(make_node, rng):
@@ -63,8 +41,7 @@ def test_rankings_survive_changes_and_a_crash(make_node, rng):
     with connect(node.start()) as link:
         corpus.check(link)
     assert node.stop() == 0
-    checked = tool("check", str(node.data))
-    assert checked.returncode == 0, checked
+    tool_ok("check", str(node.data))
 
 
 def test_followers_and_a_new_leader_rank_the_same(cluster, rng):
@@ -248,13 +225,12 @@ def test_http(node):
 
 
 def test_the_shell(node):
-    ran = tool("shell", "--port", str(node.port), "--mode", "jsonl", "-e", """
+    ran = tool_ok("shell", "--port", str(node.port), "--mode", "jsonl", "-e", """
         db.s.createIndex({a: "text", b: "text"}, {weights: {a: 2}, default_language: "french"})
         db.s.dropIndex({a: "text", b: "text"})
         db.wares.textSearch("mugs").explain()
         db.wares.textSearch("mugs", {limit: 1})
         db.wares.hybridSearch("mugs", [0, 1], {weights: {text: 0}, limit: 1})""")
-    assert ran.returncode == 0, ran
     made, dropped, plan, found, fused = map(json.loads, ran.stdout.splitlines())
     assert made["text"] == {"language": "french", "weights": {"a": 2, "b": 1}} and dropped["name"] == made["name"]
     assert (plan["plan"]["index"], plan["documents_returned"]) == ("title_text_body_text", 2)

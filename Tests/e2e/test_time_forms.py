@@ -2,14 +2,13 @@
 import json
 
 import msgpack
-import pytest
-from test_http import Http
 
 from rig import wire
-from rig.node import Node, tool
-from rig.plain import PlainClient
+from rig.gateway import Http
+from rig.node import tool_ok
 from rig.waiting import wait_until
 
+NODE_OPTIONS = ("--http-port", "0", "--durability", "os")
 #: Each is 2020-01-01T10:00:00Z.
 SECONDS = 1577872800
 FORMS = [
@@ -26,21 +25,8 @@ NO_TIMES = [
 ]
 
 
-@pytest.fixture(scope="module")
-def node(tmp_path_factory):
-    with Node(tmp_path_factory.mktemp("times") / "node", "--http-port", "0", "--durability", "os") as one:
-        yield one
-
-
-@pytest.fixture
-def db(node):
-    with PlainClient(node.port) as client:
-        yield client
-
-
 def run(node, *arguments):
-    result = tool(arguments[0], "--port", str(node.port), *arguments[1:])
-    assert result.returncode == 0, result.stderr
+    result = tool_ok(arguments[0], "--port", str(node.port), *arguments[1:])
     return result.stdout
 
 

@@ -10,8 +10,8 @@ import time
 import pytest
 
 from rig import wire
-from rig.certificates import Authority
-from rig.node import ROOT, StartFailed, tool
+from rig.certificates import Authority, options
+from rig.node import ROOT, StartFailed, tool, tool_ok
 from rig.scale import scaled
 from rig.waiting import wait_until
 
@@ -19,17 +19,8 @@ NAME = "127.0.0.1"
 
 
 @pytest.fixture(scope="module")
-def authority(tmp_path_factory):
-    return Authority(tmp_path_factory.mktemp("authority"))
-
-
-@pytest.fixture(scope="module")
 def identity(authority):
     return authority.sign("node")
-
-
-def options(identity, *more):
-    return ["--tls-cert", str(identity[0]), "--tls-key", str(identity[1]), *more]
 
 
 @pytest.fixture
@@ -224,14 +215,12 @@ def test_nodes_of_a_cluster_speak_tls(cluster, authority, identity):
                                 ).type == wire.SUCCESS
         environment = {"NEXADB_TLS": "1", "NEXADB_TLS_AUTHORITY": str(authority.ca)}
         leader.kill()
-        promoted = tool("promote", second.address, env=environment)
-        assert promoted.returncode == 0, promoted.stderr
+        tool_ok("promote", second.address, env=environment)
         with second.wire() as link:
             assert link.ask(wire.CREATE, {"collection": "c", "data": {"_id": "b"}, "w": "majority"}).type == wire.SUCCESS
         leader.start()
         wait_until(lambda: leader.replication().get("role") == "follower", within=30)
-        verified = tool("cluster", "verify", *[node.address for node in group.nodes], env=environment)
-        assert verified.returncode == 0, verified.stdout + verified.stderr
+        tool_ok("cluster", "verify", *[node.address for node in group.nodes], env=environment)
     finally:
         ClusterNode.wire = plain_wire
 

@@ -4,16 +4,10 @@ import ssl
 import subprocess
 
 import pytest
-from test_tls import options
 
 from rig import wire
-from rig.certificates import Authority, openssl
+from rig.certificates import Authority, openssl, options
 from rig.node import StartFailed, tool
-
-
-@pytest.fixture(scope="module")
-def authority(tmp_path_factory):
-    return Authority(tmp_path_factory.mktemp("authority"))
 
 
 def ping(node, authority, host="127.0.0.1"):

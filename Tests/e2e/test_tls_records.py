@@ -5,20 +5,14 @@ import ssl
 import time
 
 import pytest
-from test_tls import options
 
 from rig import wire
-from rig.certificates import Authority
+from rig.certificates import options
 from rig.node import Node
 from rig.waiting import wait_until
 
 PING = wire.request(wire.PING, {})
 STATUS = b"GET /status HTTP/1.1\r\nHost: localhost\r\n\r\n"
-
-
-@pytest.fixture(scope="module")
-def authority(tmp_path_factory):
-    return Authority(tmp_path_factory.mktemp("authority"))
 
 
 @pytest.fixture(scope="module")

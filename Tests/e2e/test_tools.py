@@ -9,7 +9,7 @@ import time
 
 import pytest
 
-from rig.node import BINARY, environment, tool
+from rig.node import BINARY, environment, tool, tool_ok
 from rig.plain import PlainClient
 
 MIXES = ["get", "create", "update", "mixed", "query", "scan", "batch", "ping", *(f"ycsb-{x}" for x in "abcdef")]
@@ -117,9 +117,8 @@ def test_shell_exit_codes(at, node, command, code):
 @pytest.mark.parametrize("mix", MIXES)
 def test_bench_runs_each_mix_without_an_error(at, tmp_path, mix, report):
     result = tmp_path / "bench.json"
-    ran = tool("bench", *at, "--mix", mix, "--requests", "500", "--warm-up", "0", "-c", "8", "-d", "4", "--records", "2000",
-               "--batch-size", "100", "--collection", f"bench_{mix.replace('-', '_')}", "--json", str(result))
-    assert ran.returncode == 0, ran
+    ran = tool_ok("bench", *at, "--mix", mix, "--requests", "500", "--warm-up", "0", "-c", "8", "-d", "4", "--records", "2000",
+                  "--batch-size", "100", "--collection", f"bench_{mix.replace('-', '_')}", "--json", str(result))
     assert json.loads(result.read_text())
     if mix in ("get", "create", "batch"):
         report(f"bench {mix}: {' '.join(ran.stdout.split())[:150]}")

@@ -7,7 +7,7 @@ import pytest
 
 from rig import wire
 from rig.cluster import Cluster, create, ids
-from rig.node import BINARY, environment, tool
+from rig.node import BINARY, environment, tool, tool_ok
 
 # An import from a pipe waits for 64 KiB and for whole batches.
 BATCH = 500
@@ -118,8 +118,7 @@ def test_idle_tools_learn_members_that_are_added_later(cluster, start_tools):
     c = cluster(3, with_members=False)
     tools = start_tools(c)
     for node in c.nodes[1:]:
-        added = tool("cluster", "add", c[0].address, "--name", node.name, "--address", node.address)
-        assert added.returncode == 0, added.stderr
+        tool_ok("cluster", "add", c[0].address, "--name", node.name, "--address", node.address)
     c.settle(c[0])
 
     def polls() -> float:
@@ -159,8 +158,7 @@ def test_tools_send_a_write_concern_only_when_asked(cluster, tmp_path):
         done = tool(*command)
         assert done.returncode != 0 and "WRITE_CONCERN_TIMEOUT" in done.stdout + done.stderr, done
     for command in (("shell", "-e", "db.bench.insert({}, {w: 1})", *at), (*load, "--write-concern", "1"), (*bench, "--write-concern", "1")):
-        done = tool(*command)
-        assert done.returncode == 0, done
+        done = tool_ok(*command)
 
 
 def test_watch_leaves_a_node_that_is_cut_off_from_the_cluster(proxied, tmp_path):

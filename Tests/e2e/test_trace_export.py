@@ -7,7 +7,7 @@ from opentelemetry.proto.collector.trace.v1.trace_service_pb2 import ExportTrace
 
 from rig import wire
 from rig.certificates import Authority
-from rig.node import tool
+from rig.node import metric, tool
 from rig.otlp import Receiver, Response
 
 WARNING = "cannot export all traces"
@@ -29,10 +29,6 @@ def read(node, trace_id: int, count: int = 1):
     with node.wire() as link:
         link.raw(wire.request(wire.READ, {"collection": "c", "key": "a", "traceparent": f"00-{trace_id:032x}-{1:016x}-01"}) * count)
         assert all(link.recv().type == wire.NOT_FOUND for _ in range(count))
-
-
-def metric(node, name: str) -> int:
-    return int(re.search(rf"^{re.escape(name)} (\d+)$", node.http("/metrics")[1], re.MULTILINE)[1])
 
 
 def test_spans_wait_for_a_receiver_that_is_down(make_node, receiver):

@@ -14,7 +14,7 @@ import pytest
 from rig import wire
 from rig.changes import Watcher
 from rig.cluster import PATIENT
-from rig.node import ROOT, environment, tool
+from rig.node import ROOT, environment, tool_ok
 from rig.scale import scaled
 from rig.transactions import Session
 from rig.workload import SOURCES
@@ -131,8 +131,7 @@ def test_transfers_keep_the_total_at_every_snapshot_on_every_node(cluster, make_
 
         try:
             nodes.wait(lambda: has_reached(wanted // 2), "transfers, audits and an expiry", 250)
-            backup = tool("backup", "create", str(tmp_path / "backup"), "--port", str(leader.port), "--json")
-            assert backup.returncode == 0, backup.stderr
+            backup = tool_ok("backup", "create", str(tmp_path / "backup"), "--port", str(leader.port), "--json")
             nodes.wait(lambda: has_reached(wanted), "transfers", 250)
         finally:
             bank.is_closed.set()
@@ -149,8 +148,7 @@ def test_transfers_keep_the_total_at_every_snapshot_on_every_node(cluster, make_
         assert sum(account["visits"] for account in accounts) == bank.counts["visits"]
 
     summary, copy = json.loads(backup.stdout), make_node("copy")
-    restore = tool("backup", "restore", str(tmp_path / "backup"), summary["name"], str(copy.data))
-    assert restore.returncode == 0, restore.stderr
+    tool_ok("backup", "restore", str(tmp_path / "backup"), summary["name"], str(copy.data))
     restored = accounts_of(copy.start())
     assert_consistent(restored)
     assert {account["_id"]: account["balance"] for account in restored} == replay([event for event in events if event["lsn"] <= summary["lsn"]], opening)

@@ -2,18 +2,11 @@
 import pytest
 
 from rig import wire
-from rig.node import Node
 from rig.transaction_link import Link
 from rig.waiting import wait_until
 
 LIMITS = ("--transaction-write-bytes", "1MiB", "--transaction-read-bytes", "1MiB", "--max-transactions", "8")
-
-
-@pytest.fixture(scope="module")
-def node(tmp_path_factory):
-    with Node(tmp_path_factory.mktemp("limits") / "node", "--memory", "64MiB", *LIMITS) as one:
-        yield one
-        assert one.stop() == 0
+NODE_OPTIONS = ("--memory", "64MiB", *LIMITS)
 
 
 @pytest.fixture

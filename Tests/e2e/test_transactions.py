@@ -6,17 +6,11 @@ import pytest
 
 from rig import wire
 from rig.changes import Watcher
-from rig.node import Node, tool
-from rig.transaction_link import Link, metric, new_op_id
+from rig.node import metric, tool
+from rig.transaction_link import Link, new_op_id
 from rig.waiting import wait_until
 
-
-@pytest.fixture(scope="module")
-def node(tmp_path_factory):
-    with Node(tmp_path_factory.mktemp("transactions") / "node", "--memory", "64MiB", "--transaction-timeout", "10m") as one:
-        yield one
-        assert one.alive, one.output()[-3000:]
-        assert one.stop() == 0
+NODE_OPTIONS = ("--memory", "64MiB", "--transaction-timeout", "10m")
 
 
 @pytest.fixture

@@ -4,7 +4,7 @@ import random
 from collections import Counter
 
 from rig import wire
-from rig.node import tool
+from rig.node import tool_ok
 from rig.scale import scaled
 from rig.transaction_link import Link, Requests, bare
 
@@ -244,5 +244,4 @@ def test_statements_in_a_transaction_equal_plain_ones(make_node, rng):
     # Equal errors would prove little.
     assert not {status for _, status in seen} - {*NOT_FAILED, "DUPLICATE DUPLICATE", "ERROR CONFLICT"}, seen
     assert node.stop() == 0
-    checked = tool("check", str(node.data))
-    assert checked.returncode == 0, checked.stdout + checked.stderr
+    tool_ok("check", str(node.data))

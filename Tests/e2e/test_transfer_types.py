@@ -6,15 +6,13 @@ import struct
 
 import msgpack
 import pytest
-from test_csv_round_trip import export, insert, rows
-from test_import_formats import bson, indexes, int32, written
-from test_types import OID, UID
 
 from rig import wire
+from rig.import_files import bson, int32
 from rig.node import tool
 from rig.plain import PlainClient
-from rig.transfer import dump, load
-from rig.typed import decimal, object_id, regex, uuid
+from rig.transfer import dump, export, indexes, insert, load, rows, written
+from rig.typed import OID, UID, decimal, object_id, regex, uuid
 
 
 def lines(file, *documents):

@@ -12,41 +12,20 @@ from urllib.parse import quote
 
 import pytest
 from msgpack import ExtType, Timestamp
-from test_http import Http
 
 from rig import proxy, typed, wire
-from rig.node import ROOT, Node, tool
-from rig.plain import PlainClient, Refused
+from rig.gateway import Http
+from rig.node import ROOT
+from rig.plain import PlainClient, Refused, own
 from rig.terminal import Terminal
-from rig.typed import decimal, object_id, regex, uuid
+from rig.transfer import run
+from rig.typed import OID, UID, decimal, object_id, regex, uuid
 
-OID, UID = "57e193d7a9cc81b4027498b5", "c8edabc3-f738-4ca3-b68d-ab92a91478a3"
+NODE_OPTIONS = ("--http-port", "0", "--durability", "os")
 VALUES = {"price": decimal("12.50"), "ref": object_id(OID), "key": uuid(UID), "pattern": regex("^a/", "im")}
 FORMS = {"price": {"$numberDecimal": "12.50"}, "ref": {"$oid": OID}, "key": {"$uuid": UID},
          "pattern": {"$regularExpression": {"pattern": "^a/", "options": "im"}}}
 DUMP = ROOT / "Tests/Fixtures/mongodb-types"
-
-
-@pytest.fixture(scope="module")
-def node(tmp_path_factory):
-    with Node(tmp_path_factory.mktemp("types") / "node", "--http-port", "0", "--durability", "os") as one:
-        yield one
-
-
-@pytest.fixture
-def db(node):
-    with PlainClient(node.port) as client:
-        yield client
-
-
-def run(node, *arguments, code=0):
-    result = tool(arguments[0], "--port", str(node.port), *map(str, arguments[1:]))
-    assert result.returncode == code, result.stderr
-    return result.stderr if code else result.stdout
-
-
-def own(document: dict) -> dict:
-    return {name: value for name, value in document.items() if name not in ("id", "_id", "_created_at", "_updated_at")}
 
 
 def insert(db, name, documents):

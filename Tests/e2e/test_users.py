@@ -5,7 +5,7 @@ import pytest
 from nexaclient import NexaClient
 
 from rig import wire
-from rig.node import StartFailed, tool
+from rig.node import StartFailed, tool, tool_ok
 from rig.waiting import wait_until
 
 ADMIN = {"username": "root", "password": "s3cret pass"}
@@ -92,8 +92,7 @@ def test_users_outlive_a_crash_and_the_stopped_node_can_be_mended(guarded, secre
     busy = tool("user", "passwd", "root", "--new-password-file", secrets("x"), "--data-dir", str(guarded.data))
     assert busy.returncode == 1 and "lock" in busy.stderr.lower(), busy.stderr
     guarded.kill()
-    mended = tool("user", "passwd", "root", "--new-password-file", secrets("other"), "--data-dir", str(guarded.data))
-    assert mended.returncode == 0, mended.stderr
+    tool_ok("user", "passwd", "root", "--new-password-file", secrets("other"), "--data-dir", str(guarded.data))
     guarded.start()
     with guarded.wire() as link:
         assert link.connect(username="app", password="app")["role"] == "read"
@@ -119,8 +118,7 @@ def test_the_tools_log_in(guarded, secrets):
     assert tool("status", *me).returncode == 0
     assert tool("status", "--port", str(guarded.port)).returncode == 1
     environment = {"NEXADB_PASSWORD": ADMIN["password"], "NEXADB_USER": "root"}
-    shown = tool("shell", "--port", str(guarded.port), "-e", "db.c.insert({n: 1})", env=environment)
-    assert shown.returncode == 0, shown.stderr
+    tool_ok("shell", "--port", str(guarded.port), "-e", "db.c.insert({n: 1})", env=environment)
     listed = tool("user", "list", *me)
     assert listed.returncode == 0 and listed.stdout.split()[:2] == ["root", "admin"]
     key = tool("user", "key", "root", *me).stdout.strip()
@@ -150,8 +148,7 @@ def guarded_cluster(cluster, secrets):
     def make(count, **settings):
         group = cluster(count, "--replication-user", "node", "--replication-password-file", secrets("node pw"), **settings)
         with group[0].wire() as link:
-            made = link.ask(wire.CREATE_USER, {**ADMIN, "role": "admin"})
-            assert made.type == wire.SUCCESS, made.value
+            link.ok(wire.CREATE_USER, {**ADMIN, "role": "admin"})
             link.connect(**ADMIN)
             assert link.ask(wire.CREATE_USER, {"username": "node", "password": "node pw", "role": "replication"}).type == wire.SUCCESS
         return group
@@ -202,14 +199,12 @@ def test_nodes_log_in_to_each_other_and_change_roles(guarded_cluster, secrets):
     refused = tool("promote", second.address, env={"NEXADB_USER": "root", "NEXADB_PASSWORD": "wrong"})
     assert refused.returncode == 1 and "Invalid username or password" in refused.stderr
     leader.kill()
-    promoted = tool("promote", second.address, env=admin)
-    assert promoted.returncode == 0, promoted.stderr
+    tool_ok("promote", second.address, env=admin)
     with as_user(second) as link:
         assert link.ask(wire.CREATE, {"collection": "c", "data": {"_id": "b"}, "w": "majority"}).type == wire.SUCCESS
     leader.start()
     wait_until(lambda: follows(leader, second))
-    verified = tool("cluster", "verify", *[node.address for node in group.nodes], env=admin)
-    assert verified.returncode == 0, verified.stdout + verified.stderr
+    tool_ok("cluster", "verify", *[node.address for node in group.nodes], env=admin)
 
 
 def test_a_node_whose_user_is_gone_does_not_follow_any_more(guarded_cluster):

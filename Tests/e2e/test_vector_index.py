@@ -9,10 +9,10 @@ import sys
 import time
 
 import pytest
-from test_http import Http
 
 from rig import wire
-from rig.node import ROOT, Node, tool
+from rig.gateway import Http
+from rig.node import ROOT, Node, tool, tool_ok
 from rig.waiting import wait_until
 
 DIMENSIONS, COUNT = 16, 12_000
@@ -57,8 +57,7 @@ def node(tmp_path_factory, cloud):
     """A node with the collection `c`, whose index has clusters."""
     folder = tmp_path_factory.mktemp("vectors")
     with Node(folder / "node", "--http-port", "0", "--memory", "64MiB") as one:
-        ran = tool("import", "c", str(cloud.write(folder / "c.fvecs")), "--port", str(one.port), "--vector-index", "vector:cosine")
-        assert ran.returncode == 0, ran
+        tool_ok("import", "c", str(cloud.write(folder / "c.fvecs")), "--port", str(one.port), "--vector-index", "vector:cosine")
         yield one
         assert one.alive, one.output()[-3000:]
 
@@ -133,8 +132,7 @@ def test_http_finds_the_same(node, cloud):
 
 def test_the_shell_finds_the_same(node, cloud):
     def shell(*statements):
-        ran = tool("shell", "--port", str(node.port), "--mode", "jsonl", *(part for statement in statements for part in ("-e", statement)))
-        assert ran.returncode == 0, ran
+        ran = tool_ok("shell", "--port", str(node.port), "--mode", "jsonl", *(part for statement in statements for part in ("-e", statement)))
         return [json.loads(line) for line in ran.stdout.splitlines()]
 
     query = cloud.queries[0]
@@ -233,8 +231,7 @@ def test_a_kill_in_the_middle_of_the_build_costs_nothing_but_time(make_node, clo
         assert recall(cloud, searching(link, effort="thorough")) >= 0.95
         before = [searching(link)(query) for query in cloud.queries]
     assert node.stop() == 0
-    checked = tool("check", str(node.data))
-    assert checked.returncode == 0, checked.stdout + checked.stderr
+    tool_ok("check", str(node.data))
     node.start()
     with node.wire() as link:
         link.connect(dialect="plain")
@@ -307,8 +304,7 @@ def test_the_index_follows_vectors_that_are_replaced_by_others(make_node, cloud,
 def test_a_restored_backup_answers_the_same(node, cloud, tmp_path, make_node):
     made = tool("backup", "create", str(tmp_path / "copies"), "--port", str(node.port), "--json")
     other = make_node("other", "--memory", "64MiB")
-    restored = tool("backup", "restore", str(tmp_path / "copies"), json.loads(made.stdout)["name"], str(other.data))
-    assert restored.returncode == 0, restored
+    tool_ok("backup", "restore", str(tmp_path / "copies"), json.loads(made.stdout)["name"], str(other.data))
     with node.wire() as link, other.start().wire() as copy:
         link.connect(dialect="plain")
         copy.connect(dialect="plain")

@@ -1,25 +1,14 @@
 """Writes within their memory and time: batches that write a document many times, and the limits of one write."""
-import re
-from pathlib import Path
 
 import pytest
-from test_updates import random_update, unordered
 
 from rig import update_model, wire
 from rig.changes import Replica, Watcher, stored
+from rig.plain import ask
+from rig.random_updates import random_update, unordered
 
 MIB = 1 << 20
 KEYS = [f"k{number}" for number in range(6)]
-
-
-def ask(link, message_type, **fields):
-    answer = link.ask(message_type, {"collection": "c", **fields})
-    assert answer.type == wire.SUCCESS, answer.value
-    return answer.value
-
-
-def peak_bytes(node) -> int:
-    return int(re.search(r"VmHWM:\s+(\d+)", Path(f"/proc/{node.pid}/status").read_text())[1]) * 1024
 
 
 def update(key, updates, **more):
@@ -129,7 +118,7 @@ def test_batches_on_few_keys_follow_the_model(cluster, rng, padding):
 def test_many_updates_of_one_document_need_its_memory_once(small):
     node, link = small
     ask(link, wire.CREATE, data={"_id": "k", "body": "x" * 200_000, "n": 0})
-    before = peak_bytes(node)
+    before = node.peak_bytes()
     increments = [update("k", {"$inc": {"n": 1}})] * 2000
     assert ask(link, wire.BATCH_WRITE, operations=increments)["count"] == 2000
 
@@ -139,7 +128,7 @@ def test_many_updates_of_one_document_need_its_memory_once(small):
     assert ask(link, wire.READ, key="k")["n"] == 2000
     assert ask(link, wire.BATCH_WRITE, operations=failing, atomic=False)["count"] == 2000
     assert ask(link, wire.READ, key="k")["n"] == 4000
-    assert peak_bytes(node) - before < 32 * MIB
+    assert node.peak_bytes() - before < 32 * MIB
 
 
 def test_writes_that_cancel_out_are_remembered(small):
@@ -177,7 +166,7 @@ def test_updates_that_blow_up_are_refused_within_the_memory(small):
     node, link = small
     ask(link, wire.CREATE, data={"_id": "k", "lists": [[]] * 1000, "tags": []})
     ask(link, wire.CREATE_INDEX, keys="tags")
-    before = peak_bytes(node)
+    before = node.peak_bytes()
     for updates in [
         {"$set": {"lists.$[].999999": 1}},
         {"$push": {"lists.$[]": "x" * MIB}},
@@ -187,7 +176,7 @@ def test_updates_that_blow_up_are_refused_within_the_memory(small):
         answer = link.ask(wire.UPDATE, {"collection": "c", "key": "k", "updates": updates})
         assert answer.code == "TOO_LARGE", answer.value
     assert (answer.value["setting"], answer.value["limit"]) == ("memory", 60 * MIB), answer.value
-    assert peak_bytes(node) - before < 96 * MIB
+    assert node.peak_bytes() - before < 96 * MIB
 
 
 def test_a_batch_that_times_out_writes_nothing(small):

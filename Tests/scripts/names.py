@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""Names the links, headings and files that documentation and comments mention and that do not exist. Ends with 1 if there are any."""
+"""Names the links, headings and files that documentation and comments mention and that do not exist,
+and the imports of test files. Ends with 1 if there are any."""
 import re
 import subprocess
 import sys
@@ -12,6 +13,8 @@ LINK = re.compile(r"\]\((?![a-z]+:)([^)\s#]*)(?:#([^)\s]+))?\)")
 #: A file of the project, by a path from its top or by its name in backquotes.
 PATH = re.compile(r"(?<![\w/.-])((?:docs|Sources|Tests|CSupport|cluster|clients)/[\w+/.-]*\.(?:md|swift|py|js|json|h|c|sh))\b")
 NAME = re.compile(r"`([\w+./-]+\.(?:md|swift|py|h|c|sh))`")
+#: Shared helpers belong in a suite's rig or conftest.py, so that each test file stands alone.
+TEST_IMPORT = re.compile(r"^ *(?:from|import) [\w.]*\b(test_\w+)", re.MULTILINE)
 #: Names of files that the product or its users make.
 MADE = {"config.py", "app.py", "main.py", "main.swift", "main.c"}
 
@@ -62,6 +65,8 @@ def main() -> int:
     found = [problem for page, text in pages.items() for problem in broken_links(page, text, pages)]
     known = endings(files)
     found += [problem for file, text in texts.items() for problem in missing_files(file, text, known)]
+    found += [f"{file}: imports {name}; move the helper to the rig"
+              for file, text in texts.items() if file.endswith(".py") for name in TEST_IMPORT.findall(text)]
     print("\n".join(found), end="\n" if found else "")
     return 1 if found else 0
 

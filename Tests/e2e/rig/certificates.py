@@ -40,3 +40,7 @@ class Authority:
         if identity:
             context.load_cert_chain(*identity)
         return context
+
+
+def options(identity, *more):
+    return ["--tls-cert", str(identity[0]), "--tls-key", str(identity[1]), *more]

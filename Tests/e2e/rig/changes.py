@@ -1,4 +1,5 @@
 """A subscriber on a thread of its own, and a replica that is nothing but what it was told."""
+import random
 import socket
 import threading
 
@@ -126,3 +127,42 @@ def stored(node, collection: str, database: str = "default", within: float = 20)
         return {document["_id"]: document for document in answer.value}
 
 
+def write_at_random(link: wire.Wire, rng: random.Random, collection: str, count: int, keys: int = 60):
+    """Creates, updates, deletes and batches on few keys, so that most of them meet what others did."""
+    for number in range(count):
+        key = f"k{rng.randrange(keys)}"
+        roll = rng.random()
+        if roll < 0.35:
+            link.ask(wire.CREATE, {"collection": collection, "data": {"_id": key, "n": number, "text": "x" * rng.randrange(900)}})
+        elif roll < 0.65:
+            updates = {rng.choice("abcdefghijkl"): number for _ in range(rng.randrange(1, 4))}
+            link.ask(wire.UPDATE, {"collection": collection, "key": key, "updates": updates, "upsert": rng.random() < 0.3})
+        elif roll < 0.8:
+            link.ask(wire.DELETE, {"collection": collection, "key": key})
+        else:
+            operations = [random_operation(rng, number, keys) for _ in range(rng.randrange(1, 12))]
+            link.ask(wire.BATCH_WRITE, {"collection": collection, "operations": operations, "atomic": rng.random() < 0.5,
+                                        "ordered": rng.random() < 0.5})
+
+
+def random_operation(rng: random.Random, number: int, keys: int) -> dict:
+    key, kind = f"k{rng.randrange(keys)}", rng.choice(["create", "put", "update", "delete"])
+    if kind in ("create", "put"):
+        return {"op": kind, "data": {"_id": key, "batch": number}}
+    return {"op": kind, "key": key, **({"updates": {"u": number}} if kind == "update" else {})}
+
+
+def finish(link: wire.Wire, collection: str):
+    """A last write that a watcher can wait for."""
+    assert link.ask(wire.CREATE, {"collection": collection, "data": {"_id": "the end"}}).type == wire.SUCCESS
+
+
+def ended(events: list[dict]) -> bool:
+    return bool(events) and events[-1].get("documentKey") == {"_id": "the end"}
+
+
+def replay(events: list[dict]) -> Replica:
+    replica = Replica()
+    for event in events:
+        replica.apply(event)
+    return replica

@@ -41,23 +41,12 @@ class ClusterNode(Node):
             command += ["--node-name", self.name]
         return command + (["--follow", self.follows] if self.follows else [])
 
-    def status(self) -> dict:
-        with self.wire(timeout=5) as link:
-            return link.ask(wire.STATUS, {}).value
-
     def replication(self) -> dict:
         return self.status().get("replication") or {}
 
     def votes(self) -> bool:
         """A node that started with an empty disk votes once it has caught up: CoordinationFile.swift."""
         return (self.data / "coordination").read_bytes()[31] >> 6 != 1
-
-    def metric(self, line: str) -> float:
-        """The value of the sample that begins with `line`."""
-        for row in self.http("/metrics")[1].splitlines():
-            if row.startswith(line):
-                return float(row.rsplit(" ", 1)[1])
-        raise AssertionError(f"no sample {line}")
 
     def resyncs(self, kind: str) -> int:
         """How many streams began so (`partial`, `truncate`, `snapshot`), for whatever reason."""

@@ -3,9 +3,14 @@ import os
 import random
 import shutil
 import subprocess
+import sys
+import time
 from pathlib import Path
 
 import pytest
+
+from . import wire
+from .plain import PlainClient, Refused
 
 MIB = 1 << 20
 
@@ -70,3 +75,42 @@ def rot(path: Path, rng: random.Random, first: float, last: float) -> int:
         f.seek(offset)
         f.write(bytes([byte ^ 1 << rng.randrange(8)]))
     return offset
+
+# Nothing that the log could make smaller.
+PAD = random.Random(1).randbytes(60_000)
+
+
+def write_until_refused(node, written: list[str]) -> Refused:
+    """Creates documents of 60 kB; gives the refusal."""
+    deadline = time.monotonic() + 60
+    with PlainClient(node.port) as c:
+        while time.monotonic() < deadline:
+            try:
+                written.append(c.create("c", {"_id": f"k{len(written)}", "pad": PAD})["_id"])
+            except Refused as refusal:
+                return refusal
+    raise AssertionError("the disk is full, and nobody says so")
+
+
+def takes_writes(node, key: str) -> bool:
+    try:
+        with PlainClient(node.port) as c:
+            return c.create("c", {"_id": key})["_id"] == key
+    except (Refused, wire.Closed, OSError):
+        return False
+
+
+def without_system_call(name: str) -> list[str]:
+    """Runs its arguments under a seccomp filter that fails one system call with EPERM, as profiles
+    do for calls that are newer than they are."""
+    return [sys.executable, "-c", f"""
+import ctypes, errno, os, sys
+ALLOW, ERRNO = 0x7FFF0000, 0x00050000
+seccomp = ctypes.CDLL("libseccomp.so.2")
+seccomp.seccomp_init.restype = ctypes.c_void_p
+context = ctypes.c_void_p(seccomp.seccomp_init(ALLOW))
+call = seccomp.seccomp_syscall_resolve_name(b"{name}")
+assert seccomp.seccomp_rule_add_array(context, ERRNO | errno.EPERM, call, 0, None) == 0
+assert seccomp.seccomp_load(context) == 0
+os.execv(sys.argv[1], sys.argv[1:])
+"""]

@@ -43,3 +43,8 @@ def matches(expected: str, actual: str) -> bool:
     """Compares outputs, ignoring white space. `...` stands for any text within one line."""
     pattern = r"\s*".join(".*".join(map(re.escape, word.split("..."))) for word in expected.split())
     return re.fullmatch(pattern, actual.strip()) is not None
+
+
+def security_blocks(heading: str) -> list[str]:
+    section = re.search(rf"^#+ {heading}\n(.*?)^##", (ROOT / "docs/operating/security.md").read_text(), re.S | re.M)[1]
+    return re.findall(r"```sh\n(.*?)```", section, re.S)

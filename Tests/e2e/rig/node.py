@@ -189,16 +189,33 @@ class Node:
         except urllib.error.HTTPError as error:
             return error.code, error.read().decode()
 
+    def status(self) -> dict:
+        with self.wire(timeout=5) as link:
+            return link.ask(wire.STATUS, {}).value
+
+    def metric(self, prefix: str) -> float:
+        """The value of the first sample whose line begins with `prefix`."""
+        for row in self.http("/metrics")[1].splitlines():
+            if row.startswith(prefix):
+                return float(row.rsplit(" ", 1)[1])
+        raise AssertionError(f"no sample {prefix}")
+
     def takes_writes(self) -> bool:
         """It leads, and the first record of its leadership is on disk: its role is told before that."""
         return self.http("/leader")[0] == 200
 
+    def memory_bytes(self, field: str) -> int:
+        return int(re.search(rf"{field}:\s+(\d+)", Path(f"/proc/{self.pid}/status").read_text())[1]) * 1024
+
     def resident_bytes(self) -> int:
-        return int(re.search(r"VmRSS:\s+(\d+)", Path(f"/proc/{self.pid}/status").read_text())[1]) * 1024
+        return self.memory_bytes("VmRSS")
 
     def own_bytes(self) -> int:
         """Memory that belongs to no file."""
-        return int(re.search(r"RssAnon:\s+(\d+)", Path(f"/proc/{self.pid}/status").read_text())[1]) * 1024
+        return self.memory_bytes("RssAnon")
+
+    def peak_bytes(self) -> int:
+        return self.memory_bytes("VmHWM")
 
     def processor_seconds(self) -> float:
         fields = Path(f"/proc/{self.pid}/stat").read_text().rsplit(")", 1)[1].split()
@@ -216,9 +233,10 @@ class Node:
             return False
 
 
-def metric(node: Node, name: str) -> float:
-    """The value of a metric without labels."""
-    return float(re.findall(rf"^{name} (\S+)$", node.http("/metrics")[1], re.MULTILINE)[0])
+def metric(node: Node, series: str) -> float:
+    """The value of a series, which must appear exactly once."""
+    [line] = [line for line in node.http("/metrics")[1].splitlines() if line.startswith(series + " ")]
+    return float(line.split()[-1])
 
 
 def take_stalls(cpu_milliseconds: int) -> list[str]:
@@ -241,3 +259,11 @@ def tool(*arguments: str, timeout: float = 60, env: dict | None = None) -> subpr
     """Runs another subcommand of the binary to its end."""
     return subprocess.run([str(BINARY), *arguments], capture_output=True, text=True, timeout=timeout, stdin=subprocess.DEVNULL,
                           env=environment(env))
+
+
+def tool_ok(*arguments: str, timeout: float = 60, env: dict | None = None) -> subprocess.CompletedProcess:
+    """As `tool`, for a subcommand that must succeed."""
+    __tracebackhide__ = True
+    result = tool(*arguments, timeout=timeout, env=env)
+    assert result.returncode == 0, f"{arguments} exited with {result.returncode}:\n{result.stdout}{result.stderr}"
+    return result

@@ -1,5 +1,11 @@
 """The client that the project's original plan prints for Python users, in our own words: no CONNECT, and the payload of SUCCESS is the result."""
+from typing import Any
+
 from . import wire
+from .node import Node
+
+#: The fields that the node adds to a document.
+OWN = ("_id", "id", "_created_at", "_updated_at")
 
 
 class Refused(Exception):
@@ -48,3 +54,19 @@ class PlainClient:
 
     def batch(self, collection=None, **more):
         return self.call(wire.BATCH_WRITE, {**({"collection": collection} if collection else {}), **more})
+
+
+def connect(node: Node) -> wire.Wire:
+    link = node.wire()
+    link.connect(dialect="plain")
+    return link
+
+
+def ask(link: wire.Wire, kind: int, collection: str = "c", **fields: Any) -> Any:
+    """Returns the payload of the response to a request on a collection, which must succeed."""
+    return link.ok(kind, collection=collection, **fields)
+
+
+def own(document: dict) -> dict:
+    """A document without the fields that the node adds."""
+    return {name: value for name, value in document.items() if name not in OWN}

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from .cluster import Cluster, ClusterNode
 from .network import Network
-from .node import tool
+from .node import tool, tool_ok
 from .workload import Workload
 
 
@@ -123,15 +123,13 @@ class Scene:
         self.verify()
 
     def verify(self):
-        compared = tool("cluster", "verify", *(node.address for node in self.cluster.nodes))
-        assert compared.returncode == 0, compared.stdout + compared.stderr
+        tool_ok("cluster", "verify", *(node.address for node in self.cluster.nodes))
 
 
 def flush(node: ClusterNode):
     """The default memtable holds the whole workload; a backup flushes it."""
     backup = node.data.parent / "backup"
-    made = tool("backup", "create", str(backup), "--host", node.ip, "--port", str(node.port))
-    assert made.returncode == 0, made.stderr
+    tool_ok("backup", "create", str(backup), "--host", node.ip, "--port", str(node.port))
     shutil.rmtree(backup)
 
 

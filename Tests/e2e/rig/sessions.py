@@ -8,9 +8,10 @@ import threading
 import time
 
 from . import wire
+from .background import Background
 from .cluster import Cluster, ClusterNode
 from .history import ACKNOWLEDGED, INFINITY, REFUSED, UNKNOWN, History, Operation
-from .node import tool
+from .node import tool_ok
 
 COLLECTION = "registers"
 #: Errors that say that nothing was done. Whatever else a write is answered with leaves open what became of it.
@@ -33,8 +34,7 @@ class Crew:
         self.initial = {f"k{index}": "initial" for index in range(keys)}
         with self.hint.wire() as link:
             documents = [{"_id": key, "v": value} for key, value in self.initial.items()]
-            answer = link.ask(wire.BATCH_WRITE, {"collection": COLLECTION, "documents": documents, "w": "majority"})
-            assert answer.type == wire.SUCCESS, answer
+            link.ok(wire.BATCH_WRITE, {"collection": COLLECTION, "documents": documents, "w": "majority"})
         self.threads = [threading.Thread(target=self.run, args=(random.Random(rng.random()),), daemon=True) for _ in range(count)]
 
     def __enter__(self):
@@ -152,13 +152,12 @@ class Crew:
         assert not self.unexpected, self.unexpected[:3]
         faults = self.faults()
         assert not faults, "\n".join([f"{len(faults)} faults", *faults[:10]])
-        verdict = tool("cluster", "verify", *(node.address for node in self.cluster.nodes), timeout=90)
-        assert verdict.returncode == 0, verdict.stdout + verdict.stderr
+        tool_ok("cluster", "verify", *(node.address for node in self.cluster.nodes), timeout=90)
         return {"operations": len(self.operations), "acknowledged": self.count(), "unknown": self.count(outcome=UNKNOWN),
                 "strict reads": sum(o.is_strict for o in self.operations)}
 
 
-class Flood:
+class Flood(Background):
     """Writes batches as fast as one node takes them, with bytes that do not compress, and notes what was acknowledged."""
 
     def __init__(self, node: ClusterNode, rng: random.Random, size: int = 4096, batch: int = 64, pause: float = 0, **options):
@@ -166,21 +165,9 @@ class Flood:
         self.rng = random.Random(rng.random())
         #: Documents are cut out of it at random places: too far from each other for a compressor to see that they overlap.
         self.pool = self.rng.randbytes(8 << 20)
-        self.done = threading.Event()
         self.acknowledged: list[str] = []
         self.attempted = 0
-        self.failure: str | None = None
-        self.thread = threading.Thread(target=self.run, daemon=True)
-
-    def __enter__(self):
-        self.thread.start()
-        return self
-
-    def __exit__(self, *_):
-        self.done.set()
-        self.thread.join(30)
-        assert not self.thread.is_alive(), "the flood hangs"
-        assert not self.failure, self.failure
+        super().__init__(self.run)
 
     @property
     def byte_count(self) -> int:

@@ -45,8 +45,7 @@ class Corpus:
                 vector = [rng.gauss(0, 1) for _ in range(4)]
                 self.documents[key] = {"title": " ".join(words(rng, 3)), "body": body, "n": rng.randrange(10), "vector": vector}
                 operations.append({"op": action, "key": key, "data": self.documents[key]})
-        response = link.ask(wire.BATCH_WRITE, {"collection": self.collection, "operations": operations})
-        assert response.type == wire.SUCCESS, response.value
+        link.ok(wire.BATCH_WRITE, {"collection": self.collection, "operations": operations})
 
     def scores(self, terms: list[str]) -> dict[str, float]:
         """The score of each document that has one of the terms."""
@@ -86,3 +85,7 @@ class Corpus:
                 for hit in response.value:
                     assert hit["score"] == pytest.approx(expected[hit["id"]], rel=1e-5), fields
                     assert hit["document"]["body"] == self.documents[hit["id"]]["body"]
+
+
+def ids(hits):
+    return [hit["id"] for hit in hits]

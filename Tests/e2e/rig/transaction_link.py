@@ -89,8 +89,3 @@ class Link(Requests):
 
     def open_transactions(self) -> list[dict]:
         return [entry for entry in self.ok(wire.LIST_OPERATIONS)["operations"] if entry["type"] == "TRANSACTION"]
-
-
-def metric(node, series: str) -> float:
-    line, = [line for line in node.http("/metrics")[1].splitlines() if line.startswith(series + " ")]
-    return float(line.split()[-1])

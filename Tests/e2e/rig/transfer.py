@@ -1,4 +1,6 @@
 """`nexadb import` and `nexadb export` as a test runs them, and what is in a collection afterwards."""
+import csv
+import io
 import json
 import os
 import subprocess
@@ -6,7 +8,8 @@ import time
 
 import msgpack
 
-from .node import BINARY, environment, tool
+from . import wire
+from .node import BINARY, environment, tool, tool_ok
 from .plain import PlainClient
 from .waiting import wait_until
 
@@ -97,3 +100,38 @@ def numbers(node, collection, count):
         seen[document["n"]] = 1
         total += 1
     assert total == count and sum(seen) == count, (total, sum(seen), count)
+
+
+def export(node, *arguments):
+    return tool_ok("export", "--port", str(node.port), *map(str, arguments))
+
+
+def insert(node, collection, documents):
+    with PlainClient(node.port, features=[]) as client:
+        client.batch(collection, documents=documents)
+
+
+def rows(file, delimiter=","):
+    return list(csv.reader(io.StringIO(file.read_bytes().decode(), newline=""), delimiter=delimiter))
+
+
+def fields(node, collection):
+    return [{key: value for key, value in document.items() if key != "_id"} for document in dump(node, collection)]
+
+
+def written(file, content):
+    file.write_bytes(content)
+    return file
+
+
+def indexes(node, collection):
+    with PlainClient(node.port) as client:
+        found = client.call(wire.LIST_INDEXES, {"collection": collection})["indexes"]
+    return {index["name"]: {key: index[key] for key in ("keys", "unique", "sparse", "filters", "expire_after", "text") if key in index}
+            for index in found if index["state"] == "ready"}
+
+
+def run(node, *arguments, code=0):
+    result = tool(arguments[0], "--port", str(node.port), *map(str, arguments[1:]))
+    assert result.returncode == code, result.stderr
+    return result.stderr if code else result.stdout

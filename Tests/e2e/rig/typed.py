@@ -41,3 +41,5 @@ def number(value: ExtType) -> Decimal:
 def id_order(value: int | str | ExtType) -> tuple:
     """The sort key of an id: integers, strings, UUIDs, ObjectIds."""
     return (2, *value) if isinstance(value, ExtType) else (1, value.encode()) if isinstance(value, str) else (0, value)
+
+OID, UID = "57e193d7a9cc81b4027498b5", "c8edabc3-f738-4ca3-b68d-ab92a91478a3"

@@ -128,10 +128,20 @@ class Wire:
         self.send(message_type, value, **options)
         return self.recv()
 
+    def ok(self, message_type: int, value: dict | None = None, /, **fields: Any) -> Any:
+        """Returns the payload of the response to a request that must succeed."""
+        __tracebackhide__ = True
+        response = self.ask(message_type, {**(value or {}), **fields})
+        assert response.type == SUCCESS, f"{response}: {response.value}"
+        return response.value
+
     def connect(self, **fields) -> dict:
-        answer = self.ask(CONNECT, fields)
-        assert answer.type == SUCCESS, answer
-        return answer.value
+        return self.ok(CONNECT, fields)
+
+    def insert(self, collection: str, documents: list[dict], batch: int | None = None) -> None:
+        """In one request, or in requests of `batch` documents."""
+        for start in range(0, len(documents), batch) if batch else [0]:
+            self.ok(BATCH_WRITE, collection=collection, documents=documents[start:batch and start + batch])
 
     def at_end(self) -> bool:
         """Whether the node has closed this connection (waits as long as the socket's time limit)."""

@@ -10,6 +10,8 @@ from pathlib import Path
 
 import pytest
 
+from nexadb import NexaClient
+
 ROOT = Path(__file__).resolve().parents[3]
 sys.path[:0] = [str(ROOT / "Tests" / "e2e"), str(Path(__file__).parent)]
 from rig import cluster as rig_cluster  # noqa: E402
@@ -70,6 +72,12 @@ def node(tmp_path_factory):
     yield one
     assert one.alive, f"the node died:\n{one.output()[-3000:]}"
     one.kill()
+
+
+@pytest.fixture
+def db(node):
+    with NexaClient(host="127.0.0.1", port=node.port) as client:
+        yield client
 
 
 @pytest.fixture

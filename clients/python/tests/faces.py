@@ -1,5 +1,8 @@
 """Both clients with the same interface of coroutines, so that each test is written once. Calls of `NexaClient` block."""
 
+import asyncio
+import time
+
 from nexadb import AsyncNexaClient, NexaClient
 
 FLAVOURS = ["sync", "async"]
@@ -54,3 +57,30 @@ def client(flavour, *arguments, **options):
     if flavour == "async":
         return AsyncNexaClient(*arguments, **options)
     return Blocking(NexaClient(*arguments, **options))
+
+
+def run(flavour, node, body):
+    async def with_client():
+        async with client(flavour, host="127.0.0.1", port=node.port) as db:
+            return await body(db)
+
+    return asyncio.run(with_client())
+
+
+def with_collection(flavour, node, body):
+    return run(flavour, node, lambda db: body(db.collection("c")))
+
+
+async def coming_true(condition):
+    for _ in range(10_000):
+        if condition():
+            return
+        await asyncio.sleep(0.002)
+    raise AssertionError("it did not come to that")
+
+
+def until(condition, seconds=20):
+    deadline = time.monotonic() + seconds
+    while not condition():
+        assert time.monotonic() < deadline, "it did not come to that"
+        time.sleep(0.002)

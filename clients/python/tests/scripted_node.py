@@ -100,3 +100,54 @@ def before_last_words(send, ids):
 
 #: Each of them sends `{"_id": "k"}` as the response to the last read.
 ODD_ANSWERS = [in_pieces, behind_another, slowed, with_one_more, before_last_words]
+
+FEATURES = ["request_id", "token", "stream", "compact", "duplicate", "op_id"]
+
+
+def frame(kind, value, request_id=None, position=None):
+    flags, prefix = 0, b""
+    if request_id is not None:
+        flags, prefix = 1, struct.pack(">I", request_id)
+    if position is not None:
+        flags, prefix = flags | 2, prefix + struct.pack(">QQ", *position)
+    body = prefix + encode(value)
+    return HEADER.pack(b"NEXA", 1, kind, flags, len(body)) + body
+
+
+def sent(data: bytes) -> list[tuple[int, int, object]]:
+    """The type, id and payload of each request in the bytes to send."""
+    found = []
+    while data:
+        _, _, kind, flags, length = HEADER.unpack_from(data)
+        body, data = data[12 : 12 + length], data[12 + length :]
+        request_id = struct.unpack_from(">I", body)[0] if flags & 1 else 0
+        found.append((kind, request_id, decode(body[4:] if flags & 1 else body)))
+    return found
+
+
+ASKED = {
+    Request.CREATE_INDEX,
+    Request.DROP_INDEX,
+    Request.LIST_INDEXES,
+    Request.EXPLAIN,
+    Request.AGGREGATE,
+    Request.MATERIALIZE,
+    Request.COUNT,
+    Request.DISTINCT,
+    Request.QUERY,
+    Request.UPDATE_BY_FILTER,
+    Request.DELETE_BY_FILTER,
+    Request.VECTOR_SEARCH,
+}
+
+
+def answering(*answers, features=("request_id", "compact", "op_id")):
+    """A node that sends these responses to the ASKED requests, in order. One with a code is an error."""
+    left = list(answers)
+
+    def others(send, kind, request_id):
+        if kind in ASKED:
+            value = left.pop(0)
+            send(answer(request_id, value, ERROR if isinstance(value, dict) and "code" in value else SUCCESS))
+
+    return Scripted(lambda send, ids: None, others, features=list(features), op_id_window_s=600)

@@ -3,8 +3,8 @@
 import asyncio
 
 import pytest
-from faces import FLAVOURS, client
-from test_by_filter import answering, with_collection
+from faces import FLAVOURS, client, with_collection
+from scripted_node import answering
 
 from nexadb import (
     BulkWriteError,
@@ -12,7 +12,6 @@ from nexadb import (
     DeleteOne,
     DuplicateKeyError,
     InsertOne,
-    NexaClient,
     ReadOnlyError,
     ReplaceOne,
     UpdateMany,
@@ -33,12 +32,6 @@ WRITES = [
     DeleteOne({"_id": "none"}),
     DeleteMany({"n": 2}),
 ]
-
-
-@pytest.fixture
-def db(node):
-    with NexaClient(host="127.0.0.1", port=node.port) as db:
-        yield db
 
 
 @pytest.mark.parametrize("flavour", FLAVOURS)

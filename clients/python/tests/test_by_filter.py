@@ -2,38 +2,13 @@
 shared test cases use a real node.
 """
 
-import asyncio
-
 import pytest
-from faces import FLAVOURS, client
-from scripted_node import Scripted, answer
+from faces import FLAVOURS, with_collection
+from scripted_node import answering
 
 from nexadb import IncompleteWriteError, NexaClient, ReadOnlyError, ServerError, TimeoutError, UpdateResult, ValidationError
 from nexadb._core.by_filter import Progress
-from nexadb._core.messages import ERROR, SUCCESS, Request
-
-FEATURES = ["request_id", "compact", "op_id"]
-ALL = {Request.UPDATE_BY_FILTER, Request.DELETE_BY_FILTER, Request.DISTINCT, Request.QUERY}
-
-
-def answering(*answers):
-    """Answers the requests of these tests in order; a response with a code is an error."""
-    left = list(answers)
-
-    def others(send, kind, request_id):
-        if kind in ALL:
-            value = left.pop(0)
-            send(answer(request_id, value, ERROR if isinstance(value, dict) and "code" in value else SUCCESS))
-
-    return Scripted(lambda send, ids: None, others, features=FEATURES, op_id_window_s=600)
-
-
-def with_collection(flavour, node, body):
-    async def run():
-        async with client(flavour, host="127.0.0.1", port=node.port) as db:
-            return await body(db.collection("c"))
-
-    return asyncio.run(run())
+from nexadb._core.messages import Request
 
 
 @pytest.mark.parametrize("flavour", FLAVOURS)

@@ -13,10 +13,10 @@ from typing import TypedDict
 import numpy
 import pydantic
 import pytest
-from faces import FLAVOURS, client
+from faces import FLAVOURS, client, until
+from hostile_node import Hostile
 from rig import wire
 from scripted_node import Scripted, answer
-from test_hostile import Hostile
 
 from nexadb import (
     AsyncNexaClient,
@@ -42,13 +42,6 @@ def at(node, flavour="sync", **options):
 def streams_of(node) -> int:
     with node.wire() as link:
         return link.ask(wire.STATUS, {}).value["streams"]
-
-
-def eventually(condition, within=20.0):
-    until = time.monotonic() + within
-    while not condition():
-        assert time.monotonic() < until, "it did not come to that in time"
-        time.sleep(0.01)
 
 
 # Many operations at once
@@ -276,7 +269,7 @@ def test_a_forgotten_cursor_leaves_nothing_on_the_node(node, name, flavour):
             gc.collect()
             await db.ping()
             await db.ping()
-            eventually(lambda: streams_of(node) == before)
+            until(lambda: streams_of(node) == before)
 
     asyncio.run(run())
 

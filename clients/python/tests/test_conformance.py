@@ -5,15 +5,14 @@ import copy
 import itertools
 import json
 from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
 
 import pytest
 from faces import FLAVOURS, Blocking, client, finish
+from hostile_node import SHARED
 from shared_values import holds, value_of
 
 from nexadb import NexaError, UpdateResult
 
-SHARED = Path(__file__).resolve().parents[2] / "conformance"
 CASES = json.loads((SHARED / "cases.json").read_text())
 numbers = itertools.count(1)
 BY_FILTER = {

@@ -11,8 +11,7 @@ import traceback
 
 import pytest
 import uvloop
-from faces import FLAVOURS
-from test_ending import coming_true
+from faces import FLAVOURS, coming_true
 
 from nexadb import AsyncNexaClient, ClosedError, ConfigurationError, NexaClient, NexaError, errors
 from nexadb._core.batching import BulkResult

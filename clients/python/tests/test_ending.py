@@ -8,7 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import asynccontextmanager, contextmanager
 
 import pytest
-from faces import FLAVOURS, client
+from faces import FLAVOURS, client, coming_true, until
 from scripted_node import GREETING, Scripted
 
 from nexadb import AsyncNexaClient, ClientOptions, ClosedError, NexaClient, ServerSelectionError, TimeoutError, UnknownOutcomeError
@@ -25,21 +25,6 @@ from nexadb.events import ConnectionEvent
 each_flavour = pytest.mark.parametrize("flavour", FLAVOURS)
 #: The time limit for events that must not happen in these tests.
 LATE_SECONDS = 50
-
-
-def until(condition, seconds=20):
-    deadline = time.monotonic() + seconds
-    while not condition():
-        assert time.monotonic() < deadline, "it did not come to that"
-        time.sleep(0.002)
-
-
-async def coming_true(condition):
-    for _ in range(10_000):
-        if condition():
-            return
-        await asyncio.sleep(0.002)
-    raise AssertionError("it did not come to that")
 
 
 # Clients
@@ -223,7 +208,7 @@ def test_a_writer_whose_batch_was_cancelled_says_so_at_once():
         with pytest.raises(asyncio.TimeoutError):
             await asyncio.wait_for(writer.insert({"n": 1}), 0.01)
         for call in (writer.insert({"n": 2}), writer.flush()):
-            with pytest.raises(ClosedError, match="given up"):
+            with pytest.raises(ClosedError, match="abandoned"):
                 await call
 
     asyncio.run(go())

@@ -10,7 +10,7 @@ from faces import FLAVOURS, client
 from rig.cluster import ClusterNode, free_ports, ids
 from rig.node import tool
 from scripted_node import Scripted, answer
-from test_chaos import Load
+from write_load import Load
 
 from nexadb import AsyncNexaClient, AuthenticationError, NexaClient, WriteConcernError
 from nexadb._async import connection as async_connection

@@ -4,7 +4,6 @@ import asyncio
 import gc
 import json
 import resource
-import subprocess
 import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -12,38 +11,13 @@ from pathlib import Path
 
 import pytest
 from faces import FLAVOURS, client
+from hostile_node import SHARED, Hostile
 
 from nexadb import NexaError
 from nexadb.options import BY_URI_NAME
 
-SHARED = Path(__file__).resolve().parents[2] / "conformance"
 CASES = json.loads((SHARED / "hostile.json").read_text())
 GROWTH_MAX = 64 << 20
-
-
-class Hostile:
-    """The misbehaving node in a separate process."""
-
-    def __init__(self, scenario):
-        self.process = subprocess.Popen(
-            [sys.executable, "-I", str(SHARED / "hostile.py"), scenario], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True
-        )
-        self.ports = [int(each) for each in self.process.stdout.readline().split()[1:]]
-        self.port = self.ports[0]
-
-    def stats(self):
-        self.process.stdin.write("\n")
-        self.process.stdin.flush()
-        return json.loads(self.process.stdout.readline())
-
-    def __enter__(self):
-        return self
-
-    def __exit__(self, *_):
-        self.process.kill()
-        self.process.wait()
-        self.process.stdin.close()
-        self.process.stdout.close()
 
 
 def resident() -> int:

@@ -1,46 +1,11 @@
 """The requests for indexes, and the handling of their responses, with a scripted node. End-to-end tests use real nodes."""
 
-import asyncio
-
 import pytest
-from faces import FLAVOURS, client
-from scripted_node import Scripted, answer
+from faces import FLAVOURS, run
+from scripted_node import ASKED, answering
 
 from nexadb import ValidationError
-from nexadb._core.messages import ERROR, SUCCESS, Request
-
-ASKED = {
-    Request.CREATE_INDEX,
-    Request.DROP_INDEX,
-    Request.LIST_INDEXES,
-    Request.EXPLAIN,
-    Request.AGGREGATE,
-    Request.MATERIALIZE,
-    Request.COUNT,
-    Request.DISTINCT,
-    Request.QUERY,
-    Request.UPDATE_BY_FILTER,
-}
-
-
-def answering(*answers):
-    """Answers the requests of these tests in order; a response with a code is an error."""
-    left = list(answers)
-
-    def others(send, kind, request_id):
-        if kind in ASKED:
-            value = left.pop(0)
-            send(answer(request_id, value, ERROR if isinstance(value, dict) and "code" in value else SUCCESS))
-
-    return Scripted(lambda send, ids: None, others, features=["request_id", "compact", "op_id"], op_id_window_s=600)
-
-
-def run(flavour, node, body):
-    async def with_client():
-        async with client(flavour, host="127.0.0.1", port=node.port) as db:
-            return await body(db)
-
-    return asyncio.run(with_client())
+from nexadb._core.messages import Request
 
 
 def asked(node):

@@ -9,19 +9,13 @@ import pyarrow as pa
 import pytest
 from faces import FLAVOURS, client
 
-from nexadb import DuplicateKeyError, IncompleteWriteError, NexaClient, ObjectId, UpdateOne
+from nexadb import DuplicateKeyError, IncompleteWriteError, ObjectId, UpdateOne
 from nexadb._core.by_filter import Progress
 from nexadb.errors import ServerError
 
 OID = "57e193d7a9cc81b4027498b5"
 #: In key order.
 KEYS = [-(2**63), 0, 7, 2**64 - 1, OID, "7", uuid.UUID(int=7), ObjectId(OID)]
-
-
-@pytest.fixture
-def db(node):
-    with NexaClient(host="127.0.0.1", port=node.port) as one:
-        yield one
 
 
 @pytest.mark.parametrize("flavour", FLAVOURS)

@@ -1,8 +1,7 @@
 """A connection without its socket: each response is assigned to the right request."""
 
-import struct
-
 import pytest
+from scripted_node import FEATURES, frame, sent
 
 from nexadb import ClientOptions, ConnectionError, ProtocolError, TooLargeError, UnknownOutcomeError
 from nexadb._core.calls import Call, timeout_field
@@ -10,18 +9,6 @@ from nexadb._core.codec import decode, encode
 from nexadb._core.frames import HEADER, Framer
 from nexadb._core.link import Link
 from nexadb._core.messages import ERROR, STREAM_CHUNK, SUCCESS, Request
-
-FEATURES = ["request_id", "token", "stream", "compact", "duplicate", "op_id"]
-
-
-def frame(kind, value, request_id=None, position=None):
-    flags, prefix = 0, b""
-    if request_id is not None:
-        flags, prefix = 1, struct.pack(">I", request_id)
-    if position is not None:
-        flags, prefix = flags | 2, prefix + struct.pack(">QQ", *position)
-    body = prefix + encode(value)
-    return HEADER.pack(b"NEXA", 1, kind, flags, len(body)) + body
 
 
 def linked(features=FEATURES, **more) -> Link[str]:
@@ -40,17 +27,6 @@ def create(data, options=None) -> Call:
     if options:
         call.set_options(options)
     return call
-
-
-def sent(data: bytes) -> list[tuple[int, int, object]]:
-    """The type, id and payload of each request in the bytes to send."""
-    found = []
-    while data:
-        _, _, kind, flags, length = HEADER.unpack_from(data)
-        body, data = data[12 : 12 + length], data[12 + length :]
-        request_id = struct.unpack_from(">I", body)[0] if flags & 1 else 0
-        found.append((kind, request_id, decode(body[4:] if flags & 1 else body)))
-    return found
 
 
 def test_answers_find_their_requests_in_any_order():

@@ -7,7 +7,7 @@ import asyncio
 from unittest.mock import patch
 
 import pytest
-from test_link import FEATURES, frame, sent
+from scripted_node import FEATURES, frame, sent
 
 from nexadb import ClientOptions, ClosedError
 from nexadb._async import connection

@@ -1,27 +1,18 @@
 """The requests for vector indexes and vector searches, with a scripted node. End-to-end tests use real nodes."""
 
 import struct
+from functools import partial
 
 import pytest
-from faces import FLAVOURS
-from scripted_node import Scripted, answer
-from test_indexes import run
+import scripted_node
+from faces import FLAVOURS, run
 
 from nexadb import Hit, ValidationError
-from nexadb._core.messages import SUCCESS, Request
+from nexadb._core.messages import Request
 
 ASKED = {Request.CREATE_INDEX, Request.VECTOR_SEARCH, Request.EXPLAIN}
 FEATURES = ["request_id", "op_id"]
-
-
-def answering(*answers, features=FEATURES):
-    left = list(answers)
-
-    def others(send, kind, request_id):
-        if kind in ASKED:
-            send(answer(request_id, left.pop(0), SUCCESS))
-
-    return Scripted(lambda send, ids: None, others, features=features, op_id_window_s=600)
+answering = partial(scripted_node.answering, features=FEATURES)
 
 
 def asked(node):
