@@ -108,7 +108,7 @@ package struct DocumentsBenchmark {
             for _ in 0..<rounds {
                 var request = BatchRequest(items: .documents(bytes), database: .init(start: nil, count: 0), collection: users)
                 request.options = options
-                _ = try worker.batch(request)
+                _ = try BatchWriter(worker).write(request)
             }
         }
         return rounds * configuration.batchCount
@@ -180,7 +180,7 @@ package struct DocumentsBenchmark {
             try MessagePackValue.array(documents).encoded().withUnsafeBytes {
                 var request = BatchRequest(items: .documents($0), database: .init(start: nil, count: 0), collection: vectors)
                 request.options = options
-                _ = try worker.batch(request)
+                _ = try BatchWriter(worker).write(request)
             }
         }
         return configuration.vectorCount / batchCount * batchCount

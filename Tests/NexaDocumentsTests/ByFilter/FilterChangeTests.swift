@@ -30,7 +30,7 @@ struct FilterChangeTests {
                     spec.body = body
                     spec.operation = OperationID(operation)
                     adjust(&spec)
-                    return try test.worker.makeFilterChange(try test.collection(), spec)
+                    return try FilterWriter(test.worker).begin(try test.collection(), spec)
                 }
             }
         }

@@ -54,7 +54,7 @@ struct DropRaceTests {
                     try withBytes(.array([document, document])) { bytes in
                         try withBytes("default") { database in
                             let request = BatchRequest(items: .documents(bytes), database: database, collection: collection)
-                            _ = try worker.batch(request)
+                            _ = try BatchWriter(worker).write(request)
                         }
                     }
                 }

@@ -113,9 +113,12 @@ struct IdempotencyTableTests {
         }
         try sync()
         #expect(try entryCount(follower.engine) == entryCount(leader.engine))
-        #expect(try withOperationID(operationBytes(99)) { try follower.worker.remembers($0, mayBlock: true) })
-        #expect(try withOperationID(operationBytes(85)) { try follower.worker.remembers($0, mayBlock: true) })
-        #expect(try !withOperationID(operationBytes(75)) { try follower.worker.remembers($0, mayBlock: true) })
+        #expect(
+            try withOperationID(operationBytes(99)) { try IdempotentWriter(follower.worker).hasRecord(of: $0, mayBlock: true) })
+        #expect(
+            try withOperationID(operationBytes(85)) { try IdempotentWriter(follower.worker).hasRecord(of: $0, mayBlock: true) })
+        #expect(
+            try !withOperationID(operationBytes(75)) { try IdempotentWriter(follower.worker).hasRecord(of: $0, mayBlock: true) })
     }
 
     @Test func aFollowerThatLeadsNowKnowsTheWritesOfItsLeaderAndGoesOnForgetting() throws {

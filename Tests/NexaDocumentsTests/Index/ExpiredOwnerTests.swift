@@ -39,7 +39,7 @@ struct ExpiredOwnerTests {
                 var spec = FilterChangeSpec(.update)
                 (spec.filter, spec.body, spec.isMany) = (filter, body, true)
                 adjust(&spec)
-                let change = try test.worker.makeFilterChange(people, spec)
+                let change = try FilterWriter(test.worker).begin(people, spec)
                 while try !change.step(test.worker, budget: StepBudget()) {}
                 return change.progress
             }

@@ -217,7 +217,8 @@ struct IndexTests {
         try test.createIndex("n", on: things, isUnique: true)
         try test.create(["_id": "a", "n": 1], in: things)
         let replaced = try withBytes([["_id": "b", "n": 1], ["_id": "c", "n": 2]]) {
-            try test.worker.replaceCollection(database: "default", name: "things", documents: $0, options: WriteOptions())
+            try BatchWriter(test.worker).replaceCollection(
+                database: "default", name: "things", documents: $0, options: WriteOptions())
         }
         #expect(replaced.result.count == 2)
         #expect(replaced.collection.secondaryIndexes.count == 1)

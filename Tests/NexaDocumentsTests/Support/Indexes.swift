@@ -74,7 +74,7 @@ extension TestStore {
             spec.filter = filter
             spec.isMany = true
             spec.hint = hint
-            let change = try worker.makeFilterChange(collection, spec)
+            let change = try FilterWriter(worker).begin(collection, spec)
             while try !change.step(worker, budget: StepBudget()) {}
             return change.progress.matchedCount
         }

@@ -137,7 +137,7 @@ final class TestStore {
         try withBytes("default") { database in
             var request = BatchRequest(items: items, database: database, collection: collection)
             adjust(&request)
-            let result = try worker.batch(request)
+            let result = try BatchWriter(worker).write(request)
             return BatchOutcome(
                 keys: (0..<result.keys.count).map { result.keys[$0].string }, count: result.count,
                 errors: result.errors.map { ($0.index, $0.error.code) }, lsn: result.lsn)

@@ -98,8 +98,10 @@ struct TextIndexTests {
         try follower.expectAgreement(query, in: sync(leader, follower), with: ExhaustiveBM25(old))
         let new = randomWordDocuments(30, vocabulary: 30, &random)
         let made = try withBytes(.array(new.map { $1.value($0) })) {
-            try leader.worker.replaceCollection(database: "default", name: "things", documents: $0, options: WriteOptions())
-                .collection
+            try BatchWriter(leader.worker).replaceCollection(
+                database: "default", name: "things", documents: $0, options: WriteOptions()
+            )
+            .collection
         }
         try leader.expectAgreement(query, in: made, with: ExhaustiveBM25(new))
         try upkeep.settle()

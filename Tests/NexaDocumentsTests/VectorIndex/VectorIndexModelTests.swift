@@ -145,7 +145,7 @@ struct VectorIndexModelTests {
         #expect(index.current != nil)
         let few = (0..<10).map { _ in document(nil, &random) }
         let replaced = try withBytes(.array(few)) { documents in
-            try test.worker.replaceCollection(
+            try BatchWriter(test.worker).replaceCollection(
                 database: "default", name: "things", documents: documents, options: WriteOptions()
             ).collection
         }

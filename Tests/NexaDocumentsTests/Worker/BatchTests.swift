@@ -227,7 +227,7 @@ struct BatchTests {
                         }
                         withBytes(.array(operations)) { bytes in
                             withBytes("default") { database in
-                                _ = try? worker.batch(
+                                _ = try? BatchWriter(worker).write(
                                     BatchRequest(items: .operations(bytes), database: database, collection: things))
                             }
                         }

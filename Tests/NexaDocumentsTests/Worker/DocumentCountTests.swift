@@ -37,7 +37,7 @@ struct DocumentCountTests {
         case 0: _ = try test.store.catalog.dropCollection(database: "default", name: name)
         case 1:
             try withBytes(.array((0..<random.below(5)).map { ["_id": .string("new\($0)"), "text": text] })) {
-                _ = try test.worker.replaceCollection(
+                _ = try BatchWriter(test.worker).replaceCollection(
                     database: "default", name: name, documents: $0, options: WriteOptions())
             }
         case 2..<14: _ = errorOf { try test.create(["_id": .string(key), "text": text], in: collection) }

@@ -105,7 +105,7 @@ struct NewDocumentsTests {
                                 var request = BatchRequest(items: .documents(bytes), database: database, collection: things)
                                 request.isAtomic = false
                                 request.isOrdered = false
-                                count += (try? worker.batch(request).count) ?? 0
+                                count += (try? BatchWriter(worker).write(request).count) ?? 0
                             }
                         }
                     }

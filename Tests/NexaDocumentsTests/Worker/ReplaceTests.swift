@@ -15,7 +15,7 @@ struct ReplaceTests {
     @discardableResult
     private func replace(_ test: TestStore, with documents: [MessagePackValue]) throws -> (collection: Collection, lsn: LSN) {
         try withBytes(.array(documents)) {
-            let (collection, result) = try test.worker.replaceCollection(
+            let (collection, result) = try BatchWriter(test.worker).replaceCollection(
                 database: "default", name: "things", documents: $0, options: WriteOptions())
             return (collection, result.lsn)
         }

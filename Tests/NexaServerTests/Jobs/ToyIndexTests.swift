@@ -148,7 +148,7 @@ private func scan(_ engine: Engine, under id: UInt32, at lsn: LSN) throws(Docume
         let directory = FileManager.default.temporaryDirectory.appendingPathComponent("nexa-\(UUID().uuidString)")
         defer { try? FileManager.default.removeItem(at: directory) }
         let hinted: MessagePackValue = ["collection": "c", "filters": ["flag": true], "hint": "toy"]
-        try await withNode(directory) { client, node in
+        try await withNode(directory) { (client, node) throws in
             let documents: MessagePackValue = [["_id": "a", "flag": true], ["_id": "b"], ["_id": "c", "flag": true]]
             #expect(try client.call(.batchWrite, ["collection": "c", "documents": documents]).type == .success)
             #expect(try client.call(.createIndex, ["collection": "c", "keys": ["flag": "toy"]])["state"] == "ready")
@@ -157,7 +157,7 @@ private func scan(_ engine: Engine, under id: UInt32, at lsn: LSN) throws(Docume
             #expect(try client.call(.delete, ["collection": "c", "key": "a"]).type == .success)
             #expect(node.context.metricsText().contains("toy_indexes{state=\"ready\"} 1\n"))
         }
-        try await withNode(directory) { client, node in
+        try await withNode(directory) { (client, node) throws in
             let listed = try client.call(.listIndexes, ["collection": "c"])["indexes"]?.arrayValue
             #expect(listed?.map { $0["keys"] } == [["flag": "toy"]])
             let explained = try client.call(.explain, hinted)

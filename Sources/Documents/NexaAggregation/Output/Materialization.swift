@@ -136,7 +136,7 @@ package final class Materialization {
                     collection: collection)
                 (request.isAtomic, request.options) = (false, options)
                 (request.options.usesIDField, request.options.keepsCreationTime) = (false, keepsCreationTime)
-                return try worker.batch(request)
+                return try BatchWriter(worker).write(request)
             }
             (count, lsn) = (count + result.count, max(lsn, result.lsn))
             if let failure = result.errors.first {

@@ -17,7 +17,7 @@ extension DocumentWorker {
         beginWrite()
         guard let operation else { return try create(collection, document, options, nil) }
         let note = OperationNote(operation, .create, names: collection.nameHash, key: .none, body: document)
-        return try once(note, options) { () throws(DocumentError) in
+        return try IdempotentWriter(self).once(note, options) { () throws(DocumentError) in
             try create(collection, document, options, note)
         } repeated: { remembered throws(DocumentError) in
             try repeatedCreate(remembered, document, in: collection, options)
@@ -54,7 +54,7 @@ extension DocumentWorker {
     ) throws(DocumentError) -> WriteResult? {
         let indexVersion = store.catalog.indexVersion
         changes.removeAll()
-        if let note { remember(note, outcome: Self.documentKey(engineKey), options) }
+        if let note { IdempotentWriter(self).record(note, outcome: Self.documentKey(engineKey), options) }
         let flags = incoming.collectRuns(replacing: nil, showsID: options.usesIDField, into: &changes.splice)
         let place = try changes.put(
             engineKey, in: collection, replacing: nil, flags: flags, at: now, validates: !incoming.isMarker)
@@ -103,7 +103,7 @@ extension DocumentWorker {
         beginWrite()
         guard let operation else { return try delete(collection, key, options, nil) }
         let note = OperationNote(operation, .delete, names: collection.nameHash, key: key, body: .none)
-        return try once(note, options) { () throws(DocumentError) in
+        return try IdempotentWriter(self).once(note, options) { () throws(DocumentError) in
             try delete(collection, key, options, note)
         } repeated: { remembered throws(DocumentError) in
             remembered.lsn
@@ -118,7 +118,7 @@ extension DocumentWorker {
         let hash = announcedHash(engineKey)
         let microseconds = store.clock.microseconds()
         changes.removeAll()
-        if let note { remember(note, outcome: .none, at: microseconds, options) }
+        if let note { IdempotentWriter(self).record(note, outcome: .none, at: microseconds, options) }
         return try withLatch(hash, options) { () throws(DocumentError) in
             if collection.isDropped { throw Self.dropped(collection) }
             let found = try stored(engineKey, hash: hash, at: .max, mayBlock: options.mayBlock)
@@ -129,5 +129,20 @@ extension DocumentWorker {
             try changes.delete(engineKey, in: collection, stored, at: microseconds)
             return try commitWrites(options)
         }
+    }
+
+    /// The document that the original request stored, rebuilt from the retry's identical bytes.
+    private func repeatedCreate(
+        _ remembered: RememberedOperation, _ document: UnsafeRawBufferPointer, in collection: Collection, _ options: WriteOptions
+    ) throws(DocumentError) -> WriteResult {
+        guard NameRules.isValidKey(remembered.outcome) else { throw IdempotentWriter.damagedRecord }
+        let engineKey = engineKey(collection, remembered.outcome)
+        let incoming = try IncomingDocument(document, usesIDField: options.usesIDField)
+        stamp(remembered.microseconds)
+        changes.removeAll()
+        let flags = incoming.collectRuns(replacing: nil, showsID: options.usesIDField, into: &changes.splice)
+        let place = try changes.put(engineKey, in: collection, replacing: nil, flags: flags, at: now, validates: false)
+        return WriteResult(
+            lsn: remembered.lsn, document: changes.document(at: place, engineKey, lsn: remembered.lsn), isNew: true)
     }
 }

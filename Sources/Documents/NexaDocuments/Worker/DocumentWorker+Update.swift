@@ -17,7 +17,7 @@ extension DocumentWorker {
             return try purgingExpired(options) { () throws(DocumentError) in try update(collection, key, updates, options, nil) }
         }
         let note = OperationNote(operation, .update, names: collection.nameHash, key: key, body: updates)
-        return try once(note, options) { () throws(DocumentError) in
+        return try IdempotentWriter(self).once(note, options) { () throws(DocumentError) in
             try purgingExpired(options) { () throws(DocumentError) in try update(collection, key, updates, options, note) }
         } repeated: { remembered throws(DocumentError) in
             try repeatedUpdate(remembered, key, in: collection, options)
@@ -44,7 +44,7 @@ extension DocumentWorker {
             try updateFields.load(updates, key: key, usesIDField: options.usesIDField)
         }
         changes.removeAll()
-        if let note { remember(note, outcome: .none, options) }
+        if let note { IdempotentWriter(self).record(note, outcome: .none, options) }
         return try withLatch(hash, options) { () throws(DocumentError) -> WriteResult? in
             guard let merged = try putMerged(engineKey, hash, of: collection, options) else { return nil }
             let lsn = try commitWrites(options)
@@ -85,5 +85,20 @@ extension DocumentWorker {
         return try changes.put(
             engineKey, in: collection, replacing: stored, flags: updateFields.flags(merging: stored.flags), at: now,
             note: updateFields.note)
+    }
+
+    /// The current document, which is the original request's result unless it has changed since.
+    private func repeatedUpdate(
+        _ remembered: RememberedOperation, _ key: UnsafeRawBufferPointer, in collection: Collection, _ options: WriteOptions
+    ) throws(DocumentError) -> WriteResult {
+        let engineKey = engineKey(collection, key)
+        // Not the newest state, which may include unacknowledged writes that the response does not
+        // wait for.
+        let position = max(engine.visibleLSN, remembered.lsn)
+        if !collection.isDropped, let document = try stored(engineKey, at: position, mayBlock: options.mayBlock) {
+            return WriteResult(lsn: remembered.lsn, document: document, isNew: false)
+        }
+        let gone = DocumentView(key: Self.documentKey(engineKey), bytes: .none, flags: [], lsn: remembered.lsn)
+        return WriteResult(lsn: remembered.lsn, document: gone, isNew: false, isGone: true)
     }
 }

@@ -10,7 +10,8 @@ import NexaWire
 /// Every `bytes` argument is part of a request payload that was validated as MessagePack. What a call returns as bytes is valid
 /// until the next call on the same worker.
 ///
-/// Operations: `+Create`, `+Update`, `+Batch`, `+Read` (`+Prefetch`), `+Query`. Writes that are sent again: `+Operations`.
+/// It reads and writes single documents. Larger operations are types of their own that borrow it:
+/// `BatchWriter`, `TransactionCommitter`, `FilterWriter` and `IdempotentWriter`.
 package final class DocumentWorker {
     package let store: DocumentStore
     /// The limits of the current request. Cursors keep the one under which they were made.
@@ -33,23 +34,14 @@ package final class DocumentWorker {
     /// What the current request writes; its bytes back the last `WriteResult`.
     package var changes: ChangeSet
     package var updateFields: UpdateFields
-    var plan = BatchPlan()
-    var batchStates = BatchStates()
-    /// Set while a batch is coalesced.
-    var finalVersions: FinalVersions?
-    /// The engine's keys of what a batch wrote, as ranges of `plan.keys`.
-    var writtenKeys: ContiguousArray<Range<Int>> = []
-    /// Ids for the items of a batch that bring none.
-    var batchIDs: DocumentIDGenerator.Run?
+    let batchScratch = BatchScratch()
     /// A copy of a document that the same batch wrote before.
     package var pendingValue = ByteArena()
     let vectorBuffer = VectorBuffer()
     private var collections = CollectionCache()
     /// Renames up to this LSN were visible before the current request began.
     package var settledRenameLSN: LSN = 0
-    /// Documents that are looked up soon: see `+Prefetch`.
-    let expected: UnsafeMutablePointer<ExpectedRead> = .allocate(capacity: prefetchCountMax)
-    var expectedCount = 0
+    package let prefetcher: Prefetcher
     private var timestamps = TimestampFormatter()
     /// Text of the current write's time.
     package let now: UnsafeMutableRawPointer
@@ -74,6 +66,7 @@ package final class DocumentWorker {
         updateFields = UpdateFields(budget)
         engine = store.engine
         reader = store.engine.makeReader()
+        prefetcher = Prefetcher(reader)
         changes = ChangeSet(store, budget)
         now = .allocate(byteCount: TimestampFormatter.byteCount, alignment: 16)
         keyMemory = .allocate(byteCount: Collection.prefixByteCount + NameRules.keyByteCountMax, alignment: 16)
@@ -86,7 +79,6 @@ package final class DocumentWorker {
         idScratch.deallocate()
         operationScratch.deallocate()
         operationKey.deallocate()
-        expected.deallocate()
     }
 
     /// Drops cached views, so that an idle thread keeps no memory of the engine alive.
@@ -94,7 +86,7 @@ package final class DocumentWorker {
         reader.release()
         changes.removeAll()
         changes.indexes.release()
-        plan.release()
+        batchScratch.plan.release()
         endWrite()
     }
 
@@ -116,9 +108,7 @@ package final class DocumentWorker {
         changes.splice.trim()
         changes.indexes.trim()
         updateFields.trim()
-        plan.begin()
-        batchStates.begin(count: 0)
-        writtenKeys.removeAll(keepingCapacity: writtenKeys.capacity <= 4096)
+        batchScratch.trim()
         pendingValue.removeAll()
         budget.release()
     }
@@ -178,6 +168,13 @@ package final class DocumentWorker {
 
     @inline(__always)
     func engineKey(_ collectionID: UInt32, _ key: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer {
+        Self.engineKey(collectionID, key, in: keyMemory)
+    }
+
+    @inline(__always)
+    static func engineKey(
+        _ collectionID: UInt32, _ key: UnsafeRawBufferPointer, in keyMemory: UnsafeMutableRawPointer
+    ) -> UnsafeRawBufferPointer {
         keyMemory.storeBytes(of: collectionID.bigEndian, as: UInt32.self)
         (keyMemory + Collection.prefixByteCount).copyMemory(from: key.baseAddress!, byteCount: key.count)
         return UnsafeRawBufferPointer(start: keyMemory, count: Collection.prefixByteCount + key.count)

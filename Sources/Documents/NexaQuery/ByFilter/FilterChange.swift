@@ -269,7 +269,7 @@ package final class FilterChange {
                 try share(
                     worker,
                     { () throws(DocumentError) in
-                        guard let lsn = try worker.upsert(self, searched: searched) else {
+                        guard let lsn = try FilterWriter(worker).upsert(self, searched: searched) else {
                             search = nil
                             return
                         }
@@ -280,13 +280,13 @@ package final class FilterChange {
         }
         _ = try share(worker) { () throws(DocumentError) in
             progress.isDone = true
-            if let lsn = try worker.commitProgress(of: self) { committed(lsn) }
+            if let lsn = try FilterWriter(worker).commitProgress(of: self) { committed(lsn) }
         }
         return progress.isDone
     }
 
     private func changeFound(_ worker: DocumentWorker, isLast: Bool) throws(DocumentError) {
-        if let lsn = try worker.change(found, of: self, countMax: spec.isMany ? .max : 1, isLast: isLast) {
+        if let lsn = try FilterWriter(worker).change(found, of: self, countMax: spec.isMany ? .max : 1, isLast: isLast) {
             committed(lsn)
         } else {
             // The answer shows documents as they are now, so it waits for all writes up to here.
@@ -311,7 +311,7 @@ package final class FilterChange {
             try body()
             return true
         }
-        return try worker.withOperation(note, spec.options) { (remembered) throws(DocumentError) in
+        return try IdempotentWriter(worker).withOperation(note, spec.options) { (remembered) throws(DocumentError) in
             if let remembered, remembered.lsn > rememberedLSN {
                 if rememberedLSN == 0 { worker.store.idempotency.noteRepeat() }
                 try takeOver(remembered)
@@ -330,7 +330,7 @@ package final class FilterChange {
 
     private func takeOver(_ remembered: RememberedOperation) throws(DocumentError) {
         guard let further = FilterChangeProgress(remembered.outcome, lsn: remembered.lsn) else {
-            throw DocumentWorker.damagedOperation
+            throw IdempotentWriter.damagedRecord
         }
         progress = further
         rememberedLSN = remembered.lsn

@@ -14,7 +14,7 @@ final class CandidateQueue {
 
     init(_ collection: Collection) {
         prefix = collection.id.bigEndian
-        entries.reserveCapacity(DocumentWorker.prefetchCountMax)
+        entries.reserveCapacity(Prefetcher.countMax)
     }
 
     var count: Int { entries.count - position }
@@ -38,7 +38,7 @@ final class CandidateQueue {
         entries.append((offset, Collection.prefixByteCount + key.count, score))
     }
 
-    /// The stages are those of `DocumentWorker.prefetch`.
+    /// The stages are those of `Prefetcher`.
     func prefetch(_ reader: Reader) {
         guard count > 1 else { return }
         let hashes: [UInt64] = entries.indices.map { DocumentWorker.hash(key(at: $0)) }

@@ -126,7 +126,7 @@ package final class TextSearch {
 
     /// Takes about as many candidates as the search still needs. Returns nil if it has any.
     private func fillQueue(_ clock: inout StepClock) throws(DocumentError) -> StepOutcome? {
-        let wanted: Int = min(DocumentWorker.prefetchCountMax, limit + skip - matchedCount + rejectedCount / 8)
+        let wanted: Int = min(Prefetcher.countMax, limit + skip - matchedCount + rejectedCount / 8)
         defer { queue.prefetch(plan.source.reader) }
         while queue.count < wanted, queue.count == 0 || !ranking.isAtEndOfRound {
             switch try ranking.next() {

@@ -44,7 +44,7 @@ final class CandidateDocuments {
         engine = source.store.engine
         reader = source.store.engine.makeReader(mayBlock: source.mayBlock)
         vectorReader = source.vectorReader
-        group.reserveCapacity(DocumentWorker.prefetchCountMax)
+        group.reserveCapacity(Prefetcher.countMax)
     }
 
     /// Releases the engine's memory between two steps.
@@ -63,12 +63,12 @@ final class CandidateDocuments {
         if place == group.count {
             group.removeAll(keepingCapacity: true)
             place = 0
-            let countMax: Int = hasWaited ? Self.diskGroupCountMax : DocumentWorker.prefetchCountMax
+            let countMax: Int = hasWaited ? Self.diskGroupCountMax : Prefetcher.countMax
             while group.count < countMax, let candidate = candidates.next(), candidate.bound <= limit {
                 group.append(candidate)
             }
             if group.isEmpty { return nil }
-            reader.prefetch(min(group.count, DocumentWorker.prefetchCountMax)) { candidates.key(of: group[$0]) }
+            reader.prefetch(min(group.count, Prefetcher.countMax)) { candidates.key(of: group[$0]) }
         }
         return group[place].bound <= limit ? candidates.key(of: group[place]) : nil
     }

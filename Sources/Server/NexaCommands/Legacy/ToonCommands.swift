@@ -163,7 +163,7 @@ struct ToonCommands: RequestHandler {
         let written: Collection
         if replaces, try collection(session, create: false, missing: missing) != nil {
             let names = fields.requestedNames(session)
-            (written, result) = try worker.replaceCollection(
+            (written, result) = try BatchWriter(worker).replaceCollection(
                 database: names.database, name: names.collection, documents: documents.list.bytes, options: options)
         } else {
             guard let collection = try collection(session, create: true, missing: missing) else {
@@ -174,7 +174,7 @@ struct ToonCommands: RequestHandler {
                 items: .documents(documents.list.bytes), database: Bytes(start: nil, count: 0), collection: collection)
             request.options = options
             request.ownsItems = true
-            (written, result) = (collection, try worker.batch(request))
+            (written, result) = (collection, try BatchWriter(worker).write(request))
         }
         let keys = (0..<min(result.keys.count, 100)).map { MessagePackValue(key: result.keys[$0]) }
         return (written, keys, result.lsn)

@@ -40,7 +40,7 @@ extension RequestHandler {
     ) throws(DocumentError) -> Collection? {
         let found = try collection(session, create: create && operation == nil, missing: missing)
         guard found == nil, let operation else { return found }
-        if try worker.remembers(operation, mayBlock: mayBlock) {
+        if try IdempotentWriter(worker).hasRecord(of: operation, mayBlock: mayBlock) {
             let names = fields.requestedNames(session)
             return .dropped(database: names.database, name: names.collection)
         }

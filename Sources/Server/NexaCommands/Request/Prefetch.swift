@@ -15,7 +15,7 @@ extension Executor {
     /// retains.
     package func prefetch(_ frames: UnsafeRawBufferPointer, in database: [UInt8]) -> Int {
         var position = 0
-        for _ in 0..<DocumentWorker.prefetchCountMax {
+        for _ in 0..<Prefetcher.countMax {
             let rest = UnsafeRawBufferPointer(rebasing: frames[position...])
             guard let frame = Self.lookAhead.plainFrame(rest) else { break }
             // A single frame is executed at once, which leaves no time to load anything before.
@@ -23,11 +23,11 @@ extension Executor {
             position += frame.byteCount
             if let names = KeyNames(frame) { note(names, database) }
         }
-        worker.prefetch()
+        worker.prefetcher.prefetch()
         return position
     }
 
-    /// The same for single requests of several connections: announce each, up to `prefetchCountMax`, then call `prefetchAnnounced`. `input`
+    /// The same for single requests of several connections: announce each, up to `Prefetcher.countMax`, then call `prefetchAnnounced`. `input`
     /// must stay until then.
     package func announce(_ input: UnsafeRawBufferPointer, in database: [UInt8]) {
         guard let frame = Self.lookAhead.plainFrame(input), frame.byteCount == input.count, let names = KeyNames(frame) else {
@@ -36,7 +36,7 @@ extension Executor {
         note(names, database)
     }
 
-    package func prefetchAnnounced() { worker.prefetch() }
+    package func prefetchAnnounced() { worker.prefetcher.prefetch() }
 
     /// The keys of the requests at the front of `frames`, whose first one has to wait for the disk.
     /// Nil if there is at most one. Overwrites `fields`.
@@ -70,7 +70,7 @@ extension Executor {
         } else {
             id = database.span.withUnsafeBytes { worker.lastCollectionID(database: $0, name: names.collection) }
         }
-        if let id { worker.willRead(id, key: names.key) }
+        if let id { worker.prefetcher.add(id, key: names.key) }
     }
 }
 

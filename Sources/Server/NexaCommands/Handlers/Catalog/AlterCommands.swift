@@ -25,7 +25,7 @@ struct AlterCommands: RequestHandler {
             _ kind: IdempotencyRecord.Kind, _ subject: String, _ result: CollectionName, _ message: MessagePackValue,
             _ change: (OperationNote?) throws(DocumentError) -> LSN
         ) throws(DocumentError) -> Reply {
-            let lsn: LSN = try worker.changeCatalog(
+            let lsn: LSN = try IdempotentWriter(worker).changeCatalog(
                 kind, database: database, collection: collection, index: subject, operation: try fields.idempotencyKey(),
                 durability: durability, change)
             return Reply(

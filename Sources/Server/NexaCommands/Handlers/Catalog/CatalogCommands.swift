@@ -73,7 +73,7 @@ struct CatalogCommands: RequestHandler {
         let name = try fields.requiredDatabase()
         try call.applyWriteConcern(fields, node)
         let (catalog, durability) = (node.store.catalog, try fields.catalogDurability(node))
-        let lsn = try worker.changeCatalog(
+        let lsn = try IdempotentWriter(worker).changeCatalog(
             .createDatabase, database: name, operation: try fields.idempotencyKey(), durability: durability
         ) { note throws(DocumentError) in
             let (isNew, lsn) = try catalog.createDatabase(name, durability: durability, note: note)
@@ -96,7 +96,7 @@ struct CatalogCommands: RequestHandler {
         let name = try fields.requiredDatabase()
         try call.applyWriteConcern(fields, node)
         let (catalog, durability) = (node.store.catalog, try fields.catalogDurability(node))
-        let lsn = try worker.changeCatalog(
+        let lsn = try IdempotentWriter(worker).changeCatalog(
             .dropDatabase, database: name, operation: try fields.idempotencyKey(), durability: durability
         ) { note throws(DocumentError) in
             try catalog.dropDatabase(name, durability: durability, note: note)
@@ -126,7 +126,7 @@ struct CatalogCommands: RequestHandler {
         if validator != nil { try replicationState.requireCurrentFormats(for: "A validator") }
         try call.applyWriteConcern(fields, node)
         let (catalog, durability) = (node.store.catalog, try fields.catalogDurability(node))
-        let lsn = try worker.changeCatalog(
+        let lsn = try IdempotentWriter(worker).changeCatalog(
             .createCollection, database: database, collection: name, operation: try fields.idempotencyKey(),
             durability: durability
         ) { note throws(DocumentError) in
@@ -151,7 +151,7 @@ struct CatalogCommands: RequestHandler {
         let (database, name) = try fields.requiredCollection(session)
         try call.applyWriteConcern(fields, node)
         let (catalog, durability) = (node.store.catalog, try fields.catalogDurability(node))
-        let lsn = try worker.changeCatalog(
+        let lsn = try IdempotentWriter(worker).changeCatalog(
             .dropCollection, database: database, collection: name, operation: try fields.idempotencyKey(), durability: durability
         ) { note throws(DocumentError) in
             try catalog.dropCollection(database: database, name: name, durability: durability, note: note)

@@ -31,7 +31,7 @@ struct IndexCommands: RequestHandler {
         let found = try collection(session, create: true, for: operation, missing: "Missing 'collection' field")
         let (names, durability) = (fields.requestedNames(session), try fields.catalogDurability(node))
         guard let collection = found else { throw Catalog.noSuchCollection(names.collection, database: names.database) }
-        let lsn = try worker.changeCatalog(
+        let lsn = try IdempotentWriter(worker).changeCatalog(
             .createIndex, database: collection.database, collection: collection.name, index: definition.name,
             operation: operation, durability: durability
         ) { note throws(DocumentError) in
@@ -58,7 +58,7 @@ struct IndexCommands: RequestHandler {
         let found = try collection(session, create: false, for: operation, missing: "Missing 'collection' field")
         let (names, durability) = (fields.requestedNames(session), try fields.catalogDurability(node))
         guard found != nil else { throw Catalog.noSuchCollection(names.collection, database: names.database) }
-        let lsn = try worker.changeCatalog(
+        let lsn = try IdempotentWriter(worker).changeCatalog(
             .dropIndex, database: names.database, collection: names.collection, index: name, operation: operation,
             durability: durability
         ) { note throws(DocumentError) in

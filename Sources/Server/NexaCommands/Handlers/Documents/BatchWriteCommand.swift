@@ -56,7 +56,7 @@ struct BatchWriteCommand: RequestHandler {
             request.options = try writeOptions(call, session)
             request.operation = operation
             request.takesStored = session.features.contains(.restore)
-            let result = try worker.batch(request)
+            let result = try BatchWriter(worker).write(request)
             try respond(result, collection, call, session, output)
             return .responded(hold: result.lsn, commitCount: 1)
         }

@@ -19,7 +19,7 @@ struct WriteByFilterCommands: RequestHandler {
         let missing: StaticString = "Missing 'collection' field"
         if let collection = try collection(session, create: false, for: spec.operation, missing: missing) {
             try fields.checkHint(collection)
-            let change = try worker.makeFilterChange(collection, spec)
+            let change = try FilterWriter(worker).begin(collection, spec)
             if try change.changeNamed(worker) {
                 respond(change, collection, isDone: true, call, session, output)
                 return .responded(hold: change.lsn, commitCount: change.commitCount)
@@ -28,9 +28,9 @@ struct WriteByFilterCommands: RequestHandler {
             return .continuing(change)
         }
         // Checked before a collection is made for it.
-        let nothing = try worker.makeFilterChange(.dropped(database: "", name: ""), spec)
+        let nothing = try FilterWriter(worker).begin(.dropped(database: "", name: ""), spec)
         if spec.options.upserts, let collection = try collection(session, create: true, missing: missing) {
-            return .continuing(try worker.makeFilterChange(collection, spec))
+            return .continuing(try FilterWriter(worker).begin(collection, spec))
         }
         respond(nothing, nil, isDone: true, call, session, output)
         return .responded(hold: engine.appliedLSN, commitCount: 0)

@@ -140,7 +140,9 @@ struct TransactionCommands: RequestHandler {
         try call.applyWriteConcern(fields, node)
         try checkLeadership()
         if node.replication != nil, open.leadership == nil { throw Self.leadershipChanged }
-        guard let writes = worker.finalWrites(of: transaction) else { throw open.error(for: TransactionConflict(nil, .catalog)) }
+        guard let writes = TransactionCommitter(worker).finalWrites(of: transaction) else {
+            throw open.error(for: TransactionConflict(nil, .catalog))
+        }
         if let denied = writes.first(where: { !mayWrite(session, in: .database($0.collection.database)) }) {
             throw DocumentError(.forbidden, "Permission denied: the user may no longer write in '\(denied.collection.database)'")
         }
@@ -148,7 +150,9 @@ struct TransactionCommands: RequestHandler {
             throw open.error(for: conflict)
         }
         let options: WriteOptions = try writeOptions(call, session)
-        switch try worker.commit(transaction, writes, options: options, operation: try fields.idempotencyKey()) {
+        switch try TransactionCommitter(worker).commit(
+            transaction, writes, options: options, operation: try fields.idempotencyKey())
+        {
         case .conflict(let conflict): throw open.error(for: conflict)
         // Its writes have cancelled out.
         case .committed(_, 0) where fields.raw(.opID) == nil: return try commitWithoutRecord()
@@ -179,7 +183,9 @@ struct TransactionCommands: RequestHandler {
         }
         try checkPressure()
         try call.applyWriteConcern(fields, node)
-        return respond(to: try worker.resolveCommit(operation, options: try writeOptions(call, session)), call, session, output)
+        return respond(
+            to: try TransactionCommitter(worker).resolve(operation, options: try writeOptions(call, session)), call, session,
+            output)
     }
 
     private func respond(to outcome: CommitOutcome, _ call: Call, _ session: Session, _ output: OutputBytes) -> Outcome {

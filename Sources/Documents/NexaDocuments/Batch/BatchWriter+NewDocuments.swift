@@ -6,7 +6,7 @@ import NexaWire
 /// any latch is taken, on the assumption that no key exists. Under the latches that assumption is
 /// checked and the record committed, so batches run in parallel and other writers wait briefly. If a
 /// key exists, the record is discarded and the items are applied under the latches.
-extension DocumentWorker {
+extension BatchWriter {
     /// A smaller batch holds few latches, and not for long.
     private static let itemCountMin: Int = 64
     /// Keys that are looked up to predict whether a batch is new.
@@ -20,87 +20,91 @@ extension DocumentWorker {
     /// has to check `preparedKeysAreFree` under the latches. False: the items have to be applied
     /// under the latches.
     func prepareNewDocuments(_ options: WriteOptions) throws(DocumentError) -> Bool {
-        let count: Int = plan.items.count
-        guard options.mayBlock, count >= Self.itemCountMin, transaction == nil else { return false }
-        if plan.itemsMayMeet {
-            try budget.reserve(.states, count * BatchStates.slotsByteCount)
-            plan.hasDistinctKeys = batchStates.hashesDiffer(in: plan)
+        let count: Int = scratch.plan.items.count
+        guard options.mayBlock, count >= Self.itemCountMin, worker.transaction == nil else { return false }
+        if scratch.plan.itemsMayMeet {
+            try worker.budget.reserve(.states, count * BatchStates.slotsByteCount)
+            scratch.plan.hasDistinctKeys = scratch.states.hashesDiffer(in: scratch.plan)
         }
-        guard !plan.itemsMayMeet, !plan.hasUndeclaredVectors, !plan.collections.contains(where: \.hasUniqueIndex) else {
+        guard !scratch.plan.itemsMayMeet, !scratch.plan.hasUndeclaredVectors,
+            !scratch.plan.collections.contains(where: \.hasUniqueIndex)
+        else {
             return false
         }
-        let step: Int = plan.distrustedBatchCount > 0 ? 1 : count / Self.sampleCount
+        let step: Int = scratch.plan.distrustedBatchCount > 0 ? 1 : count / Self.sampleCount
         guard try keysAreFree(step: step) else { return false }
-        if step == 1 { plan.distrustedBatchCount -= 1 }
-        plan.hasNewKeysOnly = true
-        changes.removeAll()
+        if step == 1 { scratch.plan.distrustedBatchCount -= 1 }
+        scratch.plan.hasNewKeysOnly = true
+        worker.changes.removeAll()
         // Errors are not reported here: the items are applied again under the latches, which finds them again.
         var failures = BatchFailures(isAtomic: true, isOrdered: true)
         do throws(DocumentError) {
-            if plan.hasPlainDocumentsOnly, !plan.collections[0].hasDelegatedIndexes {
-                try putNewDocuments(in: plan.collections[0])
+            if scratch.plan.hasPlainDocumentsOnly, !scratch.plan.collections[0].hasDelegatedIndexes {
+                try putNewDocuments(in: scratch.plan.collections[0])
             } else {
                 try applyItems(&failures)
             }
             return true
         } catch {
-            guard budget.hasFailed else { return false }
+            guard worker.budget.hasFailed else { return false }
             // A document that replaces another one may need fewer index entries than a new one.
             guard error.code == .tooLarge, try !keysAreFree(step: 1) else { throw error }
-            budget.hasFailed = false
+            worker.budget.hasFailed = false
             return false
         }
     }
 
     /// Compresses and hashes the prepared record.
     func sealNewDocuments() throws(DocumentError) {
-        if changes.batch.byteCount > 64 << 10 { try reserveCommit(changes.batch.byteCount) }
-        engine.prepare(changes.batch)
+        if worker.changes.batch.byteCount > 64 << 10 { try worker.reserveCommit(worker.changes.batch.byteCount) }
+        worker.engine.prepare(worker.changes.batch)
     }
 
     /// Whether the prepared record is valid as far as its keys are concerned. Under the latches.
     func preparedKeysAreFree() throws(DocumentError) -> Bool {
         if try keysAreFree(step: 1) { return true }
-        plan.distrustedBatchCount = Self.distrustedBatchCount
+        scratch.plan.distrustedBatchCount = Self.distrustedBatchCount
         return false
     }
 
     /// What `applyItems` does for plain documents with new keys, without its decisions for each item.
     private func putNewDocuments(in collection: Collection) throws(DocumentError) {
-        writtenKeys.removeAll(keepingCapacity: writtenKeys.capacity <= 4096)
-        writtenKeys.reserveCapacity(plan.items.count)
+        scratch.writtenKeys.removeAll(keepingCapacity: scratch.writtenKeys.capacity <= 4096)
+        scratch.writtenKeys.reserveCapacity(scratch.plan.items.count)
         let indexes: [Index] = collection.keptIndexes
         // If a unique index was created meanwhile, the record is discarded under the latches.
         let entries = NewEntries(indexes)
         let isGeospatial: Bool = indexes.contains(where: \.definition.isGeospatial)
-        let (batch, budget): (WriteBatch, WriteBudget) = (changes.batch, budget)
-        for number: Int in 0..<plan.items.count {
-            let item: BatchItem = plan.items[number]
-            let engineKey: UnsafeRawBufferPointer = plan.engineKey(item)
+        let (batch, budget) = (worker.changes.batch, worker.budget)
+        for number: Int in 0..<scratch.plan.items.count {
+            let item: BatchItem = scratch.plan.items[number]
+            let engineKey: UnsafeRawBufferPointer = scratch.plan.engineKey(item)
             try budget.spend(2)
-            let flags = plan.collectRuns(of: item, replacing: nil, into: &changes.splice)
-            let place: Range<Int> = try changes.put(
-                engineKey, in: collection, replacing: nil, flags: flags, at: now, createdAt: item.body.baseAddress,
+            let flags = scratch.plan.collectRuns(of: item, replacing: nil, into: &worker.changes.splice)
+            let place: Range<Int> = try worker.changes.put(
+                engineKey, in: collection, replacing: nil, flags: flags, at: worker.now, createdAt: item.body.baseAddress,
                 addsEntries: false)
-            let key: UnsafeRawBufferPointer = Self.documentKey(engineKey)
+            let key: UnsafeRawBufferPointer = DocumentWorker.documentKey(engineKey)
             if !indexes.isEmpty, try isGeospatial ? true : !entries.put(place, key, to: batch, budget) {
-                try changes.indexes.put(changes.value(at: place), key, replacing: nil, in: collection, to: batch)
+                try worker.changes.indexes.put(worker.changes.value(at: place), key, replacing: nil, in: collection, to: batch)
             }
-            writtenKeys.append(item.keyOffset..<(item.keyOffset + item.keyByteCount))
+            scratch.writtenKeys.append(item.keyOffset..<(item.keyOffset + item.keyByteCount))
         }
-        for index: Index in entries.multikeyIndexes { changes.indexes.note(.hasArrays, of: index, to: batch) }
+        for index: Index in entries.multikeyIndexes { worker.changes.indexes.note(.hasArrays, of: index, to: batch) }
     }
 
     /// Whether no collection was dropped, and nothing is stored under every `step`th key.
     private func keysAreFree(step: Int) throws(DocumentError) -> Bool {
-        if plan.collections.contains(where: \.isDropped) { return false }
+        if scratch.plan.collections.contains(where: \.isDropped) { return false }
         if try rangeIsFree() { return true }
-        let count: Int = plan.items.count
+        let count: Int = scratch.plan.items.count
         for place: Int in stride(from: 0, to: count, by: step) {
             prefetchItem(at: place + Self.prefetchDistance * step)
-            try budget.spend()
-            let engineKey: UnsafeRawBufferPointer = plan.engineKey(plan.items[place])
-            if try stored(engineKey, hash: plan.items[place].hash, at: .max, mayBlock: true) != nil { return false }
+            try worker.budget.spend()
+            let engineKey: UnsafeRawBufferPointer = scratch.plan.engineKey(scratch.plan.items[place])
+            if try worker.stored(engineKey, hash: scratch.plan.items[place].hash, at: .max, mayBlock: true) != nil {
+                return false
+            }
         }
         return true
     }
@@ -108,10 +112,12 @@ extension DocumentWorker {
     /// One check of the range of ascending keys replaces a look-up of each. It needs ordered
     /// memtables, which costs more than it saves where there are index entries.
     private func rangeIsFree() throws(DocumentError) -> Bool {
-        guard plan.isAscending, !plan.collections.contains(where: \.hasEntries), let first = plan.items.first,
-            let last = plan.items.last
+        guard scratch.plan.isAscending, !scratch.plan.collections.contains(where: \.hasEntries),
+            let first = scratch.plan.items.first,
+            let last = scratch.plan.items.last
         else { return false }
-        do { return try engine.isEmpty(from: plan.engineKey(first), through: plan.engineKey(last)) } catch {
+        do { return try worker.engine.isEmpty(from: scratch.plan.engineKey(first), through: scratch.plan.engineKey(last)) } catch
+        {
             throw DocumentError(error)
         }
     }
@@ -119,6 +125,8 @@ extension DocumentWorker {
     /// Prefetches what the look-up of an item's key reads first, if there is such an item.
     @inline(__always)
     func prefetchItem(at place: Int) {
-        if place < plan.items.count { reader.prefetch(plan.engineKey(plan.items[place]), hash: plan.items[place].hash) }
+        if place < scratch.plan.items.count {
+            worker.reader.prefetch(scratch.plan.engineKey(scratch.plan.items[place]), hash: scratch.plan.items[place].hash)
+        }
     }
 }

@@ -24,10 +24,14 @@ package struct FinalWrite {
 /// record therefore has the entries of all indexes that exist now, including text and vector ones.
 ///
 /// Locks are taken in the order of all writes: `op_id`, upserts, catalog, keys, unique indexes.
-extension DocumentWorker {
+package struct TransactionCommitter {
+    private let worker: DocumentWorker
+
+    package init(_ worker: DocumentWorker) { self.worker = worker }
+
     /// Nil if one of the collections has been dropped. Valid while the transaction lives.
     package func finalWrites(of transaction: Transaction) -> [FinalWrite]? {
-        let (set, catalog): (WriteSet, CatalogView) = (transaction.workspace.writes, store.catalog.view)
+        let (set, catalog): (WriteSet, CatalogView) = (transaction.workspace.writes, worker.store.catalog.view)
         var writes: [FinalWrite] = []
         var next: WriteSet.Entry? = set.first(from: .none, at: .max)
         // Index ids have their top bit set, so their entries follow all documents.
@@ -45,16 +49,16 @@ extension DocumentWorker {
     package func commit(
         _ transaction: Transaction, _ writes: [FinalWrite], options: WriteOptions, operation: OperationID?
     ) throws(DocumentError) -> CommitOutcome {
-        precondition(self.transaction == nil, "a commit reads the newest state")
+        precondition(worker.transaction == nil, "a commit reads the newest state")
         var isFresh: Bool = false
         let outcome: CommitOutcome = try once(operation, options) { (note) throws(DocumentError) in
             isFresh = true
-            return try store.upserts.committing(transaction.upsertStripes, options) { () throws(DocumentError) in
+            return try worker.store.upserts.committing(transaction.upsertStripes, options) { () throws(DocumentError) in
                 guard !transaction.missing.isEmpty else { return try validate(transaction, writes, options, note) }
                 // None of the collections that were missing may appear before the commit.
                 guard options.mayBlock else { throw .wouldBlock }
-                store.catalog.changes.lock()
-                defer { store.catalog.changes.unlock() }
+                worker.store.catalog.changes.lock()
+                defer { worker.store.catalog.changes.unlock() }
                 return try validate(transaction, writes, options, note)
             }
         }
@@ -66,11 +70,11 @@ extension DocumentWorker {
 
     /// The outcome of the COMMIT with this `op_id`. If there has been none, records that there never
     /// will be: it may still be on its way, or in the log of a deposed leader.
-    package func resolveCommit(_ operation: OperationID, options: WriteOptions) throws(DocumentError) -> CommitOutcome {
+    package func resolve(_ operation: OperationID, options: WriteOptions) throws(DocumentError) -> CommitOutcome {
         try once(operation, options) { (note) throws(DocumentError) in
-            changes.removeAll()
-            if let note { remember(note, outcome: .none, options) }
-            return .fenced(try commitBatch(options))
+            worker.changes.removeAll()
+            if let note { IdempotentWriter(worker).record(note, outcome: .none, options) }
+            return .fenced(try worker.commitBatch(options))
         }
     }
 
@@ -78,11 +82,11 @@ extension DocumentWorker {
     private func once(
         _ operation: OperationID?, _ options: WriteOptions, _ fresh: (OperationNote?) throws(DocumentError) -> CommitOutcome
     ) throws(DocumentError) -> CommitOutcome {
-        beginWrite()
-        stampNow()
+        worker.beginWrite()
+        worker.stampNow()
         guard let operation else { return try fresh(nil) }
         let note = OperationNote(operation, .commit, names: 0, key: .none, body: .none)
-        return try once(note, options) { () throws(DocumentError) in
+        return try IdempotentWriter(worker).once(note, options) { () throws(DocumentError) in
             try fresh(note)
         } repeated: { (record) throws(DocumentError) in
             guard record.outcome.count == 4 else { return .fenced(record.lsn) }
@@ -93,7 +97,7 @@ extension DocumentWorker {
     private func validate(
         _ transaction: Transaction, _ writes: [FinalWrite], _ options: WriteOptions, _ note: OperationNote?
     ) throws(DocumentError) -> CommitOutcome {
-        let catalog: CatalogView = store.catalog.view
+        let catalog: CatalogView = worker.store.catalog.view
         // Its queries may have used an index that was just becoming ready when a write skipped it.
         if transaction.skippedIndexIDs.contains(where: {
             (catalog.index(id: $0)?.index as? Index)?.usableFrom ?? .max <= transaction.lsn
@@ -108,7 +112,7 @@ extension DocumentWorker {
         // A generated id is written without being read.
         reads += writes.map { KeyInterval(lower: Array($0.entry.key)) }
         let validation: Validation = try DocumentError.mapping { () throws(StorageError) in
-            try Validation(engine, KeyIntervals(reads), after: transaction.lsn, mayBlock: options.mayBlock)
+            try Validation(worker.engine, KeyIntervals(reads), after: transaction.lsn, mayBlock: options.mayBlock)
         }
         if validation.conflict == nil {
             do throws(DocumentError) {
@@ -118,7 +122,7 @@ extension DocumentWorker {
                 if validation.conflict == nil { throw error }
             }
         }
-        return .conflict(TransactionConflict(validation.conflict!, store.catalog.view))
+        return .conflict(TransactionConflict(validation.conflict!, worker.store.catalog.view))
     }
 
     private func write(
@@ -127,9 +131,9 @@ extension DocumentWorker {
     ) throws(DocumentError) -> CommitOutcome {
         var collections: [Collection] = []
         for write in writes where collections.last !== write.collection { collections.append(write.collection) }
-        try awaitIndexJobs(of: collections, options)
-        return try withLatches(writes.map { Self.hash($0.entry.key) }, options) { () throws(DocumentError) in
-            if collections.contains(where: \.isDropped) || transaction.hasMissedRename(in: store.catalog) {
+        try worker.awaitIndexJobs(of: collections, options)
+        return try worker.withLatches(writes.map { DocumentWorker.hash($0.entry.key) }, options) { () throws(DocumentError) in
+            if collections.contains(where: \.isDropped) || transaction.hasMissedRename(in: worker.store.catalog) {
                 return .conflict(TransactionConflict(nil, .catalog))
             }
             if let name = transaction.invalidated { return .conflict(TransactionConflict(name, .catalog)) }
@@ -138,19 +142,23 @@ extension DocumentWorker {
                     TransactionConflict(CollectionName(expired.collection), .document(DocumentKey(bytes: expired.key))))
             }
             let unique: [Index] = collections.filter(\.hasKeptIndexes).flatMap(\.keptIndexes).filter(\.definition.isUnique)
-            return try withUniqueLatches(of: unique, options) { () throws(DocumentError) in
-                defer { (changes.indexes.pass, changes.batch.validation) = (.write, nil) }
-                changes.removeAll()
+            return try worker.withUniqueLatches(of: unique, options) { () throws(DocumentError) in
+                defer { (worker.changes.indexes.pass, worker.changes.batch.validation) = (.write, nil) }
+                worker.changes.removeAll()
                 if !transaction.skippedIndexIDs.isEmpty || collections.contains(where: transaction.isAltered) {
                     try checkNewIndexes(writes, options)
                     try checkNewValidators(writes)
                 }
                 let writtenCount: Int = try buildRecord(writes, options)
-                if let note { withUnsafeBytes(of: UInt32(writtenCount).bigEndian) { remember(note, outcome: $0, options) } }
+                if let note {
+                    withUnsafeBytes(of: UInt32(writtenCount).bigEndian) {
+                        IdempotentWriter(worker).record(note, outcome: $0, options)
+                    }
+                }
                 // Writes that cancel out leave a read-only transaction, serialized at its snapshot.
-                if changes.isEmpty { return .committed(engine.appliedLSN, writtenCount: 0) }
-                changes.batch.validation = validation
-                return .committed(try commitWrites(options), writtenCount: writtenCount)
+                if worker.changes.isEmpty { return .committed(worker.engine.appliedLSN, writtenCount: 0) }
+                worker.changes.batch.validation = validation
+                return .committed(try worker.commitWrites(options), writtenCount: writtenCount)
             }
         }
     }
@@ -159,9 +167,10 @@ extension DocumentWorker {
     private func firstExpired(_ writes: [FinalWrite], since begin: Int64, _ options: WriteOptions) throws(DocumentError)
         -> FinalWrite?
     {
-        lazy var now = store.clock.expiryMicroseconds()
+        lazy var now = worker.store.clock.expiryMicroseconds()
         for write in writes where write.collection.hasTTL && !write.entry.isDelete {
-            guard let ttl = write.collection.ttl, let old = try stored(write.entry.key, at: .max, mayBlock: options.mayBlock)
+            guard let ttl = write.collection.ttl,
+                let old = try worker.stored(write.entry.key, at: .max, mayBlock: options.mayBlock)
             else { continue }
             if ttl.isExpired(old.bytes, at: now), !ttl.isExpired(old.bytes, at: begin) { return write }
         }
@@ -172,21 +181,21 @@ extension DocumentWorker {
     /// values are released before any new one is claimed, since documents may have exchanged them.
     private func checkNewIndexes(_ writes: [FinalWrite], _ options: WriteOptions) throws(DocumentError) {
         guard options.mayBlock else { throw .wouldBlock }
-        (changes.indexes.pass, changes.indexes.unique.isGuarded) = (.check, true)
-        defer { (changes.indexes.unique.isGuarded, changes.indexes.hasRemovedOldEntries) = (false, false) }
-        let empty: WriteBatch.Mark = changes.batch.mark
+        (worker.changes.indexes.pass, worker.changes.indexes.unique.isGuarded) = (.check, true)
+        defer { (worker.changes.indexes.unique.isGuarded, worker.changes.indexes.hasRemovedOldEntries) = (false, false) }
+        let empty: WriteBatch.Mark = worker.changes.batch.mark
         for write in writes {
-            guard let old = try stored(write.entry.key, at: .max, mayBlock: true) else { continue }
-            try changes.indexes.delete(old, in: write.collection, from: changes.batch)
+            guard let old = try worker.stored(write.entry.key, at: .max, mayBlock: true) else { continue }
+            try worker.changes.indexes.delete(old, in: write.collection, from: worker.changes.batch)
         }
-        changes.indexes.hasRemovedOldEntries = true
+        worker.changes.indexes.hasRemovedOldEntries = true
         for write in writes where !write.entry.isDelete {
-            let old = try stored(write.entry.key, at: .max, mayBlock: true)
-            try changes.put(write.entry.key, value: write.entry.value, in: write.collection, replacing: old)
-            changes.batch.truncate(to: empty)
+            let old = try worker.stored(write.entry.key, at: .max, mayBlock: true)
+            try worker.changes.put(write.entry.key, value: write.entry.value, in: write.collection, replacing: old)
+            worker.changes.batch.truncate(to: empty)
         }
-        try changes.indexes.unique.checkAdditions(mayBlock: true)
-        changes.removeAll()
+        try worker.changes.indexes.unique.checkAdditions(mayBlock: true)
+        worker.changes.removeAll()
     }
 
     /// The statements have met the validators of their time, which may have changed since.
@@ -195,28 +204,29 @@ extension DocumentWorker {
             guard let validator = write.collection.validator,
                 let document = DocumentView(key: write.key, value: write.entry.value, lsn: 0)
             else { continue }
-            try validator.check(document, replacing: try stored(write.entry.key, at: .max, mayBlock: true), budget)
+            try validator.check(document, replacing: try worker.stored(write.entry.key, at: .max, mayBlock: true), worker.budget)
         }
     }
 
     /// Returns the number of documents written. The later operation on an index entry wins, so the
     /// removals from unique indexes come first.
     private func buildRecord(_ writes: [FinalWrite], _ options: WriteOptions) throws(DocumentError) -> Int {
-        changes.indexes.pass = .removeUnique
+        worker.changes.indexes.pass = .removeUnique
         for write in writes where write.collection.hasUniqueIndex {
-            guard let old = try stored(write.entry.key, at: .max, mayBlock: options.mayBlock) else { continue }
-            try changes.indexes.removeUnique(of: old, replacedBy: write.entry.value, in: write.collection, from: changes.batch)
+            guard let old = try worker.stored(write.entry.key, at: .max, mayBlock: options.mayBlock) else { continue }
+            try worker.changes.indexes.removeUnique(
+                of: old, replacedBy: write.entry.value, in: write.collection, from: worker.changes.batch)
         }
-        changes.indexes.pass = .writeChecked
+        worker.changes.indexes.pass = .writeChecked
         var writtenCount: Int = 0
         for write in writes {
             let entry: WriteSet.Entry = write.entry
-            let old: DocumentView? = try stored(entry.key, at: .max, mayBlock: options.mayBlock)
-            try budget.spend(1 + entry.value.count >> 10)
+            let old: DocumentView? = try worker.stored(entry.key, at: .max, mayBlock: options.mayBlock)
+            try worker.budget.spend(1 + entry.value.count >> 10)
             if !entry.isDelete {
-                try changes.put(entry.key, value: entry.value, in: write.collection, replacing: old, note: entry.note)
+                try worker.changes.put(entry.key, value: entry.value, in: write.collection, replacing: old, note: entry.note)
             } else if let old {
-                try changes.delete(entry.key, in: write.collection, old, at: nowMicroseconds)
+                try worker.changes.delete(entry.key, in: write.collection, old, at: worker.nowMicroseconds)
             } else {
                 continue
             }

@@ -65,7 +65,7 @@ struct BatchPlan: ~Copyable {
     var hasDistinctKeys: Bool = false
     /// Each item stores its document if the key is new, and all go to one collection.
     private(set) var hasPlainDocumentsOnly: Bool = true
-    /// See `DocumentWorker.distrustedBatchCount`. Kept from batch to batch.
+    /// See `BatchWriter.distrustedBatchCount`. Kept from batch to batch.
     var distrustedBatchCount: Int = 0
     /// Nothing is stored under any of the keys. Set by a caller that has checked this, or does so before the commit.
     var hasNewKeysOnly = false

@@ -8,19 +8,24 @@ import NexaWire
 /// together before the latches are taken (`+NewDocuments`).
 ///
 /// Not atomic means that items fail one by one; what remains is still one record of the log, so a crash never splits it.
-extension DocumentWorker {
+package struct BatchWriter {
+    let worker: DocumentWorker
+    let scratch: BatchScratch
+
+    package init(_ worker: DocumentWorker) { (self.worker, scratch) = (worker, worker.batchScratch) }
+
     /// Runs a BATCH_WRITE as one record of the log. An atomic batch throws the first error, with the item's `index`. A batch with
     /// an `operation` is executed once, however often it is sent; if no item was written, it is not remembered, and a repeat is
     /// executed.
-    package func batch(_ request: BatchRequest) throws(DocumentError) -> BatchResult {
-        beginWrite()
-        if request.ownsItems { try budget.reserve(.input, request.items.bytes.count) }
+    package func write(_ request: BatchRequest) throws(DocumentError) -> BatchResult {
+        worker.beginWrite()
+        if request.ownsItems { try worker.budget.reserve(.input, request.items.bytes.count) }
         guard let operation = request.operation else {
-            return try purgingExpired(request.options) { () throws(DocumentError) in try run(request, nil) }
+            return try worker.purgingExpired(request.options) { () throws(DocumentError) in try run(request, nil) }
         }
         let note = OperationNote(operation, .batch, names: request.nameHash, key: .none, body: request.items.bytes)
-        return try once(note, request.options) { () throws(DocumentError) in
-            try purgingExpired(request.options) { () throws(DocumentError) in try run(request, note) }
+        return try IdempotentWriter(worker).once(note, request.options) { () throws(DocumentError) in
+            try worker.purgingExpired(request.options) { () throws(DocumentError) in try run(request, note) }
         } repeated: { remembered throws(DocumentError) in
             try repeatedBatch(remembered)
         }
@@ -28,43 +33,43 @@ extension DocumentWorker {
 
     private func run(_ request: BatchRequest, _ note: OperationNote?) throws(DocumentError) -> BatchResult {
         var failures = BatchFailures(isAtomic: request.isAtomic, isOrdered: request.isOrdered)
-        plan.begin()
-        stampNow()
+        scratch.plan.begin()
+        worker.stampNow()
         try planItems(request, &failures)
-        try awaitIndexJobs(of: plan.collections, request.options)
-        let hashes: [UInt64] = plan.latchedHashes
+        try worker.awaitIndexJobs(of: scratch.plan.collections, request.options)
+        let hashes: [UInt64] = scratch.plan.latchedHashes
         // The wait for the latches may outlast a flush.
-        if budget.isLarge { reader.release() }
-        if plan.hasUndeclaredVectors {
+        if worker.budget.isLarge { worker.reader.release() }
+        if scratch.plan.hasUndeclaredVectors {
             // A vector declares the dimensions of its collection only if it is stored. So the items are applied once to see which
             // are, and again below, after the declaration.
             var rehearsed = failures
-            try withLatches(hashes, request.options) { () throws(DocumentError) in
-                try guardingUniqueValues(of: plan.collections, request.options) { () throws(DocumentError) in
+            try worker.withLatches(hashes, request.options) { () throws(DocumentError) in
+                try worker.guardingUniqueValues(of: scratch.plan.collections, request.options) { () throws(DocumentError) in
                     _ = try buildRecord(&rehearsed)
                 }
             }
-            for first in plan.firstVectors {
-                _ = try store.catalog.declareFirstVector(
-                    first.dimensions, in: plan.collections[first.collection], request.options.durability)
+            for first in scratch.plan.firstVectors {
+                _ = try worker.store.catalog.declareFirstVector(
+                    first.dimensions, in: scratch.plan.collections[first.collection], request.options.durability)
             }
         }
-        let indexVersion = store.catalog.indexVersion
+        let indexVersion = worker.store.catalog.indexVersion
         let isPrepared = try prepareNewDocuments(request.options)
-        if isPrepared, let note, !changes.isEmpty { remember(note, result(lsn: 0, failures), request.options) }
-        if isPrepared, !changes.isEmpty { try sealNewDocuments() }
-        let lsn = try withLatches(hashes, request.options) { () throws(DocumentError) -> LSN in
-            if isPrepared, !changes.isEmpty, indexVersion == store.catalog.indexVersion, try preparedKeysAreFree() {
-                return try commitWrites(request.options)
+        if isPrepared, let note, !worker.changes.isEmpty { record(note, result(lsn: 0, failures), request.options) }
+        if isPrepared, !worker.changes.isEmpty { try sealNewDocuments() }
+        let lsn = try worker.withLatches(hashes, request.options) { () throws(DocumentError) -> LSN in
+            if isPrepared, !worker.changes.isEmpty, indexVersion == worker.store.catalog.indexVersion, try preparedKeysAreFree() {
+                return try worker.commitWrites(request.options)
             }
-            plan.hasNewKeysOnly = false
-            return try guardingUniqueValues(of: plan.collections, request.options) { () throws(DocumentError) in
+            scratch.plan.hasNewKeysOnly = false
+            return try worker.guardingUniqueValues(of: scratch.plan.collections, request.options) { () throws(DocumentError) in
                 let isCoalesced: Bool = try buildRecord(&failures)
-                if changes.isEmpty, !isCoalesced { return store.catalog.view.lsn }
-                if let note { remember(note, result(lsn: 0, failures), request.options) }
+                if worker.changes.isEmpty, !isCoalesced { return worker.store.catalog.view.lsn }
+                if let note { record(note, result(lsn: 0, failures), request.options) }
                 // The writes of a coalesced batch may cancel out.
-                if changes.isEmpty { return engine.appliedLSN }
-                return try commitWrites(request.options)
+                if worker.changes.isEmpty { return worker.engine.appliedLSN }
+                return try worker.commitWrites(request.options)
             }
         }
         return result(lsn: lsn, failures)
@@ -72,9 +77,9 @@ extension DocumentWorker {
 
     func result(lsn: LSN, _ failures: BatchFailures) -> BatchResult {
         let keys = BatchKeys(
-            bytes: plan.keys.bytes(at: 0, count: plan.keys.byteCount), ranges: writtenKeys,
+            bytes: scratch.plan.keys.bytes(at: 0, count: scratch.plan.keys.byteCount), ranges: scratch.writtenKeys,
             prefixByteCount: Collection.prefixByteCount)
-        return BatchResult(lsn: lsn, count: writtenKeys.count, keys: keys, errors: failures.sorted())
+        return BatchResult(lsn: lsn, count: scratch.writtenKeys.count, keys: keys, errors: failures.sorted())
     }
 
     // MARK: Planning, without latches
@@ -94,18 +99,18 @@ extension DocumentWorker {
             throw DocumentError(
                 .tooLarge, "A batch has at most \(BatchRequest.itemCountMax) items, not \(count): send several batches")
         }
-        if count > 0 { batchIDs = store.ids.reserve(count) }
+        if count > 0 { scratch.ids = worker.store.ids.reserve(count) }
         // A stored document has about 128 bytes more than its item, and the record has a compressed copy.
-        try budget.expect(plan.byteCount(forItems: count) + 2 * (list.count + 192 * count))
-        try budget.reserve(.plan, plan.byteCount(forItems: count))
-        plan.reserveCapacity(count)
+        try worker.budget.expect(scratch.plan.byteCount(forItems: count) + 2 * (list.count + 192 * count))
+        try worker.budget.reserve(.plan, scratch.plan.byteCount(forItems: count))
+        scratch.plan.reserveCapacity(count)
         for index in 0..<count {
             let incoming = isDocuments ? nextDocument(&reader, request.options) : nil
             guard let bytes = incoming?.bytes ?? (try? reader.readRawValue()) else {
                 throw DocumentError(.badPayload, "The batch is not well-formed MessagePack")
             }
-            try budget.reserve(.plan, plan.byteCount(forItems: count))
-            try budget.spend(1 + bytes.count >> 10 + plan.collections.count >> 6)
+            try worker.budget.reserve(.plan, scratch.plan.byteCount(forItems: count))
+            try worker.budget.spend(1 + bytes.count >> 10 + scratch.plan.collections.count >> 6)
             do throws(DocumentError) {
                 if let incoming {
                     try planDocument(incoming, .create, nil, request.collection, index, request.options)
@@ -116,7 +121,7 @@ extension DocumentWorker {
                     try planOperation(bytes, index, request)
                 }
             } catch {
-                if try failures.note(error, index: index, budget) == .stop { break }
+                if try failures.note(error, index: index, worker.budget) == .stop { break }
             }
         }
     }
@@ -132,12 +137,12 @@ extension DocumentWorker {
     }
 
     private func planOperation(_ bytes: UnsafeRawBufferPointer, _ index: Int, _ request: BatchRequest) throws(DocumentError) {
-        let operation = try BatchOperation(bytes, scratch: operationScratch)
+        let operation = try BatchOperation(bytes, scratch: worker.operationScratch)
         if !operation.database.isEmpty { try operation.checkDatabase(of: request) }
         var target = request.collection
         if operation.collection.count > 0 {
             let creates = operation.operation != .delete
-            target = try collection(
+            target = try worker.collection(
                 database: request.database, name: operation.collection, create: creates && request.options.mayBlock)
             if target == nil { throw creates ? .wouldBlock : Self.missing(operation.key) }
         }
@@ -146,7 +151,7 @@ extension DocumentWorker {
         options.ifMatch = operation.ifMatch
         switch operation.operation {
         case .create where operation.isStored:
-            guard request.takesStored, transaction == nil else {
+            guard request.takesStored, worker.transaction == nil else {
                 throw BatchOperation.bad("stored", "'stored' needs the feature \"restore\", and no transaction")
             }
             (options.usesIDField, options.keepsCreationTime) = (false, true)
@@ -159,11 +164,11 @@ extension DocumentWorker {
                 throw BatchOperation.bad("filters", "A marker document is not stored, so it takes no 'filters'")
             }
             try planDocument(incoming, operation.operation ?? .create, operation.key, target, index, options)
-            if !operation.createdAt.isEmpty { plan.setCreationTimeOfLastItem(operation.createdAt) }
+            if !operation.createdAt.isEmpty { scratch.plan.setCreationTimeOfLastItem(operation.createdAt) }
         default:
             try planChange(operation, target, index, options)
         }
-        if !operation.filter.isEmpty { plan.guardLastItem(with: operation.filter) }
+        if !operation.filter.isEmpty { scratch.plan.guardLastItem(with: operation.filter) }
     }
 
     private func planDocument(
@@ -172,7 +177,7 @@ extension DocumentWorker {
     ) throws(DocumentError) {
         guard let collection else { throw Self.withoutCollection }
         let allowsNull = key?.isEmpty == false || (operation == .create && options.usesIDField)
-        var given = try incoming.givenKey(idScratch, allowsNull: allowsNull)
+        var given = try incoming.givenKey(worker.idScratch, allowsNull: allowsNull)
         if operation == .put, given.count == 0, let key, key.count == 0, key.baseAddress != nil {
             throw BatchOperation.bad("key", "'key' is empty: a put names its document, or leaves 'key' out for a new one")
         }
@@ -182,36 +187,36 @@ extension DocumentWorker {
         } else if let key, key.count > 0, !areEqual(given, key) {
             throw BatchOperation.bad("key", "'key' and the document's '_id' differ")
         }
-        var item = BatchItem(operation: operation, index: index, collection: plan.place(of: collection), options: options)
-        item.kept = plan.keep(incoming)
+        var item = BatchItem(operation: operation, index: index, collection: scratch.plan.place(of: collection), options: options)
+        item.kept = scratch.plan.keep(incoming)
         if options.keepsCreationTime, let time = incoming.creationTimeValue.textBytes, TimestampFormatter.isCanonical(time) {
             item.body = time
         }
         // An update can give a stored document the field of a marker.
         let isMarker: Bool = incoming.isMarker && operation != .restore
-        if isMarker, collection === plan.newCollection {
+        if isMarker, collection === scratch.plan.newCollection {
             item.operation = .marker
             try Catalog.check(dimensions: incoming.markerDimensions)
             item.undeclaredDimensions = incoming.markerDimensions
         } else if isMarker {
             item.operation = .marker
             if !options.mayBlock { throw .wouldBlock }
-            _ = try store.catalog.createCollection(
+            _ = try worker.store.catalog.createCollection(
                 database: collection.database, name: collection.name, vectorDimensions: incoming.markerDimensions,
                 durability: options.durability)
         } else {
-            item.undeclaredDimensions = try checkVector(incoming.vectorValue, in: collection, options)
+            item.undeclaredDimensions = try worker.checkVector(incoming.vectorValue, in: collection, options)
         }
         let isGenerated = given.count == 0
-        let engineKey = isGenerated ? nextEngineKey(collection) : engineKey(collection, given)
-        plan.append(item, engineKey: engineKey, isGenerated: isGenerated)
+        let engineKey = isGenerated ? nextEngineKey(collection) : worker.engineKey(collection, given)
+        scratch.plan.append(item, engineKey: engineKey, isGenerated: isGenerated)
     }
 
     /// The engine's key with a new id. The ids of a batch are reserved together.
     private func nextEngineKey(_ collection: Collection) -> UnsafeRawBufferPointer {
-        guard var run = batchIDs else { preconditionFailure("ids are drawn before the first item") }
-        let key = engineKey(collection, &run)
-        batchIDs = run
+        guard var run = scratch.ids else { preconditionFailure("ids are drawn before the first item") }
+        let key = worker.engineKey(collection, &run)
+        scratch.ids = run
         return key
     }
 
@@ -221,13 +226,14 @@ extension DocumentWorker {
         guard let collection else { throw Self.withoutCollection }
         try IncomingDocument.checkKey(operation.key)
         let kind = operation.operation ?? .delete
-        var item = BatchItem(operation: kind, index: index, collection: plan.place(of: collection), options: options)
+        var item = BatchItem(operation: kind, index: index, collection: scratch.plan.place(of: collection), options: options)
         if kind == .update {
             item.body = operation.updates
-            try updateFields.load(item.body, key: operation.key, usesIDField: options.usesIDField, filter: operation.filter)
-            item.undeclaredDimensions = try checkVector(updateFields.vectorValue, in: collection, options)
+            try worker.updateFields.load(
+                item.body, key: operation.key, usesIDField: options.usesIDField, filter: operation.filter)
+            item.undeclaredDimensions = try worker.checkVector(worker.updateFields.vectorValue, in: collection, options)
         }
-        plan.append(item, engineKey: engineKey(collection, operation.key), isGenerated: false)
+        scratch.plan.append(item, engineKey: worker.engineKey(collection, operation.key), isGenerated: false)
     }
 
     // MARK: Applying, under the latches
@@ -237,78 +243,85 @@ extension DocumentWorker {
     func applyItems(
         _ failures: inout BatchFailures, didApply: (Int) throws(DocumentError) -> Bool = { (_) throws(DocumentError) in true }
     ) throws(DocumentError) {
-        writtenKeys.removeAll(keepingCapacity: writtenKeys.capacity <= 4096)
-        writtenKeys.reserveCapacity(plan.items.count)
-        if plan.itemsMayMeet {
-            try budget.reserve(.states, plan.items.count * BatchStates.keyByteCount)
-            batchStates.begin(count: plan.items.count)
+        scratch.writtenKeys.removeAll(keepingCapacity: scratch.writtenKeys.capacity <= 4096)
+        scratch.writtenKeys.reserveCapacity(scratch.plan.items.count)
+        if scratch.plan.itemsMayMeet {
+            try worker.budget.reserve(.states, scratch.plan.items.count * BatchStates.keyByteCount)
+            scratch.states.begin(count: scratch.plan.items.count)
         }
         var guards = BatchGuard()
-        var loading = BatchLoading(engine)
-        for place: Int in 0..<plan.items.count {
-            let item: BatchItem = plan.items[place]
-            try budget.spend(2)
+        var loading = BatchLoading(worker.engine)
+        for place: Int in 0..<scratch.plan.items.count {
+            let item: BatchItem = scratch.plan.items[place]
+            try worker.budget.spend(2)
             loadItems(from: place, &loading)
-            if !plan.hasNewKeysOnly { prefetchItem(at: place + Self.prefetchDistance) }
+            if !scratch.plan.hasNewKeysOnly { prefetchItem(at: place + Self.prefetchDistance) }
             do throws(DocumentError) {
                 try apply(item, &guards)
             } catch {
-                if try failures.note(error, index: item.index, budget) == .stop { break }
+                if try failures.note(error, index: item.index, worker.budget) == .stop { break }
                 continue
             }
-            if item.undeclaredDimensions != nil { plan.noteFirstVector(item) }
-            writtenKeys.append(item.keyOffset..<(item.keyOffset + item.keyByteCount))
+            if item.undeclaredDimensions != nil { scratch.plan.noteFirstVector(item) }
+            scratch.writtenKeys.append(item.keyOffset..<(item.keyOffset + item.keyByteCount))
             guard try didApply(place) else { break }
         }
     }
 
     private func apply(_ item: BatchItem, _ guards: inout BatchGuard) throws(DocumentError) {
-        let collection = plan.collections[item.collection]
-        if collection.isDropped { throw Self.dropped(collection) }
+        let collection = scratch.plan.collections[item.collection]
+        if collection.isDropped { throw DocumentWorker.dropped(collection) }
         if let dimensions = item.undeclaredDimensions,
-            let expected = collection.vectorDimensions ?? plan.firstDimensions(of: item.collection), expected != dimensions
+            let expected = collection.vectorDimensions ?? scratch.plan.firstDimensions(of: item.collection),
+            expected != dimensions
         {
             throw VectorField.mismatch(expected: expected, actual: dimensions)
         }
-        let engineKey = plan.engineKey(item)
+        let engineKey = scratch.plan.engineKey(item)
         switch item.operation {
         case .marker:
             return
         case .create:
-            if try isPresent(item, engineKey) { throw Self.duplicate(Self.documentKey(engineKey), collection) }
+            if try isPresent(item, engineKey) {
+                throw DocumentWorker.duplicate(DocumentWorker.documentKey(engineKey), collection)
+            }
             try put(item, engineKey, in: collection, replacing: nil)
         case .restore:
-            if try isPresent(item, engineKey) { throw Self.duplicate(Self.documentKey(engineKey), collection) }
+            if try isPresent(item, engineKey) {
+                throw DocumentWorker.duplicate(DocumentWorker.documentKey(engineKey), collection)
+            }
             try restore(item, engineKey, in: collection)
         case .put:
             let earlier = try guarded(item, engineKey, &guards)
             try checkMatch(item, earlier, engineKey)
-            if earlier == nil && !item.options.upserts { throw Self.missing(Self.documentKey(engineKey)) }
+            if earlier == nil && !item.options.upserts { throw Self.missing(DocumentWorker.documentKey(engineKey)) }
             try put(item, engineKey, in: collection, replacing: earlier)
         case .update:
-            try updateFields.load(
-                item.body, key: Self.documentKey(engineKey), usesIDField: item.options.usesIDField,
-                filter: item.guardIndex.map { plan.guards[Int($0)] } ?? .none)
+            try worker.updateFields.load(
+                item.body, key: DocumentWorker.documentKey(engineKey), usesIDField: item.options.usesIDField,
+                filter: item.guardIndex.map { scratch.plan.guards[Int($0)] } ?? .none)
             let earlier = try guarded(item, engineKey, &guards)
-            guard let place = try putMerged(engineKey, earlier, of: collection, item.options) else {
-                throw Self.missing(Self.documentKey(engineKey))
+            guard let place = try worker.putMerged(engineKey, earlier, of: collection, item.options) else {
+                throw Self.missing(DocumentWorker.documentKey(engineKey))
             }
-            if plan.itemsMayMeet { batchStates.set(item, place, in: plan) }
+            if scratch.plan.itemsMayMeet { scratch.states.set(item, place, in: scratch.plan) }
         case .delete:
-            guard let earlier = try guarded(item, engineKey, &guards) else { throw Self.missing(Self.documentKey(engineKey)) }
+            guard let earlier = try guarded(item, engineKey, &guards) else {
+                throw Self.missing(DocumentWorker.documentKey(engineKey))
+            }
             try checkMatch(item, earlier, engineKey)
-            try changes.delete(engineKey, in: collection, earlier, at: nowMicroseconds)
-            if plan.itemsMayMeet { batchStates.set(item, nil, in: plan) }
+            try worker.changes.delete(engineKey, in: collection, earlier, at: worker.nowMicroseconds)
+            if scratch.plan.itemsMayMeet { scratch.states.set(item, nil, in: scratch.plan) }
         }
     }
 
     private func put(
         _ item: BatchItem, _ engineKey: UnsafeRawBufferPointer, in collection: Collection, replacing earlier: DocumentView?
     ) throws(DocumentError) {
-        let flags = plan.collectRuns(of: item, replacing: earlier, into: &changes.splice)
-        let place = try changes.put(
-            engineKey, in: collection, replacing: earlier, flags: flags, at: now, createdAt: item.body.baseAddress)
-        if plan.itemsMayMeet { batchStates.set(item, place, in: plan) }
+        let flags = scratch.plan.collectRuns(of: item, replacing: earlier, into: &worker.changes.splice)
+        let place = try worker.changes.put(
+            engineKey, in: collection, replacing: earlier, flags: flags, at: worker.now, createdAt: item.body.baseAddress)
+        if scratch.plan.itemsMayMeet { scratch.states.set(item, place, in: scratch.plan) }
     }
 
     /// `item.body` is the `_created_at` of a document in the stored layout, which `_updated_at`
@@ -316,29 +329,30 @@ extension DocumentWorker {
     @inline(never)
     private func restore(_ item: BatchItem, _ engineKey: UnsafeRawBufferPointer, in collection: Collection) throws(DocumentError)
     {
-        if DocumentKey.isTyped(Self.documentKey(engineKey)) { try store.typedIDGate.check() }
-        let flags: DocumentFlags = plan.collectRuns(of: item, replacing: nil, into: &changes.splice)
+        if DocumentKey.isTyped(DocumentWorker.documentKey(engineKey)) { try worker.store.typedIDGate.check() }
+        let flags: DocumentFlags = scratch.plan.collectRuns(of: item, replacing: nil, into: &worker.changes.splice)
         let createdAt: UnsafeRawPointer = item.body.baseAddress!
-        let place: Range<Int> = try changes.put(
+        let place: Range<Int> = try worker.changes.put(
             engineKey, in: collection, replacing: nil, flags: flags, at: createdAt + StoredLayout.timestampFieldByteCount,
-            createdAt: createdAt, note: ChangeNote.restored(at: nowMicroseconds), validates: false)
-        if plan.itemsMayMeet { batchStates.set(item, place, in: plan) }
+            createdAt: createdAt, note: ChangeNote.restored(at: worker.nowMicroseconds), validates: false)
+        if scratch.plan.itemsMayMeet { scratch.states.set(item, place, in: scratch.plan) }
     }
 
     private func checkMatch(_ item: BatchItem, _ earlier: DocumentView?, _ engineKey: UnsafeRawBufferPointer)
         throws(DocumentError)
     {
         guard let expected = item.options.ifMatch, earlier?.lsn != expected else { return }
-        throw Self.conflict(Self.documentKey(engineKey), expected: expected, actual: earlier?.lsn)
+        throw DocumentWorker.conflict(DocumentWorker.documentKey(engineKey), expected: expected, actual: earlier?.lsn)
     }
 
     private func isPresent(_ item: BatchItem, _ engineKey: UnsafeRawBufferPointer) throws(DocumentError) -> Bool {
-        if plan.hasNewKeysOnly { return false }
-        if plan.itemsMayMeet, let state = batchStates.find(item, in: plan) { return state.place != nil }
+        if scratch.plan.hasNewKeysOnly { return false }
+        if scratch.plan.itemsMayMeet, let state = scratch.states.find(item, in: scratch.plan) { return state.place != nil }
         // A new collection has the id of the one that it replaces. Documents that are stored under its keys are removed by the
         // same record.
-        if plan.collections[item.collection] === plan.newCollection { return false }
-        return try exists(engineKey, hash: item.hash, in: plan.collections[item.collection], mayBlock: item.options.mayBlock)
+        if scratch.plan.collections[item.collection] === scratch.plan.newCollection { return false }
+        return try worker.exists(
+            engineKey, hash: item.hash, in: scratch.plan.collections[item.collection], mayBlock: item.options.mayBlock)
     }
 
     /// The newest document of an item's key, checked against the item's guard.
@@ -347,12 +361,12 @@ extension DocumentWorker {
         _ item: BatchItem, _ engineKey: UnsafeRawBufferPointer, _ guards: inout BatchGuard
     ) throws(DocumentError) -> DocumentView? {
         let document = try newest(item, engineKey)
-        try budget.spend((document?.bytes.count ?? 0) >> 10)
+        try worker.budget.spend((document?.bytes.count ?? 0) >> 10)
         if let index = item.guardIndex {
-            try budget.spend(plan.guards[Int(index)].count * (1 + (document?.bytes.count ?? 0) >> 10) / 16)
+            try worker.budget.spend(scratch.plan.guards[Int(index)].count * (1 + (document?.bytes.count ?? 0) >> 10) / 16)
             try guards.check(
-                plan.guards[Int(index)], on: document, key: Self.documentKey(engineKey),
-                in: plan.collections[item.collection], item.options)
+                scratch.plan.guards[Int(index)], on: document, key: DocumentWorker.documentKey(engineKey),
+                in: scratch.plan.collections[item.collection], item.options)
         }
         return document
     }
@@ -360,22 +374,22 @@ extension DocumentWorker {
     /// The newest document of an item's key. What this batch wrote is copied aside, because the batch's bytes move as it grows;
     /// its position is not known yet and matches no `if_match`.
     private func newest(_ item: BatchItem, _ engineKey: UnsafeRawBufferPointer) throws(DocumentError) -> DocumentView? {
-        if plan.hasNewKeysOnly { return nil }
-        if plan.itemsMayMeet, let state = batchStates.find(item, in: plan) {
+        if scratch.plan.hasNewKeysOnly { return nil }
+        if scratch.plan.itemsMayMeet, let state = scratch.states.find(item, in: scratch.plan) {
             guard let place = state.place else { return nil }
-            batchStates.rereadByteCount += place.count
-            if let finalVersions {
-                return DocumentView(key: Self.documentKey(engineKey), value: finalVersions[state.number], lsn: .max)
+            scratch.states.rereadByteCount += place.count
+            if let finalVersions = scratch.finalVersions {
+                return DocumentView(key: DocumentWorker.documentKey(engineKey), value: finalVersions[state.number], lsn: .max)
             }
-            try budget.reserve(.versions, place.count)
-            pendingValue.removeAll()
-            _ = pendingValue.append(changes.value(at: place))
-            let value = pendingValue.bytes(at: 0, count: place.count)
-            return DocumentView(key: Self.documentKey(engineKey), value: value, lsn: .max)
+            try worker.budget.reserve(.versions, place.count)
+            worker.pendingValue.removeAll()
+            _ = worker.pendingValue.append(worker.changes.value(at: place))
+            let value = worker.pendingValue.bytes(at: 0, count: place.count)
+            return DocumentView(key: DocumentWorker.documentKey(engineKey), value: value, lsn: .max)
         }
-        return try present(
-            stored(engineKey, hash: item.hash, at: .max, mayBlock: item.options.mayBlock), engineKey,
-            in: plan.collections[item.collection],
+        return try worker.present(
+            worker.stored(engineKey, hash: item.hash, at: .max, mayBlock: item.options.mayBlock), engineKey,
+            in: scratch.plan.collections[item.collection],
             mayBlock: item.options.mayBlock)
     }
 
@@ -386,4 +400,48 @@ extension DocumentWorker {
     private static func missing(_ key: UnsafeRawBufferPointer) -> DocumentError {
         DocumentError(.conflict, "Document '\(key.idText)' does not exist", details: [.init("id", MessagePackValue(key: key))])
     }
+
+    /// Called before each item of a batch is applied. If the block cache has had a miss, reads the
+    /// documents of the next items in parallel.
+    @inline(__always)
+    private func loadItems(from place: Int, _ progress: inout BatchLoading) {
+        guard place >= progress.loadedEnd, worker.engine.blockMissCount != progress.missCount else { return }
+        progress.missCount = worker.engine.blockMissCount
+        progress.loadedEnd = place + BlockBatch.countMax
+        guard scratch.plan.items[place].options.mayBlock, !scratch.plan.hasNewKeysOnly else { return }
+        worker.engine.loadBlocks(scratch.plan.items.count - place, at: .max) {
+            scratch.plan.engineKey(scratch.plan.items[place + $0])
+        }
+    }
+
+    /// Adds the idempotency record of a batch request, once all its items are applied.
+    private func record(_ note: OperationNote, _ result: BatchResult, _ options: WriteOptions) {
+        let outcome = OutputBytes(capacity: 64 + 20 * result.count)
+        outcome.writeArrayHeader(2)
+        result.keys.encode(into: outcome)
+        result.errors.encode(into: outcome)
+        IdempotentWriter(worker).record(note, outcome: outcome.bytes, options)
+    }
+
+    private func repeatedBatch(_ remembered: RememberedOperation) throws(DocumentError) -> BatchResult {
+        // The decoded keys and errors, and the response.
+        try worker.budget.reserve(.errors, 3 * remembered.outcome.count)
+        var reader = MessagePackReader(remembered.outcome)
+        do throws(MessagePackError) {
+            guard try reader.readArrayHeader() == 2 else { throw MessagePackError(.wrongType, at: 0) }
+            let keys = try BatchKeys(decoding: &reader, into: &worker.pendingValue)
+            let errors = try [BatchItemError](decoding: &reader)
+            return BatchResult(lsn: remembered.lsn, count: keys.count, keys: keys, errors: errors)
+        } catch {
+            throw IdempotentWriter.damagedRecord
+        }
+    }
+}
+
+/// How far the documents of a batch were read ahead.
+private struct BatchLoading {
+    var missCount: UInt64
+    var loadedEnd: Int = 0
+
+    init(_ engine: Engine) { missCount = engine.blockMissCount }
 }

@@ -8,11 +8,11 @@ import NexaWire
 /// exceed the limit of a record or the request's memory, the batch is coalesced: each item is checked
 /// against the earlier ones as usual, but only the final version of each document is kept and written,
 /// with the difference between its index entries and those of the stored version.
-extension DocumentWorker {
+extension BatchWriter {
     /// Builds the record of the planned items in `changes`. Returns whether it is coalesced.
     func buildRecord(_ failures: inout BatchFailures) throws(DocumentError) -> Bool {
-        guard plan.itemsMayMeet else {
-            changes.removeAll()
+        guard scratch.plan.itemsMayMeet else {
+            worker.changes.removeAll()
             try applyItems(&failures)
             return false
         }
@@ -21,7 +21,7 @@ extension DocumentWorker {
         if first == .fits { return false }
         failures = planned
         let versionsByteCount: Int = try coalesce(&failures)
-        if first == .exceeds || versionsByteCount > budget.recordByteCountMax { return true }
+        if first == .exceeds || versionsByteCount > worker.budget.recordByteCountMax { return true }
         failures = planned
         if try applyEveryVersion(&failures, predicts: false) == .fits { return false }
         failures = planned
@@ -35,20 +35,20 @@ extension DocumentWorker {
 
     /// With `predicts`, stops early if the record grows at a rate that leads far beyond its limit.
     private func applyEveryVersion(_ failures: inout BatchFailures, predicts: Bool) throws(DocumentError) -> Attempt {
-        changes.removeAll()
+        worker.changes.removeAll()
         var attempt: Attempt = .fits
         do throws(DocumentError) {
             try applyItems(&failures) { (place: Int) throws(DocumentError) -> Bool in
-                if predicts, batchStates.rereadByteCount > 1 << 20,
-                    changes.batch.byteCount / (place + 1) * plan.items.count / 2 > budget.recordByteCountMax
+                if predicts, scratch.states.rereadByteCount > 1 << 20,
+                    worker.changes.batch.byteCount / (place + 1) * scratch.plan.items.count / 2 > worker.budget.recordByteCountMax
                 {
                     attempt = .likelyExceeds
                 }
                 return attempt == .fits
             }
         } catch {
-            guard budget.hasFailed, error.code == .tooLarge, batchStates.rereadByteCount > 0 else { throw error }
-            budget.hasFailed = false
+            guard worker.budget.hasFailed, error.code == .tooLarge, scratch.states.rereadByteCount > 0 else { throw error }
+            worker.budget.hasFailed = false
             return .exceeds
         }
         return attempt
@@ -56,25 +56,27 @@ extension DocumentWorker {
 
     /// Returns the size of all versions together.
     private func coalesce(_ failures: inout BatchFailures) throws(DocumentError) -> Int {
-        changes.removeAll()
-        pendingValue.removeAll()
-        budget.free(.versions)
-        let versions = FinalVersions(budget)
-        finalVersions = versions
-        changes.indexes.pass = .check
+        worker.changes.removeAll()
+        worker.pendingValue.removeAll()
+        worker.budget.free(.versions)
+        let versions = FinalVersions(worker.budget)
+        scratch.finalVersions = versions
+        worker.changes.indexes.pass = .check
         defer {
-            finalVersions = nil
-            changes.indexes.pass = .write
+            scratch.finalVersions = nil
+            worker.changes.indexes.pass = .write
         }
-        let empty: WriteBatch.Mark = changes.batch.mark
+        let empty: WriteBatch.Mark = worker.changes.batch.mark
         var byteCount: Int = 0
         try applyItems(&failures) { (place: Int) throws(DocumentError) -> Bool in
-            guard plan.items[place].operation != .marker, let state = batchStates.find(plan.items[place], in: plan) else {
+            guard scratch.plan.items[place].operation != .marker,
+                let state = scratch.states.find(scratch.plan.items[place], in: scratch.plan)
+            else {
                 return true
             }
-            try versions.set(state.number, to: state.place.map { changes.value(at: $0) } ?? .none, item: place)
-            byteCount += changes.batch.byteCount
-            changes.batch.truncate(to: empty)
+            try versions.set(state.number, to: state.place.map { worker.changes.value(at: $0) } ?? .none, item: place)
+            byteCount += worker.changes.batch.byteCount
+            worker.changes.batch.truncate(to: empty)
             return true
         }
         try write(versions)
@@ -85,24 +87,25 @@ extension DocumentWorker {
         // A unique value may have moved between documents, and the later operation on an entry wins.
         // So all removals from unique indexes come first.
         for pass: IndexChanges.Pass in [.removeUnique, .writeChecked] {
-            changes.indexes.pass = pass
+            worker.changes.indexes.pass = pass
             for place: Int in 0..<versions.count {
-                let item: BatchItem = plan.items[versions.item(at: place)]
-                let collection: Collection = plan.collections[item.collection]
+                let item: BatchItem = scratch.plan.items[versions.item(at: place)]
+                let collection: Collection = scratch.plan.collections[item.collection]
                 if pass == .removeUnique, !collection.hasUniqueIndex { continue }
-                let engineKey: UnsafeRawBufferPointer = plan.engineKey(item)
+                let engineKey: UnsafeRawBufferPointer = scratch.plan.engineKey(item)
                 let value: UnsafeRawBufferPointer = versions[place]
-                let old: DocumentView? = try stored(engineKey, hash: item.hash, at: .max, mayBlock: item.options.mayBlock)
-                try budget.spend(1 + (value.count + (old?.bytes.count ?? 0)) >> 10)
+                let old: DocumentView? = try worker.stored(engineKey, hash: item.hash, at: .max, mayBlock: item.options.mayBlock)
+                try worker.budget.spend(1 + (value.count + (old?.bytes.count ?? 0)) >> 10)
                 if pass == .removeUnique {
                     if let old {
-                        try changes.indexes.removeUnique(of: old, replacedBy: value, in: collection, from: changes.batch)
+                        try worker.changes.indexes.removeUnique(
+                            of: old, replacedBy: value, in: collection, from: worker.changes.batch)
                     }
                 } else if !value.isEmpty {
-                    try changes.put(engineKey, value: value, in: collection, replacing: old)
+                    try worker.changes.put(engineKey, value: value, in: collection, replacing: old)
                     try versions.set(place, to: .none, item: 0)
                 } else if let old {
-                    try changes.delete(engineKey, in: collection, old, at: nowMicroseconds)
+                    try worker.changes.delete(engineKey, in: collection, old, at: worker.nowMicroseconds)
                 }
             }
         }

@@ -5,21 +5,22 @@ import NexaSystem
 import NexaWire
 
 /// The document that an upsert makes where nothing matches its filter.
-extension DocumentWorker {
+extension FilterWriter {
     /// Stores a document from the filter's equalities and the request's body, and answers its position. Nil, with nothing
     /// written, if the search at `searched` may have missed a document that was created since, or if an index was created or
     /// dropped meanwhile: the caller has to search again.
     func upsert(_ request: FilterChange, searched: LSN) throws(DocumentError) -> LSN? {
-        try request.beginBatch(self)
-        return try purgingExpired(request.spec.options) { () throws(DocumentError) in try upsertOnce(request, searched: searched)
+        try request.beginBatch(worker)
+        return try worker.purgingExpired(request.spec.options) { () throws(DocumentError) in
+            try upsertOnce(request, searched: searched)
         }
     }
 
     private func upsertOnce(_ request: FilterChange, searched: LSN) throws(DocumentError) -> LSN? {
         let seed = try UpsertSeed(request.spec, takesImplied: true)
         let hash: UInt64 = seed.hash &+ UInt64(request.collection.id)
-        transaction?.upsertStripes.insert(KeyLatches.stripe(of: hash))
-        return try store.upserts.make(hash, searched: transaction == nil ? searched : .max) {
+        worker.transaction?.upsertStripes.insert(KeyLatches.stripe(of: hash))
+        return try worker.store.upserts.make(hash, searched: worker.transaction == nil ? searched : .max) {
             () throws(DocumentError) -> LSN? in
             do throws(DocumentError) {
                 return try insert(request, seed, searched: searched)
@@ -33,43 +34,43 @@ extension DocumentWorker {
 
     private func insert(_ request: FilterChange, _ seed: UpsertSeed, searched: LSN) throws(DocumentError) -> LSN? {
         let spec = request.spec
-        stampNow()
+        worker.stampNow()
         let engineKey: UnsafeRawBufferPointer
         if let key = spec.isPipeline ? try runPipeline(spec, seed) : try seed.newKey(spec) {
             engineKey = try key.span.withUnsafeBytes { key throws(DocumentError) in
                 try IncomingDocument.checkKey(key)
-                return self.engineKey(request.collection, key)
+                return worker.engineKey(request.collection, key)
             }
         } else {
-            var run = store.ids.reserve(1)
-            engineKey = self.engineKey(request.collection, &run)
+            var run = worker.store.ids.reserve(1)
+            engineKey = worker.engineKey(request.collection, &run)
         }
-        let indexVersion = store.catalog.indexVersion
-        changes.removeAll()
+        let indexVersion = worker.store.catalog.indexVersion
+        worker.changes.removeAll()
         let place = try putNew(request, seed, engineKey)
-        let document = changes.document(at: place, engineKey)
+        let document = worker.changes.document(at: place, engineKey)
         if spec.answer == .after { try request.projection?.check(document) }
         if document.flags.contains(.vector), let vector = findValue("vector", in: document.bytes),
-            let dimensions = try checkVector(vector, in: request.collection, spec.options)
+            let dimensions = try worker.checkVector(vector, in: request.collection, spec.options)
         {
-            try declareVectors(dimensions, in: request.collection, spec.options)
+            try worker.declareVectors(dimensions, in: request.collection, spec.options)
         }
-        return try withLatch(Self.hash(engineKey), spec.options) { () throws(DocumentError) -> LSN? in
-            if request.collection.isDropped { throw Self.dropped(request.collection) }
-            if let stored = try present(
-                stored(engineKey, at: .max, mayBlock: true), engineKey, in: request.collection, mayBlock: true)
+        return try worker.withLatch(DocumentWorker.hash(engineKey), spec.options) { () throws(DocumentError) -> LSN? in
+            if request.collection.isDropped { throw DocumentWorker.dropped(request.collection) }
+            if let stored = try worker.present(
+                worker.stored(engineKey, at: .max, mayBlock: true), engineKey, in: request.collection, mayBlock: true)
             {
                 if stored.lsn > searched { return nil }
-                throw Self.duplicate(Self.documentKey(engineKey), request.collection)
+                throw DocumentWorker.duplicate(DocumentWorker.documentKey(engineKey), request.collection)
             }
-            guard indexVersion == store.catalog.indexVersion else { return nil }
+            guard indexVersion == worker.store.catalog.indexVersion else { return nil }
             var progress = request.progress
-            progress.upsertedKey = Array(Self.documentKey(engineKey))
+            progress.upsertedKey = Array(DocumentWorker.documentKey(engineKey))
             progress.isDone = true
-            if spec.answer == .after { progress.keep(changes.value(at: place)) }
-            remember(progress, of: request)
+            if spec.answer == .after { progress.keep(worker.changes.value(at: place)) }
+            record(progress, of: request)
             do throws(DocumentError) {
-                let lsn = try commitWrites(spec.options)
+                let lsn = try worker.commitWrites(spec.options)
                 request.progress = progress
                 return lsn
             } catch {
@@ -88,8 +89,8 @@ extension DocumentWorker {
         else {
             return false
         }
-        let key = ownerKey.bytes.withUnsafeBytes { engineKey(request.collection, $0) }
-        guard let owner = try stored(key, at: .max, mayBlock: true) else { return false }
+        let key = ownerKey.bytes.withUnsafeBytes { worker.engineKey(request.collection, $0) }
+        guard let owner = try worker.stored(key, at: .max, mayBlock: true) else { return false }
         return try owner.lsn > searched ? request.filter.evaluate(owner) : false
     }
 
@@ -99,25 +100,26 @@ extension DocumentWorker {
         let spec = request.spec
         if spec.action == .replace {
             let incoming = try IncomingDocument(spec.body, usesIDField: spec.options.usesIDField)
-            if incoming.idValue.count > 0 { try UpdateFields.checkID(incoming.idValue, Self.documentKey(engineKey)) }
-            let flags = incoming.collectRuns(replacing: nil, showsID: spec.options.usesIDField, into: &changes.splice)
-            return try changes.put(engineKey, in: request.collection, replacing: nil, flags: flags, at: now)
+            if incoming.idValue.count > 0 { try UpdateFields.checkID(incoming.idValue, DocumentWorker.documentKey(engineKey)) }
+            let flags = incoming.collectRuns(replacing: nil, showsID: spec.options.usesIDField, into: &worker.changes.splice)
+            return try worker.changes.put(engineKey, in: request.collection, replacing: nil, flags: flags, at: worker.now)
         }
         if spec.isPipeline {
             try seed.update.span.withUnsafeBytes { update throws(DocumentError) in
                 let vector: UnsafeRawBufferPointer? = findValue("$set", in: update).flatMap { findValue("vector", in: $0) }
-                try updateFields.collectResult(
-                    key: Self.documentKey(engineKey), seedVector: vector ?? .none, into: &changes.splice)
+                try worker.updateFields.collectResult(
+                    key: DocumentWorker.documentKey(engineKey), seedVector: vector ?? .none, into: &worker.changes.splice)
             }
-            return try changes.put(
-                engineKey, in: request.collection, replacing: nil, flags: updateFields.flags(merging: []), at: now)
+            return try worker.changes.put(
+                engineKey, in: request.collection, replacing: nil, flags: worker.updateFields.flags(merging: []), at: worker.now)
         }
-        let base = try document(of: seed, Self.documentKey(engineKey))
-        try updateFields.load(
+        let base = try document(of: seed, DocumentWorker.documentKey(engineKey))
+        try worker.updateFields.load(
             spec.body, key: base.key, usesIDField: spec.options.usesIDField, filter: spec.filter, collation: spec.collation)
-        try updateFields.merge(into: base, isNew: true, at: nowMicroseconds, splice: &changes.splice)
-        return try changes.put(
-            engineKey, in: request.collection, replacing: nil, flags: updateFields.flags(merging: base.flags), at: now)
+        try worker.updateFields.merge(into: base, isNew: true, at: worker.nowMicroseconds, splice: &worker.changes.splice)
+        return try worker.changes.put(
+            engineKey, in: request.collection, replacing: nil, flags: worker.updateFields.flags(merging: base.flags),
+            at: worker.now)
     }
 
     /// Runs a pipeline on the fields from the filter, for `putNew`. Returns the key of the new document:
@@ -128,8 +130,8 @@ extension DocumentWorker {
         return try key.span.withUnsafeBytes { key throws(DocumentError) -> [UInt8]? in
             try IncomingDocument.checkKey(key)
             let base: DocumentView = try document(of: seed, key)
-            try updateFields.load(spec.body, key: .none, usesIDField: spec.options.usesIDField, collation: spec.collation)
-            let result: UnsafeRawBufferPointer = try updateFields.runPipeline(onNew: base, key: named == nil ? .none : key)
+            try worker.updateFields.load(spec.body, key: .none, usesIDField: spec.options.usesIDField, collation: spec.collation)
+            let result: UnsafeRawBufferPointer = try worker.updateFields.runPipeline(onNew: base, key: named == nil ? .none : key)
             if let named { return named }
             return try IncomingDocument(result, usesIDField: spec.options.usesIDField).copyOfGivenKey()
         }
@@ -137,20 +139,20 @@ extension DocumentWorker {
 
     /// A document that has only the fields from the filter. Its bytes are in `pendingValue`.
     private func document(of seed: UpsertSeed, _ key: UnsafeRawBufferPointer) throws(DocumentError) -> DocumentView {
-        pendingValue.removeAll()
+        worker.pendingValue.removeAll()
         let byteCount = try seed.update.span.withUnsafeBytes { update throws(DocumentError) -> Int in
-            try updateFields.load(update, key: key, usesIDField: false)
-            try updateFields.collectRuns(at: nowMicroseconds, into: &changes.splice)
-            let count = changes.splice.valueByteCount(key: key)
-            _ = pendingValue.append(count: count) { target in
-                changes.splice.write(
-                    to: UnsafeMutableRawBufferPointer(start: target, count: count), flags: updateFields.flags(merging: []),
+            try worker.updateFields.load(update, key: key, usesIDField: false)
+            try worker.updateFields.collectRuns(at: worker.nowMicroseconds, into: &worker.changes.splice)
+            let count = worker.changes.splice.valueByteCount(key: key)
+            _ = worker.pendingValue.append(count: count) { target in
+                worker.changes.splice.write(
+                    to: UnsafeMutableRawBufferPointer(start: target, count: count), flags: worker.updateFields.flags(merging: []),
                     key: key,
-                    createdAt: now, updatedAt: now)
+                    createdAt: worker.now, updatedAt: worker.now)
             }
             return count
         }
-        guard let view = DocumentView(key: key, value: pendingValue.bytes(at: 0, count: byteCount), lsn: 0) else {
+        guard let view = DocumentView(key: key, value: worker.pendingValue.bytes(at: 0, count: byteCount), lsn: 0) else {
             preconditionFailure("a spliced document is not empty")
         }
         return view

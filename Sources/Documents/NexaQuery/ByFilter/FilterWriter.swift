@@ -5,17 +5,21 @@ import NexaSystem
 import NexaWire
 
 /// The batches of an update or delete by filter: decided and committed under the latches of their documents.
-extension DocumentWorker {
+package struct FilterWriter {
+    let worker: DocumentWorker
+
+    package init(_ worker: DocumentWorker) { self.worker = worker }
+
     /// A batch takes no further document once its changes have this many bytes: the last one may exceed it.
     private static let batchByteCountMax = 1 << 20
 
     /// Makes a change that the caller runs in steps. Errors that do not depend on a document are thrown here.
-    package func makeFilterChange(_ collection: Collection, _ spec: FilterChangeSpec) throws(DocumentError) -> FilterChange {
-        beginWrite()
-        try budget.reserve(.input, spec.filter.count + spec.body.count)
+    package func begin(_ collection: Collection, _ spec: FilterChangeSpec) throws(DocumentError) -> FilterChange {
+        worker.beginWrite()
+        try worker.budget.reserve(.input, spec.filter.count + spec.body.count)
         try checkBody(of: spec)
-        context.clock = store.clock
-        return try FilterChange(collection, spec, context, isResumable: transaction == nil)
+        worker.context.clock = worker.store.clock
+        return try FilterChange(collection, spec, worker.context, isResumable: worker.transaction == nil)
     }
 
     private func checkBody(of spec: FilterChangeSpec) throws(DocumentError) {
@@ -26,9 +30,9 @@ extension DocumentWorker {
             let id: UnsafeRawBufferPointer = UpsertSeed.id(ofUpdate: spec.body, usesIDField: false) ?? .none
             let other: StaticString = "-"
             let key =
-                DocumentKey.key(of: id, scratch: idScratch)
+                DocumentKey.key(of: id, scratch: worker.idScratch)
                 ?? UnsafeRawBufferPointer(start: other.utf8Start, count: other.utf8CodeUnitCount)
-            try updateFields.load(
+            try worker.updateFields.load(
                 spec.body, key: key, usesIDField: spec.options.usesIDField, filter: spec.filter, collation: spec.collation)
         case .replace:
             _ = try IncomingDocument(spec.body, usesIDField: false)
@@ -44,8 +48,8 @@ extension DocumentWorker {
     func change(
         _ found: FoundKeys, of request: FilterChange, countMax: Int, isLast: Bool
     ) throws(DocumentError) -> LSN? {
-        try request.beginBatch(self)
-        return try purgingExpired(request.spec.options) { () throws(DocumentError) in
+        try request.beginBatch(worker)
+        return try worker.purgingExpired(request.spec.options) { () throws(DocumentError) in
             try changeOnce(found, of: request, countMax: countMax, isLast: isLast)
         }
     }
@@ -56,20 +60,20 @@ extension DocumentWorker {
         let options = request.spec.options
         let count = min(found.count, countMax)
         let hashes: [UInt64] = (0..<count).map { found[$0].hash }
-        stampNow()
-        if let dimensions = try undeclaredVector(of: request, Self.documentKey(found.engineKey(found[0]))) {
+        worker.stampNow()
+        if let dimensions = try undeclaredVector(of: request, DocumentWorker.documentKey(found.engineKey(found[0]))) {
             // A vector declares the dimensions of the collection only if it is stored. So the changes are made once to see
             // whether there are any, and again below, after the declaration.
             var rehearsed = request.progress
-            try withLatches(hashes, options) { () throws(DocumentError) in
-                _ = try guardingUniqueValues(of: [request.collection], options) { () throws(DocumentError) in
+            try worker.withLatches(hashes, options) { () throws(DocumentError) in
+                _ = try worker.guardingUniqueValues(of: [request.collection], options) { () throws(DocumentError) in
                     try apply(request, found, count, &rehearsed)
                 }
             }
-            if !changes.isEmpty { try declareVectors(dimensions, in: request.collection, options) }
+            if !worker.changes.isEmpty { try worker.declareVectors(dimensions, in: request.collection, options) }
         }
-        return try withLatches(hashes, options) { () throws(DocumentError) -> LSN? in
-            try guardingUniqueValues(of: [request.collection], options) { () throws(DocumentError) in
+        return try worker.withLatches(hashes, options) { () throws(DocumentError) -> LSN? in
+            try worker.guardingUniqueValues(of: [request.collection], options) { () throws(DocumentError) in
                 var progress = request.progress
                 let appliedCount = try apply(request, found, count, &progress)
                 progress.isDone =
@@ -86,21 +90,21 @@ extension DocumentWorker {
     private func commit(_ progress: FilterChangeProgress, of request: FilterChange) throws(DocumentError) -> LSN? {
         // If earlier progress is remembered, the end has to be remembered, too: a repeat would otherwise go on behind the last
         // key, and change documents that were created since.
-        guard !changes.isEmpty || (progress.isDone && request.isRemembered) else { return nil }
-        remember(progress, of: request)
-        return try commitWrites(request.spec.options)
+        guard !worker.changes.isEmpty || (progress.isDone && request.isRemembered) else { return nil }
+        record(progress, of: request)
+        return try worker.commitWrites(request.spec.options)
     }
 
     /// Appends the progress to the batch, if the request has an `op_id`.
-    func remember(_ progress: FilterChangeProgress, of request: FilterChange) {
+    func record(_ progress: FilterChangeProgress, of request: FilterChange) {
         guard let note = request.note else { return }
-        progress.encoded().withUnsafeBytes { remember(note, outcome: $0, request.spec.options) }
+        progress.encoded().withUnsafeBytes { IdempotentWriter(worker).record(note, outcome: $0, request.spec.options) }
     }
 
     /// Commits the progress without changes, if an earlier batch of the request is remembered.
     func commitProgress(of request: FilterChange) throws(DocumentError) -> LSN? {
-        stampNow()
-        changes.removeAll()
+        worker.stampNow()
+        worker.changes.removeAll()
         return try commit(request.progress, of: request)
     }
 
@@ -110,11 +114,11 @@ extension DocumentWorker {
         switch spec.action {
         case .delete: return nil
         case .update:
-            let vector = try request.withUpdates(of: key, self) { (updates) throws(DocumentError) in updates.vectorValue }
-            return try checkVector(vector, in: request.collection, spec.options)
+            let vector = try request.withUpdates(of: key, worker) { (updates) throws(DocumentError) in updates.vectorValue }
+            return try worker.checkVector(vector, in: request.collection, spec.options)
         case .replace:
             let incoming = try IncomingDocument(spec.body, usesIDField: false)
-            return try checkVector(incoming.vectorValue, in: request.collection, spec.options)
+            return try worker.checkVector(incoming.vectorValue, in: request.collection, spec.options)
         }
     }
 
@@ -125,15 +129,15 @@ extension DocumentWorker {
     private func apply(
         _ request: FilterChange, _ found: FoundKeys, _ count: Int, _ progress: inout FilterChangeProgress
     ) throws(DocumentError) -> Int {
-        if request.collection.isDropped { throw Self.dropped(request.collection) }
-        changes.removeAll()
+        if request.collection.isDropped { throw DocumentWorker.dropped(request.collection) }
+        worker.changes.removeAll()
         var appliedCount = 0
-        while appliedCount < count, changes.batch.byteCount < Self.batchByteCountMax {
-            try budget.spend(2)
+        while appliedCount < count, worker.changes.batch.byteCount < Self.batchByteCountMax {
+            try worker.budget.spend(2)
             let entry = found[appliedCount]
             let engineKey = found.engineKey(entry)
-            let stored = try present(
-                stored(engineKey, hash: entry.hash, at: .max, mayBlock: request.spec.options.mayBlock), engineKey,
+            let stored = try worker.present(
+                worker.stored(engineKey, hash: entry.hash, at: .max, mayBlock: request.spec.options.mayBlock), engineKey,
                 in: request.collection, mayBlock: request.spec.options.mayBlock)
             if let stored, try stored.lsn == entry.lsn ? true : request.filter.evaluate(stored) {
                 progress.matchedCount += 1
@@ -148,7 +152,7 @@ extension DocumentWorker {
             appliedCount += 1
         }
         if request.spec.isMany || progress.matchedCount > 0 {
-            progress.lastKey = Array(Self.documentKey(found.engineKey(found[appliedCount - 1])))
+            progress.lastKey = Array(DocumentWorker.documentKey(found.engineKey(found[appliedCount - 1])))
         }
         return appliedCount
     }
@@ -159,33 +163,34 @@ extension DocumentWorker {
         _ progress: inout FilterChangeProgress
     ) throws(DocumentError) -> Bool {
         let spec = request.spec
-        try budget.spend(stored.bytes.count >> 10)
+        try worker.budget.spend(stored.bytes.count >> 10)
         if spec.answer == .before { try keep(stored, for: request, in: &progress) }
         let flags: DocumentFlags
         var note = ContiguousArray<UInt8>()
         switch spec.action {
         case .delete:
-            try changes.delete(engineKey, in: request.collection, stored, at: nowMicroseconds)
+            try worker.changes.delete(engineKey, in: request.collection, stored, at: worker.nowMicroseconds)
             return true
         case .update:
-            (flags, note) = try request.withUpdates(of: stored.key, self) { (updates) throws(DocumentError) in
-                try updates.merge(into: stored, at: nowMicroseconds, splice: &changes.splice)
+            (flags, note) = try request.withUpdates(of: stored.key, worker) { (updates) throws(DocumentError) in
+                try updates.merge(into: stored, at: worker.nowMicroseconds, splice: &worker.changes.splice)
                 return (updates.flags(merging: stored.flags), updates.note)
             }
         case .replace:
             let incoming = try IncomingDocument(spec.body, usesIDField: false)
             if incoming.idValue.count > 0 { try UpdateFields.checkID(incoming.idValue, stored.key) }
-            flags = incoming.collectRuns(replacing: stored, showsID: spec.options.usesIDField, into: &changes.splice)
+            flags = incoming.collectRuns(replacing: stored, showsID: spec.options.usesIDField, into: &worker.changes.splice)
         }
-        if changes.splice.isBody(of: stored) {
+        if worker.changes.splice.isBody(of: stored) {
             if spec.answer == .after { try keep(stored, for: request, in: &progress) }
             return false
         }
-        let place = try changes.put(engineKey, in: request.collection, replacing: stored, flags: flags, at: now, note: note)
+        let place = try worker.changes.put(
+            engineKey, in: request.collection, replacing: stored, flags: flags, at: worker.now, note: note)
         if spec.answer == .after {
-            try budget.reserve(.versions, place.count)
-            try request.projection?.check(changes.document(at: place, engineKey))
-            progress.keep(changes.value(at: place))
+            try worker.budget.reserve(.versions, place.count)
+            try request.projection?.check(worker.changes.document(at: place, engineKey))
+            progress.keep(worker.changes.value(at: place))
         }
         return true
     }
@@ -194,7 +199,7 @@ extension DocumentWorker {
         throws(DocumentError)
     {
         try request.projection?.check(document)
-        try budget.reserve(.versions, document.bytes.count)
+        try worker.budget.reserve(.versions, document.bytes.count)
         progress.keep(document)
     }
 }

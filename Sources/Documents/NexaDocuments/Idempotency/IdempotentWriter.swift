@@ -1,0 +1,111 @@
+import NexaDocumentModel
+import NexaStorage
+import NexaSystem
+import NexaWire
+
+/// Idempotent writes: a write with an `op_id` executes once, however often it is retried. A request
+/// that wrote nothing leaves no record, so its retry executes.
+package struct IdempotentWriter {
+    private let worker: DocumentWorker
+
+    package init(_ worker: DocumentWorker) { self.worker = worker }
+
+    /// Whether the idempotency table has a record of this `op_id`.
+    package func hasRecord(of operation: OperationID, mayBlock: Bool) throws(DocumentError) -> Bool {
+        try find(operation, mayBlock: mayBlock) != nil
+    }
+
+    /// Runs a catalog change at most once for its `operation`, and returns its LSN.
+    package func changeCatalog(
+        _ kind: IdempotencyRecord.Kind, database: String, collection: String = "", index: String = "",
+        operation: OperationID?, durability: Durability, _ change: (OperationNote?) throws(DocumentError) -> LSN
+    ) throws(DocumentError) -> LSN {
+        guard let operation else { return try change(nil) }
+        var options = WriteOptions()
+        options.durability = durability
+        let names = Collection.nameHash(database: database, name: collection)
+        let note = Array(index.utf8).withUnsafeBytes { OperationNote(operation, kind, names: names, key: $0, body: .none) }
+        return try once(note, options) { () throws(DocumentError) in
+            try change(note)
+        } repeated: { remembered throws(DocumentError) in
+            remembered.lsn
+        }
+    }
+
+    /// Runs `fresh`, or `repeated` if the operation has a record. Both run under the operation's
+    /// latch, so the second of two concurrent copies sees the first one's commit. If `fresh`
+    /// writes, it must add the record to the same batch.
+    ///
+    /// Throws BAD_REQUEST if the `op_id` was used for a different request.
+    func once<Result>(
+        _ note: OperationNote, _ options: WriteOptions, fresh: () throws(DocumentError) -> Result,
+        repeated: (RememberedOperation) throws(DocumentError) -> Result
+    ) throws(DocumentError) -> Result {
+        try withOperation(note, options) { (remembered) throws(DocumentError) in
+            guard let remembered else { return try fresh() }
+            worker.store.idempotency.noteRepeat()
+            return try repeated(remembered)
+        }
+    }
+
+    /// Runs `body` under the operation's latch with its record, or nil if it is new. Throws
+    /// BAD_REQUEST like `once`.
+    package func withOperation<Result>(
+        _ note: OperationNote, _ options: WriteOptions, _ body: (RememberedOperation?) throws(DocumentError) -> Result
+    ) throws(DocumentError) -> Result {
+        let table = worker.store.idempotency
+        if table.isDue {
+            if !options.mayBlock { throw .wouldBlock }
+            do { try table.rotate() } catch { throw DocumentError(error) }
+        }
+        func decide() throws(DocumentError) -> Result {
+            guard let remembered = try find(note.id, mayBlock: options.mayBlock) else { return try body(nil) }
+            guard remembered.kind == note.kind, remembered.fingerprint == note.fingerprint else {
+                throw DocumentError(
+                    .badRequest, "This 'op_id' was used for another request: a retry must be the same write of the same data",
+                    details: [.init("field", "op_id")])
+            }
+            try meet(options, remembered)
+            return try body(remembered)
+        }
+        if options.mayBlock { return try table.latches.withLatch(note.id.hash, decide) }
+        guard let result = try table.latches.withLatchIfSoon(note.id.hash, decide) else { throw .wouldBlock }
+        return result
+    }
+
+    private func find(_ operation: OperationID, mayBlock: Bool) throws(DocumentError) -> RememberedOperation? {
+        let newest = worker.store.idempotency.period
+        var period = newest
+        while period > 0 && newest - period < 2 {
+            IdempotencyRecord.writeKey(operation, period: period, to: worker.operationKey)
+            let key = UnsafeRawBufferPointer(start: worker.operationKey, count: IdempotencyRecord.keyByteCount)
+            let value: StoredValue?
+            do { value = try worker.reader.get(key, at: .max, mayBlock: mayBlock) } catch { throw DocumentError(error) }
+            if let value {
+                guard let remembered = RememberedOperation(value) else { throw Self.damagedRecord }
+                return remembered
+            }
+            period -= 1
+        }
+        return nil
+    }
+
+    /// A retry with durability `disk` waits for a sync, even if the original request did not.
+    private func meet(_ options: WriteOptions, _ remembered: RememberedOperation) throws(DocumentError) {
+        guard options.durability == .disk, !remembered.wasSynced, worker.engine.durableLSN < remembered.lsn else { return }
+        if !options.mayBlock { throw .wouldBlock }
+        do { try worker.engine.syncLog() } catch { throw DocumentError(error) }
+    }
+
+    /// Adds a write's idempotency record to its batch.
+    package func record(
+        _ note: OperationNote, outcome: UnsafeRawBufferPointer, at microseconds: Int64? = nil, _ options: WriteOptions
+    ) {
+        worker.store.idempotency.remember(
+            note, outcome: outcome, at: microseconds ?? worker.nowMicroseconds, options.durability, in: worker.changes.batch)
+    }
+
+    package static var damagedRecord: DocumentError {
+        DocumentError(.corruption, "An idempotency record cannot be read; run `nexadb check`")
+    }
+}
