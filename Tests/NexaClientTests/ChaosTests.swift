@@ -12,7 +12,7 @@ import Testing
     /// Every write that was acknowledged is there, and none is there twice, though the client sends what got lost again.
     @Test func killsLoseNoAcknowledgedWriteAndDoubleNone() async throws {
         let node = try NodeProcess()
-        defer { node.remove() }
+        defer { node.kill() }
         let client = try NexaClient("nexadb://127.0.0.1:\(node.port)/?timeoutMS=20000&serverSelectionTimeoutMS=15000")
         defer { client.close() }
         let written = client.collection("written")
@@ -46,7 +46,6 @@ import Testing
                 node.kill()
                 answered.tasks.withLock { $0 = [] }
                 try node.start()
-                try await node.waitUntilListening()
                 let back = ContinuousClock.now
                 try await client.ping()
                 pauses.append(ContinuousClock.now - back)

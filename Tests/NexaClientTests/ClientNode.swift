@@ -4,14 +4,12 @@ import Synchronization
 
 /// A node of the built binary, on a directory of its own, with a client of it.
 enum ClientNode {
-    /// Starts a node, runs `body`, stops both and removes the data.
+    /// Starts a node, runs `body`, and stops both.
     static func run<Result>(
         options: String = "", arguments: [String] = [], _ body: (NexaClient, NodeProcess) async throws -> Result
     ) async throws -> Result {
         let node = try NodeProcess(arguments: arguments)
-        defer { node.remove() }
-        // The client's time is not for a node that starts.
-        try await node.waitUntilListening()
+        defer { node.kill() }
         let client = try NexaClient("nexadb://127.0.0.1:\(node.port)/?\(options)")
         defer { client.close() }
         try await client.ping()

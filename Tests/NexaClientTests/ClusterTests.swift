@@ -4,13 +4,13 @@ import Testing
 /// Clusters as processes: the client finds its way between their nodes.
 @Suite(.serialized) struct ClusterTests {
     private static func withCluster(_ body: (_ leader: NodeProcess, _ follower: NodeProcess) async throws -> Void) async throws {
-        let ports = [NodeProcess.freePort(), NodeProcess.freePort()]
+        let ports = try [NodeProcess.freePort(), NodeProcess.freePort()]
         let members = ["--members", "n1=127.0.0.1:\(ports[0]),n2=127.0.0.1:\(ports[1])"]
         let leader = try NodeProcess(port: ports[0], arguments: ["--node-name", "n1"] + members)
-        defer { leader.remove() }
+        defer { leader.kill() }
         let follower = try NodeProcess(
             port: ports[1], arguments: ["--node-name", "n2", "--follow", "127.0.0.1:\(ports[0])"] + members)
-        defer { follower.remove() }
+        defer { follower.kill() }
         // A write that both have: then the cluster stands.
         let client = try NexaClient("nexadb://127.0.0.1:\(ports[0])/?serverSelectionTimeoutMS=20000&w=2")
         defer { client.close() }
@@ -96,10 +96,10 @@ import Testing
     /// The leader is lost twice, once because it stands still and once because it dies. The client was given its address alone, and goes on with
     /// the one that the others elect.
     @Test func writesGoOnWithTheLeaderThatTheOthersElect() async throws {
-        let ports = (0..<3).map { _ in NodeProcess.freePort() }
+        let ports = try (0..<3).map { _ in try NodeProcess.freePort() }
         let members = ports.enumerated().map { "n\($0 + 1)=127.0.0.1:\($1)" }.joined(separator: ",")
         var nodes: [NodeProcess] = []
-        defer { for node in nodes { node.remove() } }
+        defer { for node in nodes { node.kill() } }
         for (index, port) in ports.enumerated() {
             let follow = index == 0 ? [] : ["--follow", "127.0.0.1:\(ports[0])"]
             nodes.append(try NodeProcess(port: port, arguments: ["--node-name", "n\(index + 1)", "--members", members] + follow))

@@ -10,10 +10,10 @@ import Testing
 
     /// Starts the nodes n1 to n3, of which the first `memberCount` are members. n1 leads.
     private static func withNodes(memberCount: Int, _ body: ([NodeProcess]) async throws -> Void) async throws {
-        let ports = (0..<3).map { _ in NodeProcess.freePort() }
+        let ports = try (0..<3).map { _ in try NodeProcess.freePort() }
         let members = ports.prefix(memberCount).enumerated().map { "n\($0 + 1)=127.0.0.1:\($1)" }.joined(separator: ",")
         var nodes: [NodeProcess] = []
-        defer { for node in nodes { node.remove() } }
+        defer { for node in nodes { node.kill() } }
         for (index, port) in ports.enumerated() {
             var arguments = ["--node-name", "n\(index + 1)"]
             if index < memberCount { arguments += ["--members", members] }

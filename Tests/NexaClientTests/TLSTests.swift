@@ -17,12 +17,11 @@ import Testing
                 "\(directory)/\(name).pem")
         }
         let node = try NodeProcess(arguments: ["--tls-cert", "\(directory)/node.pem", "--tls-key", "\(directory)/node.key"])
-        defer { node.remove() }
+        defer { node.kill() }
         func client(_ address: String) throws -> NexaClient {
             try NexaClient(address) { $0.transport = NexaTLSTransport() }
         }
 
-        try await node.waitUntilListening()
         let trusted = try client("nexadbs://127.0.0.1:\(node.port)/?tlsCAFile=\(directory)/node.pem")
         defer { trusted.close() }
         let made = try await trusted.create("c", ["_id": "k", "text": .string(String(repeating: "x", count: 300_000))])

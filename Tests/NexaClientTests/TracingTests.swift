@@ -5,8 +5,7 @@ import Tracing
 @Suite struct TracingTests {
     @Test func theSlowQueryLogNamesTheTraceOfTheCaller() async throws {
         let node = try NodeProcess(arguments: ["--slow-query-threshold", "1ms"])
-        defer { node.remove() }
-        try await node.waitUntilListening()
+        defer { node.kill() }
         let client = try NexaClient("nexadb://127.0.0.1:\(node.port)")
         defer { client.close() }
         let pairs = client.collection("pairs")
@@ -40,8 +39,7 @@ import Tracing
         await #expect(processExitsWith: .success) {
             InstrumentationSystem.bootstrap(OneTraceTracer())
             let node = try NodeProcess(arguments: ["--slow-query-threshold", "1ms"])
-            defer { node.remove() }
-            try await node.waitUntilListening()
+            defer { node.kill() }
             let client = try NexaClient("nexadb://127.0.0.1:\(node.port)")
             defer { client.close() }
             let large: Document = ["text": .string(String(repeating: "x", count: 4_000))]

@@ -202,7 +202,7 @@ def drop_first_follower(leader: Nexa, flags: tuple) -> None:
         # The leader polls its followers several times a second.
         time.sleep(1)
     leader.wait_for_followers(0)
-    execute(leader.node.program, "cluster", "slots", f"127.0.0.1:{leader.port}", "--drop", "n2")
+    execute(leader.node.binary, "cluster", "slots", f"127.0.0.1:{leader.port}", "--drop", "n2")
 
 
 def fill(leader: Server, mebibytes: int) -> None:

@@ -61,8 +61,8 @@ def test_a_hash_join_whose_entries_do_not_fit_either(node, link):
     rows = run(link, "slim", {"$set": {"at": {"$multiply": ["$n", 167]}}}, {"$lookup": {"from": "lists", "localField": "at", "foreignField": "l", "as": "in"}},
                {"$project": {"in": "$in._id"}})
     assert [row["in"] for row in rows] == [[f"{n:04}" for n in (167 * at // 200 - 1, 167 * at // 200) if 0 <= n < 5_000] for at in range(COUNT)]
-    # The documents, the sorter's runs of 32 bytes for each value, and the entries.
-    assert spills(node) - before > 2_000_000 * (32 + 24)
+    # For each value: more than 4 bytes of a document, 28 of a sorted run, and an entry.
+    assert spills(node) - before > 2_000_000 * (4 + 28 + 24)
 
 
 def test_an_inner_pipeline_reduces_more_documents_than_a_row_holds(link):

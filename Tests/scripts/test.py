@@ -22,9 +22,6 @@ from results import Result
 from stage_table import Stage
 
 ROOT = Path(__file__).resolve().parents[2]
-sys.path.append(str(ROOT / "Tests/e2e"))
-from rig import ports  # noqa: E402
-
 LOGS = Path(".build/test-logs")
 #: Several times what a stage takes on two slow cores: one that takes longer hangs.
 STAGE_SECONDS = float(os.environ.get("NEXA_STAGE_SECONDS", "3600"))
@@ -32,18 +29,16 @@ SUITES = {"core": stages.CORE, "rest": stages.REST, "all": stages.CORE + stages.
 
 
 class Run:
-    """A stage in a process group of its own, with a block of ports that no other stage uses."""
+    """A stage in a process group of its own."""
 
     def __init__(self, stage: Stage) -> None:
         print(f"--- {stage.name}", flush=True)
         self.stage, self.started, self.log = stage, time.monotonic(), LOGS / f"{stage.name}.log"
-        self.port_lock, block = ports.lock_block()
         with open(self.log, "wb") as log:
             # Through a shell, which writes to the log why a command cannot be run.
             self.process = subprocess.Popen(
                 ["sh", "-c", 'exec "$@"', "sh", *stage.command], stdin=subprocess.DEVNULL, stdout=log,
-                stderr=log, env={**os.environ, "NEXA_TEST_PORTS": f"{block[0]}-{block[-1]}"},
-                start_new_session=True)
+                stderr=log, start_new_session=True)
 
     def poll(self) -> Result | None:
         """Returns the result once the stage has exited or has been stopped at its time limit."""
@@ -68,7 +63,6 @@ class Run:
         with contextlib.suppress(ProcessLookupError):
             os.killpg(self.process.pid, signal.SIGKILL)
         self.process.wait()
-        os.close(self.port_lock)
 
     def show_log(self) -> None:
         lines = self.log.read_text(errors="replace").splitlines()

@@ -24,17 +24,6 @@ def frame(kind: int, **fields: object) -> bytes:
     return wire.request(kind, fields)
 
 
-class Node(rig_node.Node):
-    """The rig's launcher for any binary, so that a baseline can run beside this build."""
-
-    program: str
-
-    def command(self) -> list[str]:
-        command = super().command()
-        command[len(self.wrapper)] = self.program
-        return command
-
-
 class Nexa(DocumentServer):
     title, protocol, log_directory = "NexaDB", "nexa", "wal"
 
@@ -43,8 +32,8 @@ class Nexa(DocumentServer):
         super().__init__(bench, **settings)
         flags = ("--port", self.port, "--request-timeout", "600s", *(["--memory", f"{mebibytes}MiB"] if mebibytes else []), *flags,
                  *(["--tls-cert", self.tls.certificate, "--tls-key", self.tls.certificate_key] if self.tls else []))
-        self.node = Node(self.directory, *map(str, flags), wrapper=self.launcher, output=self.log_path)
-        self.node.program = program or (bench.options.baseline if self.name == "baseline" else bench.options.nexadb)
+        binary = program or (bench.options.baseline if self.name == "baseline" else bench.options.nexadb)
+        self.node = rig_node.Node(self.directory, *map(str, flags), wrapper=self.launcher, output=self.log_path, binary=binary)
         self.start()
 
     def start(self) -> None:
@@ -62,7 +51,7 @@ class Nexa(DocumentServer):
 
     def tool(self, *arguments: object, **settings: Any) -> str:
         """Runs a subcommand against this node."""
-        return execute(self.node.program, *arguments, "--port", self.port, **settings)
+        return execute(self.node.binary, *arguments, "--port", self.port, **settings)
 
     # Requests
 

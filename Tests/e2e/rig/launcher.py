@@ -30,11 +30,11 @@ class Launcher:
         """Returns a port that no other process takes, for a server of the test's own."""
         return [str(free_ports(1)[0])]
 
-    def node(self) -> list[str]:
+    def node(self, port: str = "") -> list[str]:
         """Returns the address of a new node that is not started, and a directory for the test's
         files. The node's data directory is `data` in it."""
         directory = Path(tempfile.mkdtemp(dir=self._directory))
-        node = ClusterNode(directory / "data", "", free_ports(1)[0], *SMALL)
+        node = ClusterNode(directory / "data", "", int(port or free_ports(1)[0]), *SMALL)
         self._nodes[node.address] = node
         return [node.address, str(directory)]
 

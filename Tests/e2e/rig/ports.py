@@ -14,8 +14,8 @@ from collections.abc import Iterator
 FIRST_PORT, LAST_PORT, BLOCK_SIZE = 20_000, 32_000, 250
 
 
-def lock_block() -> tuple[int, range]:
-    """Returns a block of ports, and the file descriptor that holds its lock until it is closed."""
+def lock_block() -> range:
+    """Returns a block of ports, and holds its lock until the process exits."""
     for first in range(FIRST_PORT, LAST_PORT, BLOCK_SIZE):
         try:
             lock = os.open(f"/tmp/nexadb-test-ports-{first}.lock", os.O_RDONLY | os.O_CREAT, 0o644)
@@ -30,14 +30,14 @@ def lock_block() -> tuple[int, range]:
         except BlockingIOError:
             os.close(lock)
             continue
-        return lock, range(first, first + BLOCK_SIZE)
+        return range(first, first + BLOCK_SIZE)
     raise AssertionError(f"other test processes hold all ports from {FIRST_PORT} to {LAST_PORT}")
 
 
 @functools.cache
 def own_block() -> Iterator[int]:
-    """Cycles through the ports of this process. The kernel releases the lock when it exits."""
-    return itertools.cycle(lock_block()[1])
+    """Cycles through the ports of this process."""
+    return itertools.cycle(lock_block())
 
 
 def is_free(port: int) -> bool:
