@@ -1,5 +1,6 @@
 import Logging
 import NIOCore
+import NexaDocuments
 import NexaSettings
 import NexaStorage
 import NexaSystem
@@ -10,6 +11,7 @@ struct ReplicationEnvironment: Sendable {
     /// The replication loop, a thread of its own, to which the components are confined.
     let eventLoop: any EventLoop
     let engine: Engine
+    let accessMethods: IndexAccessMethods
     let replicationState: ReplicationState
     let logger: Logger
     let directory: String

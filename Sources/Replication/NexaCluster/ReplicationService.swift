@@ -9,6 +9,7 @@
 import Logging
 import NIOCore
 import NIOPosix
+import NexaDocuments
 import NexaReplication
 import NexaSettings
 import NexaStorage
@@ -44,9 +45,9 @@ package final class ReplicationService: Sendable {
     nonisolated(unsafe) private var syncObserver: ObserverToken?
 
     package init(
-        _ configuration: ServerConfiguration, engine: Engine, replicationState: ReplicationState, logger: Logger,
-        identity: NodeIdentity,
-        fileSystem: any FileSystem, counters: ReplicationCounters, checkpoints: HeldCheckpoints
+        _ configuration: ServerConfiguration, engine: Engine, accessMethods: IndexAccessMethods,
+        replicationState: ReplicationState, logger: Logger, identity: NodeIdentity, fileSystem: any FileSystem,
+        counters: ReplicationCounters, checkpoints: HeldCheckpoints
     ) throws(StartError) {
         self.configuration = configuration
         let credentials = try NodeCredentials(configuration)
@@ -55,9 +56,9 @@ package final class ReplicationService: Sendable {
         group = MultiThreadedEventLoopGroup(numberOfThreads: 1)
         eventLoop = group.next()
         environment = ReplicationEnvironment(
-            eventLoop: eventLoop, engine: engine, replicationState: replicationState, logger: logger,
-            directory: configuration.dataDirectory,
-            fileSystem: fileSystem, identity: identity, counters: counters, compression: configuration.replicationCompression,
+            eventLoop: eventLoop, engine: engine, accessMethods: accessMethods, replicationState: replicationState,
+            logger: logger, directory: configuration.dataDirectory, fileSystem: fileSystem, identity: identity,
+            counters: counters, compression: configuration.replicationCompression,
             credentials: credentials, tls: tls, coordinator: coordinator, checkpoints: checkpoints)
     }
 

@@ -25,6 +25,7 @@ final class Verifier {
 
     private let replica: Replica
     private let engine: Engine
+    private let accessMethods: IndexAccessMethods
     private let eventLoop: any EventLoop
     private let worker: WALWorker
     private var verifications: [Verification] = []
@@ -33,6 +34,7 @@ final class Verifier {
         self.replica = replica
         self.worker = worker
         engine = environment.engine
+        accessMethods = environment.accessMethods
         eventLoop = environment.eventLoop
     }
 
@@ -77,7 +79,7 @@ final class Verifier {
         let epoch = replica.node.log.history.position(at: verification.lsn).epoch
         let chain = verification.lsn == 0 ? nil : (try? engine.chain(at: verification.lsn)) ?? nil
         send(VerifyReply(.pinned, lsn: verification.lsn, epoch: epoch, chain: chain), verification)
-        runSlice(SerialWalk(walk: ContentWalk(engine, at: snapshot)), verification)
+        runSlice(SerialWalk(walk: ContentWalk(engine, accessMethods, at: snapshot)), verification)
     }
 
     private func runSlice(_ serial: SerialWalk, _ verification: Verification) {

@@ -202,8 +202,8 @@ package final class NexaNode: Sendable {
             let replication =
                 configuration.replicates
                 ? try ReplicationService(
-                    configuration, engine: engine, replicationState: replicationState, logger: logger, identity: identity,
-                    fileSystem: fileSystem,
+                    configuration, engine: engine, accessMethods: store.catalog.accessMethods,
+                    replicationState: replicationState, logger: logger, identity: identity, fileSystem: fileSystem,
                     counters: counters, checkpoints: checkpoints) : nil
             return NodeContext(
                 configuration: configuration, store: store, logger: logger, identity: identity,
