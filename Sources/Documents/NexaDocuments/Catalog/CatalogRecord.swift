@@ -36,7 +36,8 @@ package enum CatalogRecord {
     static let lowerBound: [UInt8] = [0, 0, 0, 0]
 
     static func key(_ kind: Kind, _ rest: some Sequence<UInt8>) -> [UInt8] {
-        [0, 0, 0, 0, kind.rawValue] + rest
+        precondition(kind != .index, "the key of an index has the tag of its access method")
+        return [0, 0, 0, 0, kind.rawValue] + rest
     }
 
     package static func bytes(of id: UInt32) -> [UInt8] { withUnsafeBytes(of: id.bigEndian) { Array($0) } }

@@ -44,7 +44,7 @@ extension Index {
     }
 
     private func isThere(_ reader: Reader, at lsn: LSN) throws(DocumentError) -> Bool {
-        let key = CatalogRecord.key(.index, CatalogRecord.bytes(of: id))
+        let key = header.catalogKey
         do throws(StorageError) {
             return try key.span.withUnsafeBytes { key throws(StorageError) in
                 try reader.get(key, hash: DocumentWorker.hash(key), at: lsn) != nil
