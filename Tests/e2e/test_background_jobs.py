@@ -15,7 +15,7 @@ def jobs(link):
 
 
 def test_small_builds_and_ttl_deletes_proceed_during_large_builds(make_node, rng):
-    with make_node("--durability", "os").wire() as link:
+    with make_node("node", "--durability", "os").start().wire() as link:
         tags = [rng.sample(range(10_000), 60) for _ in range(100)]
         link.insert("large", [{"n": number, "tags": tags[number % 100]} for number in range(100_000)], batch=2_000)
         link.insert("small", [{"n": number, "text": "word", "v": [1, number]} for number in range(10)])
@@ -36,8 +36,23 @@ def test_small_builds_and_ttl_deletes_proceed_during_large_builds(make_node, rng
         assert link.ok(wire.LIST_OPERATIONS)["memory"]["granted_bytes"] == 0
 
 
+def test_a_small_vector_training_passes_large_ones(make_node, rng):
+    with make_node("node", "--durability", "os").start().wire() as link:
+        vectors = [[rng.random() for _ in range(32)] for _ in range(20_000)]
+        link.insert("large", [dict.fromkeys("vw", vectors[number % 20_000]) for number in range(100_000)], batch=2_000)
+        link.insert("small", [{"v": vector[:4]} for vector in vectors[:12_000]], batch=2_000)
+        for field in "vw":
+            link.ok(wire.CREATE_INDEX, collection="large", keys=field, vector={"dimensions": 32}, wait=False)
+        wait_until(lambda: sorted(job["state"] for job in jobs(link) if job["type"] == "vector training")
+                   == ["queued", "running"], "one training that waits for another")
+
+        assert link.ok(wire.CREATE_INDEX, collection="small", keys="v", vector={"dimensions": 4})["state"] == "ready"
+        assert [index["clusters"] > 0 for index in indexes(link, "small").values()] == [True]
+        assert [index["state"] for index in indexes(link, "large").values()] == ["building"] * 2
+
+
 def test_a_ttl_backlog_is_listed_and_does_not_hold_up_another_collection(make_node):
-    with make_node("--durability", "os").wire() as link:
+    with make_node("node", "--durability", "os").start().wire() as link:
         expired = {"until": "2001-01-01T00:00:00Z"}
         link.insert("backlog", [expired] * 200_000, batch=10_000)
         for collection in ("backlog", "sessions"):
@@ -52,7 +67,7 @@ def test_a_ttl_backlog_is_listed_and_does_not_hold_up_another_collection(make_no
 
 
 def test_a_long_scrub_is_listed(make_node, rng):
-    node = make_node("--scrub-rate", "64KiB")
+    node = make_node("node", "--scrub-rate", "64KiB").start()
     with node.wire() as link:
         link.insert("c", [{"bytes": rng.randbytes(10_000)} for _ in range(200)])
         started = link.ok(wire.COMPACT)["operation"]

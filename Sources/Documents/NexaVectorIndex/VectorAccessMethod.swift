@@ -10,8 +10,7 @@ package final class VectorAccessMethod: IndexAccessMethod {
 
     package let options: VectorIndexOptions
     package let cache: VectorCache
-    /// Each training holds a large grant of work memory.
-    private let trainings = JobSlots(count: 1)
+    private let trainings = TrainingSlots()
 
     package init(_ engine: Engine, _ options: VectorIndexOptions = VectorIndexOptions()) {
         self.options = options

@@ -61,7 +61,7 @@ package final class VectorIndexMaintenance {
 
     /// Runs one step. Returns true if there is no work now. `mayTrain` is asked before a training
     /// starts.
-    package func step(mayTrain: () -> Bool = { true }) throws(DocumentError) -> Bool {
+    package func step(mayTrain: (_ documentCount: Int) -> Bool = { _ in true }) throws(DocumentError) -> Bool {
         guard !isDropped() else { return rest() }
         if memory.isWaiting { return false }
         activity = .none
@@ -100,7 +100,7 @@ package final class VectorIndexMaintenance {
             if try training.work.step(unless: isDropped) { try finish(training.work, since: training.begin) }
             return false
         }
-        guard let documentCount = try wantedTraining(), mayTrain() else { return rest() }
+        guard let documentCount = try wantedTraining(), mayTrain(documentCount) else { return rest() }
         let plan = TrainingPlan(
             index.definition, store.vectorOptions, documentCount: documentCount,
             byteCountMax: store.memory.policy.requestByteCountMax)

@@ -5,6 +5,15 @@ import NexaStorage
 import NexaSystem
 import Synchronization
 
+/// Each training holds a large grant of work memory, so only one large and one small one run.
+struct TrainingSlots {
+    private static let smallDocumentCountMax = 1 << 16
+    private let small = JobSlots(count: 1)
+    private let large = JobSlots(count: 1)
+
+    func take(documentCount: Int) -> JobSlots.Slot? { (documentCount <= Self.smallDocumentCountMax ? small : large).take() }
+}
+
 /// Runs `VectorIndexMaintenance` and `InvalidVectorCount`.
 final class VectorIndexJob: Job {
     let priority = JobPriority.bulk
@@ -13,12 +22,14 @@ final class VectorIndexJob: Job {
     private let host: JobHost
     private let maintenance: VectorIndexMaintenance
     private let invalid: InvalidVectorCount
-    private let trainings: JobSlots
+    private let trainings: TrainingSlots
     private var slot: JobSlots.Slot?
+    /// The last step found no free slot.
+    private var isQueued = false
     /// The last sample of the collection's size. `at` is in `MonotonicClock`.
     private var growth: (count: Int, at: UInt64, isFast: Bool)?
 
-    init(_ index: VectorIndex, of collection: Collection, _ host: JobHost, _ trainings: JobSlots) {
+    init(_ index: VectorIndex, of collection: Collection, _ host: JobHost, _ trainings: TrainingSlots) {
         self.index = index
         self.collection = collection
         self.host = host
@@ -32,7 +43,7 @@ final class VectorIndexJob: Job {
             JobProgress(kind, of: collection, documentCount: count, memory: maintenance.memory, isRoutine: isRoutine)
         }
         return switch maintenance.activity {
-        case .none: nil
+        case .none: isQueued ? progress("vector training", 0) : nil
         case .training(let count): progress("vector training", count)
         case .building(let count): progress("vector index build", count)
         case .folding: progress("vector index merge", 0, isRoutine: true)
@@ -49,11 +60,13 @@ final class VectorIndexJob: Job {
                 ])
         }
         let (before, isGrowing) = (index.current?.id, sampleGrowth())
-        let isIdle = try maintenance.step {
+        isQueued = false
+        let isIdle = try maintenance.step { documentCount in
             // A collection that is being filled is trained when the centroids will last.
             guard !isGrowing || index.header.waiterCount.load(ordering: .relaxed) > 0 else { return false }
-            slot = slot ?? trainings.take()
-            return slot != nil
+            slot = slot ?? trainings.take(documentCount: documentCount)
+            isQueued = slot == nil
+            return !isQueued
         }
         if !maintenance.isTraining { slot = nil }
         let builtCount = if case .building(let count) = maintenance.activity { count } else { 0 }

@@ -144,7 +144,10 @@ package final class JobScheduler: Sendable {
             }
             return step
         } catch {
-            logger.warning("background job postponed", metadata: ["job": "\(job)", "reason": "\(error.message)"])
+            // A change of leader is routine: the new one continues the work.
+            logger.log(
+                level: error.code == .notLeader ? .debug : .warning, "background job postponed",
+                metadata: ["job": "\(job)", "reason": "\(error.message)"])
             return .sleep(nanoseconds: Self.retryNanoseconds)
         }
     }
