@@ -2,6 +2,7 @@ import Logging
 import NexaDocumentModel
 import NexaDocuments
 import NexaSystem
+import NexaWire
 import Synchronization
 
 /// Runs a node's background jobs in time slices, lists them in LIST_OPERATIONS, and retries them
