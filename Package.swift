@@ -225,7 +225,9 @@ let tools = folder(
     module("NexaShellText", ["NexaWire"]),
     module("NexaShell", ["NexaShellText"], unoptimised),
     module("NexaDoctor", [], unoptimised),
-    module("NexaTransfer", ["CBSON", "CExpat", "CMinizip", "CZlib", "CZstd", "NexaBlockingClient", "NexaSystem"]),
+    // NexaAccess only orders the build: SwiftPM ignores the critical path, and would otherwise
+    // compile this module before the server's chain instead of beside it.
+    module("NexaTransfer", ["CBSON", "CExpat", "CMinizip", "CZlib", "CZstd", "NexaAccess", "NexaBlockingClient"]),
     module("NexaBench", ["NexaBlockingClient", "NexaIndexes", .product(name: "Histogram", package: "hdrhistogram-swift")]),
     module(
         "NexaTools",
