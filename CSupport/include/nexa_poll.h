@@ -9,6 +9,8 @@
 #define NEXA_POLL_READABLE 1u
 #define NEXA_POLL_WRITABLE 2u
 #define NEXA_POLL_FAILED 4u
+/* As an interest: readable, but only once the peer has closed its sending side. */
+#define NEXA_POLL_PEER_CLOSED 8u
 
 /* One ready descriptor: the token it was added with, and what it is ready for. */
 struct nexa_poll_event {
@@ -19,17 +21,16 @@ struct nexa_poll_event {
 /* A new poll descriptor, or a negative errno. Close it with close(2). */
 int nexa_poll_create(void);
 
-/* A descriptor that becomes readable when another thread calls `nexa_poll_wake`, until `nexa_poll_clear_wake`; or a negative
- * errno. */
-int nexa_poll_create_wake(void);
+/* An eventfd that `poll_fd` reports with `token` after each `nexa_poll_wake`, or a negative errno.
+ * It is edge-triggered, so a wake-up needs no read. */
+int nexa_poll_create_wake(int poll_fd, uint32_t token);
 void nexa_poll_wake(int wake_fd);
-void nexa_poll_clear_wake(int wake_fd);
 
 /* Watches `fd` for reading, and for writing too when `writable`; `change` alters the watch of an fd that was added before. */
 int nexa_poll_watch(int poll_fd, int fd, uint32_t token, bool writable, bool change);
 
-/* Watches `fd`, which was added before, for `interests` (NEXA_POLL_READABLE, NEXA_POLL_WRITABLE, both or 0) from now on. Failures
- * of the descriptor are always reported. */
+/* Watches `fd`, which was added before, for `interests` from now on. Failures of the descriptor are
+ * always reported. */
 int nexa_poll_change(int poll_fd, int fd, uint32_t token, uint32_t interests);
 
 /* Watches `fd`, which was added before and is open, no longer. */

@@ -4,6 +4,7 @@
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
 #include <time.h>
+#include <unistd.h>
 
 enum { capacity_max = 1024 };
 
@@ -12,19 +13,18 @@ int nexa_poll_create(void) {
     return fd >= 0 ? fd : -errno;
 }
 
-int nexa_poll_create_wake(void) {
+int nexa_poll_create_wake(int poll_fd, uint32_t token) {
     int fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-    return fd >= 0 ? fd : -errno;
+    if (fd < 0) return -errno;
+    struct epoll_event event = {.events = EPOLLIN | EPOLLET, .data.u32 = token};
+    if (epoll_ctl(poll_fd, EPOLL_CTL_ADD, fd, &event) == 0) return fd;
+    int code = errno;
+    close(fd);
+    return -code;
 }
 
-/* Failures can be ignored: writing fails only when the counter is full, and then the descriptor is readable already; reading
- * fails only when the counter was cleared before. */
+/* The write fails only when the 64-bit counter is full. */
 void nexa_poll_wake(int wake_fd) { (void)!eventfd_write(wake_fd, 1); }
-
-void nexa_poll_clear_wake(int wake_fd) {
-    eventfd_t count;
-    (void)!eventfd_read(wake_fd, &count);
-}
 
 int nexa_poll_watch(int poll_fd, int fd, uint32_t token, bool writable, bool change) {
     struct epoll_event event = {.events = EPOLLIN | (writable ? (uint32_t)EPOLLOUT : 0u), .data.u32 = token};
@@ -33,6 +33,7 @@ int nexa_poll_watch(int poll_fd, int fd, uint32_t token, bool writable, bool cha
 
 int nexa_poll_change(int poll_fd, int fd, uint32_t token, uint32_t interests) {
     uint32_t bits = (interests & NEXA_POLL_READABLE ? (uint32_t)EPOLLIN : 0u) | (interests & NEXA_POLL_WRITABLE ? (uint32_t)EPOLLOUT : 0u);
+    if (interests & NEXA_POLL_PEER_CLOSED) bits |= EPOLLRDHUP;
     struct epoll_event event = {.events = bits, .data.u32 = token};
     return epoll_ctl(poll_fd, EPOLL_CTL_MOD, fd, &event) == 0 ? 0 : -errno;
 }
@@ -53,7 +54,8 @@ int nexa_poll_wait(int poll_fd, struct nexa_poll_event *events, int capacity, in
     for (int i = 0; i < count; i++) {
         uint32_t bits = ready[i].events;
         events[i].token = ready[i].data.u32;
-        events[i].ready = (bits & EPOLLIN ? NEXA_POLL_READABLE : 0u) | (bits & EPOLLOUT ? NEXA_POLL_WRITABLE : 0u)
+        events[i].ready = (bits & (EPOLLIN | EPOLLRDHUP) ? NEXA_POLL_READABLE : 0u)
+            | (bits & EPOLLOUT ? NEXA_POLL_WRITABLE : 0u)
             | (bits & (EPOLLERR | EPOLLHUP) ? NEXA_POLL_FAILED : 0u);
     }
     return count;

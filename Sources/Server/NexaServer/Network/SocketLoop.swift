@@ -92,11 +92,8 @@ package final class SocketLoop: @unchecked Sendable {
         batch = SocketBatch(allowsIOUring: allowsIOUring)
         sends = CorkedSends(batch)
         pollDescriptor = nexa_poll_create()
-        wakeDescriptor = nexa_poll_create_wake()
-        guard pollDescriptor >= 0, wakeDescriptor >= 0, nexa_poll_watch(pollDescriptor, wakeDescriptor, 0, false, false) == 0
-        else {
-            throw StartError("cannot start an event loop: \(describeErrno(-min(pollDescriptor, wakeDescriptor)))")
-        }
+        wakeDescriptor = pollDescriptor < 0 ? pollDescriptor : nexa_poll_create_wake(pollDescriptor, 0)
+        guard wakeDescriptor >= 0 else { throw StartError("cannot start an event loop: \(describeErrno(-wakeDescriptor))") }
         threads.start(name: name) { [unowned self] in serve(isTakeover: $0) }
     }
 
@@ -119,11 +116,7 @@ package final class SocketLoop: @unchecked Sendable {
             for index in 0..<Int(count) {
                 let event = events[index]
                 eventsLeft = Int(count) - index - 1
-                if event.token == 0 {
-                    nexa_poll_clear_wake(wakeDescriptor)
-                } else {
-                    watched[Int(event.token)]?.becameReady(event.ready)
-                }
+                watched[Int(event.token)]?.becameReady(event.ready)
             }
             serveInput()
             finishPart(upTo: read.count)
