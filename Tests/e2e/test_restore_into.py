@@ -69,12 +69,9 @@ def test_any_stored_document_comes_back_byte_for_byte(source, repository, make_n
             assert repository.ok(*into, name, *more, "--port", source.port)["documents"] == 9
             assert "fails validation" in link.ask(wire.CREATE, collection=name, data={}).value["error"]
 
-    # A response has less room than a request, so only a larger frame can return the largest.
-    whole = make_node("whole", "--max-frame", "17MiB")
+    whole = make_node("whole")
     repository.ok("restore", whole.data, "--to", before)
-    source.stop()
-    source.options += ["--max-frame", "17MiB"]
-    assert exported(source.start(), "copy") == exported(source, "c") == exported(whole.start(), "c")
+    assert exported(source, "copy") == exported(source, "c") == exported(whole.start(), "c")
 
     # The copies are dated by the restore, not by their timestamps.
     wait_restorable(source)

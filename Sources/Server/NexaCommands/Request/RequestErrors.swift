@@ -18,6 +18,14 @@ extension DocumentError {
             details: [.init("limit", .int(Int64(limit)))])
     }
 
+    static func documentTooLarge(_ limit: Int) -> DocumentError {
+        DocumentError(
+            .resultTooLarge,
+            "The document exceeds the response size limit (\(limit) bytes, max-frame): read some of its fields with a query "
+                + "for its _id and a projection",
+            details: [.init("limit", .int(Int64(limit)))])
+    }
+
     /// The refusal of a type byte that is no request.
     package static func unknownType(_ byte: UInt8) -> DocumentError {
         DocumentError(.unknownType, "Unknown message type: \(byte)", details: [.init("type", .int(Int64(byte)))])

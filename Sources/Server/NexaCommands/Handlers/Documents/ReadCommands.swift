@@ -25,7 +25,7 @@ struct ReadCommands: RequestHandler {
             if document.bytes.count > Self.inlineResponseByteCountMax, !mayBlock { throw .wouldBlock }
             let mark = begin(.success, call, lsn: lsn, output)
             document.append(to: output, shape: try fields.shape(session))
-            if isTooLarge(mark, output) { throw documentTooLarge }
+            if isTooLarge(mark, output) { throw .documentTooLarge(node.limits.frameByteCountMax) }
             end(mark, session, output)
             return .responded(hold: 0, commitCount: 0)
         }
@@ -39,7 +39,7 @@ struct ReadCommands: RequestHandler {
         let mark = begin(.success, call, lsn: lsn, output)
         session.writer.beginDocument(in: collection, output)
         document.append(to: output, shape: try fields.shape(session))
-        if session.writer.limitsDocumentSize, isTooLarge(mark, output) { throw documentTooLarge }
+        if session.writer.limitsDocumentSize, isTooLarge(mark, output) { throw .documentTooLarge(node.limits.frameByteCountMax) }
         end(mark, session, output)
         return .responded(hold: 0, commitCount: 0)
     }
@@ -87,14 +87,5 @@ struct ReadCommands: RequestHandler {
         let name = Bytes(rebasing: value[1...])
         if session.database.isEmpty { return worker.lastCollectionID(database: Bytes(start: nil, count: 0), name: name) }
         return session.database.span.withUnsafeBytes { worker.lastCollectionID(database: $0, name: name) }
-    }
-
-    private var documentTooLarge: DocumentError {
-        let limit = node.limits.frameByteCountMax
-        return DocumentError(
-            .resultTooLarge,
-            "The document exceeds the response size limit (\(limit) bytes, max-frame): read some of its fields with a query "
-                + "for its _id and a projection",
-            details: [.init("limit", .int(Int64(limit)))])
     }
 }

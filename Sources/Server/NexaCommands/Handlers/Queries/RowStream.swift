@@ -13,10 +13,13 @@ package enum StreamMode: Equatable, Sendable {
 }
 
 /// The result of a QUERY or an AGGREGATE, as one array or as a stream of chunks. A stream that
-/// waits for credit holds no rows.
+/// waits for credit holds no rows, except those for which `max-frame` left no room in its last
+/// chunk.
 final class RowStream: LongOperation {
     /// Bytes of documents in one chunk.
     static let chunkByteCount = 256 << 10
+    /// At least what a chunk's frame has besides its rows.
+    private static let framingByteCount = 64
 
     /// A chunk that is not full is sent after this time, so that a stream with few matches does not
     /// time out; nil: never.
@@ -29,6 +32,8 @@ final class RowStream: LongOperation {
     /// Rows that were found and are not yet framed.
     private let page = OutputBytes(capacity: 4 << 10)
     private var pageCount = 0
+    /// How the cursor's last step ended, while some of its rows wait for the next chunk.
+    private var heldOutcome: StepOutcome?
     /// Covers the page and its copy in the response.
     private var memory: MemoryReservation
     private var isStreaming = false
@@ -49,12 +54,13 @@ final class RowStream: LongOperation {
     /// The client is slow: releases what need not be held meanwhile.
     func park() {
         cursor.park()
-        page.removeAll(keepingCapacity: false)
-        memory.shrink()
+        if pageCount == 0 { page.removeAll(keepingCapacity: false) } else { page.shrinkToFit() }
+        memory.shrink(to: page.byteCount)
     }
 
     /// Runs the rest into a temporary file, for one slice. Returns whether that is complete.
     func spool() throws(DocumentError) -> Bool {
+        if heldOutcome == .done { return true }
         if let spooled = cursor as? SpooledCursor { return try spooled.fill() }
         cursor = try SpooledCursor(cursor, batchSize: batchSize, memory.context)
         advice = nil
@@ -62,6 +68,24 @@ final class RowStream: LongOperation {
     }
 
     func step(_ slice: inout OperationSlice) throws(DocumentError) -> OperationStep {
+        let outcome: StepOutcome = if let heldOutcome { heldOutcome } else { try fillPage(slice) }
+        // A step adds at most a chunk and one document, so the page is never far ahead of this.
+        try memory.grow(to: 2 * page.byteCount)
+        if outcome != .done, mode == .never || (outcome == .paused && !isChunkDue()) { return .paused }
+        let isArray = outcome == .done && !isStreaming && mode != .always ? try writeArray(slice) : false
+        if !isArray {
+            chunkBegin = 0
+            writeStart(slice)
+            if pageCount > 0 || outcome != .done { try writeChunk(slice) }
+            heldOutcome = pageCount == 0 ? nil : outcome == .done ? .done : .full
+            guard outcome == .done, pageCount == 0 else { return .chunk }
+            writeEnd(slice)
+        }
+        advice?.log(found: cursor.returnedCount, slice.executor.node)
+        return .responded(hold: cursor.lsn)
+    }
+
+    private func fillPage(_ slice: borrowing OperationSlice) throws(DocumentError) -> StepOutcome {
         let limit = slice.executor.node.limits.frameByteCountMax
         var budget = slice.budget
         // On an event loop, the whole result is at most one chunk.
@@ -75,25 +99,8 @@ final class RowStream: LongOperation {
         }
         let (count, outcome) = try cursor.next(into: page, budget: budget)
         pageCount += count
-        if page.byteCount > limit { throw DocumentError.resultTooLarge(limit) }
-        // A step adds at most a chunk and one document, so the page is never far ahead of this.
-        try memory.grow(to: 2 * page.byteCount)
-        guard outcome == .done else {
-            if mode == .never || (outcome == .paused && !isChunkDue()) { return .paused }
-            chunkBegin = 0
-            writeStart(slice)
-            writeChunk(slice)
-            return .chunk
-        }
-        advice?.log(found: cursor.returnedCount, slice.executor.node)
-        if !isStreaming && mode != .always {
-            try writeArray(slice)
-        } else {
-            writeStart(slice)
-            if pageCount > 0 { writeChunk(slice) }
-            writeEnd(slice)
-        }
-        return .responded(hold: cursor.lsn)
+        if mode == .never, page.byteCount > limit { throw DocumentError.resultTooLarge(limit) }
+        return outcome
     }
 
     private func isChunkDue() -> Bool {
@@ -103,15 +110,22 @@ final class RowStream: LongOperation {
         return pageCount > 0 && now - chunkBegin >= flushNanoseconds
     }
 
-    private func writeArray(_ slice: borrowing OperationSlice) throws(DocumentError) {
+    /// Returns false, with nothing written, if the result has to be a stream because of its size.
+    private func writeArray(_ slice: borrowing OperationSlice) throws(DocumentError) -> Bool {
         let (output, writer) = (slice.output, slice.session.writer)
         let mark = slice.executor.begin(.success, slice.call, lsn: cursor.lsn, output)
         writer.beginArray("documents", isPage: cursor.isPage, collection.names, output)
-        takePage(output)
+        output.writeArrayHeader(pageCount)
+        output.append(page.bytes)
         writer.endArray(count: cursor.returnedCount == 0 ? cursor.matchedCount : cursor.returnedCount, output)
         if cursor.isPage { QueryCommand.writeNext(cursor.nextPage, output) }
+        if mode == .whenLarge, slice.executor.isTooLarge(mark, output) {
+            output.truncate(to: mark.offset)
+            return false
+        }
         try slice.executor.checkSize(mark, output)
         slice.executor.end(mark, slice.session, output)
+        return true
     }
 
     private func beginFrame(_ type: MessageType, fieldCount: Int, _ slice: borrowing OperationSlice) -> FrameMark {
@@ -133,11 +147,32 @@ final class RowStream: LongOperation {
         output.endFrame(mark)
     }
 
-    private func writeChunk(_ slice: borrowing OperationSlice) {
-        let mark = beginFrame(.streamChunk, fieldCount: 1, slice)
-        slice.output.writeString("documents")
-        takePage(slice.output)
-        slice.executor.end(mark, slice.session, slice.output)
+    /// Moves as many rows from the page into a chunk as `max-frame` allows. A row that exceeds it
+    /// alone is treated as by READ.
+    private func writeChunk(_ slice: borrowing OperationSlice) throws(DocumentError) {
+        let limit = slice.executor.node.limits.frameByteCountMax
+        let (count, byteCount) = leadingRows(within: limit - Self.framingByteCount)
+        let (mark, output) = (beginFrame(.streamChunk, fieldCount: 1, slice), slice.output)
+        output.writeString("documents")
+        output.writeArrayHeader(count)
+        output.append(UnsafeRawBufferPointer(rebasing: page.bytes[..<byteCount]))
+        if slice.session.writer.limitsDocumentSize, slice.executor.isTooLarge(mark, output) { throw .documentTooLarge(limit) }
+        slice.executor.end(mark, slice.session, output)
+        page.removeFirst(byteCount)
+        pageCount -= count
+    }
+
+    /// The first rows of the page that fit, and at least one. Only a page that does not fit is
+    /// walked.
+    private func leadingRows(within byteCountMax: Int) -> (count: Int, byteCount: Int) {
+        guard page.byteCount > byteCountMax else { return (pageCount, page.byteCount) }
+        var reader = MessagePackReader(page.bytes)
+        var rows = (count: 0, byteCount: 0)
+        while (try? reader.skipValue()) != nil, rows.count == 0 || reader.position <= byteCountMax {
+            rows = (rows.count + 1, reader.position)
+        }
+        precondition(rows.count > 0, "a page consists of whole rows")
+        return rows
     }
 
     private func writeEnd(_ slice: borrowing OperationSlice) {
@@ -146,13 +181,5 @@ final class RowStream: LongOperation {
         output.writeInt(cursor.returnedCount)
         if cursor.isPage { QueryCommand.writeNext(cursor.nextPage, output) }
         output.endFrame(mark)
-    }
-
-    /// Appends the page as an array and empties it.
-    private func takePage(_ output: OutputBytes) {
-        output.writeArrayHeader(pageCount)
-        output.append(page.bytes)
-        page.removeAll()
-        pageCount = 0
     }
 }
