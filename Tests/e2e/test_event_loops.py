@@ -13,6 +13,7 @@ import pytest
 from rig import wire
 from rig.certificates import Authority
 from rig.faults import without_system_call
+from rig.gateway import Http
 from rig.gray import STALL_SECONDS, gray_box
 from rig.node import metric, take_stalls
 from rig.pagecache import needs_compiler
@@ -64,6 +65,35 @@ def test_a_sync_that_stalls_on_the_event_loop_blocks_no_reader(make_node, tmp_pa
             knobs[0] = 0
             assert writer.recv().type == wire.SUCCESS
             assert ask(reader, wire.READ, key="a")["n"] == count
+    assert metric(node, "nexadb_inline_sync_takeovers_total") > 0
+    assert node.stop() == 0
+
+
+@needs_compiler
+def test_a_sync_that_stalls_on_an_http_loop_blocks_no_reader_and_no_probe(make_node, tmp_path):
+    env, knobs = gray_box(tmp_path, "node")
+    node = make_node("node", "--threads", "1", "--http-port", "0", env=env).start()
+    writer = Http(node)
+
+    def syncs_inline():
+        before = metric(node, "nexadb_inline_syncs_total")
+        assert all(writer("POST", "/collections/c", {})[0] == 201 for _ in range(50))
+        return metric(node, "nexadb_inline_syncs_total") == before + 50
+
+    # Twice, so that each of the loop's threads takes over once.
+    for key in "ab":
+        if not any(syncs_inline() for _ in range(100)):
+            pytest.skip("this disk is too slow for syncs on an event loop")
+        knobs[0] = STALL_SECONDS * 1000
+        applied = node.status()["engine"]["applied_lsn"]
+        writer.connection.request("PUT", f"/collections/c/{key}", "{}")
+        wait_until(lambda: node.status()["engine"]["applied_lsn"] > applied)  # noqa: B023
+        assert Http(node)("GET", f"/collections/c/{key}")[0] == 404
+        assert metric(node, "nexadb_http_connections") > 0
+        assert not select.select([writer.connection.sock], [], [], 0)[0]
+        knobs[0] = 0
+        response = writer.connection.getresponse()
+        assert response.status == 201 and response.read()
     assert metric(node, "nexadb_inline_sync_takeovers_total") > 0
     assert node.stop() == 0
 

@@ -68,6 +68,20 @@ def test_a_slow_client_gets_all_of_its_last_answer(make_node):
         assert is_whole(slow)
 
 
+@pytest.mark.parametrize("fields", ["", "Connection: close\r\n"])
+def test_a_client_that_closes_its_sending_side_gets_all_of_its_response(make_node, fields):
+    with downloading(make_node("node", "--http-port", "0").start(), fields) as slow:
+        slow.shutdown(socket.SHUT_WR)
+        assert is_whole(slow) and until_end(slow) == b""
+
+
+def test_the_admin_port_responds_to_a_client_that_closes_its_sending_side(make_node):
+    with socket.create_connection(("127.0.0.1", make_node("node").start().admin_port), timeout=5) as peer:
+        peer.sendall(b"GET /metrics HTTP/1.1\r\nHost: localhost\r\n\r\n" * 3)
+        peer.shutdown(socket.SHUT_WR)
+        assert until_end(peer).count(b"HTTP/1.1 200") == 3
+
+
 def test_a_stop_closes_idle_connections_and_finishes_requests_and_answers(make_node):
     node = make_node("node", "--http-port", "0", "--shutdown-timeout", "60s").start()
     with downloading(node) as slow, asked(node) as idle, opened(node) as sending:

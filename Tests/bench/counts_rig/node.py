@@ -20,7 +20,7 @@ FLAGS = ("--port 0 --admin-port 0 --http-port 0 --threads 1 --workers 1 --memory
 CALLGRIND = ("valgrind --tool=callgrind --instr-atstart=no --separate-threads=yes --separate-recs=1 "
              "--collect-systime=yes --dump-instr=yes --dump-line=no --vgdb=no").split()
 #: The threads that a response waits for ("qos" marks Dispatch's). All others do background work.
-SERVING = re.compile(r"NIO-.*|.*-qos.*|nexa-(net|standby|tls|read|write|batch|pattern|io|scan|disk|login|log|follow)(-\d+)?")
+SERVING = re.compile(r"NIO-.*|.*-qos.*|nexa-(net|http|standby|tls|read|write|batch|pattern|io|scan|disk|login|log|follow)(-\d+)?")
 
 
 def wait_until(condition: Callable[[], Value | None], what: str, interval: float = 0.02) -> Value:

@@ -26,49 +26,45 @@ struct GatewayChannel: Sendable {
         return limits
     }()
 
-    init(_ gateway: Gateway, _ eventLoops: any EventLoopGroup) {
+    init(_ gateway: Gateway, _ eventLoops: [SocketLoop]) {
         self.gateway = gateway
         node = gateway.node
         var executors: [ObjectIdentifier: LoopTaskExecutor] = [:]
-        for eventLoop in eventLoops.makeIterator() { executors[ObjectIdentifier(eventLoop)] = LoopTaskExecutor(eventLoop) }
+        for eventLoop in eventLoops { executors[ObjectIdentifier(eventLoop)] = LoopTaskExecutor(eventLoop) }
         self.executors = executors
     }
 
     /// The result is nil for a connection that is only refused.
-    func setUp(_ channel: any Channel) -> EventLoopFuture<PendingConnection?> {
+    func setUp(_ channel: any Channel, slot: ConnectionSlot) throws -> Connection? {
         node.http.connectionOpened()
         channel.closeFuture.whenComplete { [http = node.http] _ in http.connectionClosed() }
-        return channel.eventLoop.makeCompletedFuture {
-            let slot = try ConnectionSlot.of(channel)
-            try node.tls?.addHandlers(to: channel, plaintext: Self.plaintextGuard(node, channel.remoteAddress))
-            let pipeline = channel.pipeline.syncOperations
-            if let limit = slot.limit {
-                try pipeline.addHandler(OverflowHandler(limit))
-                slot.watch(channel) { channel.close(promise: nil) }
-                return nil
-            }
-            let review = channel.eventLoop.scheduleRepeatedTask(initialDelay: .seconds(1), delay: .seconds(1)) { _ in
-                if slot.takeExcess() != nil { channel.pipeline.fireUserInboundEventTriggered(ChannelShouldQuiesceEvent()) }
-            }
-            channel.closeFuture.whenComplete { _ in review.cancel() }
-            let limits = node.limits
-            try pipeline.addHandler(SocketWatch(node, stallTime: Self.time(limits.writeStallMilliseconds)))
-            try pipeline.configureHTTPServerPipeline(
-                withPipeliningAssistance: false, withErrorHandling: false, withOutboundHeaderValidation: false,
-                withEncoderConfiguration: .init(), withDecoderLimitConfiguration: Self.decoderLimits)
-            let idle = node.configuration.httpIdleLimit
-            try pipeline.addHandlers([
-                HTTPCodec(
-                    drainTime: Self.time(limits.frameMilliseconds),
-                    idleTime: idle.isOff ? nil : .milliseconds(Int64(idle.milliseconds))),
-                DepartureHandler(),
-            ])
-            let connection: Connection = try NIOAsyncChannel(
-                wrappingChannelSynchronously: channel,
-                configuration: .init(
-                    backPressureStrategy: .init(lowWatermark: 2, highWatermark: 4), isOutboundHalfClosureEnabled: true))
-            return PendingConnection(connection)
+        try node.tls?.addHandlers(to: channel, plaintext: Self.plaintextGuard(node, channel.remoteAddress))
+        let pipeline = channel.pipeline.syncOperations
+        if let limit = slot.limit {
+            try pipeline.addHandler(OverflowHandler(limit))
+            slot.watch(channel) { channel.close(promise: nil) }
+            return nil
         }
+        let review = channel.eventLoop.scheduleRepeatedTask(initialDelay: .seconds(1), delay: .seconds(1)) { _ in
+            if slot.takeExcess() != nil { channel.pipeline.fireUserInboundEventTriggered(ChannelShouldQuiesceEvent()) }
+        }
+        channel.closeFuture.whenComplete { _ in review.cancel() }
+        let limits = node.limits
+        try pipeline.addHandler(SocketWatch(node, stallTime: Self.time(limits.writeStallMilliseconds)))
+        try pipeline.configureHTTPServerPipeline(
+            withPipeliningAssistance: false, withErrorHandling: false, withOutboundHeaderValidation: false,
+            withEncoderConfiguration: .init(), withDecoderLimitConfiguration: Self.decoderLimits)
+        let idle = node.configuration.httpIdleLimit
+        try pipeline.addHandlers([
+            HTTPCodec(
+                drainTime: Self.time(limits.frameMilliseconds),
+                idleTime: idle.isOff ? nil : .milliseconds(Int64(idle.milliseconds))),
+            DepartureHandler(),
+        ])
+        return try NIOAsyncChannel(
+            wrappingChannelSynchronously: channel,
+            configuration: .init(
+                backPressureStrategy: .init(lowWatermark: 2, highWatermark: 4), isOutboundHalfClosureEnabled: true))
     }
 
     private static func time(_ milliseconds: UInt64) -> TimeAmount? {

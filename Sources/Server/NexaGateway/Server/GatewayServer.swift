@@ -3,9 +3,7 @@
 ///     open:  bind ─► accept on the node's event loops
 ///     close: no new connections ─► requests in progress are answered ─► (at the deadline, cut) ─► connections to the node close
 
-import Logging
 import NIOCore
-import NIOPosix
 import NexaCommands
 import NexaServer
 import NexaSettings
@@ -16,15 +14,25 @@ package final class GatewayServer: NodeGateway {
     package let address: String?
     package let consoleAddress: String?
     private let gateway: Gateway
-    private let listener: any Channel
+    private let listener: ChannelListener
+    private let accepted: AsyncStream<GatewayChannel.Connection>.Continuation
     /// Ends when the listener and all connections are closed.
     private let running: Task<Void, Never>
 
-    private init(_ gateway: Gateway, _ listener: any Channel, _ running: Task<Void, Never>, host: String, port: Int) {
-        self.gateway = gateway
-        self.listener = listener
-        self.running = running
-        self.port = port
+    private init(_ gateway: Gateway, of node: NexaNode, at wanted: (host: String, port: Int)) throws {
+        let channels = GatewayChannel(gateway, node.eventLoops)
+        let (connections, accepted) = AsyncStream<GatewayChannel.Connection>.makeStream()
+        listener = try ChannelListener(.http, at: wanted, slots: node.slots, loops: node.eventLoops) {
+            if let connection = try channels.setUp($0, slot: $1) { accepted.yield(connection) }
+        }
+        running = Task {
+            await withDiscardingTaskGroup { group in
+                for await connection in connections { group.addTask { await channels.serve(connection) } }
+            }
+        }
+        (self.gateway, self.accepted) = (gateway, accepted)
+        port = listener.address.port ?? wanted.port
+        let host = listener.address.ipAddress ?? wanted.host
         let scheme = gateway.node.tls == nil ? "http" : "https"
         address = "\(scheme)://\(HostText.bracketed(host)):\(port)"
         // A browser cannot open the wildcard address.
@@ -37,60 +45,26 @@ package final class GatewayServer: NodeGateway {
     package static let open: NodeGatewayOpener = { node in
         let configuration = node.context.configuration
         guard let (host, port) = configuration.httpAddress else { return nil }
+        let gateway = try await Gateway(node, listensOn: host)
         do {
-            return try await start(node, host: host, port: port)
+            return try GatewayServer(gateway, of: node, at: (host, port))
         } catch {
+            await gateway.access.close()
             throw BindFailure.error(
                 error, host: host, port: port, hostSetting: configuration.httpHost == nil ? "host" : "http-host",
                 portSetting: "http-port", otherwise: "; no HTTP: --no-http")
         }
     }
 
-    private static func start(_ node: NexaNode, host: String, port: Int) async throws -> GatewayServer {
-        let gateway = try await Gateway(node, listensOn: host)
-        let channels = GatewayChannel(gateway, node.eventLoops)
-        let (logger, countMax) = (node.context.logger, node.context.configuration.httpConnectionCountMax)
-        let listener: NIOAsyncChannel<PendingConnection?, Never>
-        do {
-            listener = try await ServerBootstrap(group: node.eventLoops)
-                .keepingAlive()
-                .serverChannelOption(.backlog, value: AcceptGate.backlog)
-                .serverChannelOption(.socketOption(.so_reuseaddr), value: 1)
-                .serverChannelInitializer { channel in
-                    channel.eventLoop.makeCompletedFuture {
-                        try channel.pipeline.syncOperations.addHandlers([
-                            AcceptGate(node.slots, .http), AcceptedConnections(countMax: countMax),
-                        ])
-                    }
-                }
-                .childChannelOption(.allowRemoteHalfClosure, value: true)
-                .bind(host: host, port: port, childChannelInitializer: channels.setUp)
-        } catch {
-            await gateway.access.close()
-            throw error
-        }
-        let running = Task {
-            await withDiscardingTaskGroup { group in
-                do {
-                    try await listener.executeThenClose { accepted in
-                        for try await case let pending? in accepted { group.addTask { await channels.serve(pending.take()) } }
-                    }
-                } catch {
-                    logger.error("the HTTP port accepts no more connections", metadata: ["error": "\(error)"])
-                }
-            }
-        }
-        let bound: SocketAddress? = listener.channel.localAddress
-        return GatewayServer(gateway, listener.channel, running, host: bound?.ipAddress ?? host, port: bound?.port ?? port)
-    }
-
     package func close(deadline: UInt64) async {
+        // Before `running` can be cancelled: SwiftNIO traps if a connection is dropped unserved.
+        await listener.close()
+        accepted.finish()
         let cut = Task {
             let now = MonotonicClock.nanoseconds()
             try await Task.sleep(nanoseconds: deadline > now ? deadline - now : 0)
             running.cancel()
         }
-        try? await listener.close()
         await running.value
         cut.cancel()
         await gateway.access.close()

@@ -6,7 +6,6 @@
 
 import NIOCore
 import NIOHTTP1
-import NIOPosix
 import NexaCommands
 import NexaSettings
 
@@ -26,38 +25,26 @@ package protocol AdminSource: Sendable {
     func stalenessMilliseconds() -> Int?
 }
 
-package struct AdminListener {
-    private let channel: any Channel
-
-    /// The port it listens on.
-    package var port: Int { channel.localAddress?.port ?? 0 }
-
-    package static func start(
-        host: String, port: Int, group: any EventLoopGroup, source: any AdminSource, slots: ConnectionSlots
-    ) async throws -> AdminListener {
+extension ChannelListener {
+    /// Nil if the node has no admin port.
+    static func admin(of node: NodeContext, slots: ConnectionSlots, loops: [SocketLoop]) throws(StartError) -> ChannelListener? {
+        guard let port = node.configuration.adminPort else { return nil }
+        let host = node.configuration.adminHost
         let answersAnyHost = !ServerConfiguration.isLoopback(host)
-        let channel = try await ServerBootstrap(group: group)
-            .serverChannelOption(.backlog, value: AcceptGate.backlog)
-            .serverChannelOption(.socketOption(.so_reuseaddr), value: 1)
-            .serverChannelInitializer { channel in
-                channel.eventLoop.makeCompletedFuture {
-                    try channel.pipeline.syncOperations.addHandler(AcceptGate(slots, .admin))
-                }
+        do {
+            return try ChannelListener(.admin, at: (host, port), slots: slots, loops: loops) { channel, slot in
+                let pipeline = channel.pipeline.syncOperations
+                try pipeline.addHandler(IdleStateHandler(allTimeout: .seconds(10)))
+                try pipeline.configureHTTPServerPipeline(withErrorHandling: true)
+                try pipeline.addHandler(AdminHandler(source: node, answersAnyHost: answersAnyHost))
+                slot.watch(channel) { channel.close(promise: nil) }
             }
-            .childChannelInitializer { child in
-                child.eventLoop.makeCompletedFuture {
-                    let slot = try ConnectionSlot.of(child)
-                    try child.pipeline.syncOperations.addHandler(IdleStateHandler(allTimeout: .seconds(10)))
-                    try child.pipeline.syncOperations.configureHTTPServerPipeline(withErrorHandling: true)
-                    try child.pipeline.syncOperations.addHandler(AdminHandler(source: source, answersAnyHost: answersAnyHost))
-                    slot.watch(child) { child.close(promise: nil) }
-                }
-            }
-            .bind(host: host, port: port).get()
-        return AdminListener(channel: channel)
+        } catch {
+            throw BindFailure.error(
+                error, host: host, port: port, hostSetting: "admin-host", portSetting: "admin-port",
+                otherwise: "; no admin port: --admin-port off")
+        }
     }
-
-    package func close() async { try? await channel.close() }
 }
 
 /// Answers one request after the other.
@@ -87,6 +74,7 @@ final class AdminHandler: ChannelInboundHandler {
 
     func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
         if event is IdleStateHandler.IdleStateEvent { context.close(promise: nil) }
+        if event as? ChannelEvent == .inputClosed { context.close(mode: .output, promise: nil) }
     }
 
     func errorCaught(context: ChannelHandlerContext, error: any Error) { context.close(promise: nil) }

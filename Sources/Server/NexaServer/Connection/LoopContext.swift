@@ -20,9 +20,7 @@ final class LoopContext {
 
     let node: NodeContext
     let pools: RequestPools
-    let eventLoop: any EventLoop
-    /// `eventLoop` if it is a `SocketLoop`; else nil.
-    private let socketLoop: SocketLoop?
+    let eventLoop: SocketLoop
     let executor: Executor
     let metrics: LoopMetrics
     let policy: LogSyncPolicy
@@ -59,16 +57,15 @@ final class LoopContext {
     private var endRoundTask: (@Sendable () -> Void)!
     private var timer: RepeatedTask?
 
-    init(node: NodeContext, pools: RequestPools, eventLoop: any EventLoop, policy: LogSyncPolicy) {
+    init(node: NodeContext, pools: RequestPools, eventLoop: SocketLoop, policy: LogSyncPolicy) {
         eventLoop.preconditionInEventLoop()
         self.node = node
         (sampler, slowNanoseconds) = (node.profiler.makeSampler(), node.profiler.thresholdNanoseconds)
         self.pools = pools
         self.eventLoop = eventLoop
-        socketLoop = eventLoop as? SocketLoop
-        socketLoop?.partNanosecondsMax = policy.partNanosecondsMax
+        eventLoop.partNanosecondsMax = policy.partNanosecondsMax
         self.policy = policy
-        executor = Executor(node: node, mayBlock: false, takeSpareTime: socketLoop?.takeSpareTime ?? { false })
+        executor = Executor(node: node, mayBlock: false, takeSpareTime: eventLoop.takeSpareTime)
         metrics = executor.metrics
         port = LoopPort(
             eventLoop: eventLoop,
@@ -78,7 +75,7 @@ final class LoopContext {
         endRoundTask = { bound.value.endRound() }
         // In a cluster the loop has acknowledgements to pass on during a sync.
         if node.replication == nil {
-            socketLoop?.blockingCall = (prepareSync, { [engine = node.engine] in engine.flushLogInline() }, finishSync)
+            eventLoop.blockingCall = (prepareSync, { [engine = node.engine] in engine.flushLogInline() }, finishSync)
         }
         timer = eventLoop.scheduleRepeatedTask(
             initialDelay: .milliseconds(Int64(Self.tickMilliseconds)), delay: .milliseconds(Int64(Self.tickMilliseconds))
@@ -222,10 +219,9 @@ final class LoopContext {
         isRoundScheduled = false
         let choice: LogSyncPolicy.Choice = policy.choose(
             commitCount: exchange(&commitCount, with: 0), hasReaders: readers.count(at: MonotonicClock.nanoseconds()) > 0,
-            isDiskSlow: node.engine.hasSlowSyncs, isTurnLong: socketLoop?.isTurnLong == true)
-        // Only a loop with a standby thread may sync.
-        if choice == .inline, let socketLoop, socketLoop.blockingCall != nil {
-            socketLoop.mustBlock = true
+            isDiskSlow: node.engine.hasSlowSyncs, isTurnLong: eventLoop.isTurnLong)
+        if choice == .inline, eventLoop.blockingCall != nil {
+            eventLoop.mustBlock = true
         } else {
             node.engine.wakeLog()
             releaseHeldResponses(isWake: false)
@@ -265,17 +261,17 @@ final class LoopContext {
         swap(&released, &waiting)
         // Under load several groups are in flight, and most connections wait for a later one.
         let acknowledged = node.logHasFailed ? .max : node.engine.acknowledgedLSN
-        let isCorking: Bool = socketLoop?.sends.open(count: released.count) == true
+        let isCorking: Bool = eventLoop.sends.open(count: released.count)
         for connection in released {
             guard !connection.isBlocked(at: acknowledged) else {
                 waiting.append(connection)
                 continue
             }
             // Corked responses must not wait for the requests that this one has buffered.
-            if isCorking, connection.inbound != nil { socketLoop?.sends.flush() }
+            if isCorking, connection.inbound != nil { eventLoop.sends.flush() }
             connection.logMoved()
         }
-        if isCorking { socketLoop?.sends.close() }
+        if isCorking { eventLoop.sends.close() }
         released.removeAll(keepingCapacity: true)
         spare = released
         if isIdle { port.endWaiting() }

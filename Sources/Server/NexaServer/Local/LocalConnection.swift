@@ -36,7 +36,13 @@ package struct LocalAccount: Sendable {
 
 final class LocalConnection {
     /// The address of the client, for which failed log-ins are counted.
-    var address: SocketAddress? { didSet { handler.peer = address } }
+    var address: SocketAddress? {
+        didSet {
+            handler.peer = address
+            // The previous client stays among the `RecentReaders`, even if this one writes.
+            if address != oldValue { handler.readerMark = 0 }
+        }
+    }
     private(set) var isClosed = false
     private let handler: ConnectionHandler
     private var frames: [LocalFrame] = []

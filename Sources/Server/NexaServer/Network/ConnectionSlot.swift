@@ -2,13 +2,10 @@ import Glibc
 import NIOCore
 import NexaSettings
 
-/// One connection's place in `ConnectionSlots`. As a channel handler it does nothing: the pipeline
-/// only carries it from the listener to the connection's initializer.
+/// One connection's place in `ConnectionSlots`.
 ///
 /// `@unchecked Sendable`: used only on the event loop that has the connection.
-package final class ConnectionSlot: ChannelInboundHandler, @unchecked Sendable {
-    package typealias InboundIn = NIOAny
-
+package final class ConnectionSlot: @unchecked Sendable {
     /// How long a connection may stay in an overflow pool, and how long it may be silent there.
     /// The shortest time still covers a round trip between continents.
     private static let overflowTime = TimeAmount.seconds(3)
@@ -30,14 +27,6 @@ package final class ConnectionSlot: ChannelInboundHandler, @unchecked Sendable {
     }
 
     deinit { release() }
-
-    /// The slot that `AcceptGate` gave to an accepted channel.
-    package static func of(_ channel: any Channel) throws -> ConnectionSlot {
-        let slot = try channel.pipeline.syncOperations.handler(type: ConnectionSlot.self)
-        channel.pipeline.syncOperations.removeHandler(slot, promise: nil)
-        channel.closeFuture.whenComplete { _ in slot.release() }
-        return slot
-    }
 
     func release() {
         timer.take()?.cancel()
@@ -90,8 +79,7 @@ package final class ConnectionSlot: ChannelInboundHandler, @unchecked Sendable {
 
     /// The same for a channel, which need not be active yet.
     package func watch(_ channel: any Channel, evict: @escaping () -> Void) {
-        let descriptor = try? channel.pipeline.syncOperations.withUnsafeTransportIfAvailable(of: NIOBSDSocket.Handle.self) { $0 }
-        watch(descriptor ?? -1, on: channel.eventLoop, evict: evict)
+        watch((channel as? SocketChannel)?.descriptor ?? -1, on: channel.eventLoop, evict: evict)
     }
 
     /// Milliseconds since data was last sent or received; 0 while there is unread input.
@@ -102,5 +90,3 @@ package final class ConnectionSlot: ChannelInboundHandler, @unchecked Sendable {
         return min(info.tcpi_last_data_recv, info.tcpi_last_data_sent)
     }
 }
-
-extension ConnectionSlot: RemovableChannelHandler {}

@@ -10,7 +10,8 @@
 ///                   └─────► OVERLOADED         any other request, or none in time
 ///
 /// While its overflow pool is full a listener does not accept, and the kernel's backlog keeps the
-/// order of arrival. See `ConnectionSlot.watch` for why that queue keeps moving.
+/// order of arrival. See `ConnectionSlot.watch` for why that queue keeps moving. HTTP clients also
+/// wait there at `http-max-connections`.
 ///
 /// One lock, taken per connection and never per request.
 
@@ -117,7 +118,8 @@ package final class ConnectionSlots: Sendable {
     func mustPause(_ port: Port, resume: @escaping @Sendable () -> Void) -> Bool {
         let countMax = port.lastPool.countMax
         return state.withLock { state in
-            guard state[port.lastPool] >= countMax else { return false }
+            let isFull = port == .http && state[.httpClient] + state[.httpOverflow] >= node.configuration.httpConnectionCountMax
+            guard isFull || state[port.lastPool] >= countMax else { return false }
             state.waiters[port.lastPool] = resume
             return true
         }
@@ -153,7 +155,7 @@ package final class ConnectionSlots: Sendable {
     func release(_ pool: Pool) {
         let waiter = state.withLock { state in
             state[pool] -= 1
-            return state.waiters.removeValue(forKey: pool)
+            return state.waiters.removeValue(forKey: pool == .httpClient ? Port.http.lastPool : pool)
         }
         waiter?()
     }

@@ -1,5 +1,4 @@
-/// Accepts TCP connections on the first `SocketLoop`, which serves them until `LoopBalancer` gives
-/// some to others.
+/// Accepts TCP connections on a `SocketLoop`.
 ///
 /// It stops accepting while `ConnectionSlots` has no slot, and for a while when the process has no
 /// descriptor.
@@ -12,11 +11,21 @@ import NexaSettings
 final class SocketListener: PolledDescriptor, @unchecked Sendable {
     /// How many clients are accepted before other sockets are served.
     private static let acceptCountMax = 64
+    /// The system lowers it to `net.core.somaxconn`.
+    private static let backlog: Int32 = 4_096
+    /// Accepted sockets inherit these. The first keep-alive probe follows a minute of silence, and
+    /// a peer that vanished is dropped after two. Linux's default is two hours, during which the
+    /// connection would count against `max-connections`.
+    private static let options: [(level: Int32, name: Int32, value: Int32)] = [
+        (SOL_SOCKET, SO_REUSEADDR, 1), (Int32(IPPROTO_TCP), TCP_NODELAY, 1), (SOL_SOCKET, SO_KEEPALIVE, 1),
+        (Int32(IPPROTO_TCP), TCP_KEEPIDLE, 60), (Int32(IPPROTO_TCP), TCP_KEEPINTVL, 10), (Int32(IPPROTO_TCP), TCP_KEEPCNT, 6),
+    ]
 
+    let port: ConnectionSlots.Port
     let address: SocketAddress
     private let descriptor: Int32
     private let loop: SocketLoop
-    private let context: NIOLoopBound<LoopContext>
+    private let accept: (Int32, ConnectionSlot) -> Void
     private let slots: ConnectionSlots
     private var token: UInt32 = 0
     private var shortage: DescriptorShortage
@@ -26,40 +35,38 @@ final class SocketListener: PolledDescriptor, @unchecked Sendable {
     private var pauseTime = SocketListener.pauseTimeMin
     private static let pauseTimeMin = TimeAmount.milliseconds(10)
 
-    /// Listens, and accepts as soon as `start` is called. Throws an `IOError` or `SocketAddressError`.
-    init(host: String, port: Int, slots: ConnectionSlots, loop: SocketLoop, context: NIOLoopBound<LoopContext>) throws {
-        let wanted = try SocketAddress.makeAddressResolvingHost(host, port: port)
+    /// `accept` takes over each connection's descriptor and slot, on `loop`. Throws an `IOError` or
+    /// `SocketAddressError`.
+    init(
+        _ port: ConnectionSlots.Port, at address: (host: String, port: Int), slots: ConnectionSlots, loop: SocketLoop,
+        accept: @escaping (Int32, ConnectionSlot) -> Void
+    ) throws {
+        let wanted = try SocketAddress.makeAddressResolvingHost(address.host, port: address.port)
         descriptor = try Self.listen(at: wanted)
-        address = SocketAddress(of: descriptor) ?? wanted
-        self.loop = loop
-        self.context = context
-        self.slots = slots
-        shortage = DescriptorShortage(listener: "port", logger: slots.logger)
+        self.address = SocketAddress(of: descriptor) ?? wanted
+        (self.port, self.slots, self.loop, self.accept) = (port, slots, loop, accept)
+        shortage = DescriptorShortage(listener: port.rawValue, logger: slots.logger)
+        loop.post {
+            guard let token = loop.watch(self.descriptor, self) else { fatalError("the listener cannot be watched") }
+            self.token = token
+        }
     }
 
     private static func listen(at address: SocketAddress) throws -> Int32 {
         let family = address.protocol == .inet6 ? AF_INET6 : AF_INET
         let descriptor = socket(family, Int32(SOCK_STREAM.rawValue | SOCK_NONBLOCK.rawValue | SOCK_CLOEXEC.rawValue), 0)
         guard descriptor >= 0 else { throw IOError(errnoCode: errno, reason: "socket") }
-        // Accepted sockets inherit the options.
-        for option in KeepAlive.options + [(SOL_SOCKET, SO_REUSEADDR, 1), (Int32(IPPROTO_TCP), TCP_NODELAY, 1)] {
+        for option in options {
             var value: Int32 = option.value
             setsockopt(descriptor, option.level, option.name, &value, socklen_t(MemoryLayout<Int32>.size))
         }
         let status = address.withSockAddr { address, length in bind(descriptor, address, socklen_t(length)) }
-        guard status == 0, Glibc.listen(descriptor, AcceptGate.backlog) == 0 else {
+        guard status == 0, Glibc.listen(descriptor, backlog) == 0 else {
             let code = errno
             Glibc.close(descriptor)
             throw IOError(errnoCode: code, reason: "bind")
         }
         return descriptor
-    }
-
-    func start() {
-        loop.post {
-            guard let token = self.loop.watch(self.descriptor, self) else { fatalError("the listener cannot be watched") }
-            self.token = token
-        }
     }
 
     /// Accepts no more.
@@ -76,13 +83,13 @@ final class SocketListener: PolledDescriptor, @unchecked Sendable {
 
     func becameReady(_ ready: UInt32) {
         for _ in 0..<Self.acceptCountMax {
-            if slots.mustPause(.nexa, resume: { self.loop.post { self.resume() } }) {
+            if slots.mustPause(port, resume: { self.loop.post { self.resume() } }) {
                 return loop.change(descriptor, token, interests: 0)
             }
             let accepted = nexa_os_accept(descriptor)
             if accepted >= 0 {
                 pauseTime = Self.pauseTimeMin
-                _ = SocketConnection(descriptor: accepted, slot: slots.admit(on: .nexa), loop: loop, context: context.value)
+                accept(accepted, slots.admit(on: port))
             } else if DescriptorShortage.isMeant(by: -accepted) {
                 return pause()
             } else if accepted != -ECONNABORTED && accepted != -EINTR {
@@ -96,7 +103,7 @@ final class SocketListener: PolledDescriptor, @unchecked Sendable {
         shortage.note()
         loop.change(descriptor, token, interests: 0)
         defer { pauseTime = min(pauseTime * 2, DescriptorShortage.pause) }
-        _ = loop.scheduleTask(in: pauseTime) { self.resume() }
+        loop.scheduleTask(in: pauseTime) { self.resume() }
     }
 
     private func resume() {

@@ -4,13 +4,12 @@
 ///               ▲                                                  │
 ///               └────────── in a long turn, every millisecond ─────┘
 ///
-/// It is a SwiftNIO `EventLoop` without channels, so that `LoopContext` and `ConnectionHandler` run
-/// on either kind. A turn costs one epoll_wait, and one recv and one send for each socket or for
-/// each `SocketBatch` of them. It allocates nothing.
+/// A turn costs one epoll_wait, and one recv and one send for each socket or for each `SocketBatch`
+/// of them. It allocates nothing. The loop is a SwiftNIO `EventLoop`, and serves either
+/// `SocketConnection`s (the NEXA protocol) or `SocketChannel`s (HTTP).
 
 import CSupport
 import Glibc
-import HeapModule
 import NIOCore
 import NexaCommands
 import NexaSettings
@@ -19,6 +18,9 @@ import Synchronization
 
 /// `@unchecked Sendable`: `posted` is guarded by its lock, the rest is confined to the thread.
 package final class SocketLoop: @unchecked Sendable {
+    /// A closure that is stored directly in an array is boxed, at one allocation each.
+    private struct Job { let run: () -> Void }
+
     /// A read takes at most this much, so that a client that sends many requests at once does not hold up the others for long.
     static let readByteCountMax = 64 << 10
     private static let eventCountMax = 256
@@ -32,7 +34,7 @@ package final class SocketLoop: @unchecked Sendable {
 
     // From other threads
     private let lock = NexaLock()
-    private var posted: [() -> Void] = []
+    private var posted: [Job] = []
     /// Whether `posted` has tasks, so that a turn without any takes no lock.
     private let hasPosted = Atomic<Bool>(false)
     private let isAsleep = Atomic<Bool>(false)
@@ -45,9 +47,8 @@ package final class SocketLoop: @unchecked Sendable {
     /// Sockets that the next batch reads.
     private var readable: [SocketConnection] = []
     private let events = UnsafeMutablePointer<nexa_poll_event>.allocate(capacity: SocketLoop.eventCountMax)
-    private var tasks: [() -> Void] = []
-    private var timers = Heap<LoopTimer>()
-    private var timerCount: UInt64 = 0
+    private var tasks: [Job] = []
+    private var timers = TimerQueue()
     /// By token; token 0 is the wake-up.
     private var watched: [(any PolledDescriptor)?] = [nil]
     private var freeTokens: [UInt32] = []
@@ -108,8 +109,9 @@ package final class SocketLoop: @unchecked Sendable {
     private func serve(isTakeover: Bool) -> Bool {
         stallWatch.reset()
         if isTakeover { blockingCall?.finish(true) }
+        var skipsPoll = false
         while !isStopping {
-            let count: Int32 = hasSearched ? waitAfterSearch() : wait(nanoseconds: sleepNanoseconds())
+            let count: Int32 = skipsPoll ? 0 : hasSearched ? waitAfterSearch() : wait(nanoseconds: sleepNanoseconds())
             isAsleep.store(false, ordering: .relaxed)
             busySince = MonotonicClock.nanoseconds()
             precondition(count >= 0, "epoll_wait failed with \(-count)")
@@ -135,7 +137,10 @@ package final class SocketLoop: @unchecked Sendable {
             let now: UInt64 = MonotonicClock.nanoseconds()
             stallWatch.turnEnded(at: now, after: now &- busySince, stalls)
             balancer?.turnEnded(at: now)
-            if mustBlock, !block() { return false }
+            let blocks: Bool = mustBlock
+            if blocks, !block() { return false }
+            // Tasks that the call has resumed send their responses first, but never twice in a row.
+            skipsPoll = blocks && !skipsPoll && !tasks.isEmpty
         }
         Glibc.close(pollDescriptor)
         Glibc.close(wakeDescriptor)
@@ -182,12 +187,12 @@ package final class SocketLoop: @unchecked Sendable {
         // `post` reads this flag after it has added its task: either the task is seen here, or `post` wakes the loop.
         isAsleep.store(true, ordering: .sequentiallyConsistent)
         if hasPosted.load(ordering: .sequentiallyConsistent) { return 0 }
-        guard let next = timers.min else { return -1 }
-        return max(0, (next.deadline - .now()).nanoseconds)
+        guard let next = timers.deadline else { return -1 }
+        return max(0, (next - .now()).nanoseconds)
     }
 
     private func runTasks() {
-        var due: [() -> Void] = []
+        var due: [Job] = []
         for _ in 0..<Self.passCountMax {
             if hasPosted.load(ordering: .relaxed) {
                 lock.withLock {
@@ -198,7 +203,7 @@ package final class SocketLoop: @unchecked Sendable {
             }
             if tasks.isEmpty { break }
             swap(&due, &tasks)
-            for task in due { task() }
+            for task in due { task.run() }
             due.removeAll(keepingCapacity: true)
         }
         // The longer-lived of the two arrays keeps its memory.
@@ -206,11 +211,8 @@ package final class SocketLoop: @unchecked Sendable {
     }
 
     private func runTimers() {
-        guard !timers.isEmpty else { return }
         let now = NIODeadline.now()
-        while let next = timers.min, next.deadline <= now {
-            timers.removeMin().run()
-        }
+        while let timer = timers.pop(at: now) { timer.fire(isDue: true) }
     }
 
     /// Processor time that the thread has used. What it waits for the disk in a sync does not count: another loop would wait as well.
@@ -296,6 +298,8 @@ package final class SocketLoop: @unchecked Sendable {
 
     // MARK: Descriptors
 
+    var descriptors: [any PolledDescriptor] { watched.compactMap { $0 } }
+
     /// Watches a descriptor for reading and answers its token.
     func watch(_ descriptor: Int32, _ owner: any PolledDescriptor) -> UInt32? {
         let token = freeTokens.popLast() ?? UInt32(watched.count)
@@ -333,27 +337,25 @@ package final class SocketLoop: @unchecked Sendable {
     package var inEventLoop: Bool { threads.isCurrent }
 
     func post(_ task: @escaping () -> Void) {
-        if inEventLoop { return tasks.append(task) }
+        if inEventLoop { return tasks.append(Job(run: task)) }
         lock.withLock {
-            posted.append(task)
+            posted.append(Job(run: task))
             hasPosted.store(true, ordering: .sequentiallyConsistent)
         }
         if isAsleep.exchange(false, ordering: .sequentiallyConsistent) { nexa_poll_wake(wakeDescriptor) }
     }
 
-    func add(_ timer: LoopTimer) {
-        var timer = timer
-        timerCount += 1
-        timer.number = timerCount
-        timers.insert(timer)
-    }
+    func add(_ timer: TimerQueue.Timer, at deadline: NIODeadline) { timers.insert(timer, at: deadline) }
 
-    /// Ends the thread after the tasks that wait. Blocks; not from the loop itself.
+    /// Closes the remaining sockets, and ends the thread after the tasks that wait. Blocks; not
+    /// from the loop itself.
     package func stop() {
-        post { self.isStopping = true }
+        post {
+            for descriptor in self.descriptors { descriptor.close() }
+            self.post { self.isStopping = true }
+        }
         threads.join()
-        for timer in timers.unordered { timer.drop() }
-        timers = Heap()
+        while let timer = timers.pop(at: .distantFuture) { timer.fire(isDue: false) }
         watched.removeAll()
         (balancer, blockingCall) = (nil, nil)
     }
@@ -362,19 +364,5 @@ package final class SocketLoop: @unchecked Sendable {
 /// What a loop calls when a descriptor is ready; `ready` is a set of NEXA_POLL_* bits.
 protocol PolledDescriptor: AnyObject {
     func becameReady(_ ready: UInt32)
-}
-
-/// Something to do at a time. Timers of one time run in the order in which they were made.
-struct LoopTimer: Comparable {
-    let deadline: NIODeadline
-    var number: UInt64 = 0
-    let run: () -> Void
-    /// Called instead of `run` when the loop ends before the deadline.
-    let drop: () -> Void
-
-    static func < (left: LoopTimer, right: LoopTimer) -> Bool {
-        left.deadline == right.deadline ? left.number < right.number : left.deadline < right.deadline
-    }
-
-    static func == (left: LoopTimer, right: LoopTimer) -> Bool { left.number == right.number }
+    func close()
 }

@@ -1,4 +1,4 @@
-/// The loops of a node that serve the NEXA protocol, with what is confined to each.
+/// A group of a node's event loops, with what is confined to each.
 
 import NIOCore
 import NexaSettings
@@ -8,19 +8,20 @@ final class SocketLoops: @unchecked Sendable {
     private(set) var loops: [SocketLoop] = []
     var contexts: [NIOLoopBound<LoopContext>] = []
 
-    func start(count: Int, _ stalls: StallMonitor, allowsIOUring: Bool) throws(StartError) {
+    func start(_ name: String, count: Int, _ stalls: StallMonitor, allowsIOUring: Bool) throws(StartError) {
         for index in 0..<count {
-            loops.append(try SocketLoop(name: "nexa-net-\(index)", stalls, allowsIOUring: allowsIOUring))
+            loops.append(try SocketLoop(name: "\(name)-\(index)", stalls, allowsIOUring: allowsIOUring))
         }
     }
 
-    /// Accepts clients on the first loop. `contexts` has to be complete.
+    /// Accepts clients of the NEXA protocol on the first loop, which serves them until
+    /// `LoopBalancer` gives some to others. `contexts` has to be complete.
     func listen(_ configuration: ServerConfiguration, slots: ConnectionSlots) throws -> SocketListener {
+        let (loop, context) = (loops[0], contexts[0])
         do {
-            let listener: SocketListener = try SocketListener(
-                host: configuration.host, port: configuration.port, slots: slots, loop: loops[0], context: contexts[0])
-            listener.start()
-            return listener
+            return try SocketListener(.nexa, at: (configuration.host, configuration.port), slots: slots, loop: loop) {
+                _ = SocketConnection(descriptor: $0, slot: $1, loop: loop, context: context.value)
+            }
         } catch {
             throw BindFailure.error(
                 error, host: configuration.host, port: configuration.port, hostSetting: "host", portSetting: "port")

@@ -1,13 +1,11 @@
 import Glibc
 import Logging
-import NIOCore
-import NIOPosix
 import NexaCommands
 import NexaSystem
 import Synchronization
 
 /// Counts and logs the turns in which an event loop kept its connections waiting for long.
-final class StallMonitor: NIOEventLoopMetricsDelegate {
+final class StallMonitor: Sendable {
     /// One thread's part. Reading a thread's CPU time is a system call, so it is read only after a
     /// stall and every few milliseconds; the reported time may include that much of earlier turns.
     struct Watch {
@@ -33,19 +31,10 @@ final class StallMonitor: NIOEventLoopMetricsDelegate {
     private let logger: Logger
     /// The lock makes its writers one.
     private let metrics: Mutex<LoopMetrics>
-    /// Of SwiftNIO's loops.
-    private let watches: Mutex<[ObjectIdentifier: Watch]> = Mutex([:])
 
     init(_ node: NodeContext) {
         logger = node.logger
         metrics = Mutex(node.makeMetrics())
-    }
-
-    func processedTick(info: NIOEventLoopTickInfo) {
-        let busy = UInt64(clamping: (info.endTime - info.startTime - info.sleepTime).nanoseconds)
-        watches.withLock {
-            $0[info.eventLoopID, default: Watch()].turnEnded(at: info.endTime.uptimeNanoseconds, after: busy, self)
-        }
     }
 
     private func report(_ nanoseconds: UInt64, cpu: UInt64) {

@@ -26,14 +26,15 @@ import Synchronization
 package final class NexaNode: Sendable {
     package let context: NodeContext
     package let slots: ConnectionSlots
+    /// For the connections of `MemberCheck`, and periodic checks.
     private let group: MultiThreadedEventLoopGroup
     private let pools: RequestPools
-    /// Of `group`: callers in this process.
-    private let loops: [NIOLoopBound<LoopContext>]
+    /// For HTTP and the admin port, whose costlier requests would delay those of `sockets`.
+    private let http: SocketLoops
     /// For the NEXA protocol.
     private let sockets: SocketLoops
     private let listener: SocketListener
-    private let admin: AdminListener?
+    private let admin: ChannelListener?
     private let observer: ObserverToken
     private let backups: Mutex<(any NodeBackups)?> = Mutex(nil)
 
@@ -42,20 +43,20 @@ package final class NexaNode: Sendable {
     /// The IP address to which that port is bound.
     package var host: String { listener.address.ipAddress ?? context.configuration.host }
     /// The admin port, if there is one.
-    package var adminPort: Int? { admin?.port }
+    package var adminPort: Int? { admin?.address.port }
     /// The event loops, for a gateway that serves its clients on them.
-    package var eventLoops: any EventLoopGroup { group }
+    package var eventLoops: [SocketLoop] { http.loops }
     /// One for each event loop.
-    package var localPorts: [LocalPort] { loops.map { LocalPort($0) } }
+    package var localPorts: [LocalPort] { http.contexts.map { LocalPort($0) } }
 
     private init(
-        context: NodeContext, group: MultiThreadedEventLoopGroup, pools: RequestPools, loops: [NIOLoopBound<LoopContext>],
-        sockets: SocketLoops, listener: SocketListener, admin: AdminListener?, observer: ObserverToken, slots: ConnectionSlots
+        context: NodeContext, group: MultiThreadedEventLoopGroup, pools: RequestPools, http: SocketLoops,
+        sockets: SocketLoops, listener: SocketListener, admin: ChannelListener?, observer: ObserverToken, slots: ConnectionSlots
     ) {
         self.context = context
         self.group = group
         self.pools = pools
-        self.loops = loops
+        self.http = http
         self.sockets = sockets
         self.listener = listener
         self.admin = admin
@@ -88,14 +89,15 @@ package final class NexaNode: Sendable {
         let pools = RequestPools(context, threadCount: workerCount(configuration))
         let loopCount = configuration.loopCount > 0 ? configuration.loopCount : cores
         let stalls = StallMonitor(context)
-        let group = MultiThreadedEventLoopGroup(numberOfThreads: loopCount, metricsDelegate: stalls)
-        let sockets = SocketLoops()
+        let group = MultiThreadedEventLoopGroup(numberOfThreads: 1)
+        let (sockets, http) = (SocketLoops(), SocketLoops())
         do {
             let memberCheck: MemberCheck? = try MemberCheck(context, fileSystem: fileSystem, eventLoop: group.next())
             if !configuration.isRestart { try await memberCheck?.refuseLockout() }
-            try sockets.start(count: loopCount, stalls, allowsIOUring: configuration.diskReads == .auto)
+            try http.start("nexa-http", count: loopCount, stalls, allowsIOUring: false)
+            try sockets.start("nexa-net", count: loopCount, stalls, allowsIOUring: configuration.diskReads == .auto)
             var ports: [LoopPort] = []
-            func makeContexts(_ eventLoops: [any EventLoop]) async throws -> [NIOLoopBound<LoopContext>] {
+            func makeContexts(_ eventLoops: [SocketLoop]) async throws -> [NIOLoopBound<LoopContext>] {
                 var contexts: [NIOLoopBound<LoopContext>] = []
                 for eventLoop in eventLoops {
                     let (loop, port) = try await eventLoop.submit {
@@ -107,7 +109,7 @@ package final class NexaNode: Sendable {
                 }
                 return contexts
             }
-            let loops = try await makeContexts(Array(group.makeIterator()))
+            http.contexts = try await makeContexts(http.loops)
             sockets.contexts = try await makeContexts(sockets.loops)
             sockets.balance(balance)
             context.changes.connect(ports)
@@ -120,7 +122,7 @@ package final class NexaNode: Sendable {
             }
             let slots = ConnectionSlots(context)
             group.next().scheduleRepeatedTask(initialDelay: .seconds(1), delay: .seconds(1)) { _ in slots.review() }
-            let admin = try await startAdmin(configuration, group, context, slots)
+            let admin = try ChannelListener.admin(of: context, slots: slots, loops: http.loops)
             let listener = try sockets.listen(configuration, slots: slots)
             try await context.replication?.start(port: listener.address.port ?? configuration.port) { [ports] in
                 for port in ports { port.logMoved() }
@@ -132,7 +134,7 @@ package final class NexaNode: Sendable {
             }
             context.startJobs()
             return NexaNode(
-                context: context, group: group, pools: pools, loops: loops, sockets: sockets, listener: listener, admin: admin,
+                context: context, group: group, pools: pools, http: http, sockets: sockets, listener: listener, admin: admin,
                 observer: observer, slots: slots)
         } catch {
             await context.replication?.stop()
@@ -141,6 +143,7 @@ package final class NexaNode: Sendable {
             context.authenticator.stop()
             try? context.engine.close()
             sockets.stop()
+            http.stop()
             try? await group.shutdownGracefully()
             throw error
         }
@@ -220,21 +223,6 @@ package final class NexaNode: Sendable {
         configuration.workerCount > 0 ? configuration.workerCount : max(2, UsableCores.count)
     }
 
-    private static func startAdmin(
-        _ configuration: ServerConfiguration, _ group: MultiThreadedEventLoopGroup, _ context: NodeContext,
-        _ slots: ConnectionSlots
-    ) async throws -> AdminListener? {
-        guard let port = configuration.adminPort else { return nil }
-        do {
-            return try await AdminListener.start(
-                host: configuration.adminHost, port: port, group: group, source: context, slots: slots)
-        } catch {
-            throw BindFailure.error(
-                error, host: configuration.adminHost, port: port, hostSetting: "admin-host", portSetting: "admin-port",
-                otherwise: "; no admin port: --admin-port off")
-        }
-    }
-
     /// `stop` ends what `start` returns.
     func startBackups(_ start: NodeBackupsStarter) throws {
         let started: (any NodeBackups)? = try start(self)
@@ -281,13 +269,14 @@ package final class NexaNode: Sendable {
         context.engine.removeDurabilityObserver(observer)
         let result = Result { try context.engine.close() }
         sockets.stop()
+        http.stop()
         try? await group.shutdownGracefully()
         context.tracer?.stop()
         try result.get()
     }
 
     private func forEachLoop(_ body: @escaping @Sendable (LoopContext) -> Void) async {
-        for loop in loops + sockets.contexts {
+        for loop in http.contexts + sockets.contexts {
             try? await loop.eventLoop.submit { body(loop.value) }.get()
         }
     }
