@@ -106,6 +106,19 @@ def test_an_unwound_array_may_exceed_the_size_of_a_row(link):
     assert rows == [{"_id": 0, "i": n, "id": n} for n in range(COUNT)] + [{"_id": 1, "i": None}]
 
 
+@pytest.mark.parametrize("outer, sizes", [(0, [30_000, (16 << 20) - 2_000]), (0, [7 << 20, 10 << 20]), (12 << 20, [3 << 20] * 2)])
+def test_the_size_limit_applies_to_each_unwound_row(link, name, outer, sizes):
+    link.ok(wire.BATCH_WRITE, collection=f"{name}_outer", documents=[{"g": 0, "text": "x" * outer}])
+    for n, size in enumerate(sizes):
+        link.ok(wire.BATCH_WRITE, collection=name, documents=[{"_id": n, "g": 0, "text": "x" * size}])
+    length = {"$project": {"_id": 0, "n": {"$strLenBytes": "$found.text"}, "outer": {"$strLenBytes": "$text"}}}
+    for join in ({"localField": "g", "foreignField": "g"}, {"pipeline": []}, {"let": {"g": "$g"}, "pipeline": [match({"$eq": ["$g", "$$g"]})]}):
+        stage = {"$lookup": {"from": name, "as": "found", **join}}
+        rows = link.ok(wire.AGGREGATE, collection=f"{name}_outer", pipeline=[stage, {"$unwind": "$found"}, length])
+        assert rows == [{"n": size, "outer": outer} for size in sizes]
+        assert link.ask(wire.AGGREGATE, collection=f"{name}_outer", pipeline=[stage]).code == "RESULT_TOO_LARGE"
+
+
 # MARK: Results
 
 OID = object_id("57e193d7a9cc81b4027498b5")

@@ -132,6 +132,7 @@ final class ListStage: Stage {
     private(set) var count = 0
     /// From this size on it asks for a `stop`.
     var chunkByteCount = Int.max
+    var byteCountMax = OutputStage.rowByteCountMax
 
     init(for subject: StaticString, _ work: WorkClock) {
         rows = RowBuffer(work.context, for: subject)
@@ -142,7 +143,7 @@ final class ListStage: Stage {
     var byteCount: Int { rows.byteCount - Self.headerByteCountMax }
 
     override func take(_ row: ValueBytes) throws(DocumentError) -> Flow {
-        guard byteCount + row.count <= OutputStage.rowByteCountMax else { throw OutputStage.rowTooLarge }
+        guard byteCount + row.count <= byteCountMax else { throw OutputStage.rowTooLarge }
         try rows.append(row)
         count += 1
         return byteCount < chunkByteCount ? .more : .stop

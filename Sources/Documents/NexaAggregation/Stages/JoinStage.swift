@@ -56,7 +56,12 @@ class JoinStage: Stage {
 
     /// Continues to collect the documents of the held row. Returns nil once `handOn` is due.
     final func collect(chunkByteCount: Int = 64 << 10) throws(DocumentError) -> Flow? {
-        if unwind != nil { documents.chunkByteCount = chunkByteCount }
+        if unwind != nil {
+            documents.chunkByteCount = chunkByteCount
+            // The limit is for the unwound rows, and a nearly full chunk may precede the largest.
+            documents.byteCountMax = OutputStage.rowByteCountMax + chunkByteCount
+            target.shape.rowByteCountMax = documents.byteCountMax
+        }
         let flow = try inner.feed(to: documents)
         guard flow == .stop else { return flow == .pause ? .pause : nil }
         try makeRow(with: documents.array)

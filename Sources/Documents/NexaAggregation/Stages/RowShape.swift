@@ -17,6 +17,8 @@ final class RowShape {
     /// Beyond this many names, searching the map for each would take quadratic time.
     private static let searchedCountMax = 64
 
+    /// The size to which a computed field may enlarge a row.
+    var rowByteCountMax = OutputStage.rowByteCountMax
     private let isIncluding: Bool
     /// False: an array on a path is replaced by a map, like a scalar.
     private let entersArrays: Bool
@@ -121,7 +123,7 @@ final class RowShape {
     /// Appends a computed field unless its value is missing. Returns the number of fields: 1 or 0.
     private func append(_ name: UnsafeRawBufferPointer, _ value: ValueBytes, to output: RowBuffer) throws(DocumentError) -> Int {
         guard value.count > 0 else { return 0 }
-        guard output.byteCount + value.count <= OutputStage.rowByteCountMax else { throw OutputStage.rowTooLarge }
+        guard output.byteCount + value.count <= rowByteCountMax else { throw OutputStage.rowTooLarge }
         try output.append(name: name)
         try output.append(value)
         return 1
