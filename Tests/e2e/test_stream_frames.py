@@ -62,6 +62,16 @@ def test_a_result_becomes_a_stream_where_an_array_no_longer_fits(link, name):
     assert endings == {wire.SUCCESS, wire.STREAM_END}
 
 
+def test_a_short_index_lookup_becomes_a_stream_too(make_node):
+    with make_node("node", "--max-frame", "4KiB").start().wire() as link:
+        link.connect(dialect="plain", features=["stream", "request_id", "token"])
+        link.insert("c", [{"n": n // 5, "text": "x" * 1_000} for n in range(50)], batch=1)
+        ask(link, wire.CREATE_INDEX, keys={"n": 1})
+        for n in range(10):
+            assert sizes_of(streamed(link, wire.QUERY, 4 << 10, collection="c", filters={"n": n})[0]) == [1_000] * 5
+        assert link.ask(wire.QUERY, {"collection": "c", "filters": {"n": 1}, "stream": False}).code == "RESULT_TOO_LARGE"
+
+
 def test_a_document_beyond_the_limit_is_exported_and_refused_in_the_plain_dialect(node, link, name):
     link.insert(name, [{"_id": key, "text": "x" * 40_000} for key in "abc"], batch=1)
     ask(link, wire.UPDATE, collection=name, key="b", updates={"more": "y" * 40_000})

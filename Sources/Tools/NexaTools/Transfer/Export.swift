@@ -20,7 +20,7 @@ struct Export: ParsableCommand {
               nexadb export users users.csv --fields _id,name,age
 
             EXIT CODES  0 done, 1 the export stopped or the file cannot be written, 2 the request is wrong, \
-            3 no such collection or database, 5 the node cannot be reached.
+            3 no such collection or database, 5 the node cannot be reached or is overloaded.
             """)
 
     @OptionGroup var node: NodeOptions

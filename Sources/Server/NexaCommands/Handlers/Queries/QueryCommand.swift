@@ -57,12 +57,12 @@ struct QueryCommand: RequestHandler {
         let (start, lsn) = (output.byteCount, executor.finder.lsn)
         let mark = begin(.success, call, lsn: lsn, output)
         session.writer.beginArray("documents", collection.names, output)
-        guard try executor.finder.appendDocuments(collection, shape: spec.shape, to: output) else {
+        let isWhole = try executor.finder.appendDocuments(collection, shape: spec.shape, to: output)
+        session.writer.endArray(count: executor.finder.count, output)
+        guard isWhole, !isTooLarge(mark, output) else {
             output.truncate(to: start)
             return nil
         }
-        session.writer.endArray(count: executor.finder.count, output)
-        try checkSize(mark, output)
         end(mark, session, output)
         return .responded(hold: lsn, commitCount: 0)
     }

@@ -7,7 +7,7 @@ import NexaWire
 /// When a result becomes a stream.
 package enum StreamMode: Equatable, Sendable {
     case never
-    /// When it exceeds one batch.
+    /// When it exceeds one batch or `max-frame`.
     case whenLarge
     case always
 }
@@ -58,7 +58,8 @@ final class RowStream: LongOperation {
         memory.shrink(to: page.byteCount)
     }
 
-    /// Runs the rest into a temporary file, for one slice. Returns whether that is complete.
+    /// Runs the cursor into a temporary file, for one slice. Returns whether that is complete. Rows
+    /// that the page holds stay in memory.
     func spool() throws(DocumentError) -> Bool {
         if heldOutcome == .done { return true }
         if let spooled = cursor as? SpooledCursor { return try spooled.fill() }
