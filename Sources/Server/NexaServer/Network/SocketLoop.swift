@@ -4,9 +4,11 @@
 ///               ▲                                                  │
 ///               └────────── in a long turn, every millisecond ─────┘
 ///
-/// A turn costs one epoll_wait, and one recv and one send for each socket or for each `SocketBatch`
-/// of them. It allocates nothing. The loop is a SwiftNIO `EventLoop`, and serves either
-/// `SocketConnection`s (the NEXA protocol) or `SocketChannel`s (HTTP).
+/// That is a loop of `SocketConnection`s (the NEXA protocol). A turn costs one epoll_wait, and one
+/// recv and one send for each socket or for each `SocketBatch` of them. It allocates nothing.
+///
+/// A loop can serve `SocketChannel`s (HTTP) instead. They read for themselves, and their requests
+/// run as tasks.
 
 import CSupport
 import Glibc
@@ -142,6 +144,9 @@ package final class SocketLoop: @unchecked Sendable {
             // Tasks that the call has resumed send their responses first, but never twice in a row.
             skipsPoll = blocks && !skipsPoll && !tasks.isEmpty
         }
+        // On the loop: from another thread their callbacks would be posted, and retain it for ever.
+        while let timer = timers.pop(at: .distantFuture) { timer.fire(isDue: false) }
+        runTasks()
         Glibc.close(pollDescriptor)
         Glibc.close(wakeDescriptor)
         return true
@@ -355,7 +360,6 @@ package final class SocketLoop: @unchecked Sendable {
             self.post { self.isStopping = true }
         }
         threads.join()
-        while let timer = timers.pop(at: .distantFuture) { timer.fire(isDue: false) }
         watched.removeAll()
         (balancer, blockingCall) = (nil, nil)
     }

@@ -35,7 +35,7 @@ final class SocketLoops: @unchecked Sendable {
         }
     }
 
-    /// Ends the threads. Blocks; connections are closed before.
+    /// Closes the remaining sockets and ends the threads. Blocks.
     func stop() {
         for loop in loops { loop.stop() }
         loops.removeAll()

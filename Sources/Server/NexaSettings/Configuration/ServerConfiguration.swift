@@ -34,7 +34,7 @@ package enum HTTPPort: Equatable, Sendable {
     }
 }
 
-/// What serves plain TCP connections: the node's own loop, or SwiftNIO's, which serves TLS and HTTP anyway.
+/// Has no effect; released configurations may set it.
 package enum NetworkKind: String, CaseIterable, Sendable { case epoll, nio }
 
 /// How batches of blocks are read: by io_uring where it is available, or always by threads. The
