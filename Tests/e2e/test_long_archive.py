@@ -59,6 +59,9 @@ def test_a_week_of_segments_is_listed_verified_restored_and_pruned(make_node, tm
         for lsn in range(2, COUNT + 1):
             link.ok(wire.CREATE, collection="c", data={"_id": lsn}, durability="os")
             times[lsn] = time.time()
+            if lsn == COUNT - 500:
+                # The head names the last segment before `cut`, so its records are listed again.
+                wait_restorable(node)
             if lsn == COUNT * 6 // 7:
                 local.ok("create", "--port", node.port, "--name", "yesterday")
     assert node.stop() == 0
@@ -81,7 +84,7 @@ def test_a_week_of_segments_is_listed_verified_restored_and_pruned(make_node, tm
             report(f"{COUNT} segments, {command}: {dict(requests)}, {mebibytes} MiB, {time.monotonic() - start:.1f} s")
             assert ran.returncode == 0, output
             assert mebibytes <= 100 + 2 * COUNT / 1024
-            assert requests["ListObjectsV2"] <= 2 * COUNT / 1000 + 12 and requests.total() <= segments + 3 * COUNT / 1000 + 90
+            assert requests["ListObjectsV2"] <= COUNT / 1000 + 10 and requests.total() <= segments + 3 * COUNT / 1000 + 90
             return output
 
         assert f"to {COUNT}," in run("list", segments=0)

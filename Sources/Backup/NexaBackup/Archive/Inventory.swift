@@ -23,9 +23,11 @@ package struct Inventory: Sendable {
     /// Why the newest position of an epoch is on no timeline, or its head cannot be read.
     package private(set) var unreadable: [(epoch: Epoch, reason: String)] = []
 
-    package init(_ repository: BackupRepository) throws(BackupError) {
+    /// - Parameter listing: the `logObjects` of an earlier inventory, which saves a request for
+    ///   each 1,000 segments.
+    package init(_ repository: BackupRepository, listing: [StoredObject]? = nil) throws(BackupError) {
         (backups, damage) = try repository.manifests()
-        var objects: [StoredObject] = try repository.list(SegmentName.folder)
+        var objects: [StoredObject] = if let listing { listing } else { try repository.list(SegmentName.folder) }
         var heads: [Epoch: SegmentHeader] = [:]
         var unreadable: [(epoch: Epoch, reason: String)] = []
         for epoch in objects.compactMap({ SegmentName.headEpoch($0.key) }).reversed() {

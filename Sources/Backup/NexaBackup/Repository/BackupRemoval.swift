@@ -41,7 +41,8 @@ package enum BackupRemoval {
         // A newer backup may be of a trial restore, or of writes that a failover has rolled back.
         let since: Int64 = (manifests.suffix(count).map(\.takenAt).min() ?? 0) - liveMicroseconds
         let needed: [BackupName?] = inventory.timelines.filter { $0.completeUntil > max(0, since) }.map { $0.backups.last?.name }
-        return try remove(manifests.dropLast(count).map(\.name).filter { !needed.contains($0) }, of: repository)
+        let names: [BackupName] = manifests.dropLast(count).map(\.name).filter { !needed.contains($0) }
+        return try remove(names, of: repository, listing: inventory.logObjects)
     }
 
     /// Removes what no moment within `retention` needs. The caller holds the repository's lock.
@@ -59,7 +60,7 @@ package enum BackupRemoval {
 
     /// Without `retention`, the WAL is kept from the oldest remaining backup on.
     private static func remove(
-        _ names: [BackupName], of repository: BackupRepository, _ retention: Retention? = nil
+        _ names: [BackupName], of repository: BackupRepository, _ retention: Retention? = nil, listing: [StoredObject]? = nil
     ) throws(BackupError) -> Outcome {
         let store: any ObjectStore = repository.store
         try BackupError.storing { () throws(StorageError) in
@@ -67,7 +68,7 @@ package enum BackupRemoval {
             try store.sync(names.map(repository.key))
         }
         // It is unknown what an unreadable manifest needs, so everything stays.
-        let inventory: Inventory = try Inventory(repository)
+        let inventory: Inventory = try Inventory(repository, listing: listing)
         guard inventory.damage.isEmpty else { return Outcome(removed: names, objectCount: 0, byteCount: 0) }
         let needed: Set<String> = Set(inventory.backups.flatMap(\.objects).map(\.key))
         let kept: Retention = retention ?? Retention(keepingBackupsOf: inventory)
