@@ -66,7 +66,7 @@ final class HelperPool: HelperThreads, @unchecked Sendable {
 
     private func run() {
         NexaThread.lowerPriority(to: .bulk)
-        while true { serve(next()) }
+        while true { serveNext() }
     }
 
     private func next() -> @Sendable () -> Bool {
@@ -76,7 +76,10 @@ final class HelperPool: HelperThreads, @unchecked Sendable {
         return jobs.removeFirst()
     }
 
-    private func serve(_ step: () -> Bool) {
+    /// Not inlined: Swift 6.3 omits the release of the job in a function that never returns.
+    @inline(never)
+    private func serveNext() {
+        let step = next()
         var continues: Bool = true
         while continues {
             let meter = CoreMeter()
