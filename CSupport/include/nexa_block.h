@@ -69,6 +69,11 @@ static inline void nexa_block_prefetch_slot(const void *slot) { __builtin_prefet
 /* The newest entry of exactly `key` with an LSN of at most `lsn`. The entry's key is the caller's `key`. */
 bool nexa_block_get(const nexa_block *block, const uint8_t *key, size_t key_len, uint64_t lsn, nexa_entry *entry);
 
+/* As nexa_block_get, by a linear search that reads only the keys section. `values_offset` and
+ * `base_lsn` are those that `nexa_block_open` has found for the same bytes. */
+bool nexa_block_get_in_keys(const uint8_t *raw, uint32_t values_offset, uint64_t base_lsn, const uint8_t *key, size_t key_len,
+                            uint64_t lsn, nexa_entry *entry);
+
 /* The entry at an ordinal of a block of restart interval 1: key and value lie in the block. */
 void nexa_block_entry_at(const nexa_block *block, uint32_t ordinal, nexa_entry *entry);
 

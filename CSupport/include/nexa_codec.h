@@ -14,6 +14,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "nexa_block.h"
 #include "nexa_lz4.h"
 #include "nexa_status.h"
 
@@ -59,5 +60,11 @@ nexa_status nexa_block_expand(const uint8_t *stored, size_t stored_len, const ne
 /* The same for a block that may name one of the table's dictionaries. */
 nexa_status nexa_block_expand_with(const nexa_dictionary *dictionaries, size_t dictionary_count, const uint8_t *stored,
                                    size_t stored_len, const nexa_trailer *trailer, uint8_t *raw);
+
+/* `nexa_block_get_in_keys` for a checked stored block, which is decompressed into `raw` only up to
+ * the end of the value. The value lies in `raw` or in `stored`. */
+nexa_status nexa_block_get_stored(const nexa_dictionary *dictionaries, size_t dictionary_count, const uint8_t *stored,
+                                  size_t stored_len, const nexa_trailer *trailer, uint8_t *raw, uint32_t values_offset,
+                                  uint64_t base_lsn, const uint8_t *key, size_t key_len, uint64_t lsn, nexa_entry *entry);
 
 #endif

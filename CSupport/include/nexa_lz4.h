@@ -28,6 +28,20 @@ typedef struct nexa_dictionary {
 /* As nexa_lz4_decompress, for a block whose matches may begin in `dictionary`. */
 _Bool nexa_lz4_decompress_with(nexa_dictionary dictionary, const uint8_t *src, size_t len, uint8_t *dst, size_t raw_len);
 
+/* A block that is decoded in steps. The first `position` bytes of `out` are valid. */
+typedef struct nexa_lz4_decoder {
+    const uint8_t *in;
+    const uint8_t *in_end;
+    uint8_t *out;
+    size_t position;
+    size_t out_len;
+    nexa_dictionary dictionary;
+} nexa_lz4_decoder;
+
+/* Continues until at least `wanted` bytes are decoded. False if the block is malformed up to there,
+ * or shorter. The dictionary may be empty. */
+_Bool nexa_lz4_decode_prefix(nexa_lz4_decoder *decoder, size_t wanted);
+
 /* An LZ4HC compressor of independent blocks; takes 512 KiB. Confined to one thread. */
 typedef struct nexa_lz4hc nexa_lz4hc;
 

@@ -266,18 +266,10 @@ typedef struct place {
  * No key is put together on the way: `match` counts the leading bytes that the entry before has in common with the target.
  * An entry that shares more than that with its predecessor differs from the target where the predecessor did and is below it
  * as well; one that shares less is above it; only one that shares exactly `match` bytes has to be compared. */
-static place locate(const nexa_block *block, const uint8_t *key, size_t key_len, uint64_t lsn) {
-    if (!key) key = (const uint8_t *)"";
-    for (int at = 0; at < 4; at++) __builtin_prefetch(block->raw + block->restarts_offset + at * 64);
-    uint32_t below = restarts_below(block, key, key_len, lsn);
-    uint32_t restart = below == 0 ? 0 : below - 1;
-    place place = {.ordinal = restart * block->restart_interval, .value_offset = restart_value_offset(block, restart)};
-    uint32_t offset = restart_offset(block, restart);
-    /* The keys up to the next restart take a few lines, which are read one after the other. */
-    __builtin_prefetch(block->raw + offset + 64);
-    __builtin_prefetch(block->raw + offset + 128);
+__attribute__((always_inline)) static inline place locate_from(
+    const nexa_block *block, place place, uint32_t offset, const uint8_t *key, size_t key_len, uint64_t lsn) {
     size_t match = 0;
-    for (; place.ordinal < block->entry_count; place.ordinal++) {
+    for (; offset < block->values_offset; place.ordinal++) {
         header header = read_header(block, offset);
         /* At a restart behind the first nothing is shared: it is compared from the start. */
         size_t shared = header.shared;
@@ -316,8 +308,20 @@ static place locate(const nexa_block *block, const uint8_t *key, size_t key_len,
     return place;
 }
 
-bool nexa_block_get(const nexa_block *block, const uint8_t *key, size_t key_len, uint64_t lsn, nexa_entry *entry) {
-    place place = locate(block, key, key_len, lsn);
+static place locate(const nexa_block *block, const uint8_t *key, size_t key_len, uint64_t lsn) {
+    if (!key) key = (const uint8_t *)"";
+    for (int at = 0; at < 4; at++) __builtin_prefetch(block->raw + block->restarts_offset + at * 64);
+    uint32_t below = restarts_below(block, key, key_len, lsn);
+    uint32_t restart = below == 0 ? 0 : below - 1;
+    place place = {.ordinal = restart * block->restart_interval, .value_offset = restart_value_offset(block, restart)};
+    uint32_t offset = restart_offset(block, restart);
+    /* The keys up to the next restart take a few lines, which are read one after the other. */
+    __builtin_prefetch(block->raw + offset + 64);
+    __builtin_prefetch(block->raw + offset + 128);
+    return locate_from(block, place, offset, key, key_len, lsn);
+}
+
+static inline bool describe_exact(const nexa_block *block, place place, const uint8_t *key, size_t key_len, nexa_entry *entry) {
     entry->valid = place.is_exact;
     if (!place.is_exact) return false;
     entry->key = key;
@@ -327,6 +331,17 @@ bool nexa_block_get(const nexa_block *block, const uint8_t *key, size_t key_len,
     entry->lsn = header_lsn(block, &place.header);
     entry->kind = place.header.tag & 3;
     return true;
+}
+
+bool nexa_block_get(const nexa_block *block, const uint8_t *key, size_t key_len, uint64_t lsn, nexa_entry *entry) {
+    return describe_exact(block, locate(block, key, key_len, lsn), key, key_len, entry);
+}
+
+bool nexa_block_get_in_keys(const uint8_t *raw, uint32_t values_offset, uint64_t base_lsn, const uint8_t *key, size_t key_len,
+                            uint64_t lsn, nexa_entry *entry) {
+    const nexa_block block = {.raw = raw, .values_offset = values_offset, .base_lsn = base_lsn};
+    place found = locate_from(&block, (place){0}, 0, key ? key : (const uint8_t *)"", key_len, lsn);
+    return describe_exact(&block, found, key, key_len, entry);
 }
 
 void nexa_block_entry_at(const nexa_block *block, uint32_t ordinal, nexa_entry *entry) {

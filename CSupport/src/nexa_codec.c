@@ -96,3 +96,21 @@ nexa_status nexa_block_expand_with(const nexa_dictionary *dictionaries, size_t d
     if (payload_len > 0) memcpy(raw, stored, payload_len);
     return NEXA_OK;
 }
+
+nexa_status nexa_block_get_stored(const nexa_dictionary *dictionaries, size_t dictionary_count, const uint8_t *stored,
+                                  size_t stored_len, const nexa_trailer *trailer, uint8_t *raw, uint32_t values_offset,
+                                  uint64_t base_lsn, const uint8_t *key, size_t key_len, uint64_t lsn, nexa_entry *entry) {
+    if (trailer->codec == NEXA_CODEC_RAW) {
+        nexa_block_get_in_keys(stored, values_offset, base_lsn, key, key_len, lsn, entry);
+        return NEXA_OK;
+    }
+    nexa_lz4_decoder decoder = {
+        .in = stored, .in_end = stored + stored_len - NEXA_TRAILER_BYTE_COUNT, .out = raw, .out_len = trailer->raw_len};
+    if (trailer->codec == NEXA_CODEC_LZ4_DICTIONARY) {
+        if (trailer->dictionary >= dictionary_count) return NEXA_CORRUPT;
+        decoder.dictionary = dictionaries[trailer->dictionary];
+    }
+    if (!nexa_lz4_decode_prefix(&decoder, values_offset)) return NEXA_CORRUPT;
+    if (!nexa_block_get_in_keys(raw, values_offset, base_lsn, key, key_len, lsn, entry)) return NEXA_OK;
+    return nexa_lz4_decode_prefix(&decoder, (size_t)(entry->value - raw) + entry->value_len) ? NEXA_OK : NEXA_CORRUPT;
+}

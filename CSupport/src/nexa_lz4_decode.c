@@ -1,4 +1,4 @@
-/* Decodes an LZ4 block that was compressed with a dictionary; total for any input.
+/* Decodes an LZ4 block with a dictionary, or a prefix of any LZ4 block; total for any input.
  *
  * LZ4_decompress_safe_usingDict leaves its fast path for each match in the dictionary, and most
  * matches of a small block lie there. Here the source of a match is selected without a branch.
@@ -14,17 +14,11 @@
 
 enum { MATCH_MIN = 4, EXTENDED = 15, STEP = NEXA_DICTIONARY_SLACK };
 
+#define UNLIKELY(condition) __builtin_expect(condition, 0)
+
 typedef uint8_t half_step __attribute__((vector_size(STEP / 2)));
 
-typedef struct decoder {
-    const uint8_t *in;
-    const uint8_t *in_end;
-    uint8_t *out;
-    size_t position;
-    size_t out_len;
-    const uint8_t *dictionary_end;
-    size_t dictionary_len;
-} decoder;
+typedef nexa_lz4_decoder decoder;
 
 /* Loads before it stores, so the ranges may overlap beyond the bytes that count. */
 static inline void copy_step(uint8_t *to, const uint8_t *from) {
@@ -42,37 +36,46 @@ static inline void copy_steps(uint8_t *to, const uint8_t *from, size_t len) {
 
 /* Decodes sequences with copies of fixed length. Stops before one that is near the end of a buffer,
  * very long or invalid, or whose match overlaps itself or the end of the dictionary. */
-static inline void decode_common_sequences(decoder *d) {
-    while (d->in_end - d->in >= STEP && d->out_len - d->position >= 2 * STEP) {
-        const uint8_t *in = d->in + 1;
-        size_t literal_len = d->in[0] >> 4, match_len = d->in[0] & 15;
-        if (__builtin_expect(literal_len == EXTENDED, 0)) {
-            if (*in == 255) return;
-            literal_len += *in++;
-            if ((size_t)(d->in_end - in) < literal_len + STEP || d->out_len - d->position < literal_len + STEP) return;
-            copy_steps(d->out + d->position, in, literal_len);
-        } else {
-            memcpy(d->out + d->position, in, 16);
+__attribute__((noinline)) static void decode_common_sequences(decoder *d, size_t wanted) {
+    if (d->in_end - d->in < STEP || d->out_len < 2 * STEP) return;
+    const uint8_t *next = d->in, *const in_last = d->in_end - STEP;
+    const uint8_t *const dictionary_end = d->dictionary.len > 0 ? d->dictionary.bytes + d->dictionary.len : NULL;
+    uint8_t *const out = d->out;
+    const ptrdiff_t start_min = -(ptrdiff_t)d->dictionary.len;
+    size_t done = d->position;
+    if (wanted > d->out_len - 2 * STEP) wanted = d->out_len - 2 * STEP;
+    while (next <= in_last && done < wanted) {
+        size_t literal_len = next[0] >> 4, match_len = next[0] & 15;
+        const uint8_t *in = next + literal_len;
+        memcpy(out + done, next + 1, 16);
+        if (UNLIKELY(literal_len == EXTENDED)) {
+            literal_len += next[1];
+            if (next[1] == 255 || (size_t)(in_last - next) < literal_len + 2 || d->out_len - done < literal_len + STEP) break;
+            copy_steps(out + done, next + 2, literal_len);
+            in = next + 1 + literal_len;
         }
-        in += literal_len;
-        const size_t position = d->position + literal_len, offset = in[0] | (size_t)in[1] << 8;
-        const size_t is_extended = (match_len + 1) >> 4;
-        match_len += MATCH_MIN + (in[2] & -is_extended);
+        /* `in` is the byte before the offset. */
+        uint16_t offset;
+        memcpy(&offset, in + 1, 2);
+        const size_t position = done + literal_len, is_extended = (match_len + 1) >> 4;
+        match_len += MATCH_MIN + in[3] * is_extended;
 
-        const size_t in_dictionary = -(size_t)(offset > position);
-        /* From the start of the match to the end of the dictionary, or of the output so far. */
-        const size_t available = offset - (position & in_dictionary);
-        if (__builtin_expect(available < match_len || offset > position + d->dictionary_len, 0)) return;
-        const uint8_t *source = (in_dictionary ? d->dictionary_end : d->out + position) - available;
-        if (__builtin_expect(match_len > STEP, 0)) {
-            if (in[2] == 255 || d->out_len - position < match_len + STEP) return;
-            copy_steps(d->out + position, source, match_len);
-        } else {
-            copy_step(d->out + position, source);
+        /* Negative in the dictionary, so the sum carries if the match reaches the end of that. */
+        const ptrdiff_t start = (ptrdiff_t)position - offset;
+        if (UNLIKELY(start < start_min)) break;
+        if (UNLIKELY((size_t)start + match_len < match_len)) break;
+        if (UNLIKELY(offset < match_len)) break;
+        const uint8_t *source = (__builtin_unpredictable(start < 0) ? dictionary_end : out) + start;
+        copy_step(out + position, source);
+        if (UNLIKELY(match_len > STEP)) {
+            if (in[3] == 255 || d->out_len - position < match_len + STEP) break;
+            copy_steps(out + position + STEP, source + STEP, match_len - STEP);
         }
-        d->position = position + match_len;
-        d->in = in + 2 + is_extended;
+        done = position + match_len;
+        next = in + 3 + is_extended;
     }
+    d->in = next;
+    d->position = done;
 }
 
 static inline bool extend_length(decoder *d, size_t *len) {
@@ -99,10 +102,10 @@ static inline bool decode_match(decoder *d, size_t len) {
     d->in += 2;
     if (!extend_length(d, &len)) return false;
     len += MATCH_MIN;
-    if (offset == 0 || offset > d->position + d->dictionary_len || len > d->out_len - d->position) return false;
+    if (offset == 0 || offset > d->position + d->dictionary.len || len > d->out_len - d->position) return false;
     if (offset > d->position) {
         const size_t available = offset - d->position, count = available < len ? available : len;
-        memcpy(d->out + d->position, d->dictionary_end - available, count);
+        memcpy(d->out + d->position, d->dictionary.bytes + d->dictionary.len - available, count);
         d->position += count;
         len -= count;
     }
@@ -116,16 +119,21 @@ static inline bool decode_match(decoder *d, size_t len) {
     return true;
 }
 
+bool nexa_lz4_decode_prefix(decoder *d, size_t wanted) {
+    for (;;) {
+        decode_common_sequences(d, wanted);
+        /* A whole block includes its last sequence, which may be empty. */
+        if (d->position >= wanted && wanted < d->out_len) return true;
+        if (d->in == d->in_end) return false;
+        const uint8_t token = *d->in++;
+        if (!decode_literals(d, token >> 4)) return false;
+        if (d->in == d->in_end) return d->position == d->out_len && wanted <= d->out_len;
+        if (!decode_match(d, token & 15)) return false;
+    }
+}
+
 bool nexa_lz4_decompress_with(nexa_dictionary dictionary, const uint8_t *src, size_t len, uint8_t *dst, size_t raw_len) {
     if (len == 0 || dictionary.len == 0) return false;
-    decoder d = {.in = src, .in_end = src + len, .out = dst, .out_len = raw_len,
-                 .dictionary_end = dictionary.bytes + dictionary.len, .dictionary_len = dictionary.len};
-    for (;;) {
-        decode_common_sequences(&d);
-        if (d.in == d.in_end) return false;
-        const uint8_t token = *d.in++;
-        if (!decode_literals(&d, token >> 4)) return false;
-        if (d.in == d.in_end) return d.position == raw_len;
-        if (!decode_match(&d, token & 15)) return false;
-    }
+    decoder d = {.in = src, .in_end = src + len, .out = dst, .out_len = raw_len, .dictionary = dictionary};
+    return nexa_lz4_decode_prefix(&d, raw_len);
 }

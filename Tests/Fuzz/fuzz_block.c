@@ -24,6 +24,9 @@ static void walk(const nexa_block *block) {
         nexa_entry found;
         require(nexa_block_get(block, cursor.entry.key, cursor.entry.key_len, cursor.entry.lsn, &found));
         require(found.value == cursor.entry.value && found.value_len == cursor.entry.value_len);
+        require(nexa_block_get_in_keys(
+            block->raw, block->values_offset, block->base_lsn, cursor.entry.key, cursor.entry.key_len, cursor.entry.lsn, &found));
+        require(found.value == cursor.entry.value && found.lsn == cursor.entry.lsn);
     }
     require(count == block->entry_count);
     for (nexa_block_cursor_last(&cursor); cursor.entry.valid; nexa_block_cursor_prev(&cursor)) {

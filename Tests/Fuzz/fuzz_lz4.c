@@ -23,6 +23,17 @@ static void decode(nexa_dictionary dictionary, const uint8_t *bytes, size_t len,
         (const char *)block, (char *)theirs, (int)len, (int)raw_len, (const char *)dictionary.bytes, (int)dictionary.len);
     if (is_valid && count == (int)raw_len) require(memcmp(ours, theirs, raw_len) == 0);
     if (expected) require(is_valid && memcmp(ours, expected, raw_len) == 0);
+
+    /* The same in steps of growing length. */
+    memset(theirs, 0, raw_len);
+    nexa_lz4_decoder decoder = {.in = block, .in_end = block + len, .out = theirs, .out_len = raw_len, .dictionary = dictionary};
+    for (size_t wanted = len % 7; wanted < raw_len; wanted = 2 * wanted + 1) {
+        if (!nexa_lz4_decode_prefix(&decoder, wanted)) {
+            require(!is_valid);
+            break;
+        }
+        require(decoder.position >= wanted && (!is_valid || memcmp(ours, theirs, wanted) == 0));
+    }
     free(block);
     free(ours);
     free(theirs);

@@ -15,6 +15,7 @@ struct OptionSet: CustomTestStringConvertible, Sendable {
     static let all: [OptionSet] = [
         OptionSet(name: "small") { _ in },
         OptionSet(name: "no cache") { $0.cacheByteCount = 0 },
+        OptionSet(name: "a cache of few blocks") { ($0.cacheByteCount, $0.blockByteCount) = (8 << 10, 256) },
         OptionSet(name: "blocks of 1 KiB") { $0.blockByteCount = 1 << 10 },
         OptionSet(name: "blocks of 16 KiB") { $0.blockByteCount = 16 << 10 },
         OptionSet(name: "nothing compressed") {
@@ -67,6 +68,7 @@ struct ModelRun {
         self.options = options
         generator = SeededGenerator(seed: seed)
         batches.keyCount = 60
+        disk.hasPageCache = options.cacheByteCount != nil
         engine = try Engine.open(directory: "/db", fileSystem: disk, options: options)
     }
 

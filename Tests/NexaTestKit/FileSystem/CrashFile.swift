@@ -7,9 +7,11 @@ final class CrashFile: File, @unchecked Sendable {
     private let node: CrashNode
     private let lock: NexaLock
     private let isWritable: Bool
+    private let isCached: Bool
     private var isClosed = false
 
-    init(path: String, node: CrashNode, lock: NexaLock, isWritable: Bool) {
+    init(path: String, node: CrashNode, lock: NexaLock, isWritable: Bool, isCached: Bool) {
+        self.isCached = isCached
         self.path = path
         self.node = node
         self.lock = lock
@@ -18,6 +20,10 @@ final class CrashFile: File, @unchecked Sendable {
 
     func read(into buffer: UnsafeMutableRawBufferPointer, at offset: UInt64) throws(StorageError) -> Int {
         try locked { () throws(StorageError) in node.read(into: buffer, at: Int(offset)) }
+    }
+
+    func readCached(into buffer: UnsafeMutableRawBufferPointer, at offset: UInt64) -> Bool {
+        isCached && (try? read(into: buffer, at: offset)) == buffer.count
     }
 
     func write(_ bytes: UnsafeRawBufferPointer, at offset: UInt64) throws(StorageError) {

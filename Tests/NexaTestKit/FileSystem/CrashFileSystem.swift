@@ -44,6 +44,8 @@ package final class CrashFileSystem: FileSystem, @unchecked Sendable {
         }
     }
 
+    /// `readCached` succeeds in the files that are opened from now on.
+    package var hasPageCache = false
     private let lock = NexaLock()
     private var directories: [String: Directory] = [:]
     private var locked: Set<String> = []
@@ -138,11 +140,11 @@ package final class CrashFileSystem: FileSystem, @unchecked Sendable {
                 let node = CrashNode(isDirectory: false)
                 node.ignoresRewrites = ignoresRewrites
                 try insert(path, node, "open")
-                return CrashFile(path: path, node: node, lock: lock, isWritable: true)
+                return CrashFile(path: path, node: node, lock: lock, isWritable: true, isCached: hasPageCache)
             }
             let node = try existing(path, "open")
             guard !node.isDirectory else { throw .io(operation: "open", path: path, errno: EISDIR) }
-            return CrashFile(path: path, node: node, lock: lock, isWritable: mode == .readWrite)
+            return CrashFile(path: path, node: node, lock: lock, isWritable: mode == .readWrite, isCached: hasPageCache)
         }
     }
 

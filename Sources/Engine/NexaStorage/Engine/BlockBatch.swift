@@ -59,9 +59,7 @@ package struct BlockBatch: ~Copyable {
 
     /// Prefetches the filters and index rows that `add` reads for a key.
     fileprivate func prefetch(_ key: UnsafeRawBufferPointer) {
-        let hash: UInt64 = filterHash(key)
-        view.prefetch(hash: hash)
-        view.version.prefetch(key, hash: hash)
+        view.prefetch(key, hash: filterHash(key))
     }
 
     /// Adds the blocks that a seek to `key` would miss, one in each sorted run.
@@ -177,7 +175,7 @@ extension Engine {
         }
     }
 
-    /// Blocks that were read into the cache, by any thread. It does not change while all reads hit.
+    /// Block cache misses of all threads. It does not change while all reads hit.
     package var blockMissCount: UInt64 { tableStore.cache.missCount }
 }
 

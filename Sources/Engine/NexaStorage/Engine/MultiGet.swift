@@ -2,7 +2,8 @@ import CSupport
 import NexaSystem
 import NexaTable
 
-/// Look-ups of a group of keys in the memtables and the block cache. It never reads a file.
+/// Look-ups of a group of keys in the memtables, the block cache and, for blocks that bypass that,
+/// the page cache. It never waits for the disk.
 ///
 /// A look-up in a table is a chain of cache misses: filter, index, cache slot, block, value. Each
 /// stage here takes all keys one link further and prefetches the next, so the misses of different
@@ -33,6 +34,7 @@ package struct MultiGet: ~Copyable {
         /// The block's key in the cache; `context` is 0 where there is none.
         var context: UInt64 = 0
         var offset: UInt64 = 0
+        var ordinal: Int = 0
         var block: UnsafePointer<nexa_block>?
         var pin = BlockPin()
         var result = Result.undecided
@@ -40,6 +42,8 @@ package struct MultiGet: ~Copyable {
 
     private let probes: UnsafeMutablePointer<Probe> = .allocate(capacity: countMax)
     private var view: View?
+    /// Holds the values that are in no block.
+    private var bypassed: BypassedLookups?
     package private(set) var count: Int = 0
 
     package init() {}
@@ -59,6 +63,7 @@ package struct MultiGet: ~Copyable {
         probes.deinitialize(count: count)
         count = 0
         view = nil
+        bypassed = nil
     }
 
     /// Looks up `count` keys, at most `countMax`, as of `lsn`. Their bytes are not kept.
@@ -107,6 +112,25 @@ package struct MultiGet: ~Copyable {
         for place in 0..<count { probes[place].pin.prefetch() }
         for place in 0..<count { Self.search(&probes[place], view, at: lsn) }
         for place in 0..<count { Self.prefetchValue(probes[place].result) }
+        if (0..<count).contains(where: { Self.isMiss(probes[$0]) }), cache.isFull { readMisses(engine.tableStore, at: lsn) }
+    }
+
+    @inline(__always)
+    private static func isMiss(_ probe: borrowing Probe) -> Bool {
+        if probe.block == nil, probe.context != 0, case .undecided = probe.result { true } else { false }
+    }
+
+    @inline(never)
+    private mutating func readMisses(_ store: TableStore, at lsn: LSN) {
+        let (probes, lookups) = (probes, BypassedLookups())
+        bypassed = lookups
+        for place in 0..<count where Self.isMiss(probes[place]) {
+            probes[place].table?._withUnsafeGuaranteedRef { $0.prefetchHistory(probes[place].ordinal) }
+        }
+        for place in 0..<count where Self.isMiss(probes[place]) {
+            lookups.add(probes[place].key, place: place, in: probes[place].table!, ordinal: probes[place].ordinal)
+        }
+        lookups.run(store, at: lsn) { probes[$0].result = $1 }
     }
 
     // MARK: Stages
@@ -119,7 +143,9 @@ package struct MultiGet: ~Copyable {
     ) {
         let (key, hash) = (probe.key, probe.hash)
         var count: Int = 0
-        for level in 0..<Version.levelCount {
+        var level = 0
+        while level < Version.levelCount {
+            defer { level = max(level + 1, bounds.lowerLevels.lowerBound) }
             let slots = bounds.level(level)
             var index: Int = level == 0 ? 0 : TableBounds.firstIndex(in: slots, notBelow: key)
             while index < slots.count, count < candidateCountMax {
@@ -160,14 +186,15 @@ package struct MultiGet: ~Copyable {
     @inline(__always)
     private static func findBlock(_ probe: inout Probe, at lsn: LSN) {
         let (key, search) = (probe.key, probe.search)
-        let block: (context: UInt64, offset: UInt64)? = probe.table?._withUnsafeGuaranteedRef { table in
+        let block: (context: UInt64, offset: UInt64, ordinal: Int)? = probe.table?._withUnsafeGuaranteedRef { table in
             guard let index = table.index else { return nil }
             let ordinal: Int = index.ordinal(key, lsn, search)
-            return ordinal < index.count ? (table.footer.fileContext, index.offset(ordinal)) : nil
+            return ordinal < index.count ? (table.footer.fileContext, index.offset(ordinal), ordinal) : nil
         }
         guard let block else { return }
         probe.context = block.context
         probe.offset = block.offset
+        probe.ordinal = block.ordinal
     }
 
     @inline(__always)

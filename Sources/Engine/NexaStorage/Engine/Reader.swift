@@ -80,8 +80,8 @@ package final class Reader {
 
     /// The same for a key that is probably in a table.
     package func prefetch(_ key: UnsafeRawBufferPointer, hash: UInt64) {
-        prefetch(hash: hash)
-        view.version.prefetch(key, hash: hash)
+        refresh()
+        withView { $0.prefetch(key, hash: hash) }
     }
 
     /// The second step, for `get`s of many keys: prefetches the entry, some 100 ns after `prefetch` and some 100 ns before `get`.
@@ -131,7 +131,7 @@ package final class Reader {
 
     /// Drops the cached view, so that an idle thread keeps no memtable and no table alive.
     package func release() {
-        pin.pointee.release()
+        pin.pointee = BlockPin()
         view = engine.emptyView
         generation = 0
     }

@@ -1,6 +1,7 @@
 // Point look-up in a view. Sources are visited newest first. `cover` is the newest range tombstone found so far that covers the
 // key: the entries of older sources have lower LSNs.
 
+import CSupport
 import NexaSystem
 import NexaTable
 
@@ -9,6 +10,12 @@ extension View {
     func prefetch(hash: UInt64) {
         for table in tables { table._withUnsafeGuaranteedRef { $0.prefetch(hash: hash) } }
         for slot in version.bounds.level(0) { slot.table._withUnsafeGuaranteedRef { $0.prefetchFilter(hash) } }
+    }
+
+    /// The same in all sources, except for the tables of other collections and indexes.
+    func prefetch(_ key: UnsafeRawBufferPointer, hash: UInt64) {
+        for table in tables { table._withUnsafeGuaranteedRef { $0.prefetch(hash: hash) } }
+        version.prefetch(key, hash: hash)
     }
 
     /// Prefetches the key's entry in the newest memtable that has one; false: none has.
@@ -36,8 +43,10 @@ extension View {
 }
 
 extension Version {
-    /// Prefetches the key's lines of the filters and indexes below L0.
-    func prefetch(_ key: UnsafeRawBufferPointer, hash: UInt64) {
+    /// Prefetches the key's lines of the filters, and of the indexes below L0.
+    fileprivate func prefetch(_ key: UnsafeRawBufferPointer, hash: UInt64) {
+        let prefix = nexa_key_prefix(key.bytePointer, key.count)
+        for slot in bounds.level(0) where slot.spans(prefix) { slot.table._withUnsafeGuaranteedRef { $0.prefetchFilter(hash) } }
         for level in bounds.lowerLevels {
             let slots = bounds.level(level)
             let index = TableBounds.firstIndex(in: slots, notBelow: key)
@@ -67,7 +76,8 @@ extension Version {
         _ key: UnsafeRawBufferPointer, hash: UInt64, at lsn: LSN, pin: inout BlockPin, mayBlock: Bool
     ) throws(StorageError) -> StoredValue? {
         // Tables of L0 overlap and are ordered by their newest entry; a key's versions are ordered with them.
-        for slot in bounds.level(0) where slot.mayContain(key, hash: hash) {
+        let prefix = nexa_key_prefix(key.bytePointer, key.count)
+        for slot in bounds.level(0) where slot.spans(prefix) && slot.filterAllows(hash) && slot.includes(key) {
             let table = slot.table.takeUnretainedValue()
             switch try table.find(key, hash: hash, at: lsn, pin: &pin, mayBlock: mayBlock) {
             case .value(let value): return value

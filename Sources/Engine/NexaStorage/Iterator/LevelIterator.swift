@@ -15,8 +15,7 @@ package final class LevelIterator: InternalIterator {
     private var keyBuffer: UnsafeMutablePointer<UInt8>
     private var pin = BlockPin()
     private var previousPin = BlockPin()
-    private var readAhead: TableReadAhead?
-    private var window = ReadAheadWindow()
+    private var readAhead: TableReadAhead
     /// Where the current block is.
     private var tableIndex = 0
     private var ordinal = 0
@@ -27,7 +26,8 @@ package final class LevelIterator: InternalIterator {
     package init(_ tables: [TableReader], options: TableReadOptions = TableReadOptions()) {
         self.tables = tables
         self.options = options
-        readAhead = options.fillCache ? nil : TableReadAhead()
+        // There may be many queries at once, each with an iterator for every level.
+        readAhead = options.fillCache ? TableReadAhead(chunkByteCountMax: 64 << 10) : TableReadAhead()
         keyBuffer = .allocate(capacity: LevelIterator.keyCapacityMin)
         cursor = .allocate(capacity: 1)
         cursor.initialize(to: nexa_block_cursor())
@@ -166,7 +166,7 @@ package final class LevelIterator: InternalIterator {
     private func enterNextBlock() throws(StorageError) {
         guard let index = tables[tableIndex].index, ordinal + 1 < index.count else { return try enterNextTable() }
         ordinal += 1
-        try attach()
+        try attach(isStep: true)
         nexa_block_cursor_first(cursor)
         if ordinal + 2 < index.count { prefetch(ordinal + 1, then: ordinal + 2, of: index) }
     }
@@ -188,13 +188,14 @@ package final class LevelIterator: InternalIterator {
         }
         ordinal -= 1
         if keepsValueOnPrev { swap(&pin, &previousPin) }
-        try attach(isReverse: true)
+        try attach(isStep: true, isReverse: true)
         nexa_block_cursor_last(cursor)
         if ordinal >= 2, let index = tables[tableIndex].index { prefetch(ordinal - 1, then: ordinal - 2, of: index) }
     }
 
-    /// Puts the cursor on the block at (tableIndex, ordinal), invalid.
-    private func attach(isReverse: Bool = false) throws(StorageError) {
+    /// Puts the cursor on the block at (tableIndex, ordinal), invalid. The block of a seek is
+    /// always admitted to the cache.
+    private func attach(isStep: Bool = false, isReverse: Bool = false) throws(StorageError) {
         let table = tables[tableIndex]
         guard let index = table.index else { return }
         if holdsLargeBlock, pin.block(context: table.footer.fileContext, offset: index.offset(ordinal)) == nil { releaseValue() }
@@ -203,13 +204,13 @@ package final class LevelIterator: InternalIterator {
             context: table.footer.fileContext, offset: index.offset(ordinal), promote: options.fillCache, pin: &pin)
         {
             block = cached
-        } else if readAhead == nil {
-            if options.mayBlock { window.willRead(ordinal, of: index, in: table, isReverse: isReverse) }
-            block = try table.block(ordinal, of: index, promote: true, mayBlock: options.mayBlock, pin: &pin)
-        } else {
+        } else if !options.fillCache || (isStep && options.mayBlock && table.bypassesCache(ordinal)) {
             guard options.mayBlock else { throw .wouldBlock }
-            let loaded = try readAhead!.block(ordinal, of: index, in: table)
-            block = pin.hold(loaded, in: nil, context: table.footer.fileContext, offset: index.offset(ordinal))
+            if options.fillCache { table.cache.countMisses(1) }
+            block = try readAhead.block(ordinal, of: index, in: table, isReverse: isReverse, pin: &pin)
+        } else {
+            if options.mayBlock { readAhead.window.willRead(ordinal, of: index, in: table, isReverse: isReverse) }
+            block = try table.block(ordinal, of: index, promote: true, mayBlock: options.mayBlock, pin: &pin)
         }
         (holdsLargeBlock, isValueReleased) = (pin.isLarge, false)
         keepsValueOnPrev = !holdsLargeBlock

@@ -11,13 +11,21 @@ final class TableBounds: @unchecked Sendable {
         /// Both inclusive. A range tombstone's exclusive end counts as inside: never too narrow.
         fileprivate(set) var smallest: UnsafeRawBufferPointer
         fileprivate(set) var largest: UnsafeRawBufferPointer
+        /// `nexa_key_prefix` of each, which spares most comparisons of keys.
+        fileprivate let smallestPrefix: UInt64
+        fileprivate let largestPrefix: UInt64
         let table: Unmanaged<TableHandle>
 
         /// The key lies inside the bounds, and the filter, once the table is open, does not exclude it.
         @inline(__always)
-        func mayContain(_ key: UnsafeRawBufferPointer, hash: UInt64) -> Bool {
-            compareKeys(key, smallest) >= 0 && compareKeys(key, largest) <= 0 && filterAllows(hash)
-        }
+        func mayContain(_ key: UnsafeRawBufferPointer, hash: UInt64) -> Bool { includes(key) && filterAllows(hash) }
+
+        @inline(__always)
+        func includes(_ key: UnsafeRawBufferPointer) -> Bool { compareKeys(key, smallest) >= 0 && compareKeys(key, largest) <= 0 }
+
+        /// False: no key with this `nexa_key_prefix` lies inside the bounds.
+        @inline(__always)
+        func spans(_ prefix: UInt64) -> Bool { smallestPrefix <= prefix && prefix <= largestPrefix }
 
         @inline(__always)
         func filterAllows(_ hash: UInt64) -> Bool { table._withUnsafeGuaranteedRef { $0.filterAllows(hash) } }
@@ -43,7 +51,13 @@ final class TableBounds: @unchecked Sendable {
             for table in tables {
                 let smallest = place(table.file.smallestKey, &end)
                 let largest = place(table.file.largestKey, &end)
-                slots.initializeElement(at: slot, to: Slot(smallest: smallest, largest: largest, table: .passUnretained(table)))
+                slots.initializeElement(
+                    at: slot,
+                    to: Slot(
+                        smallest: smallest, largest: largest,
+                        smallestPrefix: nexa_key_prefix(smallest.bytePointer, smallest.count),
+                        largestPrefix: nexa_key_prefix(largest.bytePointer, largest.count), table: .passUnretained(table))
+                )
                 slot += 1
             }
         }
@@ -72,11 +86,15 @@ final class TableBounds: @unchecked Sendable {
     /// Index of the first slot of a level (not L0) whose largest key is not below `key`.
     @inline(__always)
     static func firstIndex(in slots: UnsafeBufferPointer<Slot>, notBelow key: UnsafeRawBufferPointer) -> Int {
+        guard !slots.isEmpty else { return 0 }
+        let prefix = nexa_key_prefix(key.bytePointer, key.count)
         var low = 0
         var high = slots.count
         while low < high {
             let middle = (low + high) / 2
-            if compareKeys(key, slots[middle].largest) > 0 { low = middle + 1 } else { high = middle }
+            let other = slots[middle].largestPrefix
+            let isAbove = prefix == other ? compareKeys(key, slots[middle].largest) > 0 : prefix > other
+            if isAbove { low = middle + 1 } else { high = middle }
         }
         return low
     }

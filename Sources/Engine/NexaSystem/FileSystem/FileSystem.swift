@@ -25,6 +25,15 @@ package struct FileRead: @unchecked Sendable {
 
     /// Reads synchronously, and returns whether the buffer was filled.
     func execute() -> Bool { (try? file.read(into: buffer, at: offset)) == buffer.count }
+
+    /// `FileSystem.readCached` with one call each. Gives up at the first read that needs the disk.
+    static func executeCached(_ reads: [FileRead], completion: (Int, Bool) -> Void) {
+        var isComplete = true
+        for (place, read) in reads.enumerated() {
+            isComplete = isComplete && read.file.readCached(into: read.buffer, at: read.offset)
+            completion(place, isComplete)
+        }
+    }
 }
 
 /// How a file system executes a batch of reads.
@@ -70,6 +79,8 @@ package protocol FileSystem: AnyObject, Sendable {
     /// Executes reads of its own files in any order, and returns when none is in flight. Calls
     /// `completion` on this thread once for each, with its place and whether its buffer was filled.
     func read(_ reads: [FileRead], completion: (Int, Bool) -> Void)
+    /// The same without waiting for a disk, as `File.readCached`.
+    func readCached(_ reads: [FileRead], completion: (Int, Bool) -> Void)
     var readMethod: ReadMethod { get }
 }
 
@@ -130,6 +141,10 @@ extension FileSystem {
 
     package func read(_ reads: [FileRead], completion: (Int, Bool) -> Void) {
         for (place, read) in reads.enumerated() { completion(place, read.execute()) }
+    }
+
+    package func readCached(_ reads: [FileRead], completion: (Int, Bool) -> Void) {
+        FileRead.executeCached(reads, completion: completion)
     }
 
     /// The whole of a file that is known to be small.

@@ -23,9 +23,11 @@ final class ParallelReads: Sendable {
         }
     }
 
-    func read(_ reads: [FileRead], completion: (Int, Bool) -> Void) {
-        guard method == .ioUring, let ring = takeRing() else { return threads.read(reads, completion: completion) }
-        ring.read(reads, completion: completion)
+    func read(_ reads: [FileRead], mayBlock: Bool, completion: (Int, Bool) -> Void) {
+        guard method == .ioUring, let ring = takeRing() else {
+            return mayBlock ? threads.read(reads, completion: completion) : FileRead.executeCached(reads, completion: completion)
+        }
+        ring.read(reads, mayBlock: mayBlock, completion: completion)
         lock.withLock { if ring.isBroken { ringCount -= 1 } else { idleRings.append(ring) } }
     }
 

@@ -11,7 +11,11 @@ package final class PosixFileSystem: FileSystem {
     package var readMethod: ReadMethod { parallelReads.method }
 
     package func read(_ reads: [FileRead], completion: (Int, Bool) -> Void) {
-        parallelReads.read(reads, completion: completion)
+        parallelReads.read(reads, mayBlock: true, completion: completion)
+    }
+
+    package func readCached(_ reads: [FileRead], completion: (Int, Bool) -> Void) {
+        parallelReads.read(reads, mayBlock: false, completion: completion)
     }
 
     package func open(_ path: String, _ mode: OpenMode) throws(StorageError) -> any File {

@@ -12,6 +12,9 @@ final class ReadRing: @unchecked Sendable {
     /// Completions for which a waiting thread is woken.
     private static let awaitedCountMax: Int = 8
 
+    /// `RWF_NOWAIT`, which Swift does not import.
+    private static let noWait: Int32 = 8
+
     private let uring: Uring
     /// The ring must not be used again.
     var isBroken: Bool { uring.isBroken }
@@ -22,13 +25,13 @@ final class ReadRing: @unchecked Sendable {
         self.uring = uring
     }
 
-    /// As `FileSystem.read`, for reads of `PosixFile`s.
-    func read(_ reads: [FileRead], completion: (Int, Bool) -> Void) {
+    /// As `FileSystem.read` or `readCached`, for reads of `PosixFile`s.
+    func read(_ reads: [FileRead], mayBlock: Bool, completion: (Int, Bool) -> Void) {
         precondition(!isBroken && reads.count <= FileRead.batchCountMax)
         var submittedCount: Int = 0
         while submittedCount < reads.count, !isBroken {
-            let end: Int = min(reads.count, 2 * submittedCount + Self.submittedCountMin)
-            for place: Int in submittedCount..<end { prepare(reads[place], place: place) }
+            let end: Int = mayBlock ? min(reads.count, 2 * submittedCount + Self.submittedCountMin) : reads.count
+            for place: Int in submittedCount..<end { prepare(reads[place], place: place, mayBlock: mayBlock) }
             submittedCount += uring.submit(end - submittedCount)
         }
         for pendingCount: Int in stride(from: submittedCount, to: 0, by: -1) {
@@ -38,10 +41,13 @@ final class ReadRing: @unchecked Sendable {
         for place: Int in submittedCount..<reads.count { completion(place, false) }
     }
 
-    private func prepare(_ read: FileRead, place: Int) {
+    private func prepare(_ read: FileRead, place: Int, mayBlock: Bool) {
         let entry: UnsafeMutablePointer<io_uring_sqe> = io_uring_get_sqe(uring.ring)
-        let descriptor: Int32 = (read.file as? PosixFile)?.fileDescriptor ?? -1
+        // `as?` would cost a tenth of a read from the page cache.
+        let descriptor: Int32 =
+            type(of: read.file) == PosixFile.self ? unsafeDowncast(read.file, to: PosixFile.self).fileDescriptor : -1
         io_uring_prep_read(entry, descriptor, read.buffer.baseAddress, UInt32(read.buffer.count), .init(read.offset))
+        entry.pointee.rw_flags = mayBlock ? 0 : Self.noWait
         entry.pointee.user_data = .init(place)
     }
 }

@@ -13,6 +13,7 @@ import Synchronization
 /// - A hit takes no lock: one addition to the slot's state word pins, one subtraction unpins it.
 /// - Eviction is the CLOCK algorithm with two bits for recent uses (the heat). A block begins without any, so one that is read
 ///   once is evicted at the next pass of the clock hand, and one that was used twice survives two more.
+/// - Once it is full, lookups and scans admit only blocks that are reused: see `BlockHistory`.
 /// - A missing block is read by one thread; the others wait for it.
 ///
 /// Open addressing in a table of fixed size; the slots are described in `CacheSlot`. `@unchecked Sendable`: the slots are raw
@@ -31,6 +32,8 @@ package final class BlockCache: @unchecked Sendable {
     private let entryCount = Atomic<Int>(0)
     private let hand = Atomic<Int>(0)
     private let misses = Atomic<UInt64>(0)
+    /// Decoded bytes of the misses of a full cache: the clock of `BlockHistory`.
+    private let missedByteCount = Atomic<UInt64>(0)
     private let evictions = Atomic<UInt64>(0)
     private let uncached = Atomic<UInt64>(0)
     /// Bytes of blocks that had been read and were dropped with their tables: see `replace`.
@@ -145,6 +148,27 @@ package final class BlockCache: @unchecked Sendable {
     /// Odd, so that it reaches every slot.
     static func step(_ hash: UInt64) -> Int { Int(truncatingIfNeeded: hash >> 40) | 1 }
 
+    // MARK: admission
+
+    /// The last sixteenth is left to blocks that are reused. Otherwise any block would fill the
+    /// memory that one request returns, only to be evicted for the next.
+    package var isFull: Bool { !hasRoom(for: blockCapacity / 16 + 1) }
+
+    private var tickByteCount: Int { capacity / BlockHistory.ticksPerCapacity + 1 }
+
+    /// The ticks for which an admitted block would stay without a hit.
+    var admissionWindow: Int { blockCapacity / tickByteCount }
+
+    package var missTick: UInt64 { missedByteCount.load(ordering: .relaxed) / UInt64(tickByteCount) }
+
+    /// Returns the new `missTick`.
+    func advanceMissClock(by byteCount: Int) -> UInt64 {
+        missedByteCount.wrappingAdd(UInt64(byteCount), ordering: .relaxed).newValue / UInt64(tickByteCount)
+    }
+
+    /// Counts blocks that were read without being admitted.
+    package func countMisses(_ count: Int) { misses.add(UInt64(count), ordering: .relaxed) }
+
     // MARK: filling and evicting
 
     /// Puts a block in, pinned once, and answers its slot; nil when all other blocks are pinned and leave no room.
@@ -203,7 +227,27 @@ package final class BlockCache: @unchecked Sendable {
     }
 
     /// Leaves so many bytes unused from now on, in place of the last number.
-    package func withhold(_ byteCount: Int) { lend(byteCount - withheld.exchange(byteCount, ordering: .relaxed)) }
+    package func withhold(_ byteCount: Int) {
+        let more = byteCount - withheld.exchange(byteCount, ordering: .relaxed)
+        lent.add(more, ordering: .relaxed)
+        guard more > 0 else { return }
+        evictRegions()
+        evictSurplus()
+    }
+
+    /// Evicts about the surplus by address, in regions of 128 KiB. The system can take back only
+    /// whole pages, and blocks in the order of the clock would free few until half of them are gone.
+    private func evictRegions() {
+        let (before, limit) = (byteCount, blockCapacity)
+        guard before > limit else { return }
+        let (first, count) = (UInt(truncatingIfNeeded: evictions.load(ordering: .relaxed)), (before - limit) * 256 / before + 1)
+        for index in 0...mask where (slots[index].address >> 17 &+ first) % 256 < count {
+            guard byteCount > limit - limit / 32 else { return }
+            guard slots[index].claimUnpinned() else { continue }
+            empty(slots + index, at: index)
+            evictions.add(1, ordering: .relaxed)
+        }
+    }
 
     private func evictSurplus() {
         var patience = 3 * (mask + 1)

@@ -9,17 +9,37 @@ package struct BlockPin: ~Copyable {
     private var loaded: UnsafeMutablePointer<LoadedBlock>?
     private var context: UInt64 = 0
     private var offset: UInt64 = 0
+    /// For blocks that bypass the cache; allocated at the first.
+    private var scratch: UnsafeMutableRawPointer?
+
+    /// The two parts of the scratch memory. They fit blocks of 16 KiB.
+    package static var decodedByteCountMax: Int { 32 << 10 }
+    static var storedByteCountMax: Int { 24 << 10 }
 
     /// Holds nothing.
     package init() {}
 
-    deinit { BlockPin.letGo(slot, loaded) }
+    deinit {
+        BlockPin.letGo(slot, loaded, scratch)
+        scratch?.deallocate()
+    }
 
     /// Releases the block now: pointers into it are invalid afterwards.
     package mutating func release() {
-        BlockPin.letGo(slot, loaded)
+        BlockPin.letGo(slot, loaded, scratch)
         slot = nil
         loaded = nil
+    }
+
+    /// Releases the block, and returns the scratch memory with its content unchanged.
+    mutating func takeScratch() -> (decoded: UnsafeMutableRawBufferPointer, stored: UnsafeMutableRawBufferPointer) {
+        release()
+        let start = scratch ?? .allocate(byteCount: Self.decodedByteCountMax + Self.storedByteCountMax, alignment: 16)
+        scratch = start
+        return (
+            .init(start: start, count: Self.decodedByteCountMax),
+            .init(start: start + Self.decodedByteCountMax, count: Self.storedByteCountMax)
+        )
     }
 
     /// Prefetches what a search in the block reads first.
@@ -28,10 +48,13 @@ package struct BlockPin: ~Copyable {
 
     package var isLarge: Bool { (loaded?.pointee.byteCount ?? 0) >= LoadedBlock.largeByteCount }
 
-    private static func letGo(_ slot: UnsafeMutablePointer<CacheSlot>?, _ loaded: UnsafeMutablePointer<LoadedBlock>?) {
+    private static func letGo(
+        _ slot: UnsafeMutablePointer<CacheSlot>?, _ loaded: UnsafeMutablePointer<LoadedBlock>?,
+        _ scratch: UnsafeMutableRawPointer?
+    ) {
         if let slot {
             slot.pointee.unpin()
-        } else if let loaded {
+        } else if let loaded, UnsafeMutableRawPointer(loaded) != scratch {
             LoadedBlock.free(loaded)
         }
     }

@@ -17,7 +17,7 @@ package struct CacheSlot: ~Copyable {
     let distance = Atomic<Int>(0)
     /// Not counted by an atomic addition, which would cost more: some hits may get lost.
     let hits = Atomic<UInt64>(0)
-    /// Addresses of the block and of its restarts, for `nexa_block_prefetch` only: they may be those of a block that is gone.
+    /// Addresses of the block and of its restarts, as hints: they may be those of a block that is gone.
     private let start = Atomic<UInt>(0)
     private let restarts = Atomic<UInt>(0)
 
@@ -48,6 +48,8 @@ package struct CacheSlot: ~Copyable {
         hits.store(hits.load(ordering: .relaxed) &+ 1, ordering: .relaxed)
         return true
     }
+
+    var address: UInt { start.load(ordering: .relaxed) }
 
     /// Notes where the block lies.
     borrowing func announce(_ loaded: UnsafeMutablePointer<LoadedBlock>) {
@@ -80,6 +82,11 @@ package struct CacheSlot: ~Copyable {
         let seen = meta.load(ordering: .relaxed)
         guard seen & CacheSlot.stateMask == 0 else { return false }
         return meta.compareExchange(expected: seen, desired: CacheSlot.claimed, ordering: .acquiring).exchanged
+    }
+
+    /// Takes a filled slot that no thread pins, whatever its heat.
+    borrowing func claimUnpinned() -> Bool {
+        claim(context: context.load(ordering: .relaxed), offset: offset.load(ordering: .relaxed))
     }
 
     /// The block was used since the clock hand last took away its heat.

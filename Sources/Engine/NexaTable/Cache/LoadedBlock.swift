@@ -19,16 +19,19 @@ package struct LoadedBlock {
     private static var headerByteCount: Int { (MemoryLayout<LoadedBlock>.size + 63) & ~63 }
 
     /// Decodes and checks a stored block as it was read from `offset` of the file with that context. Nil: damaged.
+    /// If it fits `scratch`, it lies there and must not be freed.
     static func decode(
-        _ stored: UnsafeRawBufferPointer, type: BlockType, context: UInt64, offset: UInt64, dictionaries: [nexa_dictionary] = []
+        _ stored: UnsafeRawBufferPointer, type: BlockType, context: UInt64, offset: UInt64,
+        dictionaries: UnsafeBufferPointer<nexa_dictionary>,
+        scratch: UnsafeMutableRawBufferPointer?
     ) -> UnsafeMutablePointer<LoadedBlock>? {
         var trailer = nexa_trailer()
         let bytes = stored.bytePointer
         guard nexa_block_check_stored(bytes, stored.count, type.rawValue, context, offset, &trailer) == NEXA_OK else {
             return nil
         }
-        return make(rawByteCount: Int(trailer.raw_len)) {
-            nexa_block_expand_with(dictionaries, dictionaries.count, bytes, stored.count, &trailer, $0) == NEXA_OK
+        return make(rawByteCount: Int(trailer.raw_len), scratch: scratch) {
+            nexa_block_expand_with(dictionaries.baseAddress, dictionaries.count, bytes, stored.count, &trailer, $0) == NEXA_OK
         }
     }
 
@@ -74,18 +77,19 @@ package struct LoadedBlock {
     /// A block whose raw bytes `fill` writes; nil if that fails or they are no block.
     @inline(__always)
     private static func make(
-        rawByteCount: Int, fill: (UnsafeMutablePointer<UInt8>) -> Bool
+        rawByteCount: Int, scratch: UnsafeMutableRawBufferPointer? = nil, fill: (UnsafeMutablePointer<UInt8>) -> Bool
     ) -> UnsafeMutablePointer<LoadedBlock>? {
         let prefixCapacity = prefixCapacity(rawByteCount: rawByteCount)
         let prefixesOffset = prefixesOffset(rawByteCount: rawByteCount)
         let byteCount = byteCount(rawByteCount: rawByteCount)
-        let memory = BlockMemory.shared.allocate(byteCount)
+        let borrowed = scratch.flatMap { byteCount <= $0.count ? $0.baseAddress : nil }
+        let memory = borrowed ?? BlockMemory.shared.allocate(byteCount)
         let loaded = memory.bindMemory(to: LoadedBlock.self, capacity: 1)
         let raw = (memory + headerByteCount).assumingMemoryBound(to: UInt8.self)
         let prefixes = (memory + prefixesOffset).assumingMemoryBound(to: UInt64.self)
         loaded.initialize(to: LoadedBlock(block: nexa_block(), byteCount: byteCount))
         guard fill(raw), openRawBlock(raw, rawByteCount, prefixes, prefixCapacity, &loaded.pointee.block) else {
-            BlockMemory.shared.free(memory, byteCount)
+            if borrowed == nil { BlockMemory.shared.free(memory, byteCount) }
             return nil
         }
         return loaded

@@ -45,16 +45,21 @@ package final class CompressionDictionary: @unchecked Sendable {
 }
 
 /// The dictionaries of an open table, by number. `@unchecked Sendable`: `views` point into `owners`.
-struct TableDictionaries: @unchecked Sendable {
+final class TableDictionaries: @unchecked Sendable {
     static let countMax = 8
 
-    let views: [nexa_dictionary]
+    /// Not an array, whose reference count all readers would contend for.
+    let views: UnsafeBufferPointer<nexa_dictionary>
     private let owners: [CompressionDictionary]
 
     init(_ dictionaries: [CompressionDictionary]) {
         owners = dictionaries
-        views = dictionaries.map(\.view)
+        let memory = UnsafeMutableBufferPointer<nexa_dictionary>.allocate(capacity: dictionaries.count)
+        _ = memory.initialize(from: dictionaries.map(\.view))
+        views = UnsafeBufferPointer(memory)
     }
+
+    deinit { views.deallocate() }
 
     var byteCount: Int { owners.reduce(0) { $0 + $1.bytes.count } }
 }

@@ -1,67 +1,67 @@
+import CSupport
 import NexaSystem
 
-/// Reads blocks of a table for one walk that does not fill the cache: while the walk goes forward, one read fetches many blocks.
+/// Reads the blocks that one iterator takes past the cache. While it moves on in either direction,
+/// each read fetches more blocks than the last.
 package struct TableReadAhead: ~Copyable {
-    /// Size of one read of a sequential walk.
-    static let chunkByteCount = 256 << 10
+    /// Reads count as sequential across cached blocks of this many bytes.
+    private static let gapByteCountMax: UInt64 = 16 << 10
 
+    package var window = ReadAheadWindow()
+    private let chunkByteCountMax: UInt64
     private var buffer = UnsafeMutableRawBufferPointer(start: nil, count: 0)
-    /// The first `filled` bytes of the buffer are those of the file with this context, from `start` on.
+    /// The buffer begins with these bytes of the file with this context.
     private var context: UInt64 = 0
-    private var start: UInt64 = 0
-    private var filled = 0
-    private var window = ReadAheadWindow()
+    private var filled: Range<UInt64> = 0..<0
 
-    package init() {}
+    package init(chunkByteCountMax: UInt64 = 256 << 10) { self.chunkByteCountMax = chunkByteCountMax }
 
     deinit { buffer.deallocate() }
 
-    /// The block, owned by the caller.
+    /// The block, which the pin then holds.
     package mutating func block(
-        _ ordinal: Int, of index: TableIndex, in table: TableReader
-    ) throws(StorageError) -> UnsafeMutablePointer<LoadedBlock> {
-        if Int(index.handle(ordinal).byteCount) >= LoadedBlock.largeByteCount {
-            return try table.readDataBlock(ordinal, of: index)
+        _ ordinal: Int, of index: TableIndex, in table: TableReader, isReverse: Bool, pin: inout BlockPin
+    ) throws(StorageError) -> UnsafePointer<nexa_block> {
+        let handle = index.handle(ordinal)
+        if Int(handle.byteCount) >= LoadedBlock.largeByteCount {
+            window.willRead(ordinal, of: index, in: table, isReverse: isReverse)
+            let loaded = try table.readDataBlock(ordinal, of: index)
+            return pin.hold(loaded, in: nil, context: table.footer.fileContext, offset: handle.offset)
         }
-        return try table.decodeDataBlock(try stored(ordinal, of: index, in: table), at: index.offset(ordinal))
+        let stored = try stored(ordinal, of: index, in: table, isReverse: isReverse)
+        return try table.decode(stored, ordinal, offset: handle.offset, pin: &pin)
     }
 
     /// The block as it is on disk; valid until the next call.
-    mutating func stored(_ ordinal: Int, of index: TableIndex, in table: TableReader) throws(StorageError)
-        -> UnsafeRawBufferPointer
-    {
+    mutating func stored(
+        _ ordinal: Int, of index: TableIndex, in table: TableReader, isReverse: Bool = false
+    ) throws(StorageError) -> UnsafeRawBufferPointer {
         let handle = index.handle(ordinal)
-        window.willRead(ordinal, of: index, in: table)
-        if !holds(handle, of: table) { try fill(from: ordinal, of: index, in: table) }
-        let position = Int(handle.offset - start)
+        window.willRead(ordinal, of: index, in: table, isReverse: isReverse)
+        if context != table.footer.fileContext || handle.offset < filled.lowerBound || handle.end > filled.upperBound {
+            try fill(around: handle, dataEnd: index.offset(index.count), in: table, isReverse: isReverse)
+        }
+        let position = Int(handle.offset - filled.lowerBound)
         return UnsafeRawBufferPointer(rebasing: buffer[position..<(position + Int(handle.byteCount))])
     }
 
-    private func holds(_ handle: BlockHandle, of table: TableReader) -> Bool {
-        context == table.footer.fileContext && handle.offset >= start && handle.end <= start + UInt64(filled)
-    }
-
-    private mutating func fill(from ordinal: Int, of index: TableIndex, in table: TableReader) throws(StorageError) {
-        let first = index.handle(ordinal)
-        // A walk that has read the block before will go on, so more is read ahead; any other reads only the block that it needs.
-        let isSequential = context == table.footer.fileContext && start + UInt64(filled) == first.offset || first.offset == 0
-        var end = first.end
-        var following = ordinal + 1
-        while isSequential, following < index.count,
-            index.handle(following).end - first.offset <= UInt64(TableReadAhead.chunkByteCount)
-        {
-            end = index.handle(following).end
-            following += 1
-        }
-        filled = 0
-        let byteCount = Int(end - first.offset)
-        if byteCount > buffer.count {
+    private mutating func fill(around block: BlockHandle, dataEnd: UInt64, in table: TableReader, isReverse: Bool)
+        throws(StorageError)
+    {
+        let isSequential =
+            context == table.footer.fileContext && block.offset <= filled.upperBound + Self.gapByteCountMax
+            && filled.lowerBound <= block.end + Self.gapByteCountMax
+        // A whole number of blocks like this one, so that a large block is seldom read twice.
+        let size = UInt64(block.byteCount)
+        let byteCount = isSequential ? max(min(4 * UInt64(filled.count), chunkByteCountMax) / size, 1) * size : size
+        let range =
+            isReverse ? block.end - min(byteCount, block.end)..<block.end : block.offset..<min(block.offset + byteCount, dataEnd)
+        filled = 0..<0
+        if range.count > buffer.count {
             buffer.deallocate()
-            buffer = .allocate(byteCount: byteCount, alignment: 4096)
+            buffer = .allocate(byteCount: range.count + range.count / 8, alignment: 16)
         }
-        try table.readDataBlocks(into: UnsafeMutableRawBufferPointer(rebasing: buffer[..<byteCount]), at: first.offset)
-        context = table.footer.fileContext
-        start = first.offset
-        filled = byteCount
+        try table.readDataBlocks(into: UnsafeMutableRawBufferPointer(rebasing: buffer[..<range.count]), at: range.lowerBound)
+        (context, filled) = (table.footer.fileContext, range)
     }
 }

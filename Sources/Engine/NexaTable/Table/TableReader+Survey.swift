@@ -19,8 +19,7 @@ extension TableReader {
             let loaded: UnsafeMutablePointer<LoadedBlock>
             do throws(StorageError) {
                 // Block by block: a read of several would fail as one.
-                var block = TableReadAhead()
-                loaded = try block.block(ordinal, of: index, in: self)
+                loaded = try readDataBlock(ordinal, of: index)
             } catch {
                 damage(error)
                 continue

@@ -11,7 +11,7 @@ package enum TableLookup {
 
 /// How an iterator reads a table.
 package struct TableReadOptions: Sendable {
-    /// Blocks read go into the cache. Off for compactions, backups and large scans: those read ahead in large chunks.
+    /// Blocks are offered to the cache. Off for compactions, checks and other background work.
     package var fillCache = true
     /// Off: a block that is not cached throws `wouldBlock` instead of reading the disk.
     package var mayBlock = true
@@ -37,7 +37,10 @@ package final class TableReader: Sendable {
     package let index: TableIndex?
     /// Nil: written without one.
     package let filter: TableFilter?
-    private let dictionaries: TableDictionaries
+    let dictionaries: TableDictionaries
+    let histories: BlockHistories
+    /// About what the cache is charged for one of its blocks.
+    let blockByteCount: Int
     /// Nil: the table belongs to no open store.
     private let damaged: DamagedTables?
 
@@ -52,6 +55,10 @@ package final class TableReader: Sendable {
         rangeTombstones = metadata.rangeTombstones
         dictionaries = metadata.dictionaries
         self.cache = cache
+        let blockCount = metadata.index?.count ?? 0
+        histories = BlockHistories(count: blockCount)
+        let rawByteCount = (metadata.info.rawKeyByteCount &+ metadata.info.rawValueByteCount) / UInt64(max(blockCount, 1))
+        blockByteCount = LoadedBlock.byteCount(rawByteCount: Int(min(rawByteCount, UInt64(NEXA_BLOCK_BYTE_COUNT_MAX))))
     }
 
     deinit { file.close() }
@@ -60,7 +67,7 @@ package final class TableReader: Sendable {
     /// tombstones and what goes with an open file. A shared dictionary counts for each table.
     package var residentByteCount: Int {
         Self.overheadByteCount + (index?.byteCount ?? 0) + (filter?.byteCount ?? 0) + rangeTombstones.residentByteCount
-            + dictionaries.byteCount
+            + dictionaries.byteCount + histories.byteCount
     }
 
     package var dictionaryCount: Int { dictionaries.views.count }
@@ -77,9 +84,13 @@ package final class TableReader: Sendable {
         guard let index else { return .absent }
         let ordinal = index.ordinal(key, lsn)
         guard ordinal < index.count else { return .absent }
-        let block = try self.block(ordinal, of: index, promote: true, mayBlock: mayBlock, pin: &pin)
         var entry = nexa_entry()
-        guard nexa_block_get(block, key.bytePointer, key.count, lsn, &entry) else { return .absent }
+        if let block = cache.find(context: footer.fileContext, offset: index.offset(ordinal), promote: true, pin: &pin) {
+            nexa_block_get(block, key.bytePointer, key.count, lsn, &entry)
+        } else {
+            entry = try getAfterMiss(key, at: lsn, ordinal, of: index, pin: &pin, mayBlock: mayBlock)
+        }
+        guard entry.valid else { return .absent }
         if entry.kind == OpKind.delete.rawValue { return .deleted(entry.lsn) }
         return .value(UnsafeRawBufferPointer(start: entry.value, count: Int(entry.value_len)), entry.lsn)
     }
@@ -159,18 +170,16 @@ package final class TableReader: Sendable {
     }
 
     /// Verifies and decodes the stored bytes of the data block at `offset`. No I/O; records damage.
-    package func decodeDataBlock(_ stored: UnsafeRawBufferPointer, at offset: UInt64) throws(StorageError)
-        -> UnsafeMutablePointer<
-            LoadedBlock
-        >
-    {
+    package func decodeDataBlock(
+        _ stored: UnsafeRawBufferPointer, at offset: UInt64, into scratch: UnsafeMutableRawBufferPointer? = nil
+    ) throws(StorageError) -> UnsafeMutablePointer<LoadedBlock> {
         let loaded = LoadedBlock.decode(
-            stored, type: .data, context: footer.fileContext, offset: offset, dictionaries: dictionaries.views)
+            stored, type: .data, context: footer.fileContext, offset: offset, dictionaries: dictionaries.views, scratch: scratch)
         guard let loaded else { throw blockDamage(at: offset) }
         return loaded
     }
 
-    private func blockDamage(at offset: UInt64) -> StorageError {
+    func blockDamage(at offset: UInt64) -> StorageError {
         recorded(TableReader.damage(path, offset, "data block checksum mismatch or invalid format"), offset)
     }
 
