@@ -138,6 +138,48 @@ final class MaintainedEngine {
         try test.engine.close()
     }
 
+    /// Six L0 tables that overlap, each from one large batch.
+    private func bulkLoaded() throws -> MaintainedEngine {
+        var options = smallOptions()
+        (options.memTableByteCount, options.baseLevelByteCount, options.dictionaryByteCount) = (1 << 20, 8 << 20, 512)
+        let test = try MaintainedEngine(options: options)
+        var (round, generator) = (0, SeededGenerator(seed: 3))
+        for _ in 0..<6 {
+            try test.pass(seconds: 1) {
+                round += 1
+                try test.engine.write {
+                    for number in 0..<80 { $0.put(Array("docs\(100 + number)-\(round)".utf8), generator.bytes(1000)) }
+                }
+                try test.engine.flush()
+            }
+            #expect(try !test.engine.stepCompaction())
+        }
+        #expect(test.engine.metrics().levelZeroDepth == 6)
+        return test
+    }
+
+    @Test func aBulkLoadIsRewrittenOnce() throws {
+        let test = try bulkLoaded()
+        try test.pass(seconds: 10) { try test.engine.compactAll() }
+        let metrics = test.engine.metrics()
+        #expect(metrics.levelTableCounts[0] == 0 && metrics.compactionWrittenByteCount == test.tableByteCount)
+        #expect(try test.engine.contents().count == 480)
+        try test.engine.close()
+    }
+
+    @Test(arguments: [true, false]) func readersAndSmallWritesEndTheDeferralOfABulkLoad(reads: Bool) throws {
+        let test = try bulkLoaded()
+        try test.pass(seconds: 1) {
+            if reads {
+                for _ in 0..<100 { test.engine.noteReadSlice() }
+            } else {
+                try test.engine.fill("logs", 0..<80, valueByteCount: 1000)
+            }
+        }
+        #expect(try test.engine.stepCompaction() && test.engine.metrics().levelZeroDepth == 0)
+        try test.engine.close()
+    }
+
     @Test func readsThatSkipOldVersionsHaveThemFlushed() throws {
         var options = smallOptions()
         options.memTableByteCount = 1 << 20

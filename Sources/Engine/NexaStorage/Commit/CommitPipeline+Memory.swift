@@ -22,7 +22,7 @@ extension CommitPipeline {
     private static let writtenByteCountMin = 64 << 10
 
     /// A bulk load has paused after this time. It is shorter than the time after which the log thread sleeps.
-    private static let pauseNanoseconds: UInt64 = 30_000_000
+    private static let pauseNanoseconds: UInt64 = 40_000_000
 
     /// `populateAhead` has something to do. `seen` is the size of the active memtable at the caller's last call.
     func needsMemory(since seen: inout Int) -> Bool {

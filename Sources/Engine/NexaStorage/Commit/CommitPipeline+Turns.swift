@@ -1,10 +1,7 @@
 // Admission of large records beside point writes. Commits are acknowledged in LSN order, so a point
 // write waits until every earlier record is synced and applied. While there are point writes, that
-// wait is kept to one large record, and that record is made quick:
-//
-// - Large records take turns: the next one gets its LSN when the last one, and the writes that
-//   queued behind it, are acknowledged.
-// - They are compressed, although the disk may be faster than LZ4 (`LogSpeed`).
+// wait is kept to one large record. Large records take turns: the next one gets its LSN when the
+// last one, and the writes that queued behind it, are acknowledged.
 //
 // A bulk load that runs alone pays for none of this. The wait for a turn is bounded, so nothing
 // starves.

@@ -29,8 +29,6 @@ final class CommitPipeline: Sendable {
     let memTablePool: MemTablePool
     /// A large batch waits for the closed memtables to be flushed, however few they are.
     let needsFlush = Atomic<Bool>(false)
-    /// See `LogSpeed.rawUntil`. Written by the WAL writer.
-    let rawUntil: Atomic<UInt64> = Atomic(0)
     /// See `CommitDelay.syncNanoseconds`. Written by the WAL writer.
     let syncNanoseconds: Atomic<UInt64> = Atomic(0)
     /// Until when large records yield to point writes, in `MonotonicClock`. Written under the gate.
@@ -144,7 +142,7 @@ final class CommitPipeline: Sendable {
                 what: "number of range deletes in a batch", byteCount: batch.rangeDeleteCount,
                 limit: CommitPipeline.rangeDeleteCountMax)
         }
-        let record = payload(of: batch)
+        let record = RecordPayload(batch, compresses: options.compressesLog)
         let recordByteCount = RecordHeader.recordByteCount(storedByteCount: record.stored.count)
         let tableByteCount = Self.arenaByteCountMax(payloadByteCount: batch.byteCount, operationCount: batch.count)
 
@@ -173,7 +171,7 @@ final class CommitPipeline: Sendable {
         state.pointee.delay.noteAssigned(lsn, at: MonotonicClock.nanoseconds())
         if isLarge {
             noteLargeRecord(lsn)
-        } else if durability == .disk, batch.byteCount < LogSpeed.largeByteCount {
+        } else if durability == .disk, batch.byteCount < LogOptions.bulkByteCount {
             state.pointee.hasPointWrite = true
         }
         state.pointee.activeRangeDeletes += batch.rangeDeleteCount

@@ -46,7 +46,6 @@ final class GroupCommit: Sendable {
         var unsyncedSince: UInt64?
         /// A sync has happened since the last MARK.
         var needsMark = false
-        var speed = LogSpeed()
     }
 
     /// Counters, written by the holder.
@@ -262,9 +261,9 @@ final class GroupCommit: Sendable {
 
     private func noteSync(recordCount: LSN, byteCount: Int, from start: UInt64) {
         let end: UInt64 = MonotonicClock.nanoseconds()
-        confined.pointee.speed.note(byteCount: byteCount, from: start, to: end)
-        pipeline.rawUntil.store(confined.pointee.speed.rawUntil, ordering: .relaxed)
         pipeline.gate.withLock {
+            // A bulk load that waits for the disk has not paused.
+            if byteCount >= LogOptions.bulkByteCount { pipeline.state.pointee.grewAt = end }
             pipeline.state.pointee.delay.noteSync(
                 recordCount: recordCount, byteCount: byteCount, newest: pipeline.positions.reserved, from: start, to: end)
             pipeline.syncNanoseconds.store(pipeline.state.pointee.delay.syncNanoseconds, ordering: .relaxed)

@@ -3,7 +3,6 @@
 import CSupport
 import NexaSystem
 import NexaWAL
-import Synchronization
 
 /// What a record of a batch will contain. Valid as long as the batch is not changed.
 struct RecordPayload {
@@ -41,23 +40,11 @@ struct RecordPayload {
     }
 }
 
-extension CommitPipeline {
-    /// The record of a batch: compressed, unless it is part of a bulk load on a fast disk that no
-    /// point write waits behind.
-    @inline(__always)
-    func payload(of batch: WriteBatch) -> RecordPayload {
-        let isBulk: Bool =
-            batch.byteCount >= LogSpeed.largeByteCount && MonotonicClock.nanoseconds() < rawUntil.load(ordering: .relaxed)
-            && !hasPointWriters
-        return RecordPayload(batch, compresses: options.compressesLog && !isBulk)
-    }
-}
-
 extension Engine {
     /// Compresses and hashes a batch ahead of its commit, so that the caller need not hold latches
     /// meanwhile. If the batch changes afterwards, the commit does it again.
     package func prepare(_ batch: WriteBatch) {
-        let record: RecordPayload = pipeline.payload(of: batch)
+        let record = RecordPayload(batch, compresses: options.compressesLog)
         batch.prepared = (batch.byteCount, record.codec == .lz4 ? record.stored : nil, record.hash)
     }
 }

@@ -22,11 +22,18 @@ extension Engine {
                 try move(pick, in: version)
                 return true
             }
-            if !LevelShape(levels: levels, policy: policy).isUrgent && background.mayDefer() { return false }
+            if defersCompaction(LevelShape(levels: levels, policy: policy)) { return false }
             let space = CompactionSpace(pick, levels: levels, engine: self)
             try merge(space, in: version, boundaries: boundaries, effort: .fast) { _ in }
             return true
         }
+    }
+
+    /// Merging more at once rewrites less. No reader pays for that during a bulk load, whose
+    /// compactions therefore wait almost until writers would be delayed.
+    private func defersCompaction(_ shape: LevelShape) -> Bool {
+        if background.isBulkLoading.load(ordering: .relaxed), !shape.isOverdue, pressure(of: shape) < 0.8 { return true }
+        return !shape.isUrgent && background.mayDefer()
     }
 
     /// Does the next step of a range; false when it is done. `effort` applies in the last level.

@@ -15,6 +15,8 @@ struct LevelShape {
     let levelZeroDepth: Int
     /// A level has twice its target size: its compaction no longer waits until clients pause.
     var isUrgent: Bool { scores.contains { $0 >= 2 } }
+    /// The same during a bulk load.
+    var isOverdue: Bool { scores.contains { $0 >= 4 } }
 
     init(levels: [[TableFile]], policy: CompactionPolicy) {
         let sizes = levels.map { $0.reduce(UInt64(0)) { $0 + $1.byteCount } }

@@ -6,10 +6,14 @@
 //
 // Each rule compares gain with cost, so a trickle of writes or reads never rewrites a large table
 // again and again.
+//
+// A bulk load without readers defers the compactions of the levels. Settling then merges and
+// compresses its tables in one pass.
 
 import Glibc
 import NexaSystem
 import NexaTable
+import NexaWAL
 import Synchronization
 
 /// Decides and does this work. Confined to one thread: the compaction thread, or a test with manual background work.
@@ -18,6 +22,8 @@ package final class Maintenance {
         case skippedEntries
         case garbage(share: Double)
         case settling(CompressionEffort)
+        /// A large merge with the strong compression, which readers would have to wait for.
+        case settlingBulkLoad
     }
 
     private struct Job {
@@ -33,6 +39,8 @@ package final class Maintenance {
     private static let idleByteRate: UInt64 = 64 << 10
     private static let idleNanosecondsMin: UInt64 = 2 * tickNanoseconds
     private static let idleNanosecondsMax: UInt64 = 600 * tickNanoseconds
+    /// A bulk load is over after this time without writes or settling.
+    private static let bulkNanoseconds: UInt64 = 3 * tickNanoseconds
     private static let surveyNanoseconds: UInt64 = 5 * tickNanoseconds
     /// How long a job waits for a flush, and the pause after a failure.
     private static let flushWaitNanoseconds: UInt64 = 10 * tickNanoseconds
@@ -45,7 +53,7 @@ package final class Maintenance {
     private let policy: CompactionPolicy
     private var job: Job?
     private var now: UInt64
-    private var lastTick: (time: UInt64, batchByteCount: UInt64)
+    private var lastTick: (time: UInt64, batchByteCount: UInt64, lsn: LSN)
     private var lastBusy: UInt64
     /// Doubles each time that writes interrupt the settling.
     private var idleNanoseconds: UInt64 = Maintenance.idleNanosecondsMin
@@ -64,12 +72,17 @@ package final class Maintenance {
         self.engine = engine
         policy = CompactionPolicy(engine.options, engine.plan)
         self.now = now
-        lastTick = (now, engine.batchByteCount)
+        lastTick = (now, engine.batchByteCount, engine.newestLSN)
         lastBusy = now
         surveyTime = now + Self.surveyNanoseconds
     }
 
-    private var isIdle: Bool { lastTick.time - lastBusy >= idleNanoseconds }
+    private var isBulkLoading: Bool {
+        get { engine.background.isBulkLoading.load(ordering: .relaxed) }
+        set { engine.background.isBulkLoading.store(newValue, ordering: .relaxed) }
+    }
+
+    private var isIdle: Bool { lastTick.time - lastBusy >= idleNanoseconds / (isBulkLoading ? 2 : 1) }
     private var maySettle: Bool { isIdle && engine.background.manualCompactionCount.load(ordering: .relaxed) == 0 }
     private var horizon: LSN { min(engine.snapshots.oldest ?? .max, engine.visibleLSN) }
 
@@ -77,6 +90,14 @@ package final class Maintenance {
     package func step(now: UInt64) throws(StorageError) -> Bool {
         self.now = now
         if now - lastTick.time >= Self.tickNanoseconds { tick() }
+        if try work() { return true }
+        if now - lastBusy >= Self.bulkNanoseconds, job?.needsFlush != true || engine.pressureGauge.delays {
+            isBulkLoading = false
+        }
+        return false
+    }
+
+    private func work() throws(StorageError) -> Bool {
         // The levels come first.
         guard now >= resumeTime, !engine.pressureGauge.delays else { return false }
         do throws(StorageError) {
@@ -97,9 +118,18 @@ package final class Maintenance {
     }
 
     private func tick() {
-        let byteCount: UInt64 = engine.batchByteCount
-        if byteCount - lastTick.batchByteCount > Self.idleByteCount(now - lastTick.time) { lastBusy = now }
-        lastTick = (now, byteCount)
+        let (total, lsn) = (engine.batchByteCount, engine.newestLSN)
+        let (byteCount, batchCount) = (total - lastTick.batchByteCount, lsn - min(lsn, lastTick.lsn))
+        let isBusy = byteCount > Self.idleByteCount(now - lastTick.time)
+        if isBusy { lastBusy = now }
+        if engine.background.takeSteadyReads(nanoseconds: now - lastTick.time) || engine.isLowOnSpace {
+            isBulkLoading = false
+        } else if isBusy {
+            isBulkLoading = byteCount / max(batchCount, 1) >= LogOptions.bulkByteCount
+        }
+        lastTick = (now, total, lsn)
+        // Reads have a better use for that memory.
+        if isIdle, engine.tableStore.cache.isFull { engine.pipeline.memTablePool.trim(keeping: 0) }
         engine.skipping.emptyRanges.expire()
     }
 
@@ -117,6 +147,7 @@ package final class Maintenance {
             return true
         }
         if case .settling(let effort) = current.reason { return try settle(current.range, effort: effort) }
+        if case .settlingBulkLoad = current.reason { return try settle(current.range, effort: .strong, endsWithReads: true) }
         if try engine.compactStep(current.range, effort: .fast, check: { _ in }) { return true }
         job = nil
         guard case .garbage(let share) = current.reason else { return true }
@@ -125,16 +156,24 @@ package final class Maintenance {
         return true
     }
 
-    private func settle(_ range: RangeCompaction, effort: CompressionEffort) throws(StorageError) -> Bool {
-        guard maySettle else {
+    private func settle(_ range: RangeCompaction, effort: CompressionEffort, endsWithReads: Bool = false) throws(StorageError)
+        -> Bool
+    {
+        guard maySettle, isBulkLoading || !endsWithReads else {
             job = nil
             return false
         }
         let (start, byteCount): (UInt64, UInt64) = (MonotonicClock.nanoseconds(), engine.batchByteCount)
+        var lastLook = start
         do throws(StorageError) {
             let continues: Bool = try engine.compactStep(range, effort: effort) { (_: UInt64) throws(StorageError) in
                 let allowed: UInt64 = Self.idleByteCount(MonotonicClock.nanoseconds() - start + 4 * Self.tickNanoseconds)
                 if engine.batchByteCount - byteCount > allowed || engine.isLowOnSpace { throw .wouldBlock }
+                guard endsWithReads, MonotonicClock.nanoseconds() - lastLook >= Self.tickNanoseconds / 2 else { return }
+                lastLook = MonotonicClock.nanoseconds()
+                guard engine.background.takeSteadyReads(nanoseconds: Self.tickNanoseconds / 2) else { return }
+                isBulkLoading = false
+                throw .wouldBlock
             }
             if continues { idleNanoseconds = Self.idleNanosecondsMin } else { job = nil }
             return true
@@ -269,13 +308,15 @@ package final class Maintenance {
             guard let tables = rewritten(by: range, in: levels) else { continue }
             let gain: UInt64 = tables.filter(isUnsettled).byteCount
             if gain * 4 >= tables.byteCount, gain >= policy.tableByteCount / 128 || table.level == levels.count - 1 {
-                // A large merge is done fast, and its outputs are then compressed one by one: writes
-                // interrupt at most one table's work, and each table frees its space at once.
+                // Except after a bulk load, a large merge is done fast and its outputs are then
+                // compressed one by one, so that clients interrupt at most one table's work.
                 let isLarge: Bool = table.level < levels.count - 1 && tables.byteCount > policy.tableByteCount
-                return Job(reason: .settling(isLarge ? .fast : .strong), range: range, needsFlush: false, start: now)
+                let reason: Reason = !isLarge ? .settling(.strong) : isBulkLoading ? .settlingBulkLoad : .settling(.fast)
+                return Job(reason: reason, range: range, needsFlush: false, start: now)
             }
         }
         if levels.joined().allSatisfy({ $0.largestLSN <= horizon }) { settledGeneration = generation }
+        if isBulkLoading { engine.shrinkBallast() }
         return nil
     }
 }

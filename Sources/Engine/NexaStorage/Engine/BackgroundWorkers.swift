@@ -30,6 +30,10 @@ final class BackgroundWorkers: Sendable {
     let isManual: Bool
     /// Manual compactions that are running. Settling would do their work a second time.
     let manualCompactionCount: Atomic<Int> = Atomic(0)
+    /// Set by `Maintenance` from the start of a bulk load without readers until it has settled.
+    let isBulkLoading = Atomic(false)
+    /// The levels are still behind from a bulk load. Written under `Engine.editing`.
+    let hasBulkBacklog = Atomic(false)
     private let logBell = NexaCondition()
     private let flushBell = Bell()
     private let compactionBell = Bell()
@@ -43,6 +47,9 @@ final class BackgroundWorkers: Sendable {
     private let hasReaders = Atomic<Bool>(false)
     /// The same for `takeReads`.
     private let hasReadersForPacer: Atomic<Bool> = Atomic(false)
+    /// Reads since `takeSteadyReads`, up to `readCountMax`.
+    private let readCount = Atomic(0)
+    private static var readCountMax: Int { 1024 }
     /// Memtables with batches up to here are flushed at once.
     private let flushRequest: Atomic<LSN> = Atomic(0)
     /// Held by background work on other threads than these.
@@ -128,6 +135,16 @@ final class BackgroundWorkers: Sendable {
     func noteRead() {
         if !hasReaders.load(ordering: .relaxed) { hasReaders.store(true, ordering: .relaxed) }
         if !hasReadersForPacer.load(ordering: .relaxed) { hasReadersForPacer.store(true, ordering: .relaxed) }
+        countRead()
+    }
+
+    @inline(__always)
+    func countRead() { if readCount.load(ordering: .relaxed) < Self.readCountMax { readCount.add(1, ordering: .relaxed) } }
+
+    /// Whether clients have read more than heartbeats and monitoring do, 16 times a second, in the
+    /// time since the last call.
+    func takeSteadyReads(nanoseconds: UInt64) -> Bool {
+        readCount.exchange(0, ordering: .relaxed) >= min(16 * max(Int(nanoseconds / 1_000_000_000), 1), Self.readCountMax)
     }
 
     /// Whether clients have read since the last call.

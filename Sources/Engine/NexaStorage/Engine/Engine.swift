@@ -224,6 +224,9 @@ package final class Engine: Sendable {
     @inline(__always)
     package func noteRead() { background.noteRead() }
 
+    /// A request has read for a time slice off the event loops, so a bulk load is not alone.
+    package func noteReadSlice() { background.countRead() }
+
     /// A reader for the calling thread. With `mayBlock` false all that it reads, by iterators too, throws `wouldBlock` where it
     /// needs the disk.
     package func makeReader(mayBlock: Bool = true) -> Reader { Reader(engine: self, mayBlock: mayBlock) }

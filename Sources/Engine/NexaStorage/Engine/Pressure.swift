@@ -8,6 +8,7 @@
 
 import Glibc
 import NexaSystem
+import NexaWAL
 import Synchronization
 
 /// The current pressure, and the delay that writers have yet to take because of it.
@@ -40,7 +41,7 @@ final class PressureGauge: Sendable {
     /// Returns how long the writer of a batch sleeps. Small writes share a token bucket. A large
     /// batch that can sleep pays for itself, so that they do not sleep for its bytes.
     func charge(byteCount: Int, mayBlock: Bool) -> UInt64 {
-        guard byteCount < LogSpeed.largeByteCount || !mayBlock else { return Self.sleepNanosecondsMax }
+        guard byteCount < LogOptions.bulkByteCount || !mayBlock else { return Self.sleepNanosecondsMax }
         let now: UInt64 = MonotonicClock.nanoseconds()
         paidUntil.max(now, ordering: .relaxed)
         paidUntil.min(now + 50 * Self.burstNanoseconds, ordering: .relaxed)
@@ -53,14 +54,26 @@ final class PressureGauge: Sendable {
 extension Engine {
     /// Computes the pressure from the memtables, L0 and the compaction debt. Called after each edit.
     func updatePressure() {
-        let version = views.load().view.version
-        let shape = LevelShape(levels: version.levels.map { $0.map(\.file) }, policy: CompactionPolicy(options, plan))
-        versionPressure.store(
-            max(
-                Double(shape.levelZeroDepth) / Double(options.levelZeroPressureDepth),
-                Double(shape.debt) / Double(plan.baseLevelByteCount * 64)
-            ).bitPattern, ordering: .relaxed)
+        // Under a lock, so that an outdated value is not stored last.
+        editing.withLock {
+            let shape = LevelShape(levels: views.load().view.version.files, policy: CompactionPolicy(options, plan))
+            let pressure = pressure(of: shape)
+            // A bulk load has twice the limits, and so have the writers that inherit its backlog.
+            let isBulk =
+                background.isBulkLoading.load(ordering: .relaxed)
+                || (background.hasBulkBacklog.load(ordering: .relaxed) && pressure > 0.5)
+            background.hasBulkBacklog.store(isBulk, ordering: .relaxed)
+            versionPressure.store((isBulk ? pressure / 2 : pressure).bitPattern, ordering: .relaxed)
+        }
         updateMemTablePressure(count: pipeline.gate.withLock { pipeline.state.pointee.memTableCount })
+    }
+
+    /// The part of the tables.
+    func pressure(of shape: LevelShape) -> Double {
+        max(
+            Double(shape.levelZeroDepth) / Double(options.levelZeroPressureDepth),
+            Double(shape.debt) / Double(plan.baseLevelByteCount * 64)
+        )
     }
 
     /// The part that changes with the number of memtables; the part of the tables is remembered.

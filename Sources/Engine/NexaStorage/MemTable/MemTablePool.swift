@@ -89,9 +89,9 @@ package final class MemTablePool: Sendable {
     }
 
     /// Called when no client writes: gives surplus memory back to the system.
-    package func trim() {
+    package func trim(keeping count: Int = idleSpareCountMax) {
         let surplus = lock.withLock {
-            let surplus = Array(spares.dropFirst(Self.idleSpareCountMax))
+            let surplus = Array(spares.dropFirst(count))
             spares.removeLast(surplus.count)
             return surplus
         }

@@ -2,6 +2,9 @@ import NexaSystem
 
 /// How a log is laid out on disk.
 package struct LogOptions: Sendable {
+    /// Batches and groups from this size on count as bulk writes.
+    package static var bulkByteCount: Int { 64 << 10 }
+
     /// Bytes of a segment. A record that does not fit in an empty one gets a segment of its own size.
     package var segmentByteCount: Int
     /// Bytes that are written inline when no prepared segment is ready (the first one of a store, mostly).

@@ -8,6 +8,8 @@ import Synchronization
 /// In a part of a file that was written before, the fdatasync of a commit has no metadata to write. So a new file is filled with
 /// zeros until the log needs it. While the log is written this is done slowly: a sync takes several times as long during such a
 /// write, and only a little longer than usual in a part that is not filled.
+/// Bulk writes gain little from zeros that double their bytes, so only the start of a file is filled
+/// unless most recent syncs were small.
 ///
 /// `LogDemand` decides the size of the next segment and the number of spare ones.
 ///
@@ -18,6 +20,7 @@ package final class LogSegmentPreparer: @unchecked Sendable {
     private static let pieceByteCount: UInt64 = 256 << 10
     /// Time between two pieces while the log is written.
     private static let restNanoseconds: UInt64 = 50_000_000
+    private static let smallSyncLeadMin = 32
 
     private let directory: String
     private let fileSystem: any FileSystem
@@ -33,6 +36,10 @@ package final class LogSegmentPreparer: @unchecked Sendable {
     /// A piece of the file in `ready` is being filled.
     private var isFilling = false
     private let syncCount = Atomic<Int>(0)
+    /// By how many the small syncs have lately outnumbered the bulk ones. Only the WAL writer stores
+    /// this and `syncedByteCount`.
+    private let smallSyncLead = Atomic(0)
+    private let syncedByteCount = Atomic<UInt64>(0)
     private var ready: (id: UInt64, byteCount: UInt64, result: Result<any File, StorageError>)?
     private var isStopped = false
     private var thread: NexaThread?
@@ -201,7 +208,14 @@ package final class LogSegmentPreparer: @unchecked Sendable {
     }
 
     /// The log was synced.
-    func noteSync() { syncCount.add(1, ordering: .relaxed) }
+    func noteSync() {
+        syncCount.add(1, ordering: .relaxed)
+        let total = writtenByteCount.load(ordering: .relaxed)
+        let isBulk = total &- syncedByteCount.load(ordering: .relaxed) >= LogOptions.bulkByteCount
+        let lead = smallSyncLead.load(ordering: .relaxed) + (isBulk ? -1 : 1)
+        smallSyncLead.store(min(max(lead, 0), 2 * Self.smallSyncLeadMin), ordering: .relaxed)
+        syncedByteCount.store(total, ordering: .relaxed)
+    }
 
     /// Writes zeros until the file is full of them or taken.
     private func fill(_ file: any File, of id: UInt64, upTo end: UInt64) {
@@ -209,8 +223,13 @@ package final class LogSegmentPreparer: @unchecked Sendable {
         var offset: UInt64 = 0
         while offset < end {
             let goesOn = condition.withLock {
+                while offset >= options.starterByteCount, smallSyncLead.load(ordering: .relaxed) < Self.smallSyncLeadMin,
+                    ready?.id == id, !isStopped
+                {
+                    _ = condition.wait(nanoseconds: 10 * Self.restNanoseconds)
+                }
                 let count = syncCount.load(ordering: .relaxed)
-                if count != seen && !isStopped { _ = condition.wait(nanoseconds: Self.restNanoseconds) }
+                if count != seen, ready?.id == id, !isStopped { _ = condition.wait(nanoseconds: Self.restNanoseconds) }
                 seen = count
                 isFilling = ready?.id == id && !isStopped
                 return isFilling

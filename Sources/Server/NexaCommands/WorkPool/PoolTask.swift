@@ -240,6 +240,7 @@ package final class PoolTask: @unchecked Sendable {
         /// Made by the first step, after `begin` may have changed the session.
         var slice: OperationSlice?
         while true {
+            if !type.isWrite { executor.engine.noteReadSlice() }
             let frameStart = output.byteCount
             do throws(DocumentError) {
                 let revoked = try revocation(executor)
