@@ -52,7 +52,7 @@ struct ParallelScanTests {
 
     private enum Request {
         case query(filter: MessagePackValue, sort: MessagePackValue = .null, limit: Int? = nil)
-        case pipeline(MessagePackValue, byteCountMax: Int = .max)
+        case pipeline(MessagePackValue, byteCountMax: Int = .max, hint: String? = nil)
     }
 
     private func replace(_ documents: [MessagePackValue], _ things: Collection, _ test: TestStore) throws {
@@ -102,9 +102,10 @@ struct ParallelScanTests {
                 }
                 while try cursor.next(into: output, budget: budget).outcome != .done { if try between() { cursor.park() } }
                 outcome.counts = [cursor.scannedCount, cursor.matchedCount]
-            case .pipeline(let pipeline, let byteCountMax):
+            case .pipeline(let pipeline, let byteCountMax, let hint):
                 let cursor = try withBytes(pipeline) { pipeline in
                     var spec = AggregateSpec(pipeline: pipeline)
+                    spec.hint = hint
                     (spec.atLeast, spec.stageByteCountMax, spec.shape) = (test.engine.appliedLSN, byteCountMax, .plain)
                     return try test.worker.makeAggregation(things, spec)
                 }
@@ -172,6 +173,40 @@ struct ParallelScanTests {
             }
         }
         #expect(errorCount == 1)
+        test.worker.context.finish()
+        #expect(test.store.memory.counters.load.grantedByteCount == 0)
+    }
+
+    @Test(arguments: TestHelpers.Mode.allCases, [0, 64 << 10, 8 << 20])
+    func helpersFetchTheDocumentsOfAnIndexRange(mode: TestHelpers.Mode, cacheByteCount: Int) throws {
+        var random = SeededGenerator(seed: 4)
+        var options = EngineOptions.documents(memoryByteCount: 64 << 20)
+        (options.segmentByteCount, options.cacheByteCount) = (1 << 20, cacheByteCount)
+        let disk = CrashFileSystem()
+        disk.hasPageCache = true
+        let test = try TestStore(fileSystem: disk, options: options)
+        let things = try test.collection()
+        try test.makeIndex(["keys": "n"], of: things)
+        func id(_ number: Int) -> String { String(10_000 + number * 617 % 1_501) }
+        // A few do not fit among a helper's copies.
+        func text(_ number: Int) -> MessagePackValue {
+            .string(String(repeating: "w\(number) ", count: number % 400 == 399 ? 8_000 : 9))
+        }
+        _ = try test.batch(
+            documents: (0..<1_500).map { ["_id": .string(id($0)), "n": .int(Int64($0)), "text": text($0)] }, in: things)
+        try test.engine.flush()
+        let helpers = TestHelpers(mode)
+        var remaining = 1_500
+        let outcome = try run(
+            .pipeline([["$sort": ["n": 1]], ["$project": ["_id": 0, "text": 1]]], hint: "n_1"), try test.collection(), test,
+            helpers
+        ) {
+            remaining -= 1
+            _ = try test.delete(id(max(remaining, 0)), in: things)
+            return random.chance(0.01)
+        }
+        #expect(outcome.bytes == (0..<1_500).flatMap { (["text": text($0)] as MessagePackValue).encoded() })
+        #expect(helpers.morselCount.load(ordering: .relaxed) > 0 || mode == .threads)
         test.worker.context.finish()
         #expect(test.store.memory.counters.load.grantedByteCount == 0)
     }

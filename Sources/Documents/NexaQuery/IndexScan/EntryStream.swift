@@ -85,6 +85,9 @@ struct EntryStream {
         droppedCount -= batch.count
     }
 
+    /// Makes the next batch larger than usual, unless the order of its entries needs more work.
+    mutating func widenNextBatch(to count: Int) { if top == nil, sorter == nil { batchCountMax = count } }
+
     /// Passes up to `countMax` entries without a batch and returns their number; nil if it cannot.
     mutating func pass(countMax: Int) throws(DocumentError) -> Int? {
         guard deduplicator == nil, merge == nil, top == nil, sorter == nil, cursor.run.path.order.tieFieldCount == nil else {

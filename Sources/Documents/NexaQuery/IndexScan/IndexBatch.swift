@@ -38,6 +38,7 @@ package struct IndexBatch: ~Copyable {
 
     /// Entries that are left, the current one among them.
     var count: Int { entries.count - place }
+    var passedCount: Int { place }
     var isEmpty: Bool { place == entries.count }
 
     /// Of the current entry.

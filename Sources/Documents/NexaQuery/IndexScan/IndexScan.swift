@@ -22,6 +22,13 @@ package final class IndexScan: DocumentSource, SourceDocuments {
     private var preparedCount = 0
     private var neighbours = NeighbourDocuments()
     private var scattered = MultiGet()
+    /// For the current batch, and its part that stands in for `scattered`.
+    private var parallel: ParallelFetch?
+    private var copies: ParallelFetch.Group?
+    /// Nil: it gets no helpers.
+    private var helperMemory: MemoryReservation?
+    /// The documents that were looked up in groups, and the bytes of those that a group has found.
+    private var scatteredTotal = (count: 0, byteCount: 0)
     private var document: StoredValue?
     /// The current entry was found to be a duplicate, which may have taken a whole step.
     private var isRepeated = false
@@ -53,6 +60,12 @@ package final class IndexScan: DocumentSource, SourceDocuments {
     /// all.
     init(_ entries: EntryStream, _ data: IndexStatistics, count: Int?) {
         (self.entries, engine, snapshot, reader, wantedCount) = (entries, data.engine, data.snapshot, data.reader, count ?? .max)
+    }
+
+    deinit { parallel?.cancel() }
+
+    func allowHelpers(_ context: WorkContext) {
+        if helperMemory == nil { helperMemory = MemoryReservation(context, for: "The scan") }
     }
 
     /// Counts a use of each index.
@@ -133,6 +146,11 @@ package final class IndexScan: DocumentSource, SourceDocuments {
     /// Reads the next documents: as a range if their keys follow each other, or else as a group.
     private func prepare() throws(StorageError) {
         scattered.removeAll()
+        copies = parallel?.take(remainingCount: batch.count, &scattered)
+        if let copies {
+            preparedCount = copies.count
+            return
+        }
         // A transaction reads each through its workspace, and no range between them.
         guard snapshot.transaction == nil else {
             preparedCount = 1
@@ -141,6 +159,7 @@ package final class IndexScan: DocumentSource, SourceDocuments {
         preparedCount = try neighbours.read(batch, reader, at: snapshot.lsn) { loadBlocks() }
         guard preparedCount == 0 else { return }
         preparedCount = min(batch.count, MultiGet.countMax, missingCount)
+        scatteredTotal.count += preparedCount
         if preparedCount > 1 { batch.lookUp(preparedCount, in: engine, at: snapshot.lsn, into: &scattered) }
     }
 
@@ -150,10 +169,14 @@ package final class IndexScan: DocumentSource, SourceDocuments {
     private func fetch() throws(StorageError) -> StoredValue? {
         if scattered.count > 0 {
             switch scattered[scattered.count - 1 - preparedCount] {
-            case .value(let document): return document
+            case .value(let document):
+                scatteredTotal.byteCount &+= document.bytes.count
+                return document
             case .deleted: return nil
             case .undecided: break
             }
+        } else if let copies, let document = copies[copies.count - 1 - preparedCount] {
+            return document
         }
         let key = batch.documentKey
         if let document = neighbours.next(key) { return document }
@@ -163,14 +186,46 @@ package final class IndexScan: DocumentSource, SourceDocuments {
     /// The current document has to wait for the disk: reads the wanted ones of the batch with it.
     private func loadBlocks() { batch.loadBlocks(missingCount, engine, at: snapshot.lsn) }
 
+    // MARK: Helpers
+
+    /// Whether the scan has fetched many small, scattered documents and will fetch those of a whole
+    /// batch. This does not depend on the load, so neither do the entries that a query examines.
+    private var suitsHelpers: Bool {
+        guard scatteredTotal.count > 0, let parallelism = helperMemory?.context.parallelism else { return false }
+        return scatteredTotal.count >= parallelism.serialDocumentCount / 32 && missingCount >= ParallelFetch.entryCountMax
+            && batch.byteCount <= 256 * batch.passedCount && covered == nil && !countsExactRuns && !entries.observesMatches
+    }
+
+    @inline(never)
+    private func startHelpers() {
+        guard let context = helperMemory?.context, let parallelism = context.parallelism, batch.count > IndexBatch.countMax,
+            scatteredTotal.byteCount <= scatteredTotal.count * ParallelFetch.documentByteCountMax,
+            context.mayStartHelper, !context.accountant.isContended,
+            helperMemory!.tryGrow(to: ParallelFetch.byteCount(for: batch))
+        else { return }
+        let fetch = ParallelFetch(batch, engine, snapshot)
+        for _ in 0..<min(parallelism.helperCountMax, ParallelFetch.helperCountMax) { parallelism.threads.start { fetch.step() } }
+        parallel = fetch
+    }
+
+    private func stopHelpers() {
+        parallel.take()?.cancel()
+        copies = nil
+        helperMemory?.shrink()
+    }
+
     // MARK: Entries
 
     private func fill() throws(DocumentError) {
         preparedCount = 0
+        if parallel != nil { stopHelpers() }
         isAtEnd = entries.isAtEnd
         if isAtEnd { return batch.removeAll() }
         let before = entries.unreturnedCount
+        let isParallel = suitsHelpers
+        if isParallel { entries.widenNextBatch(to: ParallelFetch.entryCountMax) }
         try entries.fill(&batch)
+        if isParallel { startHelpers() }
         if countsExactRuns, !batch.isEmpty, entries.runs(through: batch).last!.path.bounds.isExact {
             let count = batch.count - entries.doubtfulCount
             batch.pass(count)
@@ -236,6 +291,7 @@ package final class IndexScan: DocumentSource, SourceDocuments {
         // `load` counts its entry again.
         if document.take() != nil { reachedCount -= 1 }
         entries.park()
+        if parallel != nil { stopHelpers() }
         neighbours.removeAll()
         scattered.removeAll()
         preparedCount = 0

@@ -209,7 +209,8 @@ package struct MatchScan {
     package mutating func each(
         _ clock: inout StepClock, _ context: WorkContext, _ body: (DocumentView) throws(DocumentError) -> StepOutcome?
     ) throws(DocumentError) -> StepOutcome {
-        switch source {
+        if context.parallelism != nil { indexScan?.allowHelpers(context) }
+        return switch source {
         case .collection(let scan): try each(in: scan, &clock, context, body)
         case .index(let scan): try each(in: scan, &clock, context, body)
         case .keys(let scan): try each(in: scan, &clock, context, body)
