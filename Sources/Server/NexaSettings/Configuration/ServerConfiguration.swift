@@ -134,7 +134,7 @@ package struct ServerConfiguration: Equatable, Sendable {
     @Configured(.byteCount("scrub-rate", "bytes per second that the background scrub reads, 0: disabled", \.scrubByteRate))
     package var scrubByteRate: ByteCount = .init(8 << 20)
     @Configured(.limit("scrub-interval", "minimum interval between the starts of two scrub passes", \.scrubInterval))
-    package var scrubInterval: TimeLimit = .seconds(10)
+    package var scrubInterval: TimeLimit = .seconds(24 * 3_600)
     @Configured(.number("table-format", "newest table format to write; 1: earlier versions can read it", \.tableFormat, 1...2))
     package var tableFormat: Int = 2
 
