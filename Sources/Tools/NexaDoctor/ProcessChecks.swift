@@ -31,6 +31,11 @@ package enum MemoryCheck {
         // The caches alone reach `memory`, without any heavy request.
         return memory >= limit ? .problem("memory", found, do: advice) : .remark("memory", found, do: advice)
     }
+
+    /// For a running node that suggests this value of `memory`.
+    package static func finding(suggested: String) -> Finding {
+        .remark("block cache", "the data that the node reads does not fit, and memory is free", do: "set memory = \(suggested)")
+    }
 }
 
 package enum HugePagesCheck {

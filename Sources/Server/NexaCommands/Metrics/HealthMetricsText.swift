@@ -3,6 +3,7 @@ import NexaDocumentModel
 import NexaSettings
 import NexaStorage
 import NexaSystem
+import Synchronization
 
 /// The health checks and resource limits in `/metrics`, for the rules in cluster/prometheus.
 extension NodeContext {
@@ -27,6 +28,9 @@ extension NodeContext {
         }
         writeDiskBudget(&text)
         text.gauge("nexadb_memory_budget_bytes", "The setting memory.", configuration.memory.value)
+        text.gauge(
+            "nexadb_memory_suggested_bytes", "A larger memory that would avoid block cache misses; 0 if none.",
+            memoryAdvisor.suggestedByteCount.load(ordering: .relaxed))
         if let limit = configuration.memoryLimit {
             text.gauge("nexadb_memory_limit_bytes", "The cgroup limit or physical memory, at startup.", limit.byteCount)
         }

@@ -42,6 +42,7 @@ package final class NodeContext: Sendable {
     package let jobs: JobScheduler
     package let scrubber: Scrubber
     let space: SpaceJob
+    let memoryAdvisor: MemoryAdvisor
     let compactor: Compactor
     package let indexes: IndexLauncher
     let indexAdvisor: IndexAdvisor
@@ -97,6 +98,7 @@ package final class NodeContext: Sendable {
         self.replication = replication
         self.checkpoints = checkpoints
         scrubber = Scrubber(store, configuration, logger: logger)
+        memoryAdvisor = MemoryAdvisor(store.engine, limit: configuration.memoryLimit)
         space = SpaceJob(store, checkpoints: checkpoints, logger: logger)
         compactor = Compactor(store, space, running: running, logger: logger)
         jobs = JobScheduler(store.memory, running: running, logger: logger)
@@ -118,6 +120,7 @@ package final class NodeContext: Sendable {
     package func startJobs() {
         indexes.start()
         jobs.add(space)
+        jobs.add(memoryAdvisor)
     }
 
     package func stopJobs() {

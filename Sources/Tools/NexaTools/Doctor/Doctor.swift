@@ -1,5 +1,6 @@
 import ArgumentParser
 import Glibc
+import NexaBlockingClient
 import NexaDoctor
 import NexaSettings
 import NexaShell
@@ -71,6 +72,9 @@ struct Doctor: ParsableCommand {
                     memory: settings.memory.value, isFitted: settings.memoryOrigin != nil, peak: settings.peakByteCount,
                     limit: memoryLimit.byteCount, isGroup: memoryLimit.isControlGroup, advice: settings.memoryAdvice))
         }
+        if node != nil, let suggested = try? suggestedMemory(settings) {
+            findings.append(MemoryCheck.finding(suggested: suggested))
+        }
         let place = MachineFacts.existing(directory)
         if let facts = MachineFacts.fileSystem(place) { findings.append(FileSystemCheck.finding(facts, directory: directory)) }
         findings.append(SyncCheck.finding(seconds: SyncProbe.run(in: place)))
@@ -81,6 +85,16 @@ struct Doctor: ParsableCommand {
         }
         findings.append(HugePagesCheck.finding(setting: MachineFacts.text("/sys/kernel/mm/transparent_hugepage/enabled")))
         return findings
+    }
+
+    /// Asks the running node, with the login from the environment.
+    private static func suggestedMemory(_ settings: ServerConfiguration) throws -> String? {
+        let options = try NodeOptions.parse(["--host", settings.host, "--port", "\(settings.port)", "--timeout", "2"])
+        let status = try ClientConnection.open(options.endpoint(), options.clientOptions(name: "nexadb-doctor")).request(.status)
+            .payload
+        // Another node may have that port.
+        let id = MachineFacts.text(settings.dataDirectory + "/node-id")?.filter { !$0.isWhitespace }
+        return status["node_id"]?.stringValue == id ? status["suggested_memory"]?.stringValue : nil
     }
 
     /// The configured ports, without those that the system chooses.

@@ -33,6 +33,9 @@ struct StatusReport {
         let replication = ReplicationReport(node)
         var optional: [MessagePackValue.Entry] = []
         if let replication { optional.append(.init("replication", replication.value(for: visibility))) }
+        if case let byteCount = node.memoryAdvisor.suggestedByteCount.load(ordering: .relaxed), byteCount > 0 {
+            optional.append(.init("suggested_memory", .string(ByteCount(byteCount).text)))
+        }
         if let backups = node.backups.withLock({ $0 }) { optional.append(.init("backup", backups.value)) }
         return .map(
             [

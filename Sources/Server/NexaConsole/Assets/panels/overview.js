@@ -111,7 +111,9 @@ function figures(stats, metrics) {
   return h("div.figures",
     stat("Requests", formatRate(values.all), `Errors: ${formatRate(values.errors)}`),
     stat("Latency, p99", formatDuration(values.allP99), `p50: ${formatDuration(values.allP50)}`),
-    stat("Memory", formatBytes(values.resident), budget && `Budget: ${formatBytes(budget)}`),
+    stat("Memory", formatBytes(values.resident), stats.suggested_memory
+      ? `Reads miss the cache: set memory = ${stats.suggested_memory}`
+      : budget && `Budget: ${formatBytes(budget)}`),
     stat("Disk", formatBytes(diskBytes), free !== null && `Free: ${formatBytes(free)}`),
     stat("Connections", formatCount(stats.connections),
       `and ${formatCount(sum(metrics, "nexadb_http_connections"))} over HTTP`),
