@@ -13,10 +13,12 @@ from .workload import Workload
 
 
 def default_cluster(directory: Path, network: Network) -> Cluster:
-    """Three nodes whose only settings are their names, addresses and directories."""
+    """Three nodes whose only settings are their names, addresses and directories, and a scrub that
+    does not make `Scene.corrupt` wait for a day."""
     c = Cluster(directory, network=network)
     for node in c.nodes:
         node.options = node.options[node.options.index("--members"):]
+        node.env = {**node.env, "NEXADB_SCRUB_INTERVAL": "10s"}
     return c
 
 
