@@ -25,6 +25,7 @@ BENCHMARKS = {
     "compare": ("compare", "NexaDB beside MongoDB, Redis, Valkey and RocksDB"),
     "backups": ("backups", "WAL archiving and restores"),
     "deployed": ("deployed", "A cluster with TLS, users and slow syncs, beside MongoDB"),
+    "growth": ("growth", "A load of 20 million orders, a scan and a new follower"),
     "http": ("http_binary", "HTTP against the binary protocol"),
     "import": ("import_export", "Import and export beside Redis and PostgreSQL"),
     "indexes": ("indexes", "Indexes beside PostgreSQL"),

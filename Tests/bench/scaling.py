@@ -1,6 +1,7 @@
-"""Runs each operator on N and on 10 N documents, on a node with little memory. Flags an operator
-that fails, takes more than 13 times the processor time, or raises the node's resident memory above
-`memory`; the exit code is then 1.
+"""Runs each operator on N and 10 N documents in ample memory, on 10 N in little memory and, if it
+spills there, on 40 N. Flags an operator that fails, raises the node's resident memory above
+`memory`, or takes over 1.3 times the processor time per document of the smaller size in the same
+mode; the exit code is then 1.
 """
 
 import random
@@ -19,7 +20,8 @@ from systems.server import Link
 from rig import wire
 from rig.node import metric
 
-DOCUMENT_COUNT, FACTOR, RATIO_MAX = 40_000, 10, 13
+DOCUMENT_COUNT, FACTOR, SPILLED_FACTOR, GROWTH_MAX = 40_000, 10, 4, 1.3
+AMPLE_MEBIBYTES = 4096
 # A shorter time at N counts as this long: below it, the ratio measures the processor's caches and
 # the node's timers.
 SECONDS_MIN = 0.005
@@ -111,7 +113,7 @@ OPERATORS = [
 OPTIONS = [
     Option("--scale", 1.0, f"N is {DOCUMENT_COUNT:,} times this", quick=0.005),
     options.subset("--only", [each.name for each in OPERATORS], "the operators to run"),
-    Option("--memory", 256, "the node's memory", metavar="MIB"),
+    Option("--memory", 256, "the memory in which operators spill", metavar="MIB"),
     Option("--runs", 3, "of an operator that only reads; the fastest counts", quick=1),
 ]
 
@@ -144,13 +146,15 @@ def measure(node: Nexa, link: Link, requests: list[Request]) -> Measurement:
     return Measurement(seconds, status["VmHWM"] - status["RssFile"], int(metric(node.node, "nexadb_spilled_bytes_total") - spilled), error)
 
 
-def measure_all(bench: Bench, count: int) -> Iterator[Measurement]:
+def measure_all(bench: Bench, count: int, mebibytes: int, names: list[str]) -> Iterator[tuple[str, Measurement]]:
     with bench.scope():
-        node = Nexa(bench, "--durability", "os", "--request-timeout", "60s", mebibytes=bench.options.memory)
+        node = Nexa(bench, "--durability", "os", "--request-timeout", "60s", mebibytes=mebibytes)
         link = bench.cleanup.enter_context(Link(node))
         if error := send(link, items(count)):
             raise OSError(f"loading {count:,} documents: {error}")
-        for operator in (each for each in OPERATORS if each.name in bench.options.only):
+        # Otherwise N would be read from a memtable, and 10 N from tables.
+        node.tool("compact")
+        for operator in (each for each in OPERATORS if each.name in names):
             progress(f"{count:,} documents: {operator.name} ...")
             if error := send(link, operator.setup(count)):
                 raise OSError(f"preparing {operator.name}: {error}")
@@ -159,28 +163,37 @@ def measure_all(bench: Bench, count: int) -> Iterator[Measurement]:
             # Slow operators scatter little.
             while not operator.writes and len(runs) < bench.options.runs and runs[-1].seconds < 2 and not runs[-1].error:
                 runs.append(measure(node, link, requests))
-            yield runs[-1]._replace(seconds=min(each.seconds for each in runs), resident_bytes=max(each.resident_bytes for each in runs))
+            yield operator.name, runs[-1]._replace(seconds=min(each.seconds for each in runs),
+                                                   resident_bytes=max(each.resident_bytes for each in runs))
 
 
-def judge(name: str, small: Measurement, large: Measurement, memory_bytes: int) -> dict[str, Any]:
-    ratio = large.seconds / max(small.seconds, SECONDS_MIN)
-    flags = [each.error for each in (small, large) if each.error]
-    if ratio > RATIO_MAX:
+def judge(name: str, small: Measurement, large: Measurement, tight: Measurement, huge: Measurement | None, memory_bytes: int) -> dict[str, Any]:
+    """`tight` and `huge` ran in `memory_bytes`."""
+    ratio, spilled_ratio = large.seconds / max(small.seconds, SECONDS_MIN), huge and huge.seconds / tight.seconds
+    flags = [each.error for each in (small, large, tight, huge) if each and each.error]
+    if ratio > FACTOR * GROWTH_MAX or (spilled_ratio or 0) > SPILLED_FACTOR * GROWTH_MAX:
         flags.append("time")
-    if max(small.resident_bytes, large.resident_bytes) > memory_bytes:
+    resident_bytes = max(each.resident_bytes for each in (tight, huge) if each)
+    if resident_bytes > memory_bytes:
         flags.append("memory")
-    return {"operator": name, "small": small._asdict(), "large": large._asdict(), "ratio": ratio, "flags": flags}
+    return {"operator": name, "small": small._asdict(), "large": large._asdict(), "ratio": ratio, "step": huge and tight.seconds / large.seconds,
+            "spilled_ratio": spilled_ratio, "resident_bytes": resident_bytes, "flags": flags}
 
 
 def run(bench: Bench) -> bool:
     if (count := int(DOCUMENT_COUNT * bench.options.scale)) < 100:
         bench.options.error("--scale leaves fewer than 100 documents")
-    rows = []
-    for name, small, large in zip(bench.options.only, list(measure_all(bench, count)), list(measure_all(bench, count * FACTOR)), strict=True):
-        bench.results.append(result := judge(name, small, large, bench.options.memory << 20))
-        rows.append([name, f"{small.seconds * 1e3:,.1f}", f"{large.seconds * 1e3:,.1f}", f"{result['ratio']:.1f}", large.resident_bytes >> 20,
-                     large.spilled_bytes >> 20, ", ".join(result["flags"])])
-    bench.write(table(["operator", f"{count:,} documents, ms", f"{count * FACTOR:,} documents, ms", "ratio", "resident MiB", "spilled MiB",
-                       "flagged"], rows))
+    names, memory, rows = bench.options.only, bench.options.memory, []
+    small, large = (dict(measure_all(bench, size, AMPLE_MEBIBYTES, names)) for size in (count, count * FACTOR))
+    tight = dict(measure_all(bench, count * FACTOR, memory, names))
+    spilling = [name for name, each in tight.items() if each.spilled_bytes]
+    huge = dict(measure_all(bench, count * FACTOR * SPILLED_FACTOR, memory, spilling)) if spilling else {}
+    for name in small:
+        bench.results.append(result := judge(name, small[name], large[name], tight[name], huge.get(name), memory << 20))
+        rows.append([name, *(f"{each[name].seconds * 1e3:,.1f}" for each in (small, large)),
+                     *(f"{result[field]:.1f}" if result[field] else "" for field in ("ratio", "step", "spilled_ratio")),
+                     result["resident_bytes"] >> 20, ", ".join(result["flags"])])
+    bench.write(table(["operator", f"N = {count:,}, ms", "10 N, ms", "ratio", "10 N spilled against in memory", "40 N against 10 N, spilled",
+                       "resident MiB", "flagged"], rows))
     # A smoke run is too short for its ratios to mean anything.
     return any(flag != "time" or not bench.quick for each in bench.results for flag in each["flags"])

@@ -1,4 +1,4 @@
-"""`make bench-scaling` in its quick form: it measures nothing, and shows that it works from end to end."""
+"""`make bench-scaling` and `bench-growth` in their quick forms, which only show that they work."""
 import sys
 
 from rig.node import ROOT
@@ -12,3 +12,9 @@ def test_the_quick_run_flags_nothing(tmp_path):
     results, _ = quick("scaling", tmp_path, "--only", ",".join(names))
     assert [each["operator"] for each in results] == names
     assert all(each["large"]["seconds"] > 0 and each["large"]["resident_bytes"] > 0 and each["large"]["error"] is None for each in results)
+
+
+def test_the_quick_growth_run_loads_every_tenth_and_adds_a_follower(tmp_path):
+    results, report = quick("growth", tmp_path)
+    assert [each["tenth"] for each in results.where(documents=100_000)] == [*range(1, 11), 0]
+    assert "until the follower is current" in report
