@@ -159,9 +159,31 @@ def test_a_restored_node_starts_a_timeline_and_the_old_one_stays(source, reposit
     assert restored("--to", after_b) == ["a", "b"]
     assert restored("--to", after_x, "--epoch", epoch) == ["a", "x"]
     assert restored("--to", after_z) == ["a", "x", "y", "z"]
+    ran = repository.run("restore", second.data.parent / "named", "--to", after_z)
+    assert f"the timeline of epoch {epoch}; others: --epoch 1" in ran.stderr
     assert restored("--to", "latest", "--epoch", 1) == ["a", "b", "c"]
     assert [window["epoch"] for window in repository.ok("list", "--windows")] == [1, epoch]
     assert repository.ok("verify")["ok"]
+
+
+@pytest.mark.parametrize("is_concurrent", [False, True])
+def test_a_timeline_begins_with_its_first_write_however_late_that_is_archived(source, repository, restored, make_node, is_concurrent):
+    after_a, _ = write(source, "a", "b")
+    second = make_node("second")
+    epoch = repository.ok("restore", second.data, "--to", after_a)["new_epoch"]
+    if not is_concurrent:
+        source.stop()
+    with second, Link(second) as link:
+        link.put("c", "x")
+        after_x = moment()
+    if is_concurrent:
+        write(source, "c")
+        source.stop()
+    write(make_node("second", *repository.settings()).start(), "y")
+    if is_concurrent:
+        for target in (after_x, "latest"):
+            assert f"--epoch {epoch}" in repository.fails(4, "restore", second.data.parent / "none", "--to", target)
+    assert restored("--to", after_x, *["--epoch", epoch] * is_concurrent) == ["a", "x"]
 
 
 INDEXES = [

@@ -69,9 +69,27 @@ extension Inventory {
         let older: [Timeline] = timelines.filter { $0.epoch < timeline.epoch && $0.head != nil }
         let own: EpochStart? = timeline.history.entries.first { start in !older.contains { $0.history.entries.contains(start) } }
         guard !older.isEmpty, let own else { return 0 }
-        if let first = timeline.extents.first(where: { $0.segment.name.epoch >= own.epoch }) {
-            return try repository.header(first.segment.name.key).time
+        let names: [SegmentName] = timeline.extents.map(\.segment.name).filter { $0.epoch >= own.epoch }
+        let backup: Int64? = timeline.backups.first { $0.checkpoint.point.epoch >= own.epoch }?.takenAt
+        guard let first = names.first else { return backup ?? timeline.lastActive }
+        // A header has the time of archiving, which an outage puts long after the writes. The first
+        // segment may hold only the start of the epoch.
+        return try min(repository.header(first.key).time, firstWrite(in: names.prefix(2), repository) ?? .max, backup ?? .max)
+    }
+
+    private func firstWrite(in names: ArraySlice<SegmentName>, _ repository: BackupRepository) throws(BackupError) -> Int64? {
+        let decoder = RecordDecoder()
+        var time: Int64?
+        for name in names where time == nil {
+            do throws(BackupError) {
+                _ = try ArchivedSegment(name, in: repository).read(name.first...name.last) { record, _, _ in
+                    time = decoder.date(of: record)?.time
+                    return time == nil
+                }
+            } catch .damaged {
+                // It must not prevent the restore of another timeline.
+            }
         }
-        return timeline.backups.first { $0.checkpoint.point.epoch >= own.epoch }?.takenAt ?? timeline.lastActive
+        return time
     }
 }

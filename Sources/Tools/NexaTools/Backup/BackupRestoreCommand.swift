@@ -107,9 +107,10 @@ struct BackupRestoreCommand: ParsableCommand {
             let plan: RecoveryPlan? = try target.map {
                 try RecoveryPlan($0, from: name, epoch: log.epoch, node: node, local: try log.local(), in: opened)
             }
-            if let plan, plan.followsNode, !plan.otherEpochs.isEmpty {
+            if let plan, log.epoch == nil, !plan.otherEpochs.isEmpty {
                 let others: String = plan.otherEpochs.map { "--epoch \($0)" }.joined(separator: ", ")
-                Console.note("this is the timeline of the target, epoch \(plan.reader.timeline.epoch); others: \(others)")
+                let whose: String = plan.followsNode ? "the target, " : ""
+                Console.note("this is the timeline of \(whose)epoch \(plan.reader.timeline.epoch); others: \(others)")
             }
             if log.logFrom != nil, plan?.readsLocalLog == false {
                 Console.note(
