@@ -49,22 +49,23 @@ extension Version {
         for slot in bounds.level(0) where slot.spans(prefix) { slot.table._withUnsafeGuaranteedRef { $0.prefetchFilter(hash) } }
         for level in bounds.lowerLevels {
             let slots = bounds.level(level)
-            let index = TableBounds.firstIndex(in: slots, notBelow: key)
-            guard index < slots.count, compareKeys(key, slots[index].smallest) >= 0 else { continue }
+            let index = TableBounds.firstIndex(in: slots, notBelow: key, prefix: prefix)
+            guard index < slots.count, slots[index].begins(atOrBefore: key, prefix: prefix) else { continue }
             slots[index].table._withUnsafeGuaranteedRef { $0.prefetch(key, hash: hash) }
         }
     }
 
     /// Prefetches the place of the block in which `get` will find the key, if the bounds and filters are right.
     func expectBlock(_ key: UnsafeRawBufferPointer, hash: UInt64) -> ExpectedBlock? {
-        for slot in bounds.level(0) where slot.mayContain(key, hash: hash) {
+        let prefix = nexa_key_prefix(key.bytePointer, key.count)
+        for slot in bounds.level(0) where slot.spans(prefix) && slot.mayContain(key, hash: hash) {
             return slot.table._withUnsafeGuaranteedRef { $0.expectBlock(key) }
         }
         for level in bounds.lowerLevels {
             let slots = bounds.level(level)
             guard slots.count > 0 else { continue }
-            let index = TableBounds.firstIndex(in: slots, notBelow: key)
-            if index < slots.count, compareKeys(key, slots[index].smallest) >= 0, slots[index].filterAllows(hash) {
+            let index = TableBounds.firstIndex(in: slots, notBelow: key, prefix: prefix)
+            if index < slots.count, slots[index].begins(atOrBefore: key, prefix: prefix), slots[index].filterAllows(hash) {
                 return slots[index].table._withUnsafeGuaranteedRef { $0.expectBlock(key) }
             }
         }
@@ -88,9 +89,9 @@ extension Version {
         for level in bounds.lowerLevels {
             let slots = bounds.level(level)
             guard slots.count > 0 else { continue }
-            var index = TableBounds.firstIndex(in: slots, notBelow: key)
+            var index = TableBounds.firstIndex(in: slots, notBelow: key, prefix: prefix)
             // More than one table only where a range tombstone ends at the next table's first key.
-            while index < slots.count, compareKeys(key, slots[index].smallest) >= 0 {
+            while index < slots.count, slots[index].begins(atOrBefore: key, prefix: prefix) {
                 if slots[index].filterAllows(hash) {
                     let table = slots[index].table.takeUnretainedValue()
                     switch try table.find(key, hash: hash, at: lsn, pin: &pin, mayBlock: mayBlock) {

@@ -23,6 +23,12 @@ final class TableBounds: @unchecked Sendable {
         @inline(__always)
         func includes(_ key: UnsafeRawBufferPointer) -> Bool { compareKeys(key, smallest) >= 0 && compareKeys(key, largest) <= 0 }
 
+        /// The key, which has this `nexa_key_prefix`, is not below the smallest.
+        @inline(__always)
+        func begins(atOrBefore key: UnsafeRawBufferPointer, prefix: UInt64) -> Bool {
+            prefix == smallestPrefix ? compareKeys(key, smallest) >= 0 : prefix > smallestPrefix
+        }
+
         /// False: no key with this `nexa_key_prefix` lies inside the bounds.
         @inline(__always)
         func spans(_ prefix: UInt64) -> Bool { smallestPrefix <= prefix && prefix <= largestPrefix }
@@ -86,8 +92,12 @@ final class TableBounds: @unchecked Sendable {
     /// Index of the first slot of a level (not L0) whose largest key is not below `key`.
     @inline(__always)
     static func firstIndex(in slots: UnsafeBufferPointer<Slot>, notBelow key: UnsafeRawBufferPointer) -> Int {
-        guard !slots.isEmpty else { return 0 }
-        let prefix = nexa_key_prefix(key.bytePointer, key.count)
+        slots.isEmpty ? 0 : firstIndex(in: slots, notBelow: key, prefix: nexa_key_prefix(key.bytePointer, key.count))
+    }
+
+    /// The same with the key's `nexa_key_prefix`, which a look-up computes once for all levels.
+    @inline(__always)
+    static func firstIndex(in slots: UnsafeBufferPointer<Slot>, notBelow key: UnsafeRawBufferPointer, prefix: UInt64) -> Int {
         var low = 0
         var high = slots.count
         while low < high {
