@@ -20,6 +20,24 @@ const uint8_t mp_fixed_size[256] = {
     [0xd7] = 10, [0xd8] = 18, [0xe0 ... 0xff] = 1,
 };
 
+/* Steps over at most `*count` leading values of fixed size, and subtracts their number. Within a
+ * run of one tag, as in a vector, the next position does not wait for a load. */
+static inline const uint8_t *skip_scalars(const uint8_t *p, const uint8_t *end, uint64_t *count) {
+    while (*count != 0 && p < end) {
+        const uint8_t tag = *p;
+        const size_t size = mp_fixed_size[tag];
+        if (size == 0 || (size_t)(end - p) < size) break;
+        p += size;
+        *count -= 1;
+        while (*count >= 4 && (size_t)(end - p) >= 4 * size &&
+               ((p[0] ^ tag) | (p[size] ^ tag) | (p[2 * size] ^ tag) | (p[3 * size] ^ tag)) == 0) {
+            p += 4 * size;
+            *count -= 4;
+        }
+    }
+    return p;
+}
+
 size_t nexa_mp_skip(const void *data, size_t len) {
     if (len == 0) return 0;
     const uint8_t *p = data;
@@ -41,6 +59,7 @@ size_t nexa_mp_skip(const void *data, size_t len) {
             if (!mp_read_head(p, end, &h)) return 0;
             p = h.body;
             if (h.kind == MP_ARRAY) {
+                p = skip_scalars(p, end, &h.len);
                 values += h.len;
             } else if (h.kind == MP_MAP) {
                 values += 2 * h.len;

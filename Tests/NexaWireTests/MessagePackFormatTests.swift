@@ -141,6 +141,21 @@ struct MessagePackFormatTests {
         }
     }
 
+    /// The array is followed by values like its last, which must not be taken for elements.
+    @Test func skipsArraysWithRunsOfOneTag() {
+        let elements: [[UInt8]] = [[7], [0xCD, 0xCD, 0xCD], [0xCA, 0, 0, 0, 0], [0xA1, 0x61], [0x91, 7], [0xD9, 1, 0x61]]
+        let runs = elements.flatMap { element in (0...10).map { (element: element, count: $0) } }
+        for first in runs {
+            for second in runs {
+                var bytes: [UInt8] = [0xDC, 0, UInt8(first.count + second.count)]
+                for run in [first, second] { bytes += repeatElement(run.element, count: run.count).joined() }
+                let size = bytes.count
+                bytes += repeatElement(second.element, count: 5).joined()
+                #expect((0...bytes.count).allSatisfy { nexa_mp_skip(bytes, $0) == ($0 < size ? 0 : size) }, "\(bytes)")
+            }
+        }
+    }
+
     @Test func keepsFloatBits() throws {
         for bits in [0x7FF8_0000_0000_0001, 0xFFF0_0000_0000_0000, 0x8000_0000_0000_0000, 0x7FF0_0000_0000_0001] as [UInt64] {
             let bytes = [0xCB] + Self.be(bits)
