@@ -7,7 +7,7 @@ import NexaWire
 ///     file   = document ... entry ...        the entries are sorted by hash, then by offset
 ///     entry  = [hash][offset of a document that has it][its byte count]
 ///
-/// Memory holds the first hash of each page of entries, 8 bytes for 128, and the entries too if it
+/// Memory holds the first hash of each page of entries, 8 bytes for 64, and the entries too if it
 /// is plentiful. A probe reads its documents and otherwise one page, whatever the size of the
 /// collection and the skew of its values. Unlike a Grace hash join, this leaves the probe side
 /// streaming and in order.
@@ -18,7 +18,7 @@ final class LookupFile {
         let byteCount: Int
     }
 
-    private static let pageEntryCount: Int = 128
+    private static let pageEntryCount: Int = 64
     private static let entryByteCount: Int = MemoryLayout<Entry>.stride
 
     private let work: WorkClock
@@ -103,16 +103,20 @@ final class LookupFile {
     /// The documents that have the hash, in order.
     func find(_ wanted: UInt64, _ body: (LookupCandidate) throws(DocumentError) -> Void) throws(DocumentError) {
         let hashes = firstHashes.bytes
-        var (low, high) = (0, hashes.count / 8)
+        let pageCount = hashes.count / 8
+        func firstHash(_ page: Int) -> UInt64 {
+            page < pageCount ? UInt64(bigEndian: hashes.loadUnaligned(fromByteOffset: 8 * page, as: UInt64.self)) : .max
+        }
+        var (low, high) = (0, pageCount)
         while low < high {
             let middle = (low + high) / 2
-            let first = UInt64(bigEndian: hashes.loadUnaligned(fromByteOffset: 8 * middle, as: UInt64.self))
-            if first < wanted { low = middle + 1 } else { high = middle }
+            if firstHash(middle) < wanted { low = middle + 1 } else { high = middle }
         }
         // The entries may begin in the last page whose first hash is lower.
-        for number in max(0, low - 1)..<hashes.count / 8 {
+        for number in max(0, low - 1)..<pageCount {
             let entries = try readPage(number)
-            for offset in stride(from: Self.start(of: wanted, in: entries), to: entries.count, by: Self.entryByteCount) {
+            let start = Self.start(of: wanted, in: entries, firstHash(number)...firstHash(number + 1))
+            for offset in stride(from: start, to: entries.count, by: Self.entryByteCount) {
                 let entry = entries.loadUnaligned(fromByteOffset: offset, as: Entry.self)
                 if entry.hash > wanted { return }
                 if entry.hash == wanted {
@@ -123,11 +127,11 @@ final class LookupFile {
     }
 
     /// An offset in a page before which all hashes are lower. Hashes are uniform, so interpolation
-    /// comes within a few entries.
-    private static func start(of wanted: UInt64, in entries: UnsafeRawBufferPointer) -> Int {
+    /// between the first hashes of this page and the next comes within a few entries.
+    private static func start(of wanted: UInt64, in entries: UnsafeRawBufferPointer, _ bounds: ClosedRange<UInt64>) -> Int {
         func hash(_ index: Int) -> UInt64 { entries.loadUnaligned(fromByteOffset: index * entryByteCount, as: Entry.self).hash }
         let last: Int = entries.count / entryByteCount - 1
-        let (lowest, highest): (UInt64, UInt64) = (hash(0), hash(last))
+        let (lowest, highest): (UInt64, UInt64) = (bounds.lowerBound, bounds.upperBound)
         guard wanted > lowest else { return 0 }
         var index: Int = wanted >= highest ? last : Int(Double(wanted - lowest) / Double(highest - lowest) * Double(last))
         while hash(index) >= wanted { index -= 1 }

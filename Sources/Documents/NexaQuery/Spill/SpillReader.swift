@@ -1,3 +1,4 @@
+import CSupport
 import Glibc
 import NexaDocumentModel
 import NexaWire
@@ -70,6 +71,8 @@ final class SpillReader {
         let start = unread.lowerBound + 4
         record = UnsafeRawBufferPointer(rebasing: buffer[start..<start + count])
         unread = start + count..<unread.upperBound
+        // A merge alternates between more runs than the hardware prefetcher tracks.
+        nexa_codes_prefetch(buffer.baseAddress! + unread.lowerBound, min(count + 64, 512))
     }
 
     private func fill(atLeast count: Int) throws(DocumentError) {
