@@ -157,6 +157,12 @@ struct EntryCursor {
         let entries = try positioned(in: interval, isBackward: isBackward, source)
         let (isDense, rejectedEnd) = (run.isDense, rejectedCount + IndexBatch.countMax)
         var count = 0
+        // All entries but the last of a plain range need none of the tests below.
+        while isDense, !skipsGroups, count + 1 < countMax, entries.isValid {
+            guard take(entries.key, entries.value) else { throw damage() }
+            count += 1
+            if isBackward { try entries.prev() } else { try entries.next() }
+        }
         while entries.isValid {
             if begins(entries, with: group), !begins(entries, with: tie) {
                 (rejectedCount, groupSeekCount) = (rejectedCount + 1, 16)

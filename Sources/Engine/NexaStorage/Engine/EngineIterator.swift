@@ -14,7 +14,8 @@ package final class EngineIterator {
     private let position: LSN
     private let options: TableReadOptions
     private var merged: UserIterator?
-    /// The entry of `merged`, which is read without reference counting.
+    /// `merged` and its entry, which are used without reference counting.
+    private var borrowed: Unmanaged<UserIterator>?
     private var entry: UnsafeMutablePointer<nexa_entry>!
     /// All writes up to its position are in the view, so no memtable gets an entry that it would show.
     var isSettled: Bool = false
@@ -50,7 +51,7 @@ package final class EngineIterator {
     }
 
     /// The iterator is at an entry.
-    package var isValid: Bool { merged?.isValid ?? false }
+    package var isValid: Bool { borrowed?._withUnsafeGuaranteedRef { $0.isValid } ?? false }
     /// Key of the entry; valid until the iterator moves.
     package var key: UnsafeRawBufferPointer {
         UnsafeRawBufferPointer(start: entry.pointee.key, count: Int(entry.pointee.key_len))
@@ -108,10 +109,19 @@ package final class EngineIterator {
     }
 
     /// To the previous entry; the iterator must be valid.
-    package func prev() throws(StorageError) { try standing.prev() }
+    package func prev() throws(StorageError) { try step(isReverse: true) }
 
     /// To the next entry; the iterator must be valid.
-    package func next() throws(StorageError) { try standing.next() }
+    package func next() throws(StorageError) { try step(isReverse: false) }
+
+    @inline(__always)
+    private func step(isReverse: Bool) throws(StorageError) {
+        var failure: StorageError?
+        borrowed!._withUnsafeGuaranteedRef { merged in
+            do throws(StorageError) { if isReverse { try merged.prev() } else { try merged.next() } } catch { failure = error }
+        }
+        if let failure { throw failure }
+    }
 
     private var standing: UserIterator {
         guard let merged else { preconditionFailure("the iterator was not positioned") }
@@ -150,7 +160,7 @@ package final class EngineIterator {
             iterator = UserIterator(source: overlay, tombstones: [], at: .max, lowerBound: lowerBound, upperBound: upperBound)
             iterator.runs.use(transaction.emptyRanges, at: LSN(transaction.version), isSettled: true)
         }
-        merged = iterator
+        (merged, borrowed) = (iterator, .passUnretained(iterator))
         return iterator
     }
 }
