@@ -36,7 +36,8 @@ final class JoinKeys {
         let count = scalars.count(where: \.isParameterized) + (list == nil ? 0 : 1)
         (self.scalars, self.list, self.field, self.program) = (scalars, list, field, program)
         isParameterized = count > 0 || field != nil
-        coversParameters = count == comparisons.count(where: \.isParameterized) && predicates.allSatisfy(\.disjunctions.isEmpty)
+        coversParameters =
+            count == comparisons.count(where: \.isParameterized) && predicates.allSatisfy { $0.disjunctions.isEmpty }
         idNode = scalars.first { $0.path?.text.elementsEqual("_id".utf8) == true }?.outer
         isFieldID = field?.field.text.elementsEqual("_id".utf8) == true
         hash = ValueHash(program.work.collation)

@@ -14,8 +14,8 @@ import NexaWire
 final class RowShape {
     typealias Action = ProjectionTree.Action
 
-    /// Beyond this many names, searching the map for each would take quadratic time.
-    private static let searchedCountMax = 64
+    /// Up to this many names, those that a map has are noted in the bits of a word.
+    private static let maskedCountMax = UInt64.bitWidth
 
     /// The size to which a computed field may enlarge a row.
     var rowByteCountMax = OutputStage.rowByteCountMax
@@ -47,7 +47,8 @@ final class RowShape {
         let entries = FieldWalk(map)
         try program.work.note(map.count)
         try output.reserve()
-        var present = tree.nodes.count > Self.searchedCountMax ? Array(repeating: false, count: tree.nodes.count) : []
+        var present = tree.nodes.count > Self.maskedCountMax ? Array(repeating: false, count: tree.nodes.count) : []
+        var mask: UInt64 = 0
         let mark = MapHeaderMark(output.output, countMax: (entries?.fieldCount ?? 0) + tree.nodes.count)
         var count = 0
         if var walk = entries {
@@ -59,7 +60,7 @@ final class RowShape {
                     count += 1
                     continue
                 }
-                if !present.isEmpty { present[index] = true }
+                if present.isEmpty { mask |= 1 &<< UInt64(index) } else { present[index] = true }
                 switch tree.nodes[index].action {
                 case .keep:
                     try output.append(walk.entry)
@@ -79,10 +80,10 @@ final class RowShape {
             }
         }
         for index in 0..<(tree.isComputing ? tree.nodes.count : 0) {
-            try program.work.note(present.isEmpty ? map.count : 0)
+            try program.work.note()
+            let isPresent = present.isEmpty ? mask &>> UInt64(index) & 1 != 0 : present[index]
             let storage = tree.nodes[index].name
             try storage.span.withUnsafeBytes { name throws(DocumentError) in
-                var isPresent: Bool { present.isEmpty ? ExpressionProgram.field(map, name).count > 0 : present[index] }
                 switch tree.nodes[index].action {
                 case .compute(let expression) where isIncluding || !isPresent:
                     count += try append(name, program.evaluate(expression, row), to: output)

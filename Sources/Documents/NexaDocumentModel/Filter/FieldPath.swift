@@ -27,8 +27,9 @@ package struct FieldPath: Sendable, Equatable {
     /// nil when the text is empty, has an empty segment or has more than `segmentCountMax` segments.
     package init?(_ text: UnsafeRawBufferPointer, segmentCountMax: Int = 100) {
         let dotCount = text.reduce(0) { $0 + ($1 == UInt8(ascii: ".") ? 1 : 0) }
-        var buffer = [nexa_segment](repeating: nexa_segment(), count: min(segmentCountMax, dotCount + 1))
-        let count = nexa_path_split(text.baseAddress, text.count, &buffer, buffer.count)
+        let buffer = UnsafeMutableBufferPointer<nexa_segment>.allocate(capacity: min(segmentCountMax, dotCount + 1))
+        defer { buffer.deallocate() }
+        let count = nexa_path_split(text.baseAddress, text.count, buffer.baseAddress, buffer.count)
         guard count > 0 else { return nil }
         self.text = [UInt8](text)
         segments = buffer[..<count].map { Segment(offset: $0.offset, length: $0.len, index: $0.index) }

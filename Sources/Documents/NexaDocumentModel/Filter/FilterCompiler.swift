@@ -292,8 +292,9 @@ package struct FilterCompiler {
     /// Adds a dotted path to the program.
     mutating func path(_ name: UnsafeRawBufferPointer) throws(DocumentError) -> FilterPath {
         let dotCount = name.reduce(0) { $0 + ($1 == UInt8(ascii: ".") ? 1 : 0) }
-        var buffer = [nexa_segment](repeating: nexa_segment(), count: min(limits.pathSegmentCountMax, dotCount + 1))
-        let count = nexa_path_split(name.baseAddress, name.count, &buffer, buffer.count)
+        let buffer = UnsafeMutableBufferPointer<nexa_segment>.allocate(capacity: min(limits.pathSegmentCountMax, dotCount + 1))
+        defer { buffer.deallocate() }
+        let count = nexa_path_split(name.baseAddress, name.count, buffer.baseAddress, buffer.count)
         guard count > 0 else {
             if dotCount >= limits.pathSegmentCountMax {
                 throw tooComplex("has a path of more than \(limits.pathSegmentCountMax) segments")
@@ -324,8 +325,8 @@ package struct FilterCompiler {
         return FilterPath(name: name, segments: first..<program.segments.count)
     }
 
-    static func indexCount(_ segments: ArraySlice<nexa_segment>) -> Int {
-        segments.lazy.filter { $0.index != NEXA_NO_INDEX }.count
+    static func indexCount(_ segments: some Sequence<nexa_segment>) -> Int {
+        segments.count { $0.index != NEXA_NO_INDEX }
     }
 }
 

@@ -203,7 +203,7 @@ package struct IndexRanges {
     /// Nil unless ranges of secondary indexes describe the runs.
     init?(_ runs: [IndexRun], estimate: Int) {
         parts = runs.compactMap { run in run.path.index.index.map { ($0, run.intervals.map { ($0.lower, $0.upper) }) } }
-        guard parts.count == runs.count, runs.allSatisfy(\.path.bounds.residual.isEmpty) else { return nil }
+        guard parts.count == runs.count, runs.allSatisfy({ $0.path.bounds.residual.isEmpty }) else { return nil }
         self.estimate = estimate
     }
 }

@@ -19,7 +19,7 @@ struct CachedPlans {
         else { return nil }
         (self.scans, self.bounds) = (scans, bounds)
         let (indexes, lsn) = (scans.statistics.collection.secondaryIndexes, scans.statistics.snapshot.lsn)
-        shape = QueryShape(bounds, scans.requirements, indexIDs: indexes.lazy.filter { $0.usableFrom <= lsn }.map(\.id))
+        shape = QueryShape(bounds, scans.requirements, indexIDs: indexes.lazy.filter { $0.usableFrom <= lsn }.map { $0.id })
     }
 
     /// The scan of the cached index, with its entries read. Nil: there is none, or it is too long.

@@ -62,9 +62,8 @@ extension MatchScan {
             keyRange = try keyRange.narrowed(toPresentOf: filter.keyAlternatives, collection, snapshot, reader)
         }
         let scans = ScanBuilder(
-            statistics: IndexStatistics(engine: engine, snapshot: snapshot, reader: reader, collection: collection),
-            requirements: requirements, keyRange: keyRange, start: request.start, matchesEverything: filter.matchesEverything,
-            context: request.context)
+            IndexStatistics(engine: engine, snapshot: snapshot, reader: reader, collection: collection), requirements, keyRange,
+            filter, request)
         // No index beats point lookups of the keys that the filter names.
         let isKeyRead = keyRange.exactKeys != nil || keyRange.isEmpty
         let byKeys =

@@ -57,32 +57,33 @@ package struct MatchRequest {
     package init() {}
 }
 
-/// The properties of a request that affect its plan.
-struct PlanRequirements: Sendable {
+/// The properties of a request that affect its plan. Immutable after `init`; a class, because each
+/// copy of a struct would retain every field.
+final class PlanRequirements {
     /// Nil: any.
-    var order: MatchOrder?
+    private(set) var order: MatchOrder?
     /// The number of matches needed, including skipped ones; nil: all.
-    var count: Int?
+    private(set) var count: Int?
     /// How many of the first matches need not be read.
-    var unreadCount = 0
+    private(set) var unreadCount = 0
     /// `count`, if `TopEntries` may be used.
-    var topCount: Int?
+    private(set) var topCount: Int?
     /// The caller can take over the sort from a running scan.
-    var mayStopSortingTies = false
-    var sortsGroups = false
+    private(set) var mayStopSortingTies = false
+    private(set) var sortsGroups = false
     /// An entry within exact bounds is a match.
-    var mayUseEntries = false
+    private(set) var mayUseEntries = false
     /// `MatchRequest.fields`, if entries may stand in for documents, and the filter to test on
     /// them.
-    var fields: [[UInt8]]?
-    var filter: CompiledFilter?
+    private(set) var fields: [[UInt8]]?
+    private(set) var filter: CompiledFilter?
     /// See `MatchRequest.firstOf`.
-    var firstOf: [FieldPath] = []
-    var wantsLast = false
-    var separatesMissing = true
+    private(set) var firstOf: [FieldPath] = []
+    private(set) var wantsLast = false
+    private(set) var separatesMissing = true
     /// Documents without a value at this path are not needed.
-    var distinctPath: FieldPath?
-    var optimizations: Optimizations = .all
+    private(set) var distinctPath: FieldPath?
+    private(set) var optimizations: Optimizations = .all
 
     init() {}
 

@@ -88,7 +88,7 @@ struct PlanCandidate: Sendable {
     /// Every document found is a match, so the filter need not be evaluated.
     var isExact: Bool { !paths.isEmpty && paths.allSatisfy(\.bounds.isExact) }
     /// Every entry is the next match in the requested order.
-    var isDense: Bool { isExact && isOrdered && !skipsGroups && paths.allSatisfy(\.bounds.residual.isEmpty) }
+    var isDense: Bool { isExact && isOrdered && !skipsGroups && paths.allSatisfy { $0.bounds.residual.isEmpty } }
     /// Entries stand in for their documents, unless they have a value that cannot be restored.
     var isCovered: Bool { !paths.isEmpty && paths[0].covered != nil }
     var skipsGroups: Bool { !paths.isEmpty && paths[0].groupFieldCount > 0 }

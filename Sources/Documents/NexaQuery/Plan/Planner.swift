@@ -170,7 +170,7 @@ struct Planner {
             guard branchScanBudget > 0 else { return [] }
             if branches.count > 16 { try context?.check() }
             var options = try options(for: branch, and: rest)
-            if let found = options.first(where: { $0.paths.allSatisfy(\.bounds.intervals.isEmpty) }) {
+            if let found = options.first(where: { $0.paths.allSatisfy { $0.bounds.intervals.isEmpty } }) {
                 empty = found
                 continue
             }

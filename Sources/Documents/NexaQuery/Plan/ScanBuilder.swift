@@ -4,13 +4,21 @@ import NexaStorage
 import NexaSystem
 
 /// Turns a plan candidate into the source that executes it, and into the plan that EXPLAIN shows.
-struct ScanBuilder {
+final class ScanBuilder {
     let statistics: IndexStatistics
     let requirements: PlanRequirements
     let keyRange: KeyRange
     let start: PagePosition?
     let matchesEverything: Bool
     let context: WorkContext?
+
+    init(
+        _ statistics: IndexStatistics, _ requirements: PlanRequirements, _ keyRange: KeyRange, _ filter: CompiledFilter,
+        _ request: MatchRequest
+    ) {
+        (self.statistics, self.requirements, self.keyRange) = (statistics, requirements, keyRange)
+        (start, matchesEverything, context) = (request.start, filter.matchesEverything, request.context)
+    }
 
     func plan(of candidate: PlanCandidate) -> QueryPlan {
         let order: QueryPlan.Order =

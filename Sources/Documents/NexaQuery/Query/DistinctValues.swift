@@ -118,7 +118,7 @@ final class DistinctValues {
         let added = takeFresh()
         // In place, from the end.
         var end = sorted.count
-        sorted.append(contentsOf: added.lazy.map(\.place))
+        sorted.append(contentsOf: added.lazy.map { $0.place })
         sorted.withUnsafeMutableBufferPointer { places in
             for (rank, value) in added.enumerated().reversed() {
                 let first = places.baseAddress! + value.index

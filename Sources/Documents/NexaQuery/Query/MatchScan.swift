@@ -152,7 +152,8 @@ package struct MatchScan {
     package var isSelective: Bool { matchedCount <= scannedCount / 4 }
 
     /// Whether the scan has run for long enough that `divide` pays, and a helper is free.
-    package func isDivisible(_ context: WorkContext) -> Bool {
+    /// `mutating` spares the caller a copy of the scan; a join asks once for each row.
+    package mutating func isDivisible(_ context: WorkContext) -> Bool {
         guard parallel == nil, replanning == nil, case .collection = source, let parallelism = context.parallelism else {
             return false
         }
