@@ -38,6 +38,7 @@ BENCHMARKS = {
     "text": ("text_search", "Text searches beside tantivy, PostgreSQL and MongoDB, queries a second"),
     "tracing": ("tracing", "The cost of the slow-query log and of traces"),
     "transactions": ("transactions", "Transactions beside MongoDB and PostgreSQL"),
+    "values": ("values", "Write amplification of documents of 10 to 500 KB"),
     "vectors": ("vectors", "Vector searches beside hnswlib, faiss and pgvector, queries a second"),
 }
 

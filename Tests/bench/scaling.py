@@ -5,8 +5,9 @@ mode; the exit code is then 1.
 """
 
 import random
+import statistics
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -114,7 +115,7 @@ OPTIONS = [
     Option("--scale", 1.0, f"N is {DOCUMENT_COUNT:,} times this", quick=0.005),
     options.subset("--only", [each.name for each in OPERATORS], "the operators to run"),
     Option("--memory", 256, "the memory in which operators spill", metavar="MIB"),
-    Option("--runs", 3, "of an operator that only reads; the fastest counts", quick=1),
+    Option("--runs", 3, "of an operator that only reads; the median counts", quick=1),
 ]
 
 
@@ -146,25 +147,37 @@ def measure(node: Nexa, link: Link, requests: list[Request]) -> Measurement:
     return Measurement(seconds, status["VmHWM"] - status["RssFile"], int(metric(node.node, "nexadb_spilled_bytes_total") - spilled), error)
 
 
-def measure_all(bench: Bench, count: int, mebibytes: int, names: list[str]) -> Iterator[tuple[str, Measurement]]:
-    with bench.scope():
-        node = Nexa(bench, "--durability", "os", "--request-timeout", "60s", mebibytes=mebibytes)
-        link = bench.cleanup.enter_context(Link(node))
-        if error := send(link, items(count)):
-            raise OSError(f"loading {count:,} documents: {error}")
+class Subject:
+    """A node that holds `count` items."""
+
+    def __init__(self, bench: Bench, count: int, mebibytes: int) -> None:
+        self.count = count
+        self.node = Nexa(bench, "--durability", "os", "--request-timeout", "60s", mebibytes=mebibytes, name=f"{count}-in-{mebibytes}")
+        self.link = bench.cleanup.enter_context(Link(self.node))
+        self.prepare(items(count))
         # Otherwise N would be read from a memtable, and 10 N from tables.
-        node.tool("compact")
-        for operator in (each for each in OPERATORS if each.name in names):
-            progress(f"{count:,} documents: {operator.name} ...")
-            if error := send(link, operator.setup(count)):
-                raise OSError(f"preparing {operator.name}: {error}")
-            requests = operator.requests(count)
-            runs = [measure(node, link, requests)]
-            # Slow operators scatter little.
-            while not operator.writes and len(runs) < bench.options.runs and runs[-1].seconds < 2 and not runs[-1].error:
-                runs.append(measure(node, link, requests))
-            yield operator.name, runs[-1]._replace(seconds=min(each.seconds for each in runs),
-                                                   resident_bytes=max(each.resident_bytes for each in runs))
+        self.node.tool("compact")
+
+    def prepare(self, requests: list[Request]) -> None:
+        if error := send(self.link, requests):
+            raise OSError(f"preparing {self.count:,} documents: {error}")
+
+
+def measure_in_turns(operator: Operator, subjects: list[Subject], rounds: int) -> list[Measurement | None]:
+    """The median of each subject. They take turns, because the machine's speed drifts by more than
+    `GROWTH_MAX` within minutes. The last one runs only if the one before it spills."""
+    runs: list[list[Measurement]] = [[] for _ in subjects]
+    for _ in range(1 if operator.writes else rounds):
+        for subject, own in zip(subjects, runs, strict=True):
+            if subject is subjects[-1] and not runs[-2][0].spilled_bytes:
+                continue
+            if not own:
+                subject.prepare(operator.setup(subject.count))
+            # Slow runs scatter little.
+            if not own or (own[-1].seconds < 5 and not own[-1].error):
+                own.append(measure(subject.node, subject.link, operator.requests(subject.count)))
+    return [own[-1]._replace(seconds=statistics.median(each.seconds for each in own), resident_bytes=max(each.resident_bytes for each in own))
+            if own else None for own in runs]
 
 
 def judge(name: str, small: Measurement, large: Measurement, tight: Measurement, huge: Measurement | None, memory_bytes: int) -> dict[str, Any]:
@@ -184,13 +197,13 @@ def run(bench: Bench) -> bool:
     if (count := int(DOCUMENT_COUNT * bench.options.scale)) < 100:
         bench.options.error("--scale leaves fewer than 100 documents")
     names, memory, rows = bench.options.only, bench.options.memory, []
-    small, large = (dict(measure_all(bench, size, AMPLE_MEBIBYTES, names)) for size in (count, count * FACTOR))
-    tight = dict(measure_all(bench, count * FACTOR, memory, names))
-    spilling = [name for name, each in tight.items() if each.spilled_bytes]
-    huge = dict(measure_all(bench, count * FACTOR * SPILLED_FACTOR, memory, spilling)) if spilling else {}
-    for name in small:
-        bench.results.append(result := judge(name, small[name], large[name], tight[name], huge.get(name), memory << 20))
-        rows.append([name, *(f"{each[name].seconds * 1e3:,.1f}" for each in (small, large)),
+    sizes = ((1, AMPLE_MEBIBYTES), (FACTOR, AMPLE_MEBIBYTES), (FACTOR, memory), (FACTOR * SPILLED_FACTOR, memory))
+    subjects = [Subject(bench, count * factor, mebibytes) for factor, mebibytes in sizes]
+    for operator in (each for each in OPERATORS if each.name in names):
+        progress(f"{operator.name} ...")
+        small, large, tight, huge = measure_in_turns(operator, subjects, bench.options.runs)
+        bench.results.append(result := judge(operator.name, small, large, tight, huge, memory << 20))
+        rows.append([operator.name, *(f"{each.seconds * 1e3:,.1f}" for each in (small, large)),
                      *(f"{result[field]:.1f}" if result[field] else "" for field in ("ratio", "step", "spilled_ratio")),
                      result["resident_bytes"] >> 20, ", ".join(result["flags"])])
     bench.write(table(["operator", f"N = {count:,}, ms", "10 N, ms", "ratio", "10 N spilled against in memory", "40 N against 10 N, spilled",

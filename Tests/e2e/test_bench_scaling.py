@@ -1,4 +1,4 @@
-"""`make bench-scaling` and `bench-growth` in their quick forms, which only show that they work."""
+"""`make bench-scaling`, `bench-growth` and `bench-values` in their quick forms."""
 import sys
 
 from rig.node import ROOT
@@ -18,3 +18,8 @@ def test_the_quick_growth_run_loads_every_tenth_and_adds_a_follower(tmp_path):
     results, report = quick("growth", tmp_path)
     assert [each["tenth"] for each in results.where(documents=100_000)] == [*range(1, 11), 0]
     assert "until the follower is current" in report
+
+
+def test_the_quick_run_of_large_documents_accounts_for_the_wal(tmp_path):
+    results, _ = quick("values", tmp_path)
+    assert len(results) == 6 and all(0.9 < each["WAL"] < 1.2 for each in results)
