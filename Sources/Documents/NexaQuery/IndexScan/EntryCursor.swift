@@ -34,8 +34,8 @@ struct EntryCursor {
     private var iterator: EngineIterator?
     /// The iterator's place relative to the unread entries; nil: it has to seek.
     private var place: Place?
-    /// Nothing of `window` was read yet.
-    private var isFresh = false
+    /// The next read of `window` is tried without an iterator, as its first one is.
+    private var mayCopy = false
     /// Seeking costs several steps. The cursor seeks once two rejected entries in a row allow the
     /// same seek, and then expects the next few to pay too.
     private var eagerSeekCount = 0
@@ -90,6 +90,9 @@ struct EntryCursor {
 
     mutating func park() { iterator = nil }
 
+    /// The next batch is small and likely the last, so it is not worth a new iterator.
+    mutating func expectShortRead() { if iterator == nil, run.path.index.index != nil { mayCopy = true } }
+
     // MARK: Reading
 
     /// Reads from one interval. `take` returns false for an entry that it cannot decode.
@@ -106,12 +109,12 @@ struct EntryCursor {
         if window == nil {
             guard begunCount < run.intervals.count else { return }
             window = run.intervals[isBackward ? run.intervals.count - 1 - begunCount : begunCount]
-            (begunCount, iterator, isFresh) = (begunCount + 1, nil, true)
+            (begunCount, iterator, mayCopy) = (begunCount + 1, nil, true)
         }
         if try !readWithoutIterator(countMax: countMax, source, take) {
             window = try iterate(window!, isBackward: isBackward, countMax: countMax, source, take)
         }
-        isFresh = false
+        mayCopy = false
     }
 
     /// Making an iterator would be most of the work for a short interval.
@@ -119,7 +122,7 @@ struct EntryCursor {
     private mutating func readWithoutIterator(
         countMax: Int, _ source: EntrySource, _ take: (UnsafeRawBufferPointer, UnsafeRawBufferPointer) -> Bool
     ) throws(StorageError) -> Bool {
-        guard isFresh, run.isDense, !skipsGroups, let (lower, upper) = window.map({ ($0.lower, $0.upper) }) else { return false }
+        guard mayCopy, run.isDense, !skipsGroups, let (lower, upper) = window.map({ ($0.lower, $0.upper) }) else { return false }
         let isWhole: Bool
         if run.isLookup {
             isWhole = try lower.span.withUnsafeBytes { key throws(StorageError) in

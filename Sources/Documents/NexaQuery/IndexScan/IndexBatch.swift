@@ -30,11 +30,15 @@ package struct IndexBatch: ~Copyable {
         var types: EntryTypes?
     }
 
-    private var arena = ByteArena(capacity: 1024)
+    private var arena: ByteArena
     private var entries: ContiguousArray<Entry> = []
     private var place = 0
 
-    init() { entries.reserveCapacity(24) }
+    /// `capacity`: the expected number of entries.
+    init(capacity: Int = 24) {
+        arena = ByteArena(capacity: min(64 * capacity, 1024))
+        entries.reserveCapacity(capacity)
+    }
 
     /// Entries that are left, the current one among them.
     var count: Int { entries.count - place }

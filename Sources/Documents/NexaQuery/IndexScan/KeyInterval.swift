@@ -45,18 +45,18 @@ package struct KeyInterval: Sendable {
 extension ValueCut {
     /// The first key of the engine that may follow the cut in this index.
     func key(in index: Index) -> [UInt8] {
-        Array(unsafeUninitializedCapacity: IndexEntry.prefixByteCount + max(1, bytes.count)) { key, count in
-            UnsafeMutableRawBufferPointer(key).storeBytes(of: index.id.bigEndian, as: UInt32.self)
-            _ = key[IndexEntry.prefixByteCount...].update(fromContentsOf: bytes)
-            count = IndexEntry.prefixByteCount + bytes.count
-            if isBehind {
-                count = KeySpace.makeUpperBound(UnsafeMutableRawBufferPointer(start: key.baseAddress, count: count))
-            } else if bytes.isEmpty {
-                // The notes of the index, which begin with 0, precede all entries.
-                key[count] = 1
-                count += 1
-            }
+        var key: [UInt8] = []
+        key.reserveCapacity(IndexEntry.prefixByteCount + max(1, bytes.count))
+        withUnsafeBytes(of: index.id.bigEndian) { key.append(contentsOf: $0) }
+        key += bytes
+        if isBehind {
+            let count = key.withUnsafeMutableBytes { KeySpace.makeUpperBound($0) }
+            if count < key.count { key.removeLast(key.count - count) }
+        } else if bytes.isEmpty {
+            // The notes of the index, which begin with 0, precede all entries.
+            key.append(1)
         }
+        return key
     }
 }
 

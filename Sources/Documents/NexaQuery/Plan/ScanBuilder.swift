@@ -82,7 +82,9 @@ final class ScanBuilder {
             let fieldCount = candidate.presortedCount
             for run in runs where !candidate.isOrdered || candidate.isMerged { run.findSortFields(of: order) }
             if let start, candidate.isPipelined { for run in runs { run.begin(after: start, order) } }
-            if candidate.isMerged { merge = EntryMerge(runs, order, fieldCount: fieldCount, isTotal: candidate.isOrdered) }
+            if candidate.isMerged {
+                merge = EntryMerge(runs, order, fieldCount: fieldCount, isTotal: candidate.isOrdered, count: requirements.count)
+            }
             if !candidate.isOrdered, let count = requirements.topCount ?? (candidate.sortsTies ? .max : nil), let context,
                 case let heldCount = candidate.heldCount(of: order), heldCount > 0 || order.fields.isEmpty
             {
