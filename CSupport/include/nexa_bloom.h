@@ -52,4 +52,8 @@ static inline bool nexa_bloom_may_contain(const nexa_bloom *bloom, uint64_t hash
     return true;
 }
 
+/* Writes the positions of the hashes that `nexa_bloom_may_contain` allows, and returns their number.
+ * `places` has room for `count`. No branch depends on a probe, so their cache misses overlap. */
+size_t nexa_bloom_select(const nexa_bloom *bloom, const uint64_t *hashes, size_t count, size_t *places);
+
 #endif

@@ -62,3 +62,22 @@ nexa_status nexa_bloom_open(const uint8_t *bytes, size_t len, nexa_bloom *bloom)
     uint64_t lines_len = (uint64_t)bloom->line_count * NEXA_BLOOM_LINE_BYTE_COUNT;
     return bloom->line_count > 0 && lines_len == len - NEXA_BLOOM_HEADER_BYTE_COUNT ? NEXA_OK : NEXA_CORRUPT;
 }
+
+size_t nexa_bloom_select(const nexa_bloom *filter, const uint64_t *hashes, size_t count, size_t *places) {
+    enum { PREFETCH_DISTANCE = 16 };
+    const nexa_bloom bloom = *filter;
+    for (size_t i = 0; i < count; i++) places[i] = i;
+    /* Each probe leaves about half of the absent keys to the next. */
+    for (uint32_t probe = 0, factor = 1; probe < bloom.probe_count; probe++) {
+        factor *= 0x9E3779B9u;
+        size_t kept = 0;
+        for (size_t i = 0; i < count; i++) {
+            if (probe == 0 && i + PREFETCH_DISTANCE < count) nexa_bloom_prefetch(&bloom, hashes[i + PREFETCH_DISTANCE]);
+            const uint64_t hash = hashes[places[kept] = places[i]];
+            const uint32_t bit = (uint32_t)hash * factor >> 23;
+            kept += nexa_bloom_line(&bloom, hash)[bit >> 3] >> (bit & 7) & 1;
+        }
+        count = kept;
+    }
+    return count;
+}

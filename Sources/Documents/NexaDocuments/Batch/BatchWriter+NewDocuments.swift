@@ -13,6 +13,8 @@ extension BatchWriter {
     private static let sampleCount: Int = 8
     /// After a wrong prediction, this many batches have all their keys looked up in advance.
     private static let distrustedBatchCount: Int = 16
+    /// Keys whose filter lines fit the processor's cache together.
+    private static let probedCountMax = 1024
     /// How many keys ahead of a look-up its memory is prefetched.
     static let prefetchDistance: Int = 6
 
@@ -97,13 +99,13 @@ extension BatchWriter {
     private func keysAreFree(step: Int) throws(DocumentError) -> Bool {
         if scratch.plan.collections.contains(where: \.isDropped) { return false }
         if try rangeIsFree() { return true }
-        let count: Int = scratch.plan.items.count
-        for place: Int in stride(from: 0, to: count, by: step) {
-            prefetchItem(at: place + Self.prefetchDistance * step)
-            try worker.budget.spend()
-            let engineKey: UnsafeRawBufferPointer = scratch.plan.engineKey(scratch.plan.items[place])
-            if try worker.stored(engineKey, hash: scratch.plan.items[place].hash, at: .max, mayBlock: true) != nil {
-                return false
+        for start in stride(from: 0, to: scratch.plan.items.count, by: step * Self.probedCountMax) {
+            let places = stride(from: start, to: min(start + step * Self.probedCountMax, scratch.plan.items.count), by: step)
+            let keys = places.map { scratch.plan.engineKey(scratch.plan.items[$0]) }
+            let hashes = places.map { scratch.plan.items[$0].hash }
+            for (place, mayExist) in worker.engine.mayExist(keys, hashes: hashes).enumerated() {
+                try worker.budget.spend()
+                if mayExist, try worker.stored(keys[place], hash: hashes[place], at: .max, mayBlock: true) != nil { return false }
             }
         }
         return true
