@@ -98,6 +98,31 @@ import Testing
         #expect(step("L0 #3 x-z 1 / L6 #60 a-k 30 / L6 #9 l-z 30") == "nothing")
     }
 
+    @Test func aBulkLoadStacksSortedRunsAndMergesThemAtOnce() {
+        var policy = CompactionPolicy()
+        policy.isTiered = true
+        func tiered(_ text: String) -> String {
+            describe(CompactionPicker.pick(levels: parse(text), oldestBoundary: 0, policy: policy))
+        }
+        func runs(from top: Int) -> String {
+            (top...6).map { "L\($0) #\($0)0 a-m 40 / L\($0) #\($0)1 n-z 40" }.joined(separator: " / ")
+        }
+        let zero = "L0 #2 a-z 40 / L0 #1 a-z 40 / "
+        #expect(tiered(zero + runs(from: 5)) == "levelZero L0 #2 #1 -> L4")
+        #expect(tiered(zero + "L6 #9 a-z 10") == "levelZero L0 #2 #1 -> L6 with #9")
+        #expect(tiered(runs(from: 2)) == "nothing")
+        #expect(tiered(zero + runs(from: 1)) == "size L1 #10 -> L6 with #20 #30 #40 #50 #60")
+        #expect(pick(runs(from: 4)) == "size L4 #40 -> L6 with #50 #60")
+    }
+
+    @Test func aMultiLevelCompactionTakesAllThatLiesUnderItsTables() {
+        let range = RangeCompaction(smallestKey: [], largestKey: nil, lsn: 100, fileNumber: 0)
+        let levels = parse("L3 #1 a-b 9 / L3 #2 x-y 9 / L5 #3 b-f 9 / L5 #4 g-h 9 / L6 #5 a-c 9 / L6 #6 e-h 9 / L6 #7 i-z 9")
+        let pick = range.pick(levels: levels, policy: CompactionPolicy())
+        #expect(describe(pick) == "range L3 #1 -> L6 with #3 #4 #5 #6")
+        #expect(describe(pick?.fitted(to: 30 << 20, levels: levels)) == "range L3 #1 -> L5 with #3")
+    }
+
     @Test func depthCountsTablesThatShareAKey() {
         #expect(CompactionPicker.depth(parse("L0 #1 a-c 1 / L0 #2 c-e 1 / L0 #3 f-g 1")[0]) == 2)
         #expect(CompactionPicker.depth([]) == 0)

@@ -167,6 +167,57 @@ final class MaintainedEngine {
         try test.engine.close()
     }
 
+    @Test(arguments: 1...3) func aTieredLoadKeepsTheNewestVersions(seed: Int) throws {
+        var options = smallOptions()
+        (options.memTableByteCount, options.baseLevelByteCount, options.tableByteCount) = (1 << 20, 40 << 10, 48 << 10)
+        let test = try MaintainedEngine(options: options)
+        var generator = SeededGenerator(seed: UInt64(seed))
+        var model: [[UInt8]: [UInt8]] = [:]
+        var runCountMax = 0
+        func draw() -> Int { Int.random(in: 100_000..<130_000, using: &generator) }
+        func key(_ number: Int) -> [UInt8] { Array("docs\(number)".utf8) }
+        func isModel() throws -> Bool {
+            try Dictionary(uniqueKeysWithValues: test.engine.contents().map { ($0.0, $0.1) }) == model
+        }
+        for _ in 0..<50 {
+            try test.pass(seconds: 1) {
+                try test.engine.write { batch in
+                    for place in 0..<100 {
+                        let key = key(draw())
+                        model[key] = place < 20 ? nil : generator.bytes(1000)
+                        if let value = model[key] { batch.put(key, value) } else { batch.delete(key) }
+                    }
+                }
+                try test.engine.flush()
+            }
+            // One step at a time, so that new runs meet levels that are partly merged.
+            _ = try test.engine.stepCompaction()
+            runCountMax = max(runCountMax, test.engine.metrics().levelTableCounts.dropFirst().count { $0 > 0 })
+        }
+        #expect(try isModel() && runCountMax == 6)
+        try test.pass(seconds: 10) { try test.engine.compactAll() }
+        #expect(try isModel())
+        try test.engine.close()
+    }
+
+    @Test func filtersRuleOutMostAbsentKeysAndNoStoredOne() throws {
+        let test = try MaintainedEngine()
+        let keys = (0..<1000).map { Array("docs\(1000 + $0)".utf8) }
+        // A fifth each in the last level, in two tables of L0 and in the memtable.
+        for part in 0..<4 {
+            try test.engine.write { for place in stride(from: part, to: 1000, by: 5) { $0.put(keys[place], [1]) } }
+            if part < 3 { try test.engine.flush() }
+            if part == 0 { try test.pass(seconds: 10) }
+        }
+        let found = Array(keys.joined()).withUnsafeBytes { bytes in
+            let slices = keys.indices.map { UnsafeRawBufferPointer(rebasing: bytes[8 * $0..<8 * $0 + 8]) }
+            return test.engine.mayExist(slices, hashes: slices.map(filterHash))
+        }
+        #expect(test.engine.metrics().levelTableCounts[6] > 0)
+        #expect(keys.indices.allSatisfy { found[$0] || $0 % 5 == 4 } && found.count { $0 } < 820)
+        try test.engine.close()
+    }
+
     @Test(arguments: [true, false]) func readersAndSmallWritesEndTheDeferralOfABulkLoad(reads: Bool) throws {
         let test = try bulkLoaded()
         try test.pass(seconds: 1) {

@@ -33,6 +33,7 @@ package struct BatchWriter {
 
     private func run(_ request: BatchRequest, _ note: OperationNote?) throws(DocumentError) -> BatchResult {
         var failures = BatchFailures(isAtomic: request.isAtomic, isOrdered: request.isOrdered)
+        if request.options.mayBlock { worker.engine.throttleBatch(byteCount: request.items.bytes.count) }
         scratch.plan.begin()
         worker.stampNow()
         try planItems(request, &failures)

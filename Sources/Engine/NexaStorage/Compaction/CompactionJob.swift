@@ -14,7 +14,8 @@ extension Engine {
             let boundaries = snapshots.boundaries { visibleLSN }
             if try dropCoveredTables(of: version, boundaries: boundaries) { return true }
             let levels: [[TableFile]] = version.files
-            let policy = CompactionPolicy(options, plan)
+            var policy = CompactionPolicy(options, plan)
+            policy.isTiered = background.isBulkLoading.load(ordering: .relaxed)
             guard let pick = CompactionPicker.pick(levels: levels, oldestBoundary: boundaries.positions[0], policy: policy) else {
                 return false
             }
@@ -22,7 +23,7 @@ extension Engine {
                 try move(pick, in: version)
                 return true
             }
-            if defersCompaction(LevelShape(levels: levels, policy: policy)) { return false }
+            if defersCompaction(LevelShape(levels: levels, policy: policy), isTiered: policy.isTiered) { return false }
             let space = CompactionSpace(pick, levels: levels, engine: self)
             try merge(space, in: version, boundaries: boundaries, effort: .fast) { _ in }
             return true
@@ -31,8 +32,8 @@ extension Engine {
 
     /// Merging more at once rewrites less. No reader pays for that during a bulk load, whose
     /// compactions therefore wait almost until writers would be delayed.
-    private func defersCompaction(_ shape: LevelShape) -> Bool {
-        if background.isBulkLoading.load(ordering: .relaxed), !shape.isOverdue, pressure(of: shape) < 0.8 { return true }
+    private func defersCompaction(_ shape: LevelShape, isTiered: Bool) -> Bool {
+        if isTiered, !shape.isOverdue, pressure(of: shape) < CompactionPolicy.tieredPressureMax { return true }
         return !shape.isUrgent && background.mayDefer()
     }
 
@@ -106,7 +107,8 @@ extension Engine {
         let reading = TableReadOptions(fillCache: false, mayBlock: true)
         var children: [InternalIterator] = []
         var tombstones: [RangeTombstone] = []
-        for run in (pick.inputLevel == 0 ? pick.inputs.map { [$0] } : [pick.inputs]) + [pick.overlapping] where !run.isEmpty {
+        let lower = (pick.inputLevel...pick.outputLevel).map { level in pick.overlapping.filter { $0.level == level } }
+        for run in (pick.inputLevel == 0 ? pick.inputs.map { [$0] } : [pick.inputs]) + lower where !run.isEmpty {
             var readers: [TableReader] = []
             for handle in version.handles(of: run) {
                 let reader = try handle.reader(mayBlock: true)
@@ -117,10 +119,12 @@ extension Engine {
         }
         let below = Array(version.levels.dropFirst(pick.outputLevel + 1))
         let tableByteCount = UInt64(options.tableByteCount)
+        let isBulkLoad = effort == .fast && background.isBulkLoading.load(ordering: .relaxed)
         let plan = MergePlan(
             outputLevel: pick.outputLevel, boundaries: boundaries, tombstones: tombstones, below: below,
             alignment: below.first?.map(\.file) ?? [], tableByteCount: tableByteCount,
-            splitPoints: SplitPoints(version, tableByteCount: tableByteCount), effort: effort)
+            splitPoints: SplitPoints(version, tableByteCount: tableByteCount), effort: effort,
+            fillsCache: !isBulkLoad)
         let read: [TableFile] = pick.inputs + pick.overlapping
         let entryCount = Double(max(read.reduce(0) { $0 + $1.entryCount }, 1))
         var pacer = Pacer(yieldsToReaders: effort == .strong)
@@ -133,7 +137,8 @@ extension Engine {
                 fits = try space.mayContinue()
                 if !fits { throw .wouldBlock }
                 try check(min(Double(readCount) / entryCount, 1))
-                pacer.rest(self)
+                // A bulk load has deferred this merge for as long as it could.
+                if !isBulkLoad { pacer.rest(self) }
             }
         } catch {
             if fits { throw error }
@@ -141,9 +146,7 @@ extension Engine {
         }
         var edit = VersionEdit()
         edit.added = files
-        edit.removed =
-            pick.inputs.map { VersionEdit.RemovedFile(level: pick.inputLevel, number: $0.number) }
-            + pick.overlapping.map { VersionEdit.RemovedFile(level: pick.outputLevel, number: $0.number) }
+        edit.removed = read.map { VersionEdit.RemovedFile(level: $0.level, number: $0.number) }
         let added = files.map { (level: pick.outputLevel, table: TableHandle($0, store: tableStore)) }
         for (_, table) in added { table.openAhead() }
         try publish(edit, adding: added, floor: boundaries.visible)

@@ -12,6 +12,9 @@ extension CompactionPick {
     /// step, which may still fit because deleted entries are not written.
     package func fitted(to room: UInt64, levels: [[TableFile]]) -> CompactionPick {
         guard byteCount > room, outputLevel > inputLevel else { return self }
+        if let level = overlapping.first?.level, level < outputLevel {
+            return step(inputs, from: inputLevel, to: level, levels).fitted(to: room, levels: levels)
+        }
         var part = self
         for count in (1...inputs.count).reversed() {
             // L0 is ordered newest first.

@@ -10,8 +10,11 @@
 // highest score from 1 on wins. When none does, tables with range tombstones, or with mostly deletions, go down one level
 // (or are rewritten at the bottom once no snapshot needs what they hide), so deleted data leaves the disk without new writes.
 //
-// Invariants of a pick: if it has an L0 table, it has all L0 tables that overlap that one, directly or through others; it has all
-// tables of the output level that overlap its inputs; no level between input and output overlaps the inputs.
+// Tiering. During a bulk load L0 becomes a new sorted run in the free level above the last one.
+// The runs are merged when the levels are used up or the debt is at its limit.
+//
+// Invariants of a pick: if it has an L0 table, it has all L0 tables that overlap that one, directly
+// or through others; in each level down to the output, it has all tables that overlap those above.
 
 import NexaSystem
 import NexaTable
@@ -22,7 +25,20 @@ package struct CompactionPolicy: Sendable {
     package var baseLevelByteCount: UInt64 = 64 << 20
     package var levelSizeRatio: UInt64 = 10
     package var tableByteCount: UInt64 = 32 << 20
+    /// For a bulk load, which has no readers to pay for more sorted runs.
+    package var isTiered = false
 
+    /// The score from which a tiered compaction is no longer deferred.
+    static let tieredScore = 8.0
+    /// A bulk load has this many times the limits of write pressure.
+    static let tieredTolerance = 4.0
+    /// The share of those limits at which it has to compact: just before writers would be delayed.
+    static let tieredPressureMax = 0.4 * tieredTolerance
+
+    /// The compaction debt at which the pressure is 1.
+    var debtByteCountMax: UInt64 { 64 * baseLevelByteCount }
+    /// What one compaction reads, unless the levels leave no choice.
+    var stepByteCountMax: UInt64 { 16 * tableByteCount }
     /// Tables in L0 from which it is compacted: a point read checks the bounds of each.
     var levelZeroTableCount: Int { 8 * levelZeroDepth }
     /// A smaller table is not worth a file of its own.
@@ -48,7 +64,7 @@ package struct CompactionPick: Equatable, Sendable {
     package let inputLevel: Int
     package let inputs: [TableFile]
     package let outputLevel: Int
-    /// Tables of the output level that overlap the inputs.
+    /// The tables below the inputs that are merged with them, by level.
     package let overlapping: [TableFile]
     /// The only input is moved to the output level without a rewrite.
     package let isMove: Bool
@@ -64,7 +80,7 @@ package enum CompactionPicker {
         let shape = LevelShape(levels: levels, policy: policy)
         let best = shape.scores.indices.max { shape.scores[$0] < shape.scores[$1] }!
         if shape.scores[best] >= 1 {
-            return best == 0 ? pickLevelZero(levels, shape, policy) : pickLevel(best, levels, policy)
+            return best == 0 ? pickLevelZero(levels, shape, policy) : pickLevels(around: best, levels, shape, policy)
         }
         return pickDeletions(levels, shape, oldestBoundary: oldestBoundary, policy)
     }
@@ -102,6 +118,7 @@ package enum CompactionPicker {
             groups.append(closure(of: table, in: levels[0]))
             taken.formUnion(groups[groups.count - 1].map(\.number))
         }
+        if policy.isTiered { return pickTier(groups, levels, policy) }
         let isTooDeep: Bool = Double(shape.levelZeroDepth) / Double(policy.levelZeroDepth) >= shape.scores[0]
         let isTooLong: Bool = Double(levels[0].count) / Double(policy.levelZeroTableCount) >= shape.scores[0]
         let costs: [Double] = groups.map { group in
@@ -112,6 +129,32 @@ package enum CompactionPicker {
         }
         let best: Int = costs.indices.min { costs[$0] < costs[$1] }!
         return makePick(.levelZero, 0, groups[best], shape.levelZeroOutput, levels, policy)
+    }
+
+    /// A table that can be moved, or else the deepest group. It is merged with the first level
+    /// under it only if that adds little, or no level above is free.
+    private static func pickTier(_ groups: [[TableFile]], _ levels: [[TableFile]], _ policy: CompactionPolicy) -> CompactionPick {
+        func pick(_ group: [TableFile]) -> CompactionPick {
+            let level = (1..<levels.count).first { !levels.tables(inLevel: $0, overlapping: group).isEmpty } ?? levels.count - 1
+            let below = levels.tables(inLevel: level, overlapping: group).byteCount
+            let merges = level == 1 || below <= max(group.byteCount / 4, policy.smallTableByteCount)
+            return makePick(.levelZero, 0, group, merges ? level : level - 1, levels, policy)
+        }
+        return groups.lazy.filter { $0.count == 1 }.map(pick).first(where: \.isMove)
+            ?? pick(groups.max { depth($0) < depth($1) }!)
+    }
+
+    /// Adjacent levels that are all too large are merged at once.
+    private static func pickLevels(
+        around level: Int, _ levels: [[TableFile]], _ shape: LevelShape, _ policy: CompactionPolicy
+    ) -> CompactionPick {
+        var (top, output) = (level, level + 1)
+        while top > 1, shape.scores[top - 1] >= 1 { top -= 1 }
+        while shape.scores[output] >= 1 { output += 1 }
+        let pick = pickLevel(top, levels, policy)
+        if pick.isMove || output == top + 1 { return pick }
+        return pick.extended(to: top + 2...output, byteCountMax: policy.stepByteCountMax, levels)
+            ?? pickLevel(level, levels, policy)
     }
 
     /// The table whose merge rewrites the fewest bytes of the next level for each byte that it removes from this one.

@@ -26,6 +26,8 @@ struct GarbageSampler {
     /// No reader is below this LSN.
     private let horizon: LSN
     private var seed: UInt64
+    /// The lookup of an index entry would end the deferred ordering of a bulk load's memtables.
+    var readsMemTables = true
 
     init(view: View, horizon: LSN, seed: UInt64) {
         self.view = view
@@ -71,6 +73,7 @@ struct GarbageSampler {
             let hash: UInt64 = filterHash(key)
             let stored: StoredValue? = try view.version.get(key, hash: hash, at: horizon, pin: &pin, mayBlock: true)
             guard stored?.lsn == entry.lsn else { return (true, false) }
+            guard readsMemTables else { return (false, false) }
             switch view.find(key, hash: hash, at: horizon) {
             case .absent: return (false, false)
             case .deleted: return (true, true)

@@ -16,7 +16,7 @@ struct LevelShape {
     /// A level has twice its target size: its compaction no longer waits until clients pause.
     var isUrgent: Bool { scores.contains { $0 >= 2 } }
     /// The same during a bulk load.
-    var isOverdue: Bool { scores.contains { $0 >= 4 } }
+    var isOverdue: Bool { scores.contains { $0 >= CompactionPolicy.tieredScore } }
 
     init(levels: [[TableFile]], policy: CompactionPolicy) {
         let sizes = levels.map { $0.reduce(UInt64(0)) { $0 + $1.byteCount } }
@@ -44,13 +44,22 @@ struct LevelShape {
         scores[0] = max(
             Double(levelZeroDepth) / Double(policy.levelZeroDepth), Double(sizes[0]) / Double(policy.baseLevelByteCount),
             Double(levels[0].count) / Double(policy.levelZeroTableCount))
-        for level in 1..<bottom where sizes[level] > 0 { scores[level] = Double(sizes[level]) / Double(targets[level]) }
-        self.scores = scores
-
-        var debt = scores[0] >= 1 ? sizes[0] : 0
-        for level in 1..<bottom where sizes[level] > targets[level] {
-            debt += (sizes[level] - targets[level]) * (policy.levelSizeRatio / 2 + 1)
+        var excess: UInt64 = 0
+        for level in 1..<bottom where sizes[level] > 0 {
+            // A level above the base is urgent, but must not starve L0.
+            scores[level] =
+                level < base
+                ? max(Double(sizes[level]) / Double(policy.baseLevelByteCount), 2) : Double(sizes[level]) / Double(targets[level])
+            excess += sizes[level] - min(sizes[level], targets[level])
         }
-        self.debt = debt
+        // At worst, all levels are merged once.
+        debt = (scores[0] >= 1 ? sizes[0] : 0) + min(excess * (policy.levelSizeRatio / 2 + 1), sizes[1...].reduce(0, +))
+        if policy.isTiered {
+            let isFull = scores[1] >= 1 || Double(debt) / Double(policy.debtByteCountMax) >= CompactionPolicy.tieredPressureMax
+            for level in 1..<bottom where scores[level] >= 1 {
+                scores[level] = isFull ? max(scores[level], CompactionPolicy.tieredScore) : 0
+            }
+        }
+        self.scores = scores
     }
 }

@@ -91,7 +91,7 @@ package final class Maintenance {
         self.now = now
         if now - lastTick.time >= Self.tickNanoseconds { tick() }
         if try work() { return true }
-        if now - lastBusy >= Self.bulkNanoseconds, job?.needsFlush != true || engine.pressureGauge.delays {
+        if now - lastBusy >= Self.bulkNanoseconds, job?.needsFlush != true, !engine.pressureGauge.delays {
             isBulkLoading = false
         }
         return false
@@ -230,6 +230,7 @@ package final class Maintenance {
     private func draw(from tables: [TableFile], of view: View) -> [GarbageSampler.Sample] {
         drawCount += 1
         var sampler = GarbageSampler(view: view, horizon: horizon, seed: drawCount << 32)
+        sampler.readsMemTables = isIdle || !isBulkLoading
         let start: UInt64 = MonotonicClock.nanoseconds()
         let samples: [GarbageSampler.Sample] = sampler.draw(from: tables) { engine.background.mustStop }
         // On a slow disk, sampling gets a fiftieth of the time.

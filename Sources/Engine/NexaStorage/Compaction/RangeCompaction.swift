@@ -16,9 +16,6 @@ package struct RangeCompaction: Equatable, Sendable {
     /// Tables of the last level are rewritten if their number is lower.
     package var fileNumber: UInt64
 
-    /// Bytes that one step reads, in tables of full size, unless the levels leave no choice.
-    private static let stepTableCountMax: UInt64 = 16
-
     package init(smallestKey: [UInt8], largestKey: [UInt8]?, lsn: LSN, fileNumber: UInt64) {
         self.smallestKey = smallestKey
         self.largestKey = largestKey
@@ -54,20 +51,27 @@ package struct RangeCompaction: Equatable, Sendable {
         var inputs: [TableFile] = level == 0 ? CompactionPicker.closure(of: first, in: levels[0]) : [first]
         let output: Int = Self.outputLevel(of: inputs, inLevel: level, levels, policy)
         var overlapping: [TableFile] = levels.tables(inLevel: output, overlapping: inputs)
+        var pick: CompactionPick {
+            CompactionPick(
+                reason: .range, inputLevel: level, inputs: inputs, outputLevel: output, overlapping: overlapping, isMove: false)
+        }
+        let last = levels.count - 1
+        if let deeper = pick.extended(to: (level == 0 ? last : output)...last, byteCountMax: policy.stepByteCountMax, levels) {
+            return deeper
+        }
         if level > 0 {
             // Tables that share one below are taken together, so that it is rewritten once.
             for next in levels[level].drop(while: { $0.number != first.number }).dropFirst() {
                 guard let last = overlapping.last, next.overlaps(last.smallestKey, last.largestKey) else { break }
                 let wider: [TableFile] = inputs + [next]
                 let below: [TableFile] = levels.tables(inLevel: output, overlapping: wider)
-                guard wider.byteCount + below.byteCount <= Self.stepTableCountMax * policy.tableByteCount,
+                guard wider.byteCount + below.byteCount <= policy.stepByteCountMax,
                     (level + 1..<output).allSatisfy({ levels.tables(inLevel: $0, overlapping: wider).isEmpty })
                 else { break }
                 (inputs, overlapping) = (wider, below)
             }
         }
-        return CompactionPick(
-            reason: .range, inputLevel: level, inputs: inputs, outputLevel: output, overlapping: overlapping, isMove: false)
+        return pick
     }
 
     /// The tables that the steps will read, about: the pending ones and those they are merged with.
@@ -94,7 +98,7 @@ package struct RangeCompaction: Equatable, Sendable {
     ) -> Int {
         for output in level + 1..<levels.count {
             let byteCount: UInt64 = levels.tables(inLevel: output, overlapping: inputs).byteCount
-            if byteCount > stepTableCountMax * policy.tableByteCount { return max(output - 1, level + 1) }
+            if byteCount > policy.stepByteCountMax { return max(output - 1, level + 1) }
             if byteCount > 0 { return output }
         }
         return levels.count - 1

@@ -3,8 +3,9 @@
 //     pressure = max(memtables that should be flushed / those there may be,  L0 depth / its limit,  compaction debt / its limit)
 //
 // Up to one half nothing happens. Above, small writes are limited to a rate that falls from 64 to 1
-// MiB/s, and each large batch is delayed by a millisecond. Writers have to stop only when there is
-// no memory for another memtable.
+// MiB/s, and each large batch is delayed by a millisecond. If compaction lags, large batches are
+// also limited to four times that rate. Writers have to stop only when there is no memory for
+// another memtable.
 
 import Glibc
 import NexaSystem
@@ -16,6 +17,9 @@ final class PressureGauge: Sendable {
     private let bits = Atomic<UInt64>(0)
     /// When the bytes of small writes so far will have been admitted, in `MonotonicClock`.
     private let paidUntil: Atomic<UInt64> = Atomic(0)
+    /// The same for large batches.
+    private let bulkPaidUntil = Atomic<UInt64>(0)
+    private static let bulkSleepNanosecondsMax: UInt64 = 500_000_000
     private static let burstNanoseconds: UInt64 = 2_000_000
     private static let sleepNanosecondsMax: UInt64 = 1_000_000
 
@@ -49,6 +53,15 @@ final class PressureGauge: Sendable {
         let until: UInt64 = paidUntil.add(cost, ordering: .relaxed).newValue
         return min(until - min(until, now + Self.burstNanoseconds), Self.sleepNanosecondsMax)
     }
+
+    /// Returns how long a large batch waits for those admitted before it.
+    func admit(byteCount: Int, at pressure: Double) -> UInt64 {
+        let now = MonotonicClock.nanoseconds()
+        bulkPaidUntil.max(now, ordering: .relaxed)
+        bulkPaidUntil.min(now + Self.bulkSleepNanosecondsMax, ordering: .relaxed)
+        let cost = UInt64(Double(byteCount) * 1e9 / (4 * Self.admittedByteRate(at: pressure)))
+        return min(max(bulkPaidUntil.add(cost, ordering: .relaxed).oldValue, now) - now, Self.bulkSleepNanosecondsMax)
+    }
 }
 
 extension Engine {
@@ -58,12 +71,13 @@ extension Engine {
         editing.withLock {
             let shape = LevelShape(levels: views.load().view.version.files, policy: CompactionPolicy(options, plan))
             let pressure = pressure(of: shape)
-            // A bulk load has twice the limits, and so have the writers that inherit its backlog.
+            // A bulk load has higher limits, and so have the writers that inherit its backlog.
             let isBulk =
                 background.isBulkLoading.load(ordering: .relaxed)
                 || (background.hasBulkBacklog.load(ordering: .relaxed) && pressure > 0.5)
             background.hasBulkBacklog.store(isBulk, ordering: .relaxed)
-            versionPressure.store((isBulk ? pressure / 2 : pressure).bitPattern, ordering: .relaxed)
+            versionPressure.store(
+                (isBulk ? pressure / CompactionPolicy.tieredTolerance : pressure).bitPattern, ordering: .relaxed)
         }
         updateMemTablePressure(count: pipeline.gate.withLock { pipeline.state.pointee.memTableCount })
     }
@@ -72,7 +86,7 @@ extension Engine {
     func pressure(of shape: LevelShape) -> Double {
         max(
             Double(shape.levelZeroDepth) / Double(options.levelZeroPressureDepth),
-            Double(shape.debt) / Double(plan.baseLevelByteCount * 64)
+            Double(shape.debt) / Double(CompactionPolicy(options, plan).debtByteCountMax)
         )
     }
 
@@ -86,7 +100,18 @@ extension Engine {
     /// Delays a writer by what its bytes cost at the current pressure.
     func delayWriter(byteCount: Int, mayBlock: Bool = true) {
         let nanoseconds = pressureGauge.charge(byteCount: byteCount, mayBlock: mayBlock)
-        guard nanoseconds > 0, mayBlock, !background.isManual else { return }
+        if mayBlock { delay(nanoseconds) }
+    }
+
+    /// Slows large batches to the pace of compaction, which bounds L0. The caller holds no latch.
+    package func throttleBatch(byteCount: Int) {
+        let pressure = Double(bitPattern: versionPressure.load(ordering: .relaxed))
+        guard pressure > 0.5, byteCount >= LogOptions.bulkByteCount else { return }
+        delay(pressureGauge.admit(byteCount: byteCount, at: pressure))
+    }
+
+    private func delay(_ nanoseconds: UInt64) {
+        guard nanoseconds > 0, !background.isManual else { return }
         counters.delayNanoseconds.add(nanoseconds, ordering: .relaxed)
         var time = timespec(tv_sec: 0, tv_nsec: Int(nanoseconds))
         nanosleep(&time, nil)
