@@ -11,6 +11,14 @@ size_t nexa_lz4_bound(size_t len) {
 
 size_t nexa_lz4_compress(const void *src, size_t len, void *dst, size_t capacity) {
     if (len > LZ4_MAX_INPUT_SIZE) return 0;
+    char roomy[24 << 10];
+    if (capacity < nexa_lz4_bound(len) && nexa_lz4_bound(len) <= sizeof roomy) {
+        /* With room for the worst case, liblz4 checks no bounds and is a tenth faster. */
+        const size_t count = (size_t)LZ4_compress_default(src, roomy, (int)len, sizeof roomy);
+        if (count > capacity) return 0;
+        memcpy(dst, roomy, count);
+        return count;
+    }
     const int room = capacity > LZ4_MAX_INPUT_SIZE ? LZ4_MAX_INPUT_SIZE : (int)capacity;
     const int written = LZ4_compress_default(src, dst, (int)len, room);
     return written > 0 ? (size_t)written : 0;

@@ -503,8 +503,9 @@ static inline void prefetch_entry(const nexa_skiplist_cursor *cursor, const leaf
 }
 
 static inline void prefetch_ahead(const nexa_skiplist_cursor *cursor, const leaf *at, uint32_t count, uint32_t right) {
-    enum { LEAF_DISTANCE = 16 };
-    uint32_t index = cursor->index + PREFETCH_DISTANCE;
+    enum { LEAF_DISTANCE = 24 };
+    /* Small entries are passed faster. */
+    uint32_t index = cursor->index + (cursor->entry.value_len < 32 ? 2 : 1) * PREFETCH_DISTANCE;
     if (right != NIL && cursor->index + LEAF_DISTANCE == count) {
         __builtin_prefetch(leaf_at(cursor->list, right));
         for (unsigned i = 0; i < LEAF_ENTRY_COUNT; i += 16) __builtin_prefetch((const void *)&leaf_at(cursor->list, right)->entry[i]);

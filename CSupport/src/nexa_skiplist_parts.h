@@ -159,7 +159,12 @@ static inline uint64_t list_prefix(const nexa_skiplist *list, uint32_t has_commo
     while (low < high) {
         const uint32_t middle = (low + high) / 2;
         const stem *const stem = &list->stems[middle];
-        int order = memcmp(key, stem->bytes, key_len < stem->len ? key_len : stem->len);
+        /* The first word mostly decides, without a call. */
+        const size_t len = key_len < stem->len ? key_len : stem->len;
+        const uint64_t mask = len < 8 ? ~(UINT64_MAX >> 8 * len) : UINT64_MAX;
+        const uint64_t own = nexa_load_be64_padded(key, key_len) & mask, other = nexa_load_be64_padded(stem->bytes, 8) & mask;
+        int order = (own > other) - (own < other);
+        if (order == 0 && len > 8) order = memcmp(key + 8, stem->bytes + 8, len - 8);
         if (order == 0 && key_len >= stem->len) {
             return (uint64_t)(2 * middle + 1) << 59 | nexa_load_be64_padded(key + stem->len, key_len - stem->len) >> 5;
         }

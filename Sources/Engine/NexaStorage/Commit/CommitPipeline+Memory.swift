@@ -23,6 +23,8 @@ extension CommitPipeline {
 
     /// A bulk load has paused after this time. It is shorter than the time after which the log thread sleeps.
     private static let pauseNanoseconds: UInt64 = 40_000_000
+    /// It also takes this many checks by the log thread, so that a slow sync is no pause.
+    private static let pauseCheckCount = 8
 
     /// `populateAhead` has something to do. `seen` is the size of the active memtable at the caller's last call.
     func needsMemory(since seen: inout Int) -> Bool {
@@ -31,7 +33,10 @@ extension CommitPipeline {
             let byteCount = table.byteCount
             let written = byteCount - seen
             seen = byteCount
-            if table.defersOrder, abs(written) >= Self.writtenByteCountMin { state.pointee.grewAt = MonotonicClock.nanoseconds() }
+            state.pointee.quietCheckCount += 1
+            if table.defersOrder, abs(written) >= Self.writtenByteCountMin {
+                (state.pointee.grewAt, state.pointee.quietCheckCount) = (MonotonicClock.nanoseconds(), 0)
+            }
             if !state.pointee.unordered.isEmpty || hasPaused { return true }
             return byteCount >= Self.usedByteCountMin && written >= Self.writtenByteCountMin
                 && (table.populatedByteCount < Self.aheadByteCount(byteCount) / 2 || needsNextArena(table))
@@ -50,7 +55,8 @@ extension CommitPipeline {
 
     /// The active memtable defers its order for a load that has paused. Under the gate.
     private var hasPaused: Bool {
-        state.pointee.active.table.defersOrder && MonotonicClock.nanoseconds() - state.pointee.grewAt >= Self.pauseNanoseconds
+        state.pointee.active.table.defersOrder && state.pointee.quietCheckCount >= Self.pauseCheckCount
+            && MonotonicClock.nanoseconds() - state.pointee.grewAt >= Self.pauseNanoseconds
     }
 
     /// Never more than the memtable has in use.

@@ -76,6 +76,8 @@ final class CommitPipeline: Sendable {
         var unordered: [MemTable] = []
         /// When the log thread last saw the active memtable grow quickly, while that defers its order.
         var grewAt: UInt64 = 0
+        /// Calls of `needsMemory` since then.
+        var quietCheckCount = 0
     }
 
     /// The functions of the engine that the pipeline calls.

@@ -12,6 +12,8 @@ import NexaSystem
 package final class MergingIterator: InternalIterator {
     private struct Head {
         var prefix: UInt64
+        /// The next bytes of the key. The entries of one index mostly have equal prefixes.
+        var suffix: UInt64
         var entry: UnsafeMutablePointer<nexa_entry>
         var child: Int
         var iterator: Unmanaged<InternalIterator>
@@ -132,6 +134,7 @@ package final class MergingIterator: InternalIterator {
     @inline(__always)
     private func isBefore(_ left: Head, _ right: Head) -> Bool {
         if left.prefix != right.prefix { return left.prefix < right.prefix }
+        if left.suffix != right.suffix { return left.suffix < right.suffix }
         return isBeforeByKey(left, right)
     }
 
@@ -141,12 +144,20 @@ package final class MergingIterator: InternalIterator {
         return (order == 0 ? left.child < right.child : order < 0) == (prefixMask == 0)
     }
 
+    /// Keys with equal prefixes are equal in their first seven bytes.
+    @inline(__always)
+    private func suffix(of entry: UnsafeMutablePointer<nexa_entry>) -> UInt64 {
+        let count = Int(entry.pointee.key_len) - 7
+        return (count > 0 ? nexa_load_be64_padded(entry.pointee.key + 7, count) : 0) ^ prefixMask
+    }
+
     private func rebuild() throws(StorageError) {
         headCount = 0
         for (index, child) in children.enumerated() where child.isValid {
             let entry = child.entry
             let prefix = nexa_key_prefix(entry.pointee.key, Int(entry.pointee.key_len)) ^ prefixMask
-            (heads + headCount).initialize(to: Head(prefix: prefix, entry: entry, child: index, iterator: .passUnretained(child)))
+            (heads + headCount).initialize(
+                to: Head(prefix: prefix, suffix: suffix(of: entry), entry: entry, child: index, iterator: .passUnretained(child)))
             headCount += 1
         }
         for position in stride(from: headCount / 2 - 1, through: 0, by: -1) { siftDown(position) }
@@ -162,6 +173,7 @@ package final class MergingIterator: InternalIterator {
         if entry.pointee.valid {
             heads[0].prefix = nexa_key_prefix(entry.pointee.key, Int(entry.pointee.key_len)) ^ prefixMask
             guard headCount > 1 else { return show() }
+            heads[0].suffix = suffix(of: entry)
             if runnerUp == 0 { runnerUp = headCount > 2 && isBefore(heads[2], heads[1]) ? 2 : 1 }
             if isBefore(heads[0], heads[runnerUp]) { return show() }
         } else {
@@ -174,15 +186,14 @@ package final class MergingIterator: InternalIterator {
     }
 
     private func siftDown(_ start: Int) {
+        let (heads, count, moved) = (heads, headCount, heads[start])
         var position = start
-        while true {
-            var best = 2 * position + 1
-            guard best < headCount else { return }
-            if best + 1 < headCount, isBefore(heads[best + 1], heads[best]) { best += 1 }
-            guard isBefore(heads[best], heads[position]) else { return }
-            swap(&heads[best], &heads[position])
-            position = best
+        while case var best = 2 &* position &+ 1, best < count {
+            if best &+ 1 < count, isBefore(heads[best &+ 1], heads[best]) { best &+= 1 }
+            guard isBefore(heads[best], moved) else { break }
+            (heads[position], position) = (heads[best], best)
         }
+        heads[position] = moved
     }
 
     @inline(__always)
