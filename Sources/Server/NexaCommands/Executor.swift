@@ -25,6 +25,8 @@ package final class Executor {
     let worker: DocumentWorker
     /// For queries by one value.
     let finder: ValueFinder
+    /// The rows of a read on an event loop, which ends before the next begins.
+    let trialPage = OutputBytes()
     package let metrics: LoopMetrics
     package let engine: Engine
     let catalog: Catalog

@@ -33,6 +33,24 @@ struct PlanCacheTests {
         if case .indexes(let uses) = plan.access { uses.first?.name } else { nil }
     }
 
+    @Test func aCachedEqualityOnACompoundIndexNeedsNoCursorWhileItsOrderHolds() throws {
+        let (test, things) = try makeStore()
+        try test.makeIndex(["name": "ca", "keys": ["c": 1, "a": -1]], of: things)
+        func found(_ c: Int, direction: Int, limit: Int?) throws -> [String]? {
+            let sort: MessagePackValue = ["a": number(direction)]
+            for _ in 0..<2 { _ = try test.query(["c": 7], sort: sort, in: things) { $0.limit = limit } }
+            return try test.find(["c": number(c)], sort: sort, projection: .null, in: things) { $0.limit = limit }?.map(\.id)
+        }
+        for (c, limit) in [(0, 3), (100, 8), (239, nil), (240, 3)] {
+            let expected = (0..<Self.count).filter { Self.values($0).c == c }.map { (-Self.values($0).a, Self.key($0)) }.sorted(
+                by: <)
+            #expect(try found(c, direction: -1, limit: limit) == expected.prefix(limit ?? .max).map(\.1))
+        }
+        #expect(try found(0, direction: 1, limit: 3) == nil)
+        _ = try test.batch(documents: [["c": 0, "a": [900, 901]]], in: things)
+        #expect(try found(0, direction: -1, limit: 3) == nil)
+    }
+
     @Test func aRepeatedShapeIsPlannedAgainOnlyForSkewedValuesOrANewIndex() throws {
         let (test, things) = try makeStore()
         func plan(a: Int, below b: Int) throws -> QueryPlan {

@@ -161,12 +161,14 @@ final class TestStore {
             if found.count < 5 || Set(found.map(\.id)) == Set(documents.map(\.id)) {
                 #expect(found.sorted { $0.id < $1.id } == documents.sorted { $0.id < $1.id }, "\(filter) without a cursor")
             }
+        } else {
+            finder.adoptPlan(of: cursor)
         }
         return documents
     }
 
     /// What is found without a cursor; nil: the query takes one.
-    private func find(
+    func find(
         _ filter: MessagePackValue, sort: MessagePackValue, projection: MessagePackValue, in collection: Collection,
         _ adjust: (inout QuerySpec) -> Void
     ) throws -> [MessagePackValue]? {

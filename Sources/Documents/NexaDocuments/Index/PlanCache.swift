@@ -2,7 +2,7 @@ import Synchronization
 
 /// What decides a query's plan apart from the values in its filter.
 package struct QueryShape: Equatable {
-    /// Never 0. A collision costs time only: the bounds are always derived from the query itself.
+    /// Never 0. The bounds are always derived from the query itself.
     let hash: UInt64
 
     package init(hash: UInt64) { self.hash = hash | 1 }

@@ -120,6 +120,14 @@ package final class QueryCursor: TriedRead {
 
     package var triedScan: MatchScan? { projection?.isCostly == true ? nil : matches }
 
+    /// The only run of a cached plan whose entries are the result, in order.
+    var cachedRun: IndexRun? {
+        guard matches.plan.isCached, !matches.plan.isFiltered, matches.plan.order == (isSorted ? .index : .none) else {
+            return nil
+        }
+        return matches.indexScan.flatMap { $0.runs.count == 1 ? $0.runs[0] : nil }
+    }
+
     private func beginSorting() {
         // Of a page, one more: it tells whether there is another page.
         let capacity = saturatingSum(saturatingSum(limit == .max ? limit : limit - returnedCount, skip), isPage ? 1 : 0)

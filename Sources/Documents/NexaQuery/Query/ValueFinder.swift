@@ -9,6 +9,9 @@ import NexaWire
 /// query, and for a few documents most of its cost would be the plan and the cursor. All other queries need a `QueryCursor`,
 /// which gives the same answers.
 ///
+/// With a compound index or a sort, the planner decides: `adoptPlan` takes over a cached plan that
+/// only reads the value's entries forward.
+///
 /// It never waits for the disk. Owned by a worker, and reused from query to query: `find`, then `appendDocuments`.
 package final class ValueFinder {
     /// The most documents that are found this way.
@@ -20,7 +23,11 @@ package final class ValueFinder {
     private let engine: Engine
     private let reader: Reader
     private let entries = ShortRange()
+    private var batch = IndexBatch()
+    private var documents = MultiGet()
     private var snapshot: Snapshot?
+    /// That of the last query, if `find` had no plan for it.
+    private var unplannedShape: QueryShape?
     private let documentKey = UnsafeMutableRawBufferPointer.allocate(
         byteCount: Collection.prefixByteCount + NameRules.keyByteCountMax, alignment: 16)
 
@@ -40,12 +47,14 @@ package final class ValueFinder {
     /// Releases the engine's memory between two queries.
     private func release() {
         snapshot = nil
+        if documents.count > 0 { documents.removeAll() }
         reader.release()
     }
 
     /// Looks up the entries. False: a `QueryCursor` is needed, because this is another kind of query, there are more than
     /// `countMax` documents, or the disk is needed.
     package func find(_ collection: Collection, _ spec: QuerySpec, countMax: Int = .max) throws(DocumentError) -> Bool {
+        unplannedShape = nil
         guard collection.hasKeptIndexes, !collection.hasTTL, spec.asksForMatchesAlone,
             let (field, value) = Self.equality(spec.filter)
         else { return false }
@@ -55,9 +64,10 @@ package final class ValueFinder {
         guard snapshot.lsn <= engine.appliedLSN else { return false }
         defer { if self.snapshot == nil { release() } }
         do throws(DocumentError) {
-            guard let index = try index(of: field, spec.collation, in: collection, at: snapshot.lsn),
+            guard let index = try index(of: field, spec, in: collection, at: snapshot.lsn),
                 try isStored(field, value, spec, in: collection, at: snapshot.lsn),
-                try readEntries(of: value, in: index, at: snapshot.lsn), entries.count <= min(countMax, Self.countMax)
+                try readEntries(of: value, in: index, limit: spec.limit ?? .max, at: snapshot.lsn),
+                min(entries.count, spec.limit ?? .max) <= min(countMax, Self.countMax)
             else { return false }
             index.header.noteUse(at: WallClock.system.microseconds())
         } catch {
@@ -69,6 +79,16 @@ package final class ValueFinder {
         return true
     }
 
+    /// `cursor` is that of the query which `find` has just declined. Only a plan that holds for any
+    /// value and any documents is adopted; `find` checks the index's facts each time.
+    package func adoptPlan(of cursor: QueryCursor) {
+        guard let shape = unplannedShape.take(), let run = cursor.cachedRun, run.isDense, !run.path.order.isBackward,
+            run.path.order.tieFieldCount == nil, !run.path.index.isMultikey,
+            run.path.index.keys.allSatisfy({ !$0.path.isID && ComputedFields(path: $0.path.text).isEmpty })
+        else { return }
+        run.path.index.index?.plans.insert(shape)
+    }
+
     /// Appends the list of the documents. False, with a part of it appended: a `QueryCursor` is needed.
     package func appendDocuments(_ collection: Collection, shape: DocumentShape, to output: OutputBytes) throws(DocumentError)
         -> Bool
@@ -76,14 +96,23 @@ package final class ValueFinder {
         defer { release() }
         let byteCountMax = output.byteCount + Self.byteCountMax
         output.writeArrayHeader(count)
+        if count > 1 {
+            batch.removeAll()
+            for place in 0..<count where !batch.append(entries.key(place), entries.value(place), in: collection) { return false }
+            batch.lookUp(count, in: engine, at: lsn, into: &documents)
+        }
         for place in 0..<count {
             guard let key = IndexEntry.documentKey(entries.key(place), entries.value(place)),
                 key.count <= NameRules.keyByteCountMax
             else { return false }
             let view: DocumentView?
-            do throws(DocumentError) { view = try read(key, in: collection, at: lsn) } catch {
-                if error.isWouldBlock { return false }
-                throw error
+            if count > 1, case .value(let stored) = documents[place] {
+                view = DocumentView(key: key, value: stored.bytes, lsn: stored.lsn)
+            } else {
+                do throws(DocumentError) { view = try read(key, in: collection, at: lsn) } catch {
+                    if error.isWouldBlock { return false }
+                    throw error
+                }
             }
             guard let view, output.byteCount + view.bytes.count < byteCountMax else { return false }
             view.append(to: output, shape: shape)
@@ -138,25 +167,37 @@ package final class ValueFinder {
         }
     }
 
-    /// An index over this field alone that has an entry for every value that is not null.
-    private func index(of field: UnsafeRawBufferPointer, _ collation: Collation, in collection: Collection, at lsn: LSN)
+    /// An index that begins with this field and has an entry for every value that is not null.
+    private func index(of field: UnsafeRawBufferPointer, _ spec: QuerySpec, in collection: Collection, at lsn: LSN)
         throws(DocumentError) -> Index?
     {
-        for index in collection.secondaryIndexes where index.usableFrom <= lsn {
-            let definition = index.definition
-            if definition.keys.count == 1, definition.filter == nil, !definition.isGeospatial,
-                definition.collation.agrees(with: collation),
-                definition.keys[0].path.text.withUnsafeBytes({ areEqual($0, field) }),
-                try index.facts(engine, reader, at: lsn).contains(.isThere)
-            {
-                return index
-            }
+        let indexes = collection.secondaryIndexes
+        for index in indexes where index.usableFrom <= lsn {
+            guard index.definition.keys[0].path.text.withUnsafeBytes({ areEqual($0, field) }), index.definition.filter == nil,
+                !index.definition.isGeospatial, index.definition.collation.agrees(with: spec.collation)
+            else { continue }
+            let facts = try index.facts(engine, reader, at: lsn)
+            if index.definition.keys.count == 1, isAbsent(spec.sort), facts.contains(.isThere) { return index }
+            guard facts == .isThere else { continue }
+            let shape = unplannedShape.take() ?? Self.shape(field, spec, indexes, at: lsn)
+            if index.plans.contains(shape) { return index }
+            unplannedShape = shape
         }
         return nil
     }
 
+    /// It includes the usable indexes, so that a new one is considered at once.
+    private static func shape(_ field: UnsafeRawBufferPointer, _ spec: QuerySpec, _ indexes: [Index], at lsn: LSN) -> QueryShape {
+        var seed = UInt64(spec.collation.code) << 9 | UInt64(spec.shape.rawValue) << 1 | (spec.limit == nil ? 0 : 1)
+        for index in indexes where index.usableFrom <= lsn { seed = seed &* 0x100_0000_01B3 ^ UInt64(index.id) }
+        return QueryShape(
+            hash: nexa_xxh3(spec.sort.baseAddress, spec.sort.count, nexa_xxh3(field.baseAddress, field.count, seed)))
+    }
+
     /// Reads the entries with this value. False: there are too many, or the value is too long to be whole in an entry.
-    private func readEntries(of value: UnsafeRawBufferPointer, in index: Index, at lsn: LSN) throws(DocumentError) -> Bool {
+    private func readEntries(of value: UnsafeRawBufferPointer, in index: Index, limit: Int, at lsn: LSN) throws(DocumentError)
+        -> Bool
+    {
         do throws(StorageError) {
             return try withUnsafeTemporaryAllocation(byteCount: 2 * Self.keyByteCountMax, alignment: 8) {
                 room throws(StorageError) -> Bool in
@@ -174,17 +215,18 @@ package final class ValueFinder {
                 let isRead = try reader.copy(
                     from: UnsafeRawBufferPointer(start: lower, count: count),
                     below: UnsafeRawBufferPointer(start: upper, count: end),
-                    countMax: Self.countMax + 1, at: lsn, to: entries)
-                return isRead && entries.rest == nil
+                    countMax: min(limit, Self.countMax) + 1, at: lsn, to: entries)
+                return isRead && (entries.rest == nil || entries.count >= limit)
             }
         } catch { throw DocumentError(error) }
     }
 }
 
 extension QuerySpec {
-    /// All matches, or the first of them, whole and in any order.
+    /// All matches, or the first of them, whole.
     fileprivate var asksForMatchesAlone: Bool {
-        func isAbsent(_ value: UnsafeRawBufferPointer) -> Bool { value.isEmpty || value[0] == 0xC0 }
-        return hint == nil && page == nil && skip == 0 && (limit ?? 1) > 0 && isAbsent(sort) && isAbsent(projection)
+        hint == nil && page == nil && skip == 0 && (limit ?? 1) > 0 && isAbsent(projection)
     }
 }
+
+private func isAbsent(_ value: UnsafeRawBufferPointer) -> Bool { value.isEmpty || value[0] == 0xC0 }

@@ -142,17 +142,18 @@ package struct MultiGet: ~Copyable {
         _ probe: inout Probe, in bounds: TableBounds, _ candidates: UnsafeMutablePointer<Unmanaged<TableHandle>>
     ) {
         let (key, hash) = (probe.key, probe.hash)
+        let prefix = nexa_key_prefix(key.bytePointer, key.count)
         var count: Int = 0
         var level = 0
         while level < Version.levelCount {
             defer { level = max(level + 1, bounds.lowerLevels.lowerBound) }
             let slots = bounds.level(level)
-            var index: Int = level == 0 ? 0 : TableBounds.firstIndex(in: slots, notBelow: key)
+            var index: Int = level == 0 ? 0 : TableBounds.firstIndex(in: slots, notBelow: key, prefix: prefix)
             while index < slots.count, count < candidateCountMax {
                 let slot = slots[index]
                 index += 1
-                guard compareKeys(key, slot.smallest) >= 0 else { if level == 0 { continue } else { break } }
-                if level == 0, compareKeys(key, slot.largest) > 0 { continue }
+                guard slot.begins(atOrBefore: key, prefix: prefix) else { if level == 0 { continue } else { break } }
+                if level == 0, !slot.spans(prefix) || compareKeys(key, slot.largest) > 0 { continue }
                 if count > 0 { candidates[count - 1]._withUnsafeGuaranteedRef { $0.prefetchFilter(hash) } }
                 (candidates + count).initialize(to: slot.table)
                 count += 1
@@ -186,13 +187,16 @@ package struct MultiGet: ~Copyable {
     @inline(__always)
     private static func findBlock(_ probe: inout Probe, at lsn: LSN) {
         let (key, search) = (probe.key, probe.search)
-        let block: (context: UInt64, offset: UInt64, ordinal: Int)? = probe.table?._withUnsafeGuaranteedRef { table in
-            guard let index = table.index else { return nil }
-            let ordinal: Int = index.ordinal(key, lsn, search)
-            return ordinal < index.count ? (table.footer.fileContext, index.offset(ordinal), ordinal) : nil
+        guard let table = probe.table, let index = table._withUnsafeGuaranteedRef({ $0.index.map(Unmanaged.passUnretained) })
+        else {
+            return
+        }
+        let block: (offset: UInt64, ordinal: Int)? = index._withUnsafeGuaranteedRef { index in
+            let ordinal = index.ordinal(key, lsn, search)
+            return ordinal < index.count ? (index.offset(ordinal), ordinal) : nil
         }
         guard let block else { return }
-        probe.context = block.context
+        probe.context = table._withUnsafeGuaranteedRef { $0.footer.fileContext }
         probe.offset = block.offset
         probe.ordinal = block.ordinal
     }

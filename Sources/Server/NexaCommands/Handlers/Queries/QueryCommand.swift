@@ -27,12 +27,14 @@ struct QueryCommand: RequestHandler {
         // pool.
         if !mayBlock && (mode == .always || collection.secondaryIndexes.isEmpty) { throw .wouldBlock }
         spec.mayBlock = mayBlock
-        if mode != .always, worker.transaction == nil, worker.store.optimizations.contains(.valueLookup),
+        let mayFind = mode != .always && worker.transaction == nil && worker.store.optimizations.contains(.valueLookup)
+        if mayFind,
             let outcome = try find(spec, mode == .never ? .max : batchSize, collection, call, session, output)
         {
             return outcome
         }
         let cursor = try worker.makeQuery(collection, spec)
+        if mayFind { executor.finder.adoptPlan(of: cursor) }
         let rows = makeStream(cursor, mode, batchSize: batchSize, of: collection)
         rows.advice = ScanAdvice(cursor, spec, collection)
         return try start(rows, cursor, nanoseconds: Self.trialNanoseconds, call, session, output)
@@ -43,7 +45,7 @@ struct QueryCommand: RequestHandler {
     func isTimedByChunk(_ mode: StreamMode) -> Bool { mode != .never && fields.raw(.timeoutMilliseconds) == nil }
 
     func makeStream(_ cursor: any RowCursor, _ mode: StreamMode, batchSize: Int, of collection: Collection) -> RowStream {
-        let (rows, limit) = (RowStream(cursor, mode, batchSize: batchSize, of: collection, worker.context), node.requestLimit)
+        let (rows, limit) = (RowStream(cursor, mode, batchSize: batchSize, of: collection, executor), node.requestLimit)
         if mayBlock, isTimedByChunk(mode), !limit.isOff { rows.flushNanoseconds = UInt64(limit.milliseconds) * 1_000_000 / 4 }
         return rows
     }

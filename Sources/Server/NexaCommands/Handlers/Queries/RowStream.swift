@@ -30,7 +30,7 @@ final class RowStream: LongOperation {
     private let batchSize: Int
     private let collection: Collection
     /// Rows that were found and are not yet framed.
-    private let page = OutputBytes(capacity: 4 << 10)
+    private let page: OutputBytes
     private var pageCount = 0
     /// How the cursor's last step ended, while some of its rows wait for the next chunk.
     private var heldOutcome: StepOutcome?
@@ -40,12 +40,13 @@ final class RowStream: LongOperation {
     /// When the current chunk was begun, in `MonotonicClock`; 0: it was not.
     private var chunkBegin: UInt64 = 0
 
-    init(_ cursor: any RowCursor, _ mode: StreamMode, batchSize: Int, of collection: Collection, _ context: WorkContext) {
+    init(_ cursor: any RowCursor, _ mode: StreamMode, batchSize: Int, of collection: Collection, _ executor: Executor) {
+        page = executor.mayBlock ? OutputBytes() : executor.trialPage
         self.cursor = cursor
         self.mode = mode
         self.batchSize = batchSize
         self.collection = collection
-        memory = MemoryReservation(context, for: "The result")
+        memory = MemoryReservation(executor.worker.context, for: "The result")
     }
 
     func report(to status: inout RunningOperation.Status) { cursor.report(to: &status, resultCount: cursor.returnedCount) }

@@ -20,6 +20,7 @@ extension RequestHandler {
     ) throws(DocumentError) -> Outcome {
         let work = LongWork(operation)
         if mayBlock { return .work(work) }
+        defer { executor.trialPage.removeAll(keepingCapacity: executor.trialPage.capacityByteCount <= RowStream.chunkByteCount) }
         guard try read.triedScan?.isShort() == true else { throw .wouldBlock }
         var slice = OperationSlice(executor: executor, call: call, session: session, output: output, nanoseconds: nanoseconds)
         var step = try work.step(&slice)
