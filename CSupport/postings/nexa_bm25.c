@@ -151,6 +151,18 @@ static void collect_one(nexa_bm25_search *s, nexa_bm25_term *term, window *w) {
     w->count = count;
 }
 
+/// The documents alone. The cursor stays, so that `probe` can score those that the other terms leave.
+static void collect_unscored(nexa_bm25_search *s, nexa_bm25_term *term, window *w) {
+    nexa_bm25_term copy = *term;
+    uint32_t count = 0;
+    FOR_EACH_POSTING(s, &copy, w, {
+        (void)score;
+        w->candidates[count++] = (candidate){0, document, 0, 0xFF};
+    });
+    term->cursor.is_damaged |= copy.cursor.is_damaged;
+    w->count = count;
+}
+
 /// Sums the terms from `first` on in the slots of their documents, then compacts the slots.
 /// `rest` is the most that the other terms add.
 static void collect_many(nexa_bm25_search *s, uint32_t first, int64_t rest, window *w) {
@@ -225,6 +237,11 @@ static void offer(nexa_bm25_search *s, nexa_bm25_hit hit) {
     if (s->hit_count == s->capacity) s->threshold = heap[0].score + 1;
 }
 
+/// Until there is a threshold, a conjunction rejects candidates by their terms and none by its score.
+static inline bool intersects(const nexa_bm25_search *s) {
+    return s->threshold == 1 && s->lead >= 0 && s->scoring_count > 1 && s->terms[s->lead == 0].is_required;
+}
+
 static void search_window(nexa_bm25_search *s, window *w) {
     w->max = 0;
     for (nexa_bm25_term *term = s->terms; term < s->terms + s->scoring_count; term++) {
@@ -235,7 +252,12 @@ static void search_window(nexa_bm25_search *s, window *w) {
     // The terms below `probed` are probed; `rest` is the sum of their maxima.
     uint32_t probed = 0;
     int64_t rest = 0;
-    if (s->lead >= 0) {
+    const bool scores_last = intersects(s);
+    if (scores_last) {
+        probed = s->scoring_count;
+        rest = w->max;
+        collect_unscored(s, &s->terms[s->lead], w);
+    } else if (s->lead >= 0) {
         probed = s->scoring_count;
         rest = w->max - s->terms[s->lead].window_max;
         collect_one(s, &s->terms[s->lead], w);
@@ -251,6 +273,7 @@ static void search_window(nexa_bm25_search *s, window *w) {
         nexa_bm25_term *term = &s->terms[probed];
         if (term->window_max && (int32_t)probed != s->lead) probe(s, term, rest -= term->window_max, w);
     }
+    if (scores_last) probe(s, &s->terms[s->lead], 0, w);
     for (uint32_t i = s->scoring_count; i < s->term_count && w->count; i++) probe(s, &s->terms[i], 0, w);
     for (const candidate *sum = w->candidates; sum < w->candidates + w->count; sum++) {
         nexa_bm25_hit hit = {sum->score, sum->document};
@@ -271,7 +294,7 @@ nexa_bm25_status nexa_bm25_run(nexa_bm25_search *s, int64_t work) {
         s->next = w.start = next_start(s);
         if (w.start >= s->document_count) break;
         // The first window is short, so that the later ones have a threshold.
-        uint32_t size = s->is_ranked && s->threshold == 1 && s->hit_count == 0 ? WINDOW / 4 : WINDOW;
+        uint32_t size = s->is_ranked && s->threshold == 1 && s->hit_count == 0 && !intersects(s) ? WINDOW / 4 : WINDOW;
         s->next = w.end = s->document_count - w.start < size ? s->document_count : w.start + size;
         uint64_t before = s->scored_count;
         search_window(s, &w);

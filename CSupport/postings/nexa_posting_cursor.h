@@ -138,11 +138,15 @@ static inline bool cursor_skip(nexa_posting_cursor *c, uint32_t target) {
 /// The number of a full block's 16-bit offsets that are below `wanted`; at most 127.
 static inline uint32_t count_below(const uint8_t *packed, uint16_t wanted) {
     typedef uint16_t lanes __attribute__((vector_size(16), aligned(1), may_alias));
-    lanes counts = {0};
-    for (size_t at = 0; at < 2 * NEXA_POSTINGS_BLOCK; at += sizeof(lanes)) counts -= (lanes)(*(const lanes *)(packed + at) < wanted);
+    typedef uint16_t offset __attribute__((aligned(1), may_alias));
+    // First the group of 16, by the last offset of each.
+    uint32_t group = 0;
+    for (size_t last = 15; last < NEXA_POSTINGS_BLOCK - 1; last += 16) group += ((const offset *)packed)[last] < wanted;
+    const lanes *pair = (const lanes *)packed + 2 * group;
+    lanes counts = -(lanes)(pair[0] < wanted) - (lanes)(pair[1] < wanted);
     uint64_t halves[2];
     memcpy(halves, &counts, sizeof halves);
-    return (uint32_t)((halves[0] + halves[1]) * UINT64_C(0x0001000100010001) >> 48) & (NEXA_POSTINGS_BLOCK - 1);
+    return (16 * group + (uint32_t)((halves[0] + halves[1]) * UINT64_C(0x0001000100010001) >> 48)) & (NEXA_POSTINGS_BLOCK - 1);
 }
 
 /// Moves to the first posting at or after `target` and returns its document.

@@ -244,8 +244,14 @@ size_t nexa_vector_dimensions(const void *data, size_t len) {
     return h.kind == MP_BIN && h.len % 4 == 0 ? h.len / 4 : 0;
 }
 
-static inline bool exponent_is_finite(uint32_t bits) {
-    return (bits & 0x7f800000u) != 0x7f800000u;
+/* The number of leading values that are finite. */
+static size_t count_finite(const float *values, size_t n) {
+    uint32_t carries = 0;
+    /* Only an exponent of all ones carries into the top bit. */
+    for (size_t i = 0; i < n; i++) carries |= (mp_load32((const uint8_t *)(values + i)) & 0x7f800000u) + 0x00800000u;
+    if (carries >> 31 == 0) return n;
+    for (n = 0; isfinite(values[n]);) n++;
+    return n;
 }
 
 static nexa_vector_status gather_bin(const mp_head *h, float *out, size_t capacity, size_t *count) {
@@ -253,12 +259,23 @@ static nexa_vector_status gather_bin(const mp_head *h, float *out, size_t capaci
     const size_t n = h->len / 4;
     if (n > capacity) return NEXA_VECTOR_TOO_LONG;
     memcpy(out, h->body, h->len); /* little-endian, as are all machines that we build for */
-    bool finite = true;
-    for (size_t i = 0; i < n; i++) finite &= exponent_is_finite(mp_load32(h->body + 4 * i));
-    *count = n;
-    if (finite) return NEXA_VECTOR_OK;
-    for (*count = 0; exponent_is_finite(mp_load32(h->body + 4 * *count));) *count += 1;
-    return NEXA_VECTOR_NOT_FINITE;
+    *count = count_finite(out, n);
+    return *count == n ? NEXA_VECTOR_OK : NEXA_VECTOR_NOT_FINITE;
+}
+
+static inline float load_float32(const uint8_t *p) { return (union { uint32_t bits; float value; }){mp_be32(p)}.value; }
+static inline float load_float64(const uint8_t *p) { return (float)(union { uint64_t bits; double value; }){mp_be64(p)}.value; }
+
+/* Reads the leading floats of one width, up to `n`, and returns their number. */
+static inline __attribute__((always_inline)) size_t gather_run(const uint8_t **at, const uint8_t *end, size_t width, float *out, size_t n) {
+    const uint8_t *p = *at;
+    const size_t room = (size_t)(end - p) / (1 + width);
+    size_t i = 0;
+    for (n = n < room ? n : room; i < n && *p == (width == 4 ? 0xca : 0xcb); i++, p += 1 + width)
+        out[i] = width == 4 ? load_float32(p + 1) : load_float64(p + 1);
+    i = count_finite(out, i);
+    *at += i * (1 + width);
+    return i;
 }
 
 nexa_vector_status nexa_vector_gather(const void *data, size_t len, float *out, size_t capacity, size_t *count) {
@@ -275,16 +292,8 @@ nexa_vector_status nexa_vector_gather(const void *data, size_t len, float *out, 
     p = h.body;
     const size_t n = h.len;
     for (size_t i = 0; i < n; i++) {
-        /* Nearly all vectors are runs of float64. */
-        while (i < n && (size_t)(end - p) >= 9 && *p == 0xcb) {
-            const uint64_t bits = mp_be64(p + 1);
-            double d;
-            memcpy(&d, &bits, 8);
-            const float f = (float)d;
-            if (!isfinite(f)) break;
-            out[i++] = f;
-            p += 9;
-        }
+        if (p < end && *p == 0xca) i += gather_run(&p, end, 4, out + i, n - i);
+        if (p < end && *p == 0xcb) i += gather_run(&p, end, 8, out + i, n - i);
         if (i == n) break;
         *count = i;
         if (p >= end) return NEXA_VECTOR_MALFORMED;
@@ -294,18 +303,8 @@ nexa_vector_status nexa_vector_gather(const void *data, size_t len, float *out, 
         if ((size_t)(end - p) < size) return NEXA_VECTOR_MALFORMED;
         float f;
         switch (tag) {
-        case 0xcb: {
-            const uint64_t bits = mp_be64(p + 1);
-            double d;
-            memcpy(&d, &bits, 8);
-            f = (float)d;
-            break;
-        }
-        case 0xca: {
-            const uint32_t bits = mp_be32(p + 1);
-            memcpy(&f, &bits, 4);
-            break;
-        }
+        case 0xca: f = load_float32(p + 1); break;
+        case 0xcb: f = load_float64(p + 1); break;
         case 0xcc: f = (float)p[1]; break;
         case 0xcd: f = (float)mp_be16(p + 1); break;
         case 0xce: f = (float)mp_be32(p + 1); break;

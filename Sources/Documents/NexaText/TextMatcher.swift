@@ -8,24 +8,27 @@ final class TextMatcher: @unchecked Sendable {
 
     init(_ query: ParsedTextQuery) {
         var matcher = nexa_text_matcher()
-        var entries: [[UInt8]: nexa_text_entry] = [:]
-        var blank = nexa_text_entry()
-        blank.required_bit = UInt32.max
-        for (bit, (term, isRequired)) in query.terms.enumerated() {
-            entries[term, default: blank].is_scored = true
-            guard isRequired else { continue }
-            entries[term, default: blank].required_bit = UInt32(bit)
-            nexa_text_bits_set(&matcher.required_terms, UInt32(bit))
-        }
-        for term in query.words { entries[term, default: blank].is_word = true }
-        for term in query.excludedTerms { entries[term, default: blank].is_excluded = true }
-
         var pool: [UInt8] = []
+        pool.reserveCapacity(64)
+        let entries = UnsafeMutablePointer<nexa_text_entry>.allocate(capacity: max(1, query.entries.count))
+        var requiredCount: UInt32 = 0
+        for (place, parsed) in query.entries.enumerated() {
+            var entry = nexa_text_entry()
+            (entry.offset, entry.len) = (UInt32(pool.count), UInt32(parsed.term.bytes.count))
+            (entry.is_scored, entry.is_word, entry.is_excluded) = (parsed.isScored, parsed.isWord, parsed.isExcluded)
+            entry.required_bit = parsed.term.isRequired ? requiredCount : .max
+            entries[place] = entry
+            pool += parsed.term.bytes
+            guard parsed.term.isRequired else { continue }
+            nexa_text_bits_set(&matcher.required_terms, requiredCount)
+            requiredCount += 1
+        }
+
         var prefixes: [nexa_text_prefix] = []
         for (index, prefix) in (query.prefixes + query.excludedPrefixes).enumerated() {
             prefixes.append(nexa_text_prefix(offset: UInt32(pool.count), len: UInt32(prefix.bytes.count)))
             pool += prefix.bytes
-            for stem in prefix.stems { entries[stem, default: blank].prefixes |= 1 << index }
+            for stem in prefix.stems { entries[query.place(of: stem)].prefixes |= 1 << index }
             if prefix.isRequired { matcher.required_prefixes |= 1 << index }
             if index >= query.prefixes.count { matcher.excluded_prefixes |= 1 << index }
         }
@@ -34,7 +37,7 @@ final class TextMatcher: @unchecked Sendable {
         for phrase in query.phrases {
             nexa_text_bits_set(&matcher.phrase_starts, bit)
             for word in phrase.words {
-                nexa_text_bits_set(&entries[word, default: blank].phrase_words, bit)
+                nexa_text_bits_set(&entries[query.place(of: word)].phrase_words, bit)
                 bit += 1
             }
             if phrase.isExcluded {
@@ -44,16 +47,11 @@ final class TextMatcher: @unchecked Sendable {
             }
         }
 
-        var sorted: [nexa_text_entry] = []
-        for (term, var entry) in entries.sorted(by: { $0.key.lexicographicallyPrecedes($1.key) }) {
-            (entry.offset, entry.len) = (UInt32(pool.count), UInt32(term.count))
-            pool += term
-            sorted.append(entry)
-        }
-        (matcher.pool, matcher.entries, matcher.prefixes) = (Self.copy(pool), Self.copy(sorted), Self.copy(prefixes))
-        (matcher.entry_count, matcher.prefix_count) = (UInt32(sorted.count), UInt32(prefixes.count))
+        (matcher.pool, matcher.entries, matcher.prefixes) = (Self.copy(pool), UnsafePointer(entries), Self.copy(prefixes))
+        (matcher.entry_count, matcher.prefix_count) = (UInt32(query.entries.count), UInt32(prefixes.count))
         nexa_text_matcher_prepare(&matcher)
-        compiled = UnsafeMutablePointer(mutating: Self.copy([matcher]))
+        compiled = .allocate(capacity: 1)
+        compiled.initialize(to: matcher)
     }
 
     deinit {

@@ -67,12 +67,9 @@ package final class TextQuery: Sendable {
     package init(_ text: UnsafeRawBufferPointer, schema: TextSchema, match: Match = .any) throws(TextError) {
         let parsed = try TextQueryParser.parse(text, analyzer: schema.analyzer, match: match)
         self.schema = schema
-        terms = parsed.terms.map {
-            Term(bytes: $0.key, isRequired: $0.value, phrasePositions: parsed.phrasePositions[$0.key] ?? 0)
-        }
-        .sorted { $0.bytes.lexicographicallyPrecedes($1.bytes) }
+        terms = parsed.entries.filter(\.isScored).map(\.term)
         prefixes = parsed.prefixes
-        excludedTerms = parsed.excludedTerms.sorted { $0.lexicographicallyPrecedes($1) }
+        excludedTerms = parsed.entries.filter(\.isExcluded).map(\.term.bytes)
         excludedPrefixes = parsed.excludedPrefixes
         hasPhrases = !parsed.phrases.isEmpty
         matcher = TextMatcher(parsed)

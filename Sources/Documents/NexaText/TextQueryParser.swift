@@ -16,16 +16,39 @@ struct ParsedTextQuery {
         var isExcluded: Bool
     }
 
-    /// The terms that score, and whether each is required.
-    var terms: [[UInt8]: Bool] = [:]
-    /// Those of `terms` that occur outside a phrase.
-    var words: Set<[UInt8]> = []
-    var excludedTerms: Set<[UInt8]> = []
+    /// What the clauses say of one term.
+    struct Entry {
+        var term: TextQuery.Term
+        var isScored = false
+        /// It occurs outside a phrase.
+        var isWord = false
+        var isExcluded = false
+    }
+
+    /// Sorted and distinct. The stems of prefixes and all words of phrases have one too.
+    var entries: [Entry] = []
     var prefixes: [TextQuery.Prefix] = []
     var excludedPrefixes: [TextQuery.Prefix] = []
     var phrases: [Phrase] = []
-    /// The indexed terms of the first required phrase; see `TextQuery.Term.phrasePositions`.
-    var phrasePositions: [[UInt8]: UInt8] = [:]
+
+    /// The position at which the term's entry is or belongs.
+    func place(of term: [UInt8]) -> Int {
+        var (low, high) = (0, entries.count)
+        while low < high {
+            let middle = (low + high) / 2
+            if entries[middle].term.bytes.lexicographicallyPrecedes(term) { low = middle + 1 } else { high = middle }
+        }
+        return low
+    }
+
+    mutating func add(_ term: [UInt8], _ change: (inout Entry) -> Void = { _ in }) {
+        if entries.isEmpty { entries.reserveCapacity(8) }
+        let place = place(of: term)
+        if place == entries.count || entries[place].term.bytes != term {
+            entries.insert(Entry(term: TextQuery.Term(bytes: term, isRequired: false)), at: place)
+        }
+        change(&entries[place])
+    }
 }
 
 struct TextQueryParser {
@@ -89,6 +112,7 @@ struct TextQueryParser {
     /// A compound takes the place of its first word.
     private func tokens(of text: UnsafeRawBufferPointer) -> [Token] {
         var tokens: [Token] = []
+        tokens.reserveCapacity(4)
         var compoundEnd = 0
         analyzer.forEachToken(in: text) {
             if $0.kind == .bigram || $0.kind == .compound { tokens.removeLast() }
@@ -127,8 +151,9 @@ struct TextQueryParser {
             return
         }
         for term in indexedTerms(of: tokens) {
-            query.terms[term] = requiresAll || query.terms[term] == true
-            query.words.insert(term)
+            query.add(term) { [requiresAll] in
+                ($0.isScored, $0.isWord, $0.term.isRequired) = (true, true, requiresAll || $0.term.isRequired)
+            }
         }
     }
 
@@ -136,19 +161,21 @@ struct TextQueryParser {
         let terms = indexedTerms(of: tokens)
         let isOneTerm = terms.count == 1 && !tokens.contains { $0.kind == .stopWord && !$0.isInCompound }
         if isExcluded {
-            if isOneTerm { query.excludedTerms.insert(terms[0]) }
+            if isOneTerm { query.add(terms[0]) { $0.isExcluded = true } }
         } else {
-            for term in terms { query.terms[term] = true }
-            if isOneTerm { query.words.insert(terms[0]) }
+            for term in terms {
+                query.add(term) { ($0.isScored, $0.isWord, $0.term.isRequired) = (true, $0.isWord || isOneTerm, true) }
+            }
         }
         guard !isOneTerm, !tokens.isEmpty else { return }
-        if !isExcluded, query.phrasePositions.isEmpty {
+        if !isExcluded, query.entries.allSatisfy({ $0.term.phrasePositions == 0 }) {
             for (position, token) in tokens.enumerated() where token.kind != .stopWord {
-                query.phrasePositions[token.term, default: 0] |= 1 << (position % 8)
+                query.add(token.term) { $0.term.phrasePositions |= 1 << (position % 8) }
             }
         }
         let phrase = ParsedTextQuery.Phrase(
             words: tokens.map { $0.kind == .stopWord ? $0.term + [0] : $0.term }, isExcluded: isExcluded)
+        for word in phrase.words { query.add(word) }
         if !query.phrases.contains(phrase) { query.phrases.append(phrase) }
     }
 
@@ -157,12 +184,13 @@ struct TextQueryParser {
         let known = isExcluded ? query.excludedPrefixes : query.prefixes
         guard !bytes.isEmpty, !known.contains(where: { $0.bytes == bytes }) else { return }
         let stems = analyzer.stems(completing: word, folded: bytes)
+        for stem in stems { query.add(stem) }
         let prefix = TextQuery.Prefix(bytes: bytes, stems: stems, isRequired: requiresAll && !isExcluded)
         if isExcluded { query.excludedPrefixes.append(prefix) } else { query.prefixes.append(prefix) }
     }
 
     private func checkLimits() throws(TextError) {
-        let termCount = query.terms.count + query.excludedTerms.count
+        let termCount = query.entries.count(where: \.isScored) + query.entries.count(where: \.isExcluded)
         guard termCount <= TextQuery.termCountMax else {
             throw TextError("The text query has more than \(TextQuery.termCountMax) distinct terms")
         }

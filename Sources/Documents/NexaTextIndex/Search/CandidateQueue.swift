@@ -5,16 +5,17 @@ import NexaSystem
 import NexaTable
 
 /// The next few candidates of a search. A document fetch mostly waits for memory, so they are
-/// prefetched together. Confined to one thread at a time.
+/// looked up together. Confined to one thread at a time.
 final class CandidateQueue {
     private let prefix: UInt32
     private var keys = ByteArena(capacity: 512)
     private var entries: [(offset: Int, count: Int, score: Double)] = []
     private var position: Int = 0
+    private var documents = MultiGet()
 
     init(_ collection: Collection) {
         prefix = collection.id.bigEndian
-        entries.reserveCapacity(Prefetcher.countMax)
+        entries.reserveCapacity(MultiGet.countMax)
     }
 
     var count: Int { entries.count - position }
@@ -27,6 +28,7 @@ final class CandidateQueue {
     func removeFirst() {
         position += 1
         guard count == 0 else { return }
+        release()
         keys.removeAll()
         entries.removeAll(keepingCapacity: true)
         position = 0
@@ -38,16 +40,19 @@ final class CandidateQueue {
         entries.append((offset, Collection.prefixByteCount + key.count, score))
     }
 
-    /// The stages are those of `Prefetcher`.
-    func prefetch(_ reader: Reader) {
-        guard count > 1 else { return }
-        let hashes: [UInt64] = entries.indices.map { DocumentWorker.hash(key(at: $0)) }
-        for hash: UInt64 in hashes { reader.prefetch(hash: hash) }
-        let blocks: [ExpectedBlock?] = hashes.enumerated().map {
-            reader.prefetchEntry(hash: $1) ? nil : reader.expectBlock(key(at: $0), hash: $1)
-        }
-        for block: ExpectedBlock? in blocks { block?.prefetch() }
+    func lookUp(in engine: Engine, at snapshot: Snapshot) {
+        guard count > 1, snapshot.transaction == nil else { return }
+        documents.lookUp(entries.count, in: engine, at: snapshot.lsn, key: key(at:))
     }
+
+    /// That of `first`, if `lookUp` has found it; valid until `removeFirst` or `release`.
+    var firstDocument: DocumentView? {
+        guard position < documents.count, case .value(let stored) = documents[position] else { return nil }
+        return DocumentView(key: DocumentWorker.documentKey(key(at: position)), value: stored.bytes, lsn: stored.lsn)
+    }
+
+    /// Releases the engine's memory.
+    func release() { documents.removeAll() }
 
     private func key(at place: Int) -> UnsafeRawBufferPointer {
         keys.bytes(at: entries[place].offset, count: entries[place].count)

@@ -109,7 +109,10 @@ package final class TextSearch {
         var clock = StepClock(budget, deadline: deadline)
         _ = try clock.look(context)
         // A paused search pins no memtable.
-        defer { plan.source.reader.release() }
+        defer {
+            queue.release()
+            plan.source.reader.release()
+        }
         while scores.count < limit {
             if let prefilter {
                 guard try prefilter.advance(rejectedCount: rejectedCount, &clock, context) else { return .paused }
@@ -126,8 +129,8 @@ package final class TextSearch {
 
     /// Takes about as many candidates as the search still needs. Returns nil if it has any.
     private func fillQueue(_ clock: inout StepClock) throws(DocumentError) -> StepOutcome? {
-        let wanted: Int = min(Prefetcher.countMax, limit + skip - matchedCount + rejectedCount / 8)
-        defer { queue.prefetch(plan.source.reader) }
+        let wanted: Int = min(MultiGet.countMax, limit + skip - matchedCount + rejectedCount / 8)
+        defer { queue.lookUp(in: store.engine, at: snapshot) }
         while queue.count < wanted, queue.count == 0 || !ranking.isAtEndOfRound {
             switch try ranking.next() {
             case .done: return queue.count == 0 ? .done : nil
@@ -148,7 +151,11 @@ package final class TextSearch {
             queue.removeFirst()
             return true
         }
-        guard let document: DocumentView = try plan.source.reader.document(engineKey, at: lsn) else { throw index.damage }
+        let found =
+            if let document = queue.firstDocument { Optional(document) } else {
+                try plan.source.reader.document(engineKey, at: lsn)
+            }
+        guard let document = found else { throw index.damage }
         guard let passes: Bool = try progress.judge(document, by: filter, &clock, context) else { return false }
         defer { queue.removeFirst() }
         readCount += 1
