@@ -23,6 +23,8 @@ from rig.node import metric
 
 DOCUMENT_COUNT, FACTOR, SPILLED_FACTOR, GROWTH_MAX = 40_000, 10, 4, 1.3
 AMPLE_MEBIBYTES = 4096
+# An operator that is flagged for its time counts the median of this many passes, on new nodes.
+PASS_COUNT = 3
 # A shorter time at N counts as this long: below it, the ratio measures the processor's caches and
 # the node's timers.
 SECONDS_MIN = 0.005
@@ -193,17 +195,29 @@ def judge(name: str, small: Measurement, large: Measurement, tight: Measurement,
             "spilled_ratio": spilled_ratio, "resident_bytes": resident_bytes, "flags": flags}
 
 
+def growth(result: dict[str, Any]) -> float:
+    """The larger factor by which the time per document has grown."""
+    return max(result["ratio"] / FACTOR, (result["spilled_ratio"] or 0) / SPILLED_FACTOR)
+
+
 def run(bench: Bench) -> bool:
     if (count := int(DOCUMENT_COUNT * bench.options.scale)) < 100:
         bench.options.error("--scale leaves fewer than 100 documents")
-    names, memory, rows = bench.options.only, bench.options.memory, []
+    memory, rows = bench.options.memory, []
     sizes = ((1, AMPLE_MEBIBYTES), (FACTOR, AMPLE_MEBIBYTES), (FACTOR, memory), (FACTOR * SPILLED_FACTOR, memory))
-    subjects = [Subject(bench, count * factor, mebibytes) for factor, mebibytes in sizes]
-    for operator in (each for each in OPERATORS if each.name in names):
-        progress(f"{operator.name} ...")
-        small, large, tight, huge = measure_in_turns(operator, subjects, bench.options.runs)
-        bench.results.append(result := judge(operator.name, small, large, tight, huge, memory << 20))
-        rows.append([operator.name, *(f"{each.seconds * 1e3:,.1f}" for each in (small, large)),
+    operators = [each for each in OPERATORS if each.name in bench.options.only]
+    passes: dict[str, list[dict[str, Any]]] = {each.name: [] for each in operators}
+    for _ in range(1 if bench.quick else PASS_COUNT):
+        with bench.scope():
+            subjects = [Subject(bench, count * factor, mebibytes) for factor, mebibytes in sizes if operators]
+            for operator in operators:
+                progress(f"{operator.name} ...")
+                passes[operator.name].append(judge(operator.name, *measure_in_turns(operator, subjects, bench.options.runs), memory << 20))
+        operators = [each for each in operators if passes[each.name][0]["flags"] == ["time"]]
+    for name, results in passes.items():
+        failed = (each for each in results if set(each["flags"]) - {"time"})
+        bench.results.append(result := next(failed, sorted(results, key=growth)[len(results) // 2]))
+        rows.append([name, *(f"{result[size]['seconds'] * 1e3:,.1f}" for size in ("small", "large")),
                      *(f"{result[field]:.1f}" if result[field] else "" for field in ("ratio", "step", "spilled_ratio")),
                      result["resident_bytes"] >> 20, ", ".join(result["flags"])])
     bench.write(table(["operator", f"N = {count:,}, ms", "10 N, ms", "ratio", "10 N spilled against in memory", "40 N against 10 N, spilled",
