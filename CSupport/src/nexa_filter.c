@@ -333,6 +333,24 @@ static nexa_filter_verdict find_element(evaluation *e, uint32_t index) {
 /* What the evaluation of one leaf costs beside the bytes that it walks over: elements may be a byte each. */
 #define LEAF_WORK 16
 
+/* A raw filter (Palkar et al., VLDB 2018): a document cannot have a string whose first, middle and
+ * last bytes occur nowhere at their distances. In a small document, that test costs a fraction of the
+ * walk to a nested field. */
+static bool lacks_string(const evaluation *e, const nexa_filter_node *node) {
+    typedef uint8_t lanes __attribute__((vector_size(16), aligned(1), may_alias));
+    const uint8_t *const text = e->filter->pool + node->operand + 1;
+    const size_t len = (size_t)text[-1] - 0xa0, room = (size_t)(e->end - e->doc);
+    if (len < 3 || len >= 32 || room < len + sizeof(lanes) || room > 1024 || e->filter->collation != 0) return false;
+    const uint8_t *const last = e->end - (len - 1) - sizeof(lanes);
+#define EQUAL(p, at) (lanes)(*(const lanes *)((p) + (at)) == text[at])
+#define FOUND(p) (EQUAL(p, 0) & EQUAL(p, len / 2) & EQUAL(p, len - 1))
+    lanes found = FOUND(last);
+    for (const uint8_t *p = e->doc; p < last; p += sizeof(lanes)) found |= FOUND(p);
+#undef FOUND
+#undef EQUAL
+    return (mp_load64((const uint8_t *)&found) | mp_load64((const uint8_t *)&found + 8)) == 0;
+}
+
 static nexa_filter_verdict evaluate_leaf(evaluation *e, uint32_t index) {
     const nexa_filter_node *const node = &e->filter->nodes[index];
     if (e->at <= index) { /* not on the way to the leaf to go on at */
@@ -351,6 +369,7 @@ static nexa_filter_verdict evaluate_leaf(evaluation *e, uint32_t index) {
                                                         : f->expression_holds(f->expressions, node->operand, e->doc, len);
         return holds ? NEXA_FILTER_YES : NEXA_FILTER_NO;
     }
+    if (node->segment_count > 1 && node->op == NEXA_FILTER_EQ && lacks_string(e, node)) return NEXA_FILTER_NO;
     leaf l = {e->filter, node, e->end, e->place, 0};
     const mp_walk w = {e->filter->pool, e->end, visit, &l};
     return walk(e, node, &w) ? NEXA_FILTER_YES : NEXA_FILTER_NO;

@@ -150,7 +150,7 @@ static inline size_t mp_short_size(uint8_t tag) {
 }
 
 /* The end of the value at p, or NULL. */
-static inline const uint8_t *mp_next(const uint8_t *p, const uint8_t *end) {
+static inline __attribute__((always_inline)) const uint8_t *mp_next(const uint8_t *p, const uint8_t *end) {
     if (p >= end) return NULL;
     const size_t fixed = mp_short_size(*p);
     if (fixed != 0) return (size_t)(end - p) >= fixed ? p + fixed : NULL;

@@ -29,7 +29,17 @@ static inline bool mp_names_equal(const uint8_t *a, const uint8_t *b, size_t len
 
 /* The value under the segment's name in the map whose first key is at p; NULL when it is not there. */
 static inline const uint8_t *mp_entry(const uint8_t *p, const uint8_t *end, uint64_t count, const uint8_t *key, uint32_t len) {
-    while (count-- != 0) {
+    const size_t wanted = len < 32 ? 0xa0 + len : 0;
+    for (; count != 0; count--) {
+        /* A short key and a value of fixed size take at most 64 bytes: one bounds check for both. */
+        if (__builtin_expect(end - p > 64 && (size_t)*p - 0xa0 < 32, 1)) {
+            const uint8_t *const value = p + *p - 0x9f;
+            if (*p == wanted && mp_names_equal(p + 1, key, len)) return value;
+            const size_t size = mp_short_size(*value);
+            if (__builtin_expect(size != 0, 1)) p = value + size;
+            else if ((p = mp_next(value, end)) == NULL) return NULL;
+            continue;
+        }
         if (p >= end) return NULL;
         const uint8_t *name = p + 1;
         size_t name_len = (size_t)*p - 0xa0;

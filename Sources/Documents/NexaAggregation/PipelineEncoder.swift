@@ -6,6 +6,7 @@ import NexaWire
 /// first other stage replays.
 final class PipelineEncoder: MorselEncoder {
     private var chain: StageChain
+    private let first: Stage
     private let last: EncodingStage
     private let computed: ComputedFields
     private var buffer: OutputBytes?
@@ -13,7 +14,7 @@ final class PipelineEncoder: MorselEncoder {
     init(_ stages: [Stage], computing computed: ComputedFields, _ work: WorkClock) {
         last = stages.first { !$0.isStateless }?.makeEncoder() ?? EncodingStage(work)
         chain = StageChain(stages.prefix { $0.isStateless } + [last])
-        self.computed = computed
+        (first, self.computed) = (chain.first, computed)
     }
 
     func begin(_ morsel: Morsel) throws(DocumentError) {
@@ -23,7 +24,7 @@ final class PipelineEncoder: MorselEncoder {
     }
 
     func encode(_ document: DocumentView, to morsel: Morsel) throws(DocumentError) {
-        guard try chain.first.take(computed.added(to: document, in: &buffer)) != .more else { return }
+        guard try first.take(computed.added(to: document, in: &buffer)) != .more else { return }
         while try chain.run(isInputOver: false) != .open {}
     }
 }
@@ -35,11 +36,12 @@ class EncodingStage: Stage {
 
     func begin(_ morsel: Morsel) { self.morsel = morsel }
 
-    func encode(_ row: ValueBytes) throws(DocumentError) { try morsel.append(row) }
+    func encode(_ row: ValueBytes, to morsel: Morsel) throws(DocumentError) { try morsel.append(row) }
 
     override func take(_ row: ValueBytes) throws(DocumentError) -> Flow {
+        let morsel: Morsel = morsel
         try morsel.beginRecord()
-        try encode(row)
+        try encode(row, to: morsel)
         morsel.endRecord()
         return .more
     }

@@ -86,12 +86,13 @@ final class GroupStage: Stage {
             super.init(stage.work)
         }
 
-        override func encode(_ row: ValueBytes) throws(DocumentError) {
-            let (stage, program, morsel): (GroupStage, ExpressionProgram, Morsel) = (stage, stage.program, morsel)
-            program.begin(stage: stage.number)
-            try morsel.appendField(try program.evaluate(stage.key, row))
-            for index in 0..<stage.arguments.count { try morsel.appendField(try program.evaluate(stage.arguments[index], row)) }
-        }
+        override func encode(_ row: ValueBytes, to morsel: Morsel) throws(DocumentError) { try stage.encode(row, to: morsel) }
+    }
+
+    private func encode(_ row: ValueBytes, to morsel: Morsel) throws(DocumentError) {
+        program.begin(stage: number)
+        try morsel.appendField(try program.evaluate(key, row))
+        for index in 0..<arguments.count { try morsel.appendField(try program.evaluate(arguments[index], row)) }
     }
 
     override var needsFewBytes: Bool { true }

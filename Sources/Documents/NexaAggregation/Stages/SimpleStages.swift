@@ -82,7 +82,7 @@ final class CountStage: Stage {
     override func take(count: Int) { self.count += count }
 
     private final class Encoder: EncodingStage {
-        override func encode(_ row: ValueBytes) {}
+        override func encode(_ row: ValueBytes, to morsel: Morsel) {}
     }
 
     override var needsFewBytes: Bool { true }

@@ -95,9 +95,10 @@ final class UnwindStage: Stage {
             let byteCount = nexa_mp_skip(row.baseAddress! + position, row.count - position)
             made.removeAll()
             try made.reserve(row.count - valueRange.count + byteCount)
-            made.output.append(UnsafeRawBufferPointer(rebasing: row[..<valueRange.lowerBound]))
-            made.output.append(UnsafeRawBufferPointer(rebasing: row[position..<position + byteCount]))
-            made.output.append(UnsafeRawBufferPointer(rebasing: row[valueRange.upperBound...]))
+            let output = made.output
+            output.append(UnsafeRawBufferPointer(rebasing: row[..<valueRange.lowerBound]))
+            output.append(UnsafeRawBufferPointer(rebasing: row[position..<position + byteCount]))
+            output.append(UnsafeRawBufferPointer(rebasing: row[valueRange.upperBound...]))
             position += byteCount
             remaining -= 1
             index += 1

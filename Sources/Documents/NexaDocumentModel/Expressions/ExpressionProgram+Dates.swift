@@ -107,12 +107,15 @@ extension ExpressionProgram {
     }
 
     func unit(named name: ValueBytes, _ op: ExpressionOperator) throws(DocumentError) -> DateBins.Unit {
-        if let lastUnit, lastUnit.name.withUnsafeBytes({ areEqual($0, name) }) { return lastUnit.unit }
+        // The name of any unit fits, with its header.
+        var words: (UInt64, UInt64) = (0, 0)
+        withUnsafeMutableBytes(of: &words) { $0.copyMemory(from: ValueBytes(rebasing: name.prefix($0.count))) }
+        if let lastUnit, lastUnit.name == words { return lastUnit.unit }
         guard let unit = DateBins.Unit(rawValue: name.textBytes?.text ?? "") else {
             throw failure(
                 op, "takes 'year', 'quarter', 'month', 'week', 'day', 'hour', 'minute', 'second' or 'millisecond' as 'unit'")
         }
-        lastUnit = (Array(name), unit)
+        lastUnit = (words, unit)
         return unit
     }
 

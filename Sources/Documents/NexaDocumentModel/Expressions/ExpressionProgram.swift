@@ -55,7 +55,7 @@ package final class ExpressionProgram {
     /// Its own, since threads that count references to one object slow each other down.
     let utc = TimeZone(offset: 0)
     /// The unit that `$dateTrunc` had last, and its name as a value.
-    var lastUnit: (name: [UInt8], unit: DateBins.Unit)?
+    var lastUnit: (name: (UInt64, UInt64), unit: DateBins.Unit)?
     /// The time zones that expressions have used, and the last one of them.
     var zones: [String: TimeZone] = [:]
     var lastZone: (name: [UInt8], zone: TimeZone)?

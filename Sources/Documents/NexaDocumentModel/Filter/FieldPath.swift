@@ -10,6 +10,14 @@ package enum SortValue {
     case missing
     /// MessagePack bytes within the document.
     case value(UnsafeRawBufferPointer)
+
+    init(_ kind: nexa_sort_class, _ value: nexa_bytes) {
+        switch kind {
+        case NEXA_SORT_EMPTY_ARRAY: self = .emptyArray
+        case NEXA_SORT_VALUE: self = .value(UnsafeRawBufferPointer(start: value.ptr, count: value.len))
+        default: self = .missing
+        }
+    }
 }
 
 /// A dotted path, cut into segments once.
@@ -56,11 +64,7 @@ package struct FieldPath: Sendable, Equatable {
             nexa_path_collated_sort_value(
                 document.baseAddress, document.count, text, $0, segments.count, descending, collation.code, &value)
         }
-        switch kind {
-        case NEXA_SORT_EMPTY_ARRAY: return .emptyArray
-        case NEXA_SORT_VALUE: return .value(UnsafeRawBufferPointer(start: value.ptr, count: value.len))
-        default: return .missing
-        }
+        return SortValue(kind, value)
     }
 
     /// Hands all values at this path of `document` to `visit`, arrays by their elements, until it returns true.

@@ -81,6 +81,10 @@ package enum UpdateNumber {
         guard case .integer(let left) = self, case .integer(let right) = other else {
             return isDecimal || other.isDecimal ? .decimal(asDecimal * other.asDecimal) : .float(asDouble * other.asDouble)
         }
+        // The overflow check of a 128-bit product takes over a hundred instructions.
+        if let left = Int32(exactly: left), let right = Int32(exactly: right) {
+            return .integer(Int128(Int64(left) * Int64(right)))
+        }
         let (product, overflow) = left.multipliedReportingOverflow(by: right)
         return overflow ? nil : Self.checked(product, left, right)
     }

@@ -21,16 +21,16 @@ struct NewEntries: ~Copyable {
 
     private let indexes: [Index]
     private let shapes: UnsafeMutableBufferPointer<Shape>
-    private let fields: UnsafeMutableBufferPointer<nexa_index_field>
+    private let paths: KeyFields
     private let keys: UnsafeMutablePointer<UInt8>
 
     /// None of `indexes` is unique.
     init(_ indexes: [Index]) {
         var shapes: [Shape] = []
-        var fields: [nexa_index_field] = []
+        var fields: [(key: SortSpec.Key, collation: Collation)] = []
         for index: Index in indexes {
             let start: Int = fields.count
-            fields += index.definition.keys.map { Self.copy($0, index.definition.collation) }
+            fields += index.definition.keys.map { ($0, index.definition.collation) }
             shapes.append(
                 Shape(
                     id: index.id, isSparse: index.definition.isSparse, isPartial: index.filter != nil,
@@ -38,30 +38,14 @@ struct NewEntries: ~Copyable {
         }
         self.indexes = indexes
         self.shapes = .allocate(capacity: shapes.count)
-        self.fields = .allocate(capacity: fields.count)
+        paths = KeyFields(fields)
         keys = .allocate(capacity: Self.keysByteCountMax)
         _ = self.shapes.initialize(fromContentsOf: shapes)
-        _ = self.fields.initialize(fromContentsOf: fields)
     }
 
     deinit {
-        for field: nexa_index_field in fields {
-            field.path.deallocate()
-            field.segments.deallocate()
-        }
         shapes.deallocate()
-        fields.deallocate()
         keys.deallocate()
-    }
-
-    private static func copy(_ key: SortSpec.Key, _ collation: Collation) -> nexa_index_field {
-        let text: UnsafeMutablePointer<UInt8> = .allocate(capacity: key.path.text.count)
-        text.initialize(from: key.path.text, count: key.path.text.count)
-        let segments: UnsafeMutablePointer<nexa_segment> = .allocate(capacity: key.path.segmentCount)
-        key.path.withSegments { segments.initialize(from: $0, count: key.path.segmentCount) }
-        return nexa_index_field(
-            path: text, segments: segments, segment_count: key.path.segmentCount, descending: key.isDescending,
-            collation: collation.code)
     }
 
     /// The indexes that need `IndexNote.hasArrays` because of the documents so far.
@@ -79,7 +63,7 @@ struct NewEntries: ~Copyable {
             let document: UnsafeRawBufferPointer = .init(rebasing: batch.bytes[place].dropFirst())
             if shape.isPartial, indexes[number].filter?.matches(document) == false { continue }
             let found: nexa_index_keys_result = nexa_index_keys(
-                document.baseAddress, document.count, fields.baseAddress! + shape.fields.lowerBound, shape.fields.count,
+                document.baseAddress, document.count, paths.fields + shape.fields.lowerBound, shape.fields.count,
                 shape.typedFields ?? 0, keys, Self.keysByteCountMax)
             guard found.len > 0 else {
                 batch.truncate(to: before)

@@ -29,6 +29,7 @@ package final class ExternalSort {
     private static let pruneCountMin: Int = 32
 
     private let keys: [SortSpec.Key]
+    private let paths: KeyFields
     private let order: SortOrder
     /// The computed fields among the keys.
     private let computed: ComputedFields
@@ -63,6 +64,7 @@ package final class ExternalSort {
         byteCountMax: Int = .max, _ context: WorkContext
     ) {
         keys = spec.keys
+        paths = KeyFields(spec.keys.map { ($0, spec.collation) })
         order = SortOrder(spec)
         computed = spec.computedFields.intersection(available)
         self.start = start.map { SortBound($0) }
@@ -100,6 +102,7 @@ package final class ExternalSort {
         add(byteCount: byteCount) { [values, revision] in SortRecord.write(document, values, revision: revision, to: $0) }
         let isPrunable = heldCount / 2 >= capacity
         guard isShort || runs.count > runCount || (isPrunable && heldCount >= Self.pruneCountMin) else { return }
+        if !isShort, runs.isEmpty, block.byteCount <= blockByteCount / 4 { return pruneBlock() }
         // Pruning copies the records that it keeps. The next block is reserved now, while spilling
         // is still an alternative.
         let held = runByteCount + block.byteCount
@@ -130,8 +133,7 @@ package final class ExternalSort {
 
     private func findValues(_ document: DocumentView, _ indexes: Range<Int>) {
         for index in indexes {
-            values[index] = keys[index].path.sortValue(
-                in: document.bytes, descending: keys[index].isDescending, collation: order.collation)
+            values[index] = paths.sortValue(index, in: document.bytes)
             guard !computed.isEmpty, case .missing = values[index] else { continue }
             let field = ComputedFields(path: keys[index].path.text).intersection(computed)
             if field == .revision {
@@ -168,19 +170,35 @@ package final class ExternalSort {
         runByteCount += run.count + Self.runOverheadByteCount
     }
 
-    /// Turns the block into a run.
-    private func sortBlock() {
-        guard !places.isEmpty else { return }
+    /// Keeps the first `capacity` records without a merge. The bytes of the others stay in the block.
+    private func pruneBlock() {
+        sortPlaces()
+        places.removeSubrange(capacity...)
+        heldCount = capacity
+        setCutoff(SortRecord(bytes: record(at: places[capacity - 1].range), valueCount: order.valueCount))
+    }
+
+    private func record(at place: Range<Int32>) -> UnsafeRawBufferPointer {
+        block.bytes(at: Int(place.lowerBound), count: place.count)
+    }
+
+    private func sortPlaces() {
         let (bytes, order) = (block.bytes(at: 0, count: block.byteCount), order)
         func record(_ place: Range<Int32>) -> UnsafeRawBufferPointer {
             UnsafeRawBufferPointer(
                 start: bytes.baseAddress! + Int(place.lowerBound), count: Int(place.upperBound - place.lowerBound))
         }
         places.sort { $0.key.isBefore($1.key) ?? (order.compare(record($0.range), record($1.range)) < 0) }
-        let run = UnsafeMutableRawBufferPointer.allocate(byteCount: bytes.count + 4 * places.count, alignment: 16)
+    }
+
+    /// Turns the block into a run.
+    private func sortBlock() {
+        guard !places.isEmpty else { return }
+        sortPlaces()
+        let run = UnsafeMutableRawBufferPointer.allocate(byteCount: places.reduce(0) { $0 + 4 + $1.range.count }, alignment: 16)
         var target = run.baseAddress!
         for place in places {
-            let bytes = record(place.range)
+            let bytes = record(at: place.range)
             target.storeBytes(of: UInt32(bytes.count).bigEndian, as: UInt32.self)
             (target + 4).copyMemory(from: bytes.baseAddress!, byteCount: bytes.count)
             target += 4 + bytes.count

@@ -19,6 +19,10 @@ package final class LevelIterator: InternalIterator {
     /// Where the current block is.
     private var tableIndex = 0
     private var ordinal = 0
+    /// The next block is prefetched a few lines per entry: all at once would exhaust the processor's
+    /// fill buffers and stall it.
+    private var ahead = BlockLines.none
+    private var lineCountPerEntry = 0
 
     private static let keyCapacityMin = 256
 
@@ -58,6 +62,7 @@ package final class LevelIterator: InternalIterator {
     }
 
     package override func next() throws(StorageError) {
+        if ahead.count > 0 { ahead.prefetch(lineCountPerEntry) }
         nexa_block_cursor_next(cursor)
         if !entry.pointee.valid { try enterNextBlock() }
     }
@@ -97,6 +102,7 @@ package final class LevelIterator: InternalIterator {
     }
 
     package override func prev() throws(StorageError) {
+        if ahead.count > 0 { ahead.prefetch(lineCountPerEntry) }
         nexa_block_cursor_prev(cursor)
         if !entry.pointee.valid { try enterPreviousBlock() }
     }
@@ -176,7 +182,9 @@ package final class LevelIterator: InternalIterator {
     private func prefetch(_ next: Int, then later: Int, of index: TableIndex) {
         let (cache, context): (BlockCache, UInt64) = (tables[tableIndex].cache, tables[tableIndex].footer.fileContext)
         _ = cache.expect(context: context, offset: index.offset(later))
-        cache.prefetchEntries(context: context, offset: index.offset(next))
+        ahead = cache.lines(context: context, offset: index.offset(next))
+        lineCountPerEntry = Int(UInt32(ahead.count) / cursor.pointee.block.pointee.entry_count) + 1
+        ahead.prefetch(lineCountPerEntry)
     }
 
     /// To the last entry before the block at (tableIndex, ordinal), which need not exist.

@@ -43,14 +43,35 @@ extension BlockCache {
         return ExpectedBlock(slot: slot)
     }
 
-    /// Prefetches a block that a scan reads next, if it is in one of the first slots of its search.
-    package func prefetchEntries(context: UInt64, offset: UInt64) {
+    /// Of a block that a scan reads next; none unless it is in one of the first slots of its search.
+    package func lines(context: UInt64, offset: UInt64) -> BlockLines {
         let hash: UInt64 = BlockCache.hash(context, offset)
         for probe in 0..<3 {
             let slot = slots + (Int(truncatingIfNeeded: hash) &+ probe &* BlockCache.step(hash)) & mask
-            if slot.pointee.prefetchEntries(context: context, offset: offset) { return }
-            if slot.pointee.distance.load(ordering: .relaxed) == 0 { return }
+            if let lines = slot.pointee.lines(context: context, offset: offset) { return lines }
+            if slot.pointee.distance.load(ordering: .relaxed) == 0 { break }
         }
+        return .none
+    }
+}
+
+/// The cache lines of a block that are still to be prefetched. The block need not exist any more.
+package struct BlockLines {
+    var address: UInt
+    package var count: Int
+
+    package static var none: BlockLines { BlockLines(address: 0, count: 0) }
+
+    /// Prefetches at least `wanted` more lines, in groups of four.
+    @inline(__always)
+    package mutating func prefetch(_ wanted: Int) {
+        var (next, left) = (address, count)
+        let end = max(left &- wanted, 0)
+        while left > end {
+            for line: UInt in 0..<4 { nexa_block_prefetch_slot(UnsafeRawPointer(bitPattern: next &+ 64 &* line)) }
+            (next, left) = (next &+ 256, left &- 4)
+        }
+        (address, count) = (next, left)
     }
 }
 

@@ -65,13 +65,11 @@ package struct CacheSlot: ~Copyable {
             UnsafeRawPointer(bitPattern: restarts.load(ordering: .relaxed)))
     }
 
-    /// Prefetches the block's first 4 KiB or so; false if the slot holds another one.
-    borrowing func prefetchEntries(context: UInt64, offset: UInt64) -> Bool {
-        guard holds(context, offset) else { return false }
-        let first: UInt = start.load(ordering: .relaxed)
-        let byteCount: UInt = min(restarts.load(ordering: .relaxed) &- first, 4_608)
-        for line in 0...byteCount / 64 { nexa_block_prefetch_slot(UnsafeRawPointer(bitPattern: first &+ 64 &* line)) }
-        return true
+    /// The block's first 4 KiB or so; nil if the slot holds another one.
+    borrowing func lines(context: UInt64, offset: UInt64) -> BlockLines? {
+        guard holds(context, offset) else { return nil }
+        let first = start.load(ordering: .relaxed)
+        return BlockLines(address: first, count: Int(min(restarts.load(ordering: .relaxed) &- first, 4_608) / 64) + 1)
     }
 
     @inline(__always)
