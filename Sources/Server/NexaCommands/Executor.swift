@@ -82,7 +82,10 @@ package final class Executor {
         session: inout Session, floor: LSN, wait: WaitState = WaitState(), principal: Principal? = nil,
         task: PoolTask? = nil, into output: OutputBytes, concern: inout PendingConcern?
     ) -> Outcome {
-        let isSlowed = !session.features.isEmpty && (engine.pressure > Self.pressureMax || replicationState.isSlowing)
+        let isSlowed =
+            !session.features.isEmpty
+            && (engine.pressure > Self.pressureMax && engine.exceedsAdmittedRate(byteCount: payload.count)
+                || replicationState.isSlowing)
         var call = Call(
             type: type, requestID: requestID, wantsToken: wantsToken, isSlowed: isSlowed, floor: floor, wait: wait)
         let start = output.byteCount

@@ -200,6 +200,29 @@ final class MaintainedEngine {
         try test.engine.close()
     }
 
+    @Test func aRestartKeepsTheLimitsOfABacklogAndOnlyFastWritersAreSlowed() throws {
+        let files = CrashFileSystem()
+        var options = smallOptions()
+        options.levelZeroPressureDepth = 8
+        func flush(_ count: Int, _ engine: Engine) throws {
+            for _ in 0..<count {
+                try engine.fill("docs", 0..<2, valueByteCount: 1)
+                try engine.flush()
+            }
+        }
+        let first = try MaintainedEngine(files, options: options).engine
+        try flush(8, first)
+        #expect(first.pressure == 1)
+        try first.close()
+        let engine = try MaintainedEngine(files, options: options).engine
+        #expect(engine.pressure == 0.25)
+        try flush(24, engine)
+        #expect(engine.pressure == 1 && !engine.exceedsAdmittedRate(byteCount: 1 << 20))
+        engine.throttleBatch(byteCount: 1 << 30)
+        #expect(engine.exceedsAdmittedRate(byteCount: 1 << 20) && !engine.exceedsAdmittedRate(byteCount: 100))
+        try engine.close()
+    }
+
     @Test func filtersRuleOutMostAbsentKeysAndNoStoredOne() throws {
         let test = try MaintainedEngine()
         let keys = (0..<1000).map { Array("docs\(1000 + $0)".utf8) }

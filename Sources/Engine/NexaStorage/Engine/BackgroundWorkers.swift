@@ -32,8 +32,9 @@ final class BackgroundWorkers: Sendable {
     let manualCompactionCount: Atomic<Int> = Atomic(0)
     /// Set by `Maintenance` from the start of a bulk load without readers until it has settled.
     let isBulkLoading = Atomic(false)
-    /// The levels are still behind from a bulk load. Written under `Engine.editing`.
-    let hasBulkBacklog = Atomic(false)
+    /// The levels are still behind from a bulk load, as is assumed of a backlog at the start.
+    /// Written under `Engine.editing`.
+    let hasBulkBacklog = Atomic(true)
     private let logBell = NexaCondition()
     private let flushBell = Bell()
     private let compactionBell = Bell()

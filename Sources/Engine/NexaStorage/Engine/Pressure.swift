@@ -42,6 +42,9 @@ final class PressureGauge: Sendable {
         delays && paidUntil.load(ordering: .relaxed) > MonotonicClock.nanoseconds() + Self.burstNanoseconds
     }
 
+    /// The same for large batches.
+    var isBulkOverdrawn: Bool { bulkPaidUntil.load(ordering: .relaxed) > MonotonicClock.nanoseconds() }
+
     /// Returns how long the writer of a batch sleeps. Small writes share a token bucket. A large
     /// batch that can sleep pays for itself, so that they do not sleep for its bytes.
     func charge(byteCount: Int, mayBlock: Bool) -> UInt64 {
@@ -101,6 +104,12 @@ extension Engine {
     func delayWriter(byteCount: Int, mayBlock: Bool = true) {
         let nanoseconds = pressureGauge.charge(byteCount: byteCount, mayBlock: mayBlock)
         if mayBlock { delay(nanoseconds) }
+    }
+
+    /// Whether writes of this size come faster than they are admitted. Clients back off for as long
+    /// as they are told to, so the pressure alone would take them far below that rate.
+    package func exceedsAdmittedRate(byteCount: Int) -> Bool {
+        byteCount < LogOptions.bulkByteCount ? pressureGauge.isOverdrawn : pressureGauge.isBulkOverdrawn
     }
 
     /// Slows large batches to the pace of compaction, which bounds L0. The caller holds no latch.
