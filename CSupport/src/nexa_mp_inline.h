@@ -67,7 +67,7 @@ typedef struct {
 } mp_head;
 
 /* Reads the head of the value at p. False when it is truncated (its own bytes; a container's members are not looked at) or c1. */
-static inline bool mp_read_head(const uint8_t *p, const uint8_t *end, mp_head *h) {
+static inline __attribute__((always_inline)) bool mp_read_head(const uint8_t *p, const uint8_t *end, mp_head *h) {
     if (p >= end) return false;
     const uint8_t tag = *p;
     const size_t room = (size_t)(end - p);

@@ -261,6 +261,8 @@ static void add_stem(nexa_skiplist *list, const uint32_t *entries, uint32_t coun
     stem *stem = &list->stems[list->stem_count++];
     stem->len = (uint32_t)len;
     memcpy(stem->bytes, node_at(list, entries[count / 2])->bytes, len);
+    stem->word = nexa_load_be64_padded(stem->bytes, len);
+    stem->mask = len < 8 ? ~(UINT64_MAX >> 8 * len) : UINT64_MAX;
 }
 
 /* Keys of one collection or index begin with the same bytes, and no other keys begin with these. */

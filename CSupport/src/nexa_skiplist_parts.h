@@ -64,6 +64,8 @@ typedef struct item {
 
 /* What many keys begin with: those of one collection or of one index. */
 typedef struct stem {
+    /* Up to eight leading bytes, big-endian, and the bits that they take. */
+    uint64_t word, mask;
     uint32_t len;
     uint8_t bytes[STEM_BYTE_COUNT_MAX];
 } stem;
@@ -155,16 +157,16 @@ static inline void describe(const node *node, nexa_entry *entry) {
 /* 64 bits that order like the keys: five that say which stem the key begins with, or which ones it lies between, and 59 of what
  * follows. */
 static inline uint64_t list_prefix(const nexa_skiplist *list, uint32_t has_common, const uint8_t *key, size_t key_len) {
+    const uint64_t word = nexa_load_be64_padded(key, key_len);
     uint32_t low = 0, high = has_common ? list->stem_count : 0;
     while (low < high) {
         const uint32_t middle = (low + high) / 2;
         const stem *const stem = &list->stems[middle];
         /* The first word mostly decides, without a call. */
-        const size_t len = key_len < stem->len ? key_len : stem->len;
-        const uint64_t mask = len < 8 ? ~(UINT64_MAX >> 8 * len) : UINT64_MAX;
-        const uint64_t own = nexa_load_be64_padded(key, key_len) & mask, other = nexa_load_be64_padded(stem->bytes, 8) & mask;
-        int order = (own > other) - (own < other);
-        if (order == 0 && len > 8) order = memcmp(key + 8, stem->bytes + 8, len - 8);
+        const uint64_t own = word & stem->mask;
+        int order = own == stem->word ? 0 : own < stem->word ? -1 : 1;
+        if (order == 0 && stem->len > 8 && key_len > 8)
+            order = memcmp(key + 8, stem->bytes + 8, (key_len < stem->len ? key_len : stem->len) - 8);
         if (order == 0 && key_len >= stem->len) {
             return (uint64_t)(2 * middle + 1) << 59 | nexa_load_be64_padded(key + stem->len, key_len - stem->len) >> 5;
         }
@@ -174,7 +176,7 @@ static inline uint64_t list_prefix(const nexa_skiplist *list, uint32_t has_commo
             low = middle + 1;
         }
     }
-    return (uint64_t)(2 * low) << 59 | nexa_load_be64_padded(key, key_len) >> 5;
+    return (uint64_t)(2 * low) << 59 | word >> 5;
 }
 
 static inline target make_target(const nexa_skiplist *list, const uint8_t *key, size_t key_len, uint64_t lsn) {

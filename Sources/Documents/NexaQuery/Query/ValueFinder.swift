@@ -23,13 +23,13 @@ package final class ValueFinder {
     private let engine: Engine
     private let reader: Reader
     private let entries = ShortRange()
-    private var batch = IndexBatch()
     private var documents = MultiGet()
     private var snapshot: Snapshot?
     /// That of the last query, if `find` had no plan for it.
     private var unplannedShape: QueryShape?
-    private let documentKey = UnsafeMutableRawBufferPointer.allocate(
-        byteCount: Collection.prefixByteCount + NameRules.keyByteCountMax, alignment: 16)
+    /// Engine keys of documents, back to back.
+    private let keys = UnsafeMutableRawPointer.allocate(
+        byteCount: countMax * (Collection.prefixByteCount + NameRules.keyByteCountMax), alignment: 16)
 
     /// Documents that were found.
     package private(set) var count = 0
@@ -42,7 +42,7 @@ package final class ValueFinder {
         reader.release()
     }
 
-    deinit { documentKey.deallocate() }
+    deinit { keys.deallocate() }
 
     /// Releases the engine's memory between two queries.
     private func release() {
@@ -97,14 +97,17 @@ package final class ValueFinder {
         let byteCountMax = output.byteCount + Self.byteCountMax
         output.writeArrayHeader(count)
         if count > 1 {
-            batch.removeAll()
-            for place in 0..<count where !batch.append(entries.key(place), entries.value(place), in: collection) { return false }
-            batch.lookUp(count, in: engine, at: lsn, into: &documents)
+            documents.begin(count)
+            var offset = 0
+            for place in 0..<count {
+                guard let key = documentKey(at: place) else { return false }
+                documents.setKey(engineKey(key, in: collection, at: offset), at: place)
+                offset += Collection.prefixByteCount + key.count
+            }
+            documents.run(engine, at: lsn)
         }
         for place in 0..<count {
-            guard let key = IndexEntry.documentKey(entries.key(place), entries.value(place)),
-                key.count <= NameRules.keyByteCountMax
-            else { return false }
+            guard let key = documentKey(at: place) else { return false }
             let view: DocumentView?
             if count > 1, case .value(let stored) = documents[place] {
                 view = DocumentView(key: key, value: stored.bytes, lsn: stored.lsn)
@@ -120,13 +123,26 @@ package final class ValueFinder {
         return true
     }
 
+    /// Nil: the entry is damaged.
+    @inline(__always)
+    private func documentKey(at place: Int) -> UnsafeRawBufferPointer? {
+        IndexEntry.documentKey(entries.key(place), entries.value(place)).flatMap {
+            $0.count <= NameRules.keyByteCountMax ? $0 : nil
+        }
+    }
+
+    @inline(__always)
+    private func engineKey(_ key: UnsafeRawBufferPointer, in collection: Collection, at offset: Int) -> UnsafeRawBufferPointer {
+        collection.writePrefix(to: keys + offset)
+        UnsafeMutableRawBufferPointer(start: keys + offset + Collection.prefixByteCount, count: key.count).copyMemory(from: key)
+        return UnsafeRawBufferPointer(start: keys + offset, count: Collection.prefixByteCount + key.count)
+    }
+
     @inline(__always)
     private func read(_ key: UnsafeRawBufferPointer, in collection: Collection, at lsn: LSN) throws(DocumentError)
         -> DocumentView?
     {
-        collection.writePrefix(to: documentKey.baseAddress!)
-        UnsafeMutableRawBufferPointer(rebasing: documentKey[Collection.prefixByteCount...]).copyMemory(from: key)
-        let engineKey = UnsafeRawBufferPointer(rebasing: documentKey[..<(Collection.prefixByteCount + key.count)])
+        let engineKey = engineKey(key, in: collection, at: 0)
         do throws(StorageError) {
             guard let stored = try reader.get(engineKey, hash: DocumentWorker.hash(engineKey), at: lsn) else { return nil }
             return DocumentView(key: key, value: stored.bytes, lsn: stored.lsn)

@@ -13,8 +13,8 @@ package final class TextRanking {
     /// One segment's part of the round.
     private struct Part {
         var keys: KeyCursor
-        /// The hits that are not returned yet, worst first.
-        var hits: [nexa_bm25_hit] = []
+        /// The hits that are not returned yet: a heap with the best on top.
+        var hits: ContiguousArray<nexa_bm25_hit> = []
         var last: nexa_bm25_hit?
     }
 
@@ -66,7 +66,7 @@ package final class TextRanking {
             return .working
         }
         guard let place: Int = try bestPart() else { return .done }
-        let hit: nexa_bm25_hit = parts[place].hits.removeLast()
+        let hit: nexa_bm25_hit = parts[place].hits.popTop { Self.isBefore($0, $1) }!
         parts[place].last = hit
         returnedCount += 1
         score = Double(hit.score) / NEXA_SCORE_UNITS
@@ -89,20 +89,25 @@ package final class TextRanking {
         guard let search, try search.run(plan.source.index) else { return }
         self.search = nil
         scoredCount += search.scoredCount
-        let hits: [nexa_bm25_hit] = search.hits.sorted { $0.score != $1.score ? $0.score < $1.score : $0.document > $1.document }
+        var hits = ContiguousArray(search.hits)
+        hits.makeHeap { Self.isBefore($0, $1) }
         parts[searchedCount].hits = hits
         searchedCount += 1
         guard searchedCount < parts.count, !hits.isEmpty else { return }
-        best += hits.reversed().lazy.map(\.score)
+        best += hits.lazy.map(\.score)
         best.sort(by: >)
         best.removeLast(max(0, best.count - roundCount))
+    }
+
+    private static func isBefore(_ left: nexa_bm25_hit, _ right: nexa_bm25_hit) -> Bool {
+        left.score != right.score ? left.score > right.score : left.document < right.document
     }
 
     /// The part whose next hit ranks first. Keys are read only to break ties.
     private func bestPart() throws(DocumentError) -> Int? {
         var found: (place: Int, hit: nexa_bm25_hit)?
         for place: Int in parts.indices {
-            guard let hit: nexa_bm25_hit = parts[place].hits.last, hit.score >= found?.hit.score ?? 0 else { continue }
+            guard let hit: nexa_bm25_hit = parts[place].hits.first, hit.score >= found?.hit.score ?? 0 else { continue }
             if let found, found.hit.score == hit.score {
                 let other = try parts[found.place].keys.document(Int(found.hit.document), plan.source).key
                 if isBelow(other, try parts[place].keys.document(Int(hit.document), plan.source).key) { continue }

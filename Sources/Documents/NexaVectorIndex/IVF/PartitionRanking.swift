@@ -57,13 +57,10 @@ struct PartitionRanking {
     /// Removes the nearest partition of the group at `start`.
     private mutating func takeNearest(from start: Int) -> Key {
         keys.withUnsafeMutableBufferPointer { keys in
-            var (nearest, nearestPlace) = (keys[start], start)
-            for place in start + 1..<start + Self.groupSize {
-                let key = keys[place]
-                nearestPlace = key < nearest ? place : nearestPlace
-                nearest = min(key, nearest)
-            }
-            keys[nearestPlace] = Self.taken
+            let group = keys.baseAddress.unsafelyUnwrapped + start
+            var nearest = Self.taken
+            for place in 0..<Self.groupSize { nearest = min(group[place], nearest) }
+            group[Int(nearest % Key(Self.groupSize))] = Self.taken
             return nearest
         }
     }

@@ -232,7 +232,8 @@ final class CommitPipeline: Sendable {
     @inline(never)
     private static func applyInRuns(_ payload: UnsafeRawBufferPointer, to table: MemTable, lsn: LSN) -> PrefixMask {
         withUnsafeTemporaryAllocation(of: nexa_entry.self, capacity: MemTable.runCountMax) { run in
-            let tally: EntryTally? = table.tally
+            // All writers share its reference count.
+            let tally = table.tally.map(Unmanaged.passUnretained)
             var counter = BatchCounter()
             var cursor = BatchCursor(payload)
             var count: Int = 0
@@ -254,9 +255,9 @@ final class CommitPipeline: Sendable {
                     count = 0
                 }
                 precondition(inserted, "a memtable refused an entry whose space was reserved")
-                if let tally { counter.take(operation, tally) }
+                tally?._withUnsafeGuaranteedRef { counter.take(operation, $0) }
             }
-            if let tally { counter.finish(lsn, tally) }
+            if let tally = table.tally { counter.finish(lsn, tally) }
             return written
         }
     }

@@ -41,6 +41,8 @@ package struct MultiGet: ~Copyable {
     }
 
     private let probes: UnsafeMutablePointer<Probe> = .allocate(capacity: countMax)
+    /// The tables to consider, by probe. Too large for a temporary on the stack.
+    private let candidates = UnsafeMutablePointer<Unmanaged<TableHandle>>.allocate(capacity: countMax * candidateCountMax)
     private var view: View?
     /// Holds the values that are in no block.
     private var bypassed: BypassedLookups?
@@ -52,6 +54,7 @@ package struct MultiGet: ~Copyable {
         // The pins go before the view, which may hold the last reference to the cache.
         withExtendedLifetime(view) { _ = probes.deinitialize(count: count) }
         probes.deallocate()
+        candidates.deallocate()
     }
 
     package subscript(place: Int) -> Result {
@@ -87,20 +90,18 @@ package struct MultiGet: ~Copyable {
         let view: View = engine.views.load().view
         self.view = view
         let lsn: LSN = lsn >= view.floor ? lsn : engine.readable(lsn, floor: view.floor)
-        let (probes, count) = (probes, count)
-        withUnsafeTemporaryAllocation(of: Unmanaged<TableHandle>.self, capacity: 256) { candidates in
-            let bounds: TableBounds = view.version.bounds
-            func own(_ place: Int) -> UnsafeMutablePointer<Unmanaged<TableHandle>> {
-                candidates.baseAddress! + place * Self.candidateCountMax
-            }
-            for place in 0..<count { probes[place].hash = filterHash(probes[place].key) }
-            for table in view.tables {
-                table._withUnsafeGuaranteedRef { table in for place in 0..<count { table.prefetch(hash: probes[place].hash) } }
-            }
-            for place in 0..<count { Self.findCandidates(&probes[place], in: bounds, own(place)) }
-            for place in 0..<count where !view.prefetchEntry(hash: probes[place].hash) {
-                Self.chooseTable(&probes[place], own(place), at: lsn)
-            }
+        let (probes, candidates, count) = (probes, candidates, count)
+        let bounds: TableBounds = view.version.bounds
+        func own(_ place: Int) -> UnsafeMutablePointer<Unmanaged<TableHandle>> {
+            candidates + place * Self.candidateCountMax
+        }
+        for place in 0..<count { probes[place].hash = filterHash(probes[place].key) }
+        for table in view.tables {
+            table._withUnsafeGuaranteedRef { table in for place in 0..<count { table.prefetch(hash: probes[place].hash) } }
+        }
+        for place in 0..<count { Self.findCandidates(&probes[place], in: bounds, own(place)) }
+        for place in 0..<count where !view.prefetchEntry(hash: probes[place].hash) {
+            Self.chooseTable(&probes[place], own(place), at: lsn)
         }
         // Prefetches have loops of their own: an atomic operation, such as a pin or a reference count,
         // waits for the address translation of every prefetch before it.
