@@ -69,14 +69,7 @@ package final class RawClient: @unchecked Sendable {
     // MARK: Sending
 
     package func send(_ bytes: [UInt8]) throws {
-        var sent = 0
-        while sent < bytes.count {
-            let count = bytes.withUnsafeBytes {
-                Glibc.send(descriptor, $0.baseAddress! + sent, bytes.count - sent, Int32(MSG_NOSIGNAL))
-            }
-            guard count > 0 else { throw RawClientError("send: errno \(errno)") }
-            sent += count
-        }
+        guard sendWhatFits(bytes) == bytes.count else { throw RawClientError("send: errno \(errno)") }
     }
 
     /// Sends as many bytes as the socket accepts within its time limit; answers their number.
@@ -86,6 +79,7 @@ package final class RawClient: @unchecked Sendable {
             let count = bytes.withUnsafeBytes {
                 Glibc.send(descriptor, $0.baseAddress! + sent, bytes.count - sent, Int32(MSG_NOSIGNAL))
             }
+            if count < 0 && errno == EINTR { continue }
             guard count > 0 else { break }
             sent += count
         }
@@ -164,6 +158,8 @@ package final class RawClient: @unchecked Sendable {
     private func fill() throws -> Bool {
         var chunk = [UInt8](repeating: 0, count: 64 << 10)
         let count = recv(descriptor, &chunk, chunk.count, 0)
+        // The kernel does not restart a call on a socket with a timeout.
+        if count < 0 && errno == EINTR { return try fill() }
         if count == 0 || (count < 0 && errno == ECONNRESET) { return false }
         guard count > 0 else { throw RawClientError("receive: errno \(errno) after the time limit") }
         input.append(contentsOf: chunk[..<count])
