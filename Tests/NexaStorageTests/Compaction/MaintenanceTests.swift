@@ -124,17 +124,19 @@ final class MaintainedEngine {
         try test.engine.close()
     }
 
-    @Test func aTableOfTheLastLevelGetsTheStrongCompressionOnce() throws {
+    @Test(arguments: [(2000, 1), (10_000, 0)])
+    func aTableOfTheLastLevelIsRecompressedOnceUnlessItHasLargeRandomValues(valueByteCount: Int, rewrites: UInt64) throws {
+        let count = 1_100_000 / valueByteCount
         var options = smallOptions()
         (options.memTableByteCount, options.tableByteCount) = (2 << 20, 4 << 20)
         let test = try MaintainedEngine(options: options)
-        try test.engine.fill("docs", 0..<110, valueByteCount: 10_000)
+        try test.engine.fill("docs", 0..<count, valueByteCount: valueByteCount)
         try test.engine.flush()
         try test.engine.compactAll()
         #expect(test.engine.metrics().trivialMoveCount == 1 && test.engine.metrics().compactionCount == 0)
         try test.pass(seconds: 20)
-        #expect(test.engine.metrics().compactionCount == 1 && test.engine.metrics().levelTableCounts[6] == 1)
-        #expect(try test.engine.contents().count == 110)
+        #expect(test.engine.metrics().compactionCount == rewrites && test.engine.metrics().levelTableCounts[6] == 1)
+        #expect(try test.engine.contents().count == count)
         try test.engine.close()
     }
 
@@ -203,7 +205,7 @@ final class MaintainedEngine {
     @Test func aRestartKeepsTheLimitsOfABacklogAndOnlyFastWritersAreSlowed() throws {
         let files = CrashFileSystem()
         var options = smallOptions()
-        options.levelZeroPressureDepth = 8
+        (options.levelZeroPressureDepth, options.memTableByteCount) = (8, 32 << 20)
         func flush(_ count: Int, _ engine: Engine) throws {
             for _ in 0..<count {
                 try engine.fill("docs", 0..<2, valueByteCount: 1)
@@ -218,7 +220,7 @@ final class MaintainedEngine {
         #expect(engine.pressure == 0.25)
         try flush(24, engine)
         #expect(engine.pressure == 1 && !engine.exceedsAdmittedRate(byteCount: 1 << 20))
-        engine.throttleBatch(byteCount: 1 << 30)
+        try engine.fill("docs", [0], valueByteCount: 12 << 20)
         #expect(engine.exceedsAdmittedRate(byteCount: 1 << 20) && !engine.exceedsAdmittedRate(byteCount: 100))
         try engine.close()
     }

@@ -15,8 +15,6 @@ extension BatchWriter {
     private static let distrustedBatchCount: Int = 16
     /// Keys whose filter lines fit the processor's cache together.
     private static let probedCountMax = 1024
-    /// How many keys ahead of a look-up its memory is prefetched.
-    static let prefetchDistance: Int = 6
 
     /// Builds the record of the planned batch in `changes` if its keys are probably new. The caller
     /// has to check `preparedKeysAreFree` under the latches. False: the items have to be applied
@@ -121,14 +119,6 @@ extension BatchWriter {
         do { return try worker.engine.isEmpty(from: scratch.plan.engineKey(first), through: scratch.plan.engineKey(last)) } catch
         {
             throw DocumentError(error)
-        }
-    }
-
-    /// Prefetches what the look-up of an item's key reads first, if there is such an item.
-    @inline(__always)
-    func prefetchItem(at place: Int) {
-        if place < scratch.plan.items.count {
-            worker.reader.prefetch(scratch.plan.engineKey(scratch.plan.items[place]), hash: scratch.plan.items[place].hash)
         }
     }
 }

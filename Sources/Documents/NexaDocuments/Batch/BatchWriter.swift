@@ -9,6 +9,9 @@ import NexaWire
 ///
 /// Not atomic means that items fail one by one; what remains is still one record of the log, so a crash never splits it.
 package struct BatchWriter {
+    /// How many keys ahead of a lookup its memory is prefetched.
+    private static let prefetchDistance = 6
+
     let worker: DocumentWorker
     let scratch: BatchScratch
 
@@ -33,7 +36,6 @@ package struct BatchWriter {
 
     private func run(_ request: BatchRequest, _ note: OperationNote?) throws(DocumentError) -> BatchResult {
         var failures = BatchFailures(isAtomic: request.isAtomic, isOrdered: request.isOrdered)
-        if request.options.mayBlock { worker.engine.throttleBatch(byteCount: request.items.bytes.count) }
         scratch.plan.begin()
         worker.stampNow()
         try planItems(request, &failures)
@@ -256,7 +258,10 @@ package struct BatchWriter {
             let item: BatchItem = scratch.plan.items[place]
             try worker.budget.spend(2)
             loadItems(from: place, &loading)
-            if !scratch.plan.hasNewKeysOnly { prefetchItem(at: place + Self.prefetchDistance) }
+            if !scratch.plan.hasNewKeysOnly, place + Self.prefetchDistance < scratch.plan.items.count {
+                let ahead = scratch.plan.items[place + Self.prefetchDistance]
+                worker.reader.prefetch(scratch.plan.engineKey(ahead), hash: ahead.hash)
+            }
             do throws(DocumentError) {
                 try apply(item, &guards)
             } catch {

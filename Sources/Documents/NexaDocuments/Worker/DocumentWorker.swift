@@ -42,6 +42,8 @@ package final class DocumentWorker {
     /// Renames up to this LSN were visible before the current request began.
     package var settledRenameLSN: LSN = 0
     package let prefetcher: Prefetcher
+    /// A large batch was committed under the latches that this worker holds.
+    private var hasBulkCommit = false
     private var timestamps = TimestampFormatter()
     /// Text of the current write's time.
     package let now: UnsafeMutableRawPointer
@@ -252,7 +254,12 @@ package final class DocumentWorker {
         }
         let byteCount: Int = changes.batch.byteCount
         if byteCount > 64 << 10 { try reserveCommit(byteCount) }
-        defer { if byteCount > 64 << 10 { changes.batch.trimScratch() } }
+        defer {
+            if byteCount > 64 << 10 {
+                changes.batch.trimScratch()
+                hasBulkCommit = options.mayBlock
+            }
+        }
         do { return try engine.commit(changes.batch, durability: options.durability, mayBlock: options.mayBlock) } catch {
             throw DocumentError(error)
         }
@@ -280,8 +287,18 @@ package final class DocumentWorker {
         _ hash: UInt64, _ options: WriteOptions, _ body: () throws(DocumentError) -> Result
     ) throws(DocumentError) -> Result {
         if options.mayBlock { engine.latches.take(hash) } else if !engine.latches.takeIfSoon(hash) { throw .wouldBlock }
-        defer { engine.latches.release(hash) }
+        defer {
+            engine.latches.release(hash)
+            if hasBulkCommit { throttle(options) }
+        }
         return try body()
+    }
+
+    /// Backpressure follows the release of the latches, so that it delays no other writer.
+    @inline(never)
+    private func throttle(_ options: WriteOptions) {
+        hasBulkCommit = false
+        if options.mayBlock { engine.throttleBulkWriter() }
     }
 
     /// Answers the key's hash, and starts to load the memory that the look-up of the key needs. It arrives while the document is
@@ -297,6 +314,7 @@ package final class DocumentWorker {
     package func withLatches<Result>(
         _ hashes: [UInt64], _ options: WriteOptions, _ body: () throws(DocumentError) -> Result
     ) throws(DocumentError) -> Result {
+        defer { if hasBulkCommit { throttle(options) } }
         if options.mayBlock { return try engine.latches.withLatches(hashes, body) }
         guard let result = try engine.latches.withLatchesIfSoon(hashes, body) else { throw .wouldBlock }
         return result

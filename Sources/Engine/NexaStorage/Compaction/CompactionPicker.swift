@@ -32,7 +32,7 @@ package struct CompactionPolicy: Sendable {
     static let tieredScore = 8.0
     /// A bulk load has this many times the limits of write pressure.
     static let tieredTolerance = 4.0
-    /// The share of those limits at which it has to compact: just before writers would be delayed.
+    /// The pressure at which it has to compact: just before writers would be delayed.
     static let tieredPressureMax = 0.4 * tieredTolerance
 
     /// The compaction debt at which the pressure is 1.

@@ -286,8 +286,10 @@ package final class Maintenance {
         let (view, generation) = engine.views.load()
         guard generation != settledGeneration else { return nil }
         let levels: [[TableFile]] = view.version.files
+        let weak = view.version.levels[levels.count - 1].filter { engine.tableStore.options.wantsRewrite($0.file) }
+        let rewritable = Set(weak.filter { $0.file.formatVersion > 1 || !$0.isIncompressible }.map(\.file.number))
         func isUnsettled(_ table: TableFile) -> Bool {
-            table.level < levels.count - 1 || engine.tableStore.options.wantsRewrite(table)
+            table.level < levels.count - 1 || rewritable.contains(table.number)
         }
         let unsettled: [TableFile] = levels.joined().filter(isUnsettled)
         // What a bulk load left in the memtables joins the rest now, instead of rewriting it later.
@@ -332,6 +334,15 @@ extension RangeCompaction {
 extension Engine {
     /// Bytes of all batches since the engine was opened.
     fileprivate var batchByteCount: UInt64 { pipeline.gate.withLock { pipeline.state.pointee.batchByteCount } }
+}
+
+extension TableHandle {
+    /// Its values are too large to gain from a dictionary, and LZ4 gained nothing: images,
+    /// ciphertext and the like.
+    fileprivate var isIncompressible: Bool {
+        guard file.byteCount >= file.entryCount * 8192, let info = try? reader(mayBlock: true).info else { return false }
+        return file.byteCount >= info.rawValueByteCount
+    }
 }
 
 extension TableOptions {

@@ -12,16 +12,40 @@ import NexaSystem
 import NexaWAL
 import Synchronization
 
+/// A token bucket, kept as the time at which all bytes so far will have been admitted (GCRA).
+struct AdmissionBucket: ~Copyable, Sendable {
+    let burstNanoseconds: UInt64
+    /// Debt beyond this is forgiven.
+    let debtNanosecondsMax: UInt64
+    private let paidUntil = Atomic<UInt64>(0)
+
+    init(burstNanoseconds: UInt64, debtNanosecondsMax: UInt64) {
+        self.burstNanoseconds = burstNanoseconds
+        self.debtNanosecondsMax = debtNanosecondsMax
+    }
+
+    /// How far the writers are ahead of the rate, beyond the burst.
+    var debtNanoseconds: UInt64 {
+        let until = paidUntil.load(ordering: .relaxed)
+        return min(until - min(until, MonotonicClock.nanoseconds() + burstNanoseconds), debtNanosecondsMax)
+    }
+
+    func charge(byteCount: Int, byteRate: Double) {
+        let now = MonotonicClock.nanoseconds()
+        paidUntil.max(now, ordering: .relaxed)
+        paidUntil.min(now + debtNanosecondsMax, ordering: .relaxed)
+        paidUntil.add(UInt64(Double(byteCount) * 1e9 / byteRate), ordering: .relaxed)
+    }
+}
+
 /// The current pressure, and the delay that writers have yet to take because of it.
 final class PressureGauge: Sendable {
     private let bits = Atomic<UInt64>(0)
-    /// When the bytes of small writes so far will have been admitted, in `MonotonicClock`.
-    private let paidUntil: Atomic<UInt64> = Atomic(0)
-    /// The same for large batches.
-    private let bulkPaidUntil = Atomic<UInt64>(0)
-    private static let bulkSleepNanosecondsMax: UInt64 = 500_000_000
-    private static let burstNanoseconds: UInt64 = 2_000_000
-    private static let sleepNanosecondsMax: UInt64 = 1_000_000
+    /// Large batches have their own bucket, so that small writes do not sleep for their bytes.
+    let small = AdmissionBucket(burstNanoseconds: 2_000_000, debtNanosecondsMax: 100_000_000)
+    let bulk = AdmissionBucket(burstNanoseconds: 50_000_000, debtNanosecondsMax: 400_000_000)
+    /// The longest sleep of a writer that holds latches.
+    static let sleepNanosecondsMax: UInt64 = 1_000_000
 
     init() {}
 
@@ -38,33 +62,7 @@ final class PressureGauge: Sendable {
     }
 
     /// Whether small writes have used up the admitted rate.
-    var isOverdrawn: Bool {
-        delays && paidUntil.load(ordering: .relaxed) > MonotonicClock.nanoseconds() + Self.burstNanoseconds
-    }
-
-    /// The same for large batches.
-    var isBulkOverdrawn: Bool { bulkPaidUntil.load(ordering: .relaxed) > MonotonicClock.nanoseconds() }
-
-    /// Returns how long the writer of a batch sleeps. Small writes share a token bucket. A large
-    /// batch that can sleep pays for itself, so that they do not sleep for its bytes.
-    func charge(byteCount: Int, mayBlock: Bool) -> UInt64 {
-        guard byteCount < LogOptions.bulkByteCount || !mayBlock else { return Self.sleepNanosecondsMax }
-        let now: UInt64 = MonotonicClock.nanoseconds()
-        paidUntil.max(now, ordering: .relaxed)
-        paidUntil.min(now + 50 * Self.burstNanoseconds, ordering: .relaxed)
-        let cost = UInt64(Double(byteCount) * 1e9 / Self.admittedByteRate(at: value))
-        let until: UInt64 = paidUntil.add(cost, ordering: .relaxed).newValue
-        return min(until - min(until, now + Self.burstNanoseconds), Self.sleepNanosecondsMax)
-    }
-
-    /// Returns how long a large batch waits for those admitted before it.
-    func admit(byteCount: Int, at pressure: Double) -> UInt64 {
-        let now = MonotonicClock.nanoseconds()
-        bulkPaidUntil.max(now, ordering: .relaxed)
-        bulkPaidUntil.min(now + Self.bulkSleepNanosecondsMax, ordering: .relaxed)
-        let cost = UInt64(Double(byteCount) * 1e9 / (4 * Self.admittedByteRate(at: pressure)))
-        return min(max(bulkPaidUntil.add(cost, ordering: .relaxed).oldValue, now) - now, Self.bulkSleepNanosecondsMax)
-    }
+    var isOverdrawn: Bool { delays && small.debtNanoseconds > 0 }
 }
 
 extension Engine {
@@ -100,24 +98,31 @@ extension Engine {
         pressureGauge.set(max(memTables, Double(bitPattern: versionPressure.load(ordering: .relaxed))))
     }
 
-    /// Delays a writer by what its bytes cost at the current pressure.
+    /// Charges a commit at the current pressure, and delays its writer briefly.
     func delayWriter(byteCount: Int, mayBlock: Bool = true) {
-        let nanoseconds = pressureGauge.charge(byteCount: byteCount, mayBlock: mayBlock)
-        if mayBlock { delay(nanoseconds) }
+        guard byteCount >= LogOptions.bulkByteCount, mayBlock else {
+            pressureGauge.small.charge(byteCount: byteCount, byteRate: PressureGauge.admittedByteRate(at: pressure))
+            if mayBlock { delay(min(pressureGauge.small.debtNanoseconds, PressureGauge.sleepNanosecondsMax)) }
+            return
+        }
+        let backlog = Double(bitPattern: versionPressure.load(ordering: .relaxed))
+        if backlog > 0.5 {
+            pressureGauge.bulk.charge(byteCount: byteCount, byteRate: 4 * PressureGauge.admittedByteRate(at: backlog))
+        }
+        delay(PressureGauge.sleepNanosecondsMax)
     }
 
     /// Whether writes of this size come faster than they are admitted. Clients back off for as long
     /// as they are told to, so the pressure alone would take them far below that rate.
     package func exceedsAdmittedRate(byteCount: Int) -> Bool {
-        byteCount < LogOptions.bulkByteCount ? pressureGauge.isOverdrawn : pressureGauge.isBulkOverdrawn
+        byteCount < LogOptions.bulkByteCount ? pressureGauge.isOverdrawn : bulkDelayNanoseconds > 0
     }
 
-    /// Slows large batches to the pace of compaction, which bounds L0. The caller holds no latch.
-    package func throttleBatch(byteCount: Int) {
-        let pressure = Double(bitPattern: versionPressure.load(ordering: .relaxed))
-        guard pressure > 0.5, byteCount >= LogOptions.bulkByteCount else { return }
-        delay(pressureGauge.admit(byteCount: byteCount, at: pressure))
-    }
+    /// The pause that keeps large commits at the pace of compaction, which bounds L0.
+    package var bulkDelayNanoseconds: UInt64 { pressureGauge.delays ? pressureGauge.bulk.debtNanoseconds : 0 }
+
+    /// Takes that pause. Call it after a large commit, without latches.
+    package func throttleBulkWriter() { delay(bulkDelayNanoseconds) }
 
     private func delay(_ nanoseconds: UInt64) {
         guard nanoseconds > 0, !background.isManual else { return }

@@ -65,7 +65,12 @@ extension Engine {
                 }
                 next = chunk.records.upperBound
                 background.noteCommit()
-                if pressureGauge.delays { delayWriter(byteCount: chunk.recordByteCount) }
+                guard pressureGauge.delays else { continue }
+                delayWriter(byteCount: chunk.recordByteCount)
+                guard chunk.recordByteCount >= LogOptions.bulkByteCount, bulkDelayNanoseconds > 0 else { continue }
+                // The leader should not wait for what is already here.
+                wakeLog()
+                throttleBulkWriter()
             }
             replicatedInput.chain = (end.lsn, end.chain)
             return end.lsn

@@ -49,7 +49,8 @@ final class IndexJob: Job, CustomStringConvertible {
         job = current
         logBuild()
         // Flushes and compactions come first: when they fall behind, all writes have to wait.
-        return step == .worked && host.store.engine.pressure > 0.5 ? .sleep(nanoseconds: 2_000_000) : step
+        guard step == .worked, host.store.engine.pressure > 0.5 else { return step }
+        return .sleep(nanoseconds: max(host.store.engine.bulkDelayNanoseconds, 2_000_000))
     }
 
     private func logBuild() {
