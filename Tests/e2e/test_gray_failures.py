@@ -99,6 +99,17 @@ def test_a_member_that_is_cut_off_from_the_leader_follows_through_a_peer(gray, m
     assert {node.replication()["promised_epoch"] for node in c.nodes} == {epoch}
 
 
+def test_a_member_that_restarts_behind_a_follower_moves_on_to_the_leader(gray):
+    c = gray()
+    c[2].stop()
+    assert admin(c[0], "switchover", "--to", "n2").returncode == 0
+    c.wait_followers(c[0], leader=c[1])
+    # It starts with --follow n1.
+    c[2].start()
+    c.wait(lambda: c[2].http("/readyz")[0] == 200 and not c[0].replication()["followers"], "the direct connection")
+    assert admin(c[1], "switchover", "--to", "n3").returncode == 0
+
+
 def test_a_leader_yields_to_faster_disks_but_not_to_equally_slow_ones(gray):
     c = gray()
     with Writer(c.uri) as writer:

@@ -58,7 +58,7 @@ struct FollowerState: Sendable {
     var isConfiguredCascade = false
     /// The upstream stands in for a leader that this node cannot reach: since when, and when to
     /// try that again.
-    var detour: (since: Microseconds, probeAt: Microseconds)?
+    var detour: (since: Microseconds?, probeAt: Microseconds)?
     /// No leader is known, so the members are tried in turn: when the next one is due, and how many
     /// were tried.
     var isSearching = false

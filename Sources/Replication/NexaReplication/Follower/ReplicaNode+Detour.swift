@@ -14,9 +14,16 @@ extension ReplicaNode {
     }
 
     /// The other responses of the same pre-vote arrive before the relay's stream, and must not undo it.
-    var isBeginningDetour: Bool { following.detour.map { now - $0.since < setup.options.electionTimeout } ?? false }
+    var isBeginningDetour: Bool { following.detour?.since.map { now - $0 < setup.options.electionTimeout } ?? false }
 
+    /// A member behind another follower is on a detour, however it got there: it cannot take over
+    /// in a leadership transfer. Only a repair keeps it there.
     mutating func probeLeaderIfOnDetour(into effects: inout [NodeEffect]) {
+        if following.detour == nil, following.phase == .streaming, following.via.count > 1, hasElections, !isReadReplica,
+            !needsRepair
+        {
+            following.detour = (nil, now + setup.options.deadAfter)
+        }
         guard let due = following.detour?.probeAt, now >= due, let leader else { return }
         following.detour?.probeAt = now + setup.options.deadAfter
         probe(leader.node, into: &effects)
