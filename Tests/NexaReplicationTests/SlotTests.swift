@@ -85,6 +85,23 @@ import Testing
         #expect(bench.node.keptSlots(now: bench.now).isEmpty)
     }
 
+    @Test func aTemporarySlotIsNotPersistedAndEndsAMinuteAfterItsConnection() {
+        var bench = Bench.leader(of: ["a", "b"])
+        bench.tell(.appended(end: 50, byteCount: 5_000))
+        bench.tell(.durable(50, generation: 0))
+        let id = NodeID(name: "r")
+        let hello = Hello(
+            clusterID: Bench.cluster, node: id, name: "r", address: "r:1", votedEpoch: 0, history: EpochHistory(),
+            last: LogPosition(epoch: 0, lsn: 0), chain: 0, durable: 0, committed: 0, slot: "r", want: .snapshot,
+            features: ["temporary-slot"], via: [id], windowByteCount: 0)
+        #expect(retained(bench.tell(.downstream(SessionID(1), .hello(hello)))) == 51)
+        #expect(bench.node.keptSlots(now: bench.now).isEmpty)
+        bench.tell(.closed(SessionID(1)))
+        for _ in 0..<120 { #expect(retained(bench.tell(.tick, after: 500_000)) == nil) }
+        let effects = bench.tell(.tick, after: 500_000)
+        #expect(retained(effects) == .max && effects.alarms.isEmpty)
+    }
+
     /// It is given a copy that was made before it came.
     @Test func theLogBehindACopyIsKeptForWhoTakesIt() {
         var bench = Bench.leader(of: ["a", "b"])

@@ -37,6 +37,7 @@ struct StartupState {
         setup.hasCoordinator = configuration.coordination != nil
         setup.wantsSnapshot = configuration.startsWithSnapshot
         if configuration.replicationCompression != .off { setup.features = [ReplicationFeature.lz4] }
+        if configuration.hasTemporarySlot { setup.features.append(ReplicationFeature.temporarySlot) }
         return setup
     }
 

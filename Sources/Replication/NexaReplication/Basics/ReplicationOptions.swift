@@ -53,6 +53,8 @@ package struct ReplicationOptions: Sendable {
     package var slotAgeMax: Microseconds = 24 * 3_600_000_000
     /// A node that does not lead any more forgets the slots of members after this time: they follow the new leader.
     package var formerSlotAgeMax: Microseconds = 600_000_000
+    /// How long a temporary slot outlasts its connection: enough for a restart.
+    package var temporarySlotAgeMax: Microseconds = 60_000_000
     package var slotCountMax = 64
     /// The most reads that wait for a read index. Further ones are told that no position can be confirmed.
     package var waiterCountMax = 100_000

@@ -15,6 +15,8 @@ package enum ReplicationFeature {
     package static let unsynced = "unsynced"
     /// The follower asks for a snapshot to repair its store, and takes the stream if the upstream cannot grant that now.
     package static let repair = "repair"
+    /// The follower's slot is not persisted, and is dropped soon after it disconnects.
+    package static let temporarySlot = "temporary-slot"
     /// The sender of the welcome has a damaged table and serves no snapshot.
     package static let damaged = "damaged"
     /// The follower applies renames of collections, validators and changes of a TTL.

@@ -57,6 +57,7 @@ struct Downstream: Sendable {
     let knowsMembers: Bool
     /// See `ReplicationFeature.unsynced`.
     let takesUnsynced: Bool
+    let hasTemporarySlot: Bool
     /// The commit point that the last frame told.
     var toldCommitted: LSN = 0
     /// What it knows to be on the leader's disk.
@@ -79,6 +80,7 @@ struct Downstream: Sendable {
         knowsMembers = hello.features.contains(ReplicationFeature.members)
         takesUnsynced = hello.features.contains(ReplicationFeature.unsynced)
         depth = hello.depth
+        hasTemporarySlot = hello.features.contains(ReplicationFeature.temporarySlot)
         isElectable = !hello.features.contains(ReplicationFeature.noCandidate)
         slot = hello.slot.isEmpty ? hello.name : hello.slot
         phase = .asked(hello)

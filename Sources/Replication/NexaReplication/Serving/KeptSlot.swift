@@ -38,7 +38,7 @@ extension SlotTable {
     }
 
     func kept(now: Microseconds) -> [KeptSlot] {
-        slots.map { slot in
+        slots.filter { !$0.isTemporary }.map { slot in
             KeptSlot(
                 name: slot.name, node: slot.node, restartLSN: slot.restartLSN, isLost: slot.state == .lost,
                 away: slot.away(now: now))

@@ -16,6 +16,7 @@ extension ReplicaNode {
             downstreams[index].slot, node: node, from: lsn, byteCount: marks.byteCount(at: lsn), isActive: true, now: now,
             countMax: room(for: node, of: setup.options.slotCountMax))
         if isReserved {
+            slots.setTemporary(downstreams[index].slot, downstreams[index].hasTemporarySlot)
             updateRetention(into: &effects)
         } else {
             close(index, .tooMany, "too many slots", into: &effects)
@@ -49,8 +50,9 @@ extension ReplicaNode {
         }
         if role == .follower, following.phase == .streaming {
             let configuration = configuration
-            slots.forget(awayFor: setup.options.formerSlotAgeMax, now: now) { configuration.member($0) != nil }
+            slots.forget(awayFor: setup.options.formerSlotAgeMax, now: now) { $0.node.flatMap(configuration.member) != nil }
         }
+        slots.forget(awayFor: setup.options.temporarySlotAgeMax, now: now, isElsewhere: \.isTemporary)
         updateRetention(into: &effects)
     }
 

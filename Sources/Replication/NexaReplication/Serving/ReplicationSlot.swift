@@ -27,6 +27,8 @@ package struct ReplicationSlot: Sendable {
     package var lastSeen: Microseconds
     /// For how long it had been away when this process began.
     package var awayBefore: Microseconds = 0
+    /// See `ReplicationFeature.temporarySlot`.
+    var isTemporary = false
 
     /// For how long the follower has been away while this node ran.
     package func away(now: Microseconds) -> Microseconds { isActive ? 0 : awayBefore + (now - min(now, lastSeen)) }

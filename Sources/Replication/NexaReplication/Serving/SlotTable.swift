@@ -34,6 +34,12 @@ struct SlotTable: Sendable {
         return true
     }
 
+    mutating func setTemporary(_ name: String, _ isTemporary: Bool) {
+        guard let index = index(name), slots[index].isTemporary != isTemporary else { return }
+        slots[index].isTemporary = isTemporary
+        changeCount += 1
+    }
+
     /// The follower has everything in front of `lsn` on its disk. No allocation.
     mutating func advance(_ name: String, to lsn: LSN, byteCount: UInt64, now: Microseconds) {
         guard let index = index(name), slots[index].state == .reserved else { return }
@@ -91,10 +97,10 @@ struct SlotTable: Sendable {
     }
 
     /// Drops the slots of followers that have been away for `age` and, as `isElsewhere` says, do not come back.
-    mutating func forget(awayFor age: Microseconds, now: Microseconds, isElsewhere: (NodeID) -> Bool) {
+    mutating func forget(awayFor age: Microseconds, now: Microseconds, isElsewhere: (ReplicationSlot) -> Bool) {
         let before = slots.count
         slots.removeAll { slot in
-            !slot.isActive && slot.away(now: now) > age && (slot.node.map(isElsewhere) ?? false)
+            !slot.isActive && slot.away(now: now) > age && isElsewhere(slot)
         }
         if slots.count != before { changeCount += 1 }
     }

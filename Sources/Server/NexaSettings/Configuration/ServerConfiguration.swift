@@ -244,6 +244,8 @@ package struct ServerConfiguration: Equatable, Sendable {
     package var slotByteCountMax: ByteCount = .init(10 << 30)
     @Configured(.limit("slot-time", "how long WAL is retained for a disconnected follower", \.slotAgeMax))
     package var slotAgeMax: TimeLimit = .seconds(24 * 3_600)
+    @Configured(.flag("temporary-slot", "have this follower's slot dropped a minute after it disconnects", \.hasTemporarySlot))
+    package var hasTemporarySlot: Bool = false
     @Configured(
         .byteCount(
             "lag-slow-bytes", "replication lag of the commit quorum at which writes are throttled", \.flowSoftByteCount))
