@@ -260,14 +260,15 @@ func (t *topology) probe(n *node) {
 	if n.isProbing {
 		return
 	}
-	started := time.Now()
-	n.isProbing, n.polledAt = true, started
+	n.isProbing, n.polledAt = true, time.Now()
 	t.spawn(func() {
 		c, err := t.open(t.ctx, n)
-		elapsed := time.Since(started)
+		// The login is not timed: its password hash would put a new node outside the latency window.
+		started := time.Now()
 		if err == nil && !c.info.isSingle() {
 			t.pollMembers(c)
 		}
+		elapsed := time.Since(started)
 		t.mu.Lock()
 		n.isProbing, n.probedAt = false, time.Now()
 		if _, isOpen := t.conns[c]; err == nil && !isOpen {

@@ -60,7 +60,6 @@ class Connection {
     this.features = new Set();
     this.maxFrame = MAX_FRAME_BYTES;
     this.answerFlags = ANSWER_FLAGS;
-    this.roundTripMS = 0;
     this.lastHeard = 0;
     /**
      * Used by `Host.countSilence`: the value of `lastHeard` at its last check, and the number of consecutive checks without new
@@ -149,7 +148,6 @@ class Connection {
   greet() {
     if (this.state !== 'connecting') return;
     this.state = 'greeting';
-    this.greetedAt = performance.now();
     const encoder = this.outbox.begin(Type.CONNECT, 0, 0);
     encoder.writeValue(this.settings.greeting);
     this.outbox.end(false, this.maxFrame);
@@ -245,7 +243,6 @@ class Connection {
     this.repetitionMS = info.op_id_window_s > 0 ? info.op_id_window_s * 500 : Infinity;
     this.hasLZ4 = this.features.has('lz4');
     if (this.hasLZ4) this.answerFlags |= Flag.COMPRESSED;
-    this.roundTripMS = performance.now() - this.greetedAt;
     this.state = 'open';
     this.socket.unref();
     this.settleOpening?.();

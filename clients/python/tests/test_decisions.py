@@ -42,7 +42,8 @@ def topology(*roles, trips=(0.001, 0.001, 0.001), **options):
     made = Topology(ClientOptions(hosts=HOSTS[: len(roles)], **options), random.Random(5))
     for host, role, trip in zip(HOSTS, roles, trips, strict=False):
         if role:
-            made.greeted(made.servers[host], info(role, node_id=host[0]), trip, 10.0)
+            made.greeted(made.servers[host], info(role, node_id=host[0]), 10.0)
+            made.measured(made.servers[host], trip)
     made.settle(10.0 + SEED_WAIT_SECONDS)
     return made
 
@@ -85,14 +86,30 @@ def test_of_two_nodes_the_one_with_less_to_do_serves():
 
 def test_of_two_leaders_the_one_of_the_newer_epoch_is_it():
     made = topology("leader", "leader")
-    made.greeted(made.servers[HOSTS[1]], info("leader", epoch=2, node_id="b"), 0.001, 11.0)
+    made.greeted(made.servers[HOSTS[1]], info("leader", epoch=2, node_id="b"), 11.0)
     assert address(made.choose("primary")) == "b"
 
 
 def test_the_distance_of_a_node_is_an_average_that_moves_a_fifth_at_a_time():
     made = topology("leader", trips=(0.010,))
-    made.greeted(made.servers[HOSTS[0]], info("leader"), 0.020, 11.0)
+    made.measured(made.servers[HOSTS[0]], 0.020)
     assert made.servers[HOSTS[0]].round_trip == pytest.approx(0.012)
+
+
+def test_a_queue_is_no_distance_and_an_unmeasured_node_displaces_none():
+    made = topology("follower", "follower", "follower", trips=(0.040, 0.040, 0))
+    for server in made.servers.values():
+        server.in_flight = 9
+    made.measured(made.servers[HOSTS[0]], 1.0)
+    assert {address(made.choose("secondary")) for _ in range(60)} == {"a", "b", "c"}
+
+
+def test_a_restarted_follower_is_reconnected_although_another_serves():
+    made = topology("follower", "leader", "follower")
+    made.lost(made.servers[HOSTS[0]], OSError("closed"))
+    assert made.to_refresh(11.0) == []
+    made.wants("secondary")
+    assert [address(each) for each in made.to_refresh(11.0)] == ["a"]
 
 
 def test_a_node_that_cannot_be_reached_waits_longer_each_time_and_half_a_second_at_most():
@@ -130,7 +147,7 @@ def test_while_a_leader_is_silent_the_others_are_asked_whether_one_of_them_leads
     servers.connecting(b)
     assert [address(each) for each in servers.to_ask_instead(a, 10.5)] == ["c"]
     assert not servers.is_replaced(a)
-    servers.greeted(b, info("leader", epoch=2, node_id="b"), 0.001, 10.6)
+    servers.greeted(b, info("leader", epoch=2, node_id="b"), 10.6)
     assert servers.is_replaced(a)
     assert not servers.is_replaced(b)
     assert not servers.is_replaced(c), "a follower that is silent has no place to lose"
@@ -167,7 +184,7 @@ def test_two_addresses_of_one_node_are_one_node():
     made = topology("leader")
     made.discovered(("localhost", 1))
     other = made.servers["localhost", 1]
-    made.greeted(other, info("leader", node_id="a"), 0.001, 11.0)
+    made.greeted(other, info("leader", node_id="a"), 11.0)
     assert list(made.servers) == [HOSTS[0]]
     made.discovered(("localhost", 1))
     assert list(made.servers) == [HOSTS[0]]
@@ -449,7 +466,7 @@ def test_the_pinned_cluster_survives_new_connections():
     engine = Engine(ClientOptions(hosts=HOSTS[:1]))
     for cluster_id, expected in (("ours", "a"), ("other", None)):
         made = engine.topology
-        made.greeted(made.servers[HOSTS[0]], dataclasses.replace(info("leader"), cluster_id=cluster_id), 0.001, 10.0)
+        made.greeted(made.servers[HOSTS[0]], dataclasses.replace(info("leader"), cluster_id=cluster_id), 10.0)
         assert address(made.choose("primary")) == expected
         engine.forget_nodes()
 
@@ -458,7 +475,7 @@ def test_a_tie_between_clusters_ends_with_a_third_seed():
     made = Topology(ClientOptions(hosts=HOSTS))
     for host, role, cluster_id in zip(HOSTS, ("leader", "leader", "follower"), ("other", "ours", "ours"), strict=True):
         assert made.choose("nearest") is None
-        made.greeted(made.servers[host], dataclasses.replace(info(role, node_id=host[0]), cluster_id=cluster_id), 0.001, 10.0)
+        made.greeted(made.servers[host], dataclasses.replace(info(role, node_id=host[0]), cluster_id=cluster_id), 10.0)
         if host == HOSTS[1]:
             made.settle(12.0)
             assert "different clusters" in str(made.explain("primary", 2.0))

@@ -264,7 +264,6 @@ package final class Topology: Sendable {
     private func open(_ numbers: Range<Int>, to host: HostAddress) {
         for number in numbers {
             let loop = number == 0 ? home : group.next()
-            let began = NIODeadline.now()
             opener.open(
                 host, on: loop, onSilence: { [weak self] connection, time in self?.isSilent(connection, unanswered: time) },
                 onClose: { [weak self] connection, error in self?.closed(connection, error) }
@@ -277,7 +276,7 @@ package final class Topology: Sendable {
                 }
                 switch result {
                 case .success(let connection):
-                    connected(connection, took: (NIODeadline.now() - began).nanoseconds)
+                    connected(connection)
                 case .failure(let error):
                     failed(host, error as? NexaError ?? NexaError(.connection, "\(error)"))
                 }
@@ -300,7 +299,7 @@ package final class Topology: Sendable {
         if isUseful { connect(host) }
     }
 
-    private func connected(_ connection: Connection, took nanoseconds: Int64) {
+    private func connected(_ connection: Connection) {
         var isWanted = false
         let rejected = rejectingForeignNodes { state in
             guard !state.isClosed, let index = state.nodes.firstIndex(where: { $0.host == connection.host }) else { return }
@@ -310,10 +309,6 @@ package final class Topology: Sendable {
             state.nodes[index].role = connection.hello.role
             state.nodes[index].epoch = connection.hello.epoch
             state.nodes[index].lastError = nil
-            // Connecting and the exchange of CONNECT take at least two round trips.
-            if state.nodes[index].latency.nanoseconds == nil {
-                state.nodes[index].latency.add(nanoseconds: UInt64(max(0, nanoseconds)) / 2)
-            }
             isWanted = true
         }
         guard isWanted else { return connection.close(NexaError(.connection, "The client was closed")) }

@@ -121,7 +121,6 @@ class Host {
     this.connections.push(connection);
     this.failures = 0;
     this.lastError = null;
-    this.roundTripMS = averaged(this.roundTripMS, connection.roundTripMS);
     this.learn(connection.info);
     // Asks for the other members of the cluster, because one of them will lead if this node fails.
     if (this.role !== 'single') this.ask(SILENCE_MS);

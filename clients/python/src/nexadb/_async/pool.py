@@ -172,10 +172,9 @@ class Pool:
         self._spawn(self._ask(server))
 
     async def _ask(self, server: Server) -> None:
-        started = clock()
         try:
             info = await self._add(server)
-            self.topology.greeted(server, info, clock() - started, clock())
+            self.topology.greeted(server, info, clock())
         except NexaError as error:
             self._refused(server, error)
             return
@@ -226,6 +225,7 @@ class Pool:
             return
         try:
             reply = await connection.submit(call, now)[0]
+            self.topology.measured(server, clock() - now)
             for gone in self.topology.learned(server, self.engine.result(reply), clock()):
                 self._retire(gone)
         except AuthenticationError as error:

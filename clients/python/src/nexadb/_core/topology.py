@@ -54,6 +54,7 @@ class Server:
     #: The address leads to several nodes: a further connection went to another one. So there will be no further ones.
     is_shared: bool = False
     is_login_refused: bool = False
+    #: 0 until it is measured, which counts as near.
     round_trip: float = 0.0
     in_flight: int = 0
     failures: int = 0
@@ -105,9 +106,13 @@ class Topology:
     def connecting(self, server: Server) -> None:
         server.is_connecting = True
 
-    def greeted(self, server: Server, info: ServerInfo, round_trip: float, now: float) -> None:
-        first = server.round_trip == 0.0
-        server.round_trip = round_trip if first else (1 - _EWMA_WEIGHT) * server.round_trip + _EWMA_WEIGHT * round_trip
+    def measured(self, server: Server, round_trip: float) -> None:
+        """Takes the time of a STATUS. Neither a login's password hash nor the wait behind other
+        requests is distance: either would put a healthy node outside the latency window."""
+        if server.in_flight == 0 or round_trip < server.round_trip:
+            server.round_trip += (round_trip - server.round_trip) * (_EWMA_WEIGHT if server.round_trip else 1)
+
+    def greeted(self, server: Server, info: ServerInfo, now: float) -> None:
         server.info, server.is_ready, server.is_connecting = info, True, False
         server.failures, server.looked_at, server.last_error = 0, now, ""
         server.is_login_refused = False
@@ -252,7 +257,8 @@ class Topology:
     def _nearest(self, candidates: list[Server]) -> Server | None:
         if not candidates:
             return None
-        limit = min(each.round_trip for each in candidates) + self.options.local_threshold_ms / 1000
+        fastest = min((each.round_trip for each in candidates if each.round_trip), default=0.0)
+        limit = fastest + self.options.local_threshold_ms / 1000
         near = [each for each in candidates if each.round_trip <= limit]
         if len(near) == 1:
             return near[0]
@@ -272,14 +278,14 @@ class Topology:
         return [each for each in self.servers.values() if is_due(each)]
 
     def to_refresh(self, now: float) -> list[Server]:
-        """The nodes to connect to in the background: those with old information, and unconnected replicas."""
+        """The nodes to connect to in the background: those with old information, and unconnected ones that could serve reads."""
         if len(self.servers) < 2:
             return []
 
         def is_due(server: Server) -> bool:
             if server.is_ready:
                 return now - server.looked_at > REFRESH_SECONDS
-            return server.is_replica and server.retry_at <= now and not server.is_login_refused
+            return self._uses_replicas and server.retry_at <= now and not server.is_login_refused
 
         return [each for each in self.servers.values() if not each.is_connecting and is_due(each)]
 

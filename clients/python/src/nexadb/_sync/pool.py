@@ -166,7 +166,6 @@ class Pool:
 
     def _look(self, server: Server) -> None:
         """Connects to a node to find out its role."""
-        started = clock()
         try:
             info = self._add(server)
         except NexaError as error:
@@ -176,7 +175,7 @@ class Pool:
             with self._lock:
                 server.is_connecting = False
         with self._lock:
-            self.topology.greeted(server, info, clock() - started, clock())
+            self.topology.greeted(server, info, clock())
             is_dropped = self.topology.servers.get(server.address) is not server
             unused = self._connections.pop(server, []) if is_dropped else []
             self._notify()
@@ -231,6 +230,7 @@ class Pool:
         try:
             status = self.engine.result(connection.exchange(call, now))
             with self._lock:
+                self.topology.measured(server, clock() - now)
                 unused = [each for gone in self.topology.learned(server, status, clock()) for each in self._connections.pop(gone, [])]
                 self._notify()
             for each in unused:

@@ -201,11 +201,10 @@ final class Topology {
     private void check(Node node, int limit) {
         if (!node.isConnecting && !isClosed) {
             node.isConnecting = true;
-            long start = System.nanoTime();
             connect(node, connection -> connection.ready.whenComplete((ignored, error) -> {
                 if (error != null) {
                     unreachable(node, (NexaException) error);
-                } else if (!greeted(connection, (System.nanoTime() - start) / 1e6, limit)) {
+                } else if (!greeted(connection, limit)) {
                     connection.close(new ClosedException("the pool is full"));
                 }
                 serve();
@@ -243,7 +242,7 @@ final class Topology {
     }
 
     /** Records a greeting. Returns whether the connection joins the pool. */
-    private synchronized boolean greeted(Connection connection, double roundTripMillis, int limit) {
+    private synchronized boolean greeted(Connection connection, int limit) {
         Node node = connection.node;
         NexaException mismatch = mismatch(connection);
         if (mismatch != null) {
@@ -261,7 +260,6 @@ final class Topology {
             }
             node.connections.forEach(Connection::retire);
         }
-        node.roundTripMillis = node.info == null ? roundTripMillis : 0.8 * node.roundTripMillis + 0.2 * roundTripMillis;
         node.info = connection.info;
         node.isConfirmed = true;
         node.failures = 0;
@@ -277,8 +275,24 @@ final class Topology {
                 poll(connection);
             }
         }
+        if (!node.info.isStandalone()) {
+            measure(node.connections.get(0));
+        }
         updateLeader();
         return hasRoom;
+    }
+
+    /** Times a PING. A login's password hash would put a new node outside the latency window. */
+    private void measure(Connection connection) {
+        Exchange<Frame> ping = Exchange.single(Frame.request(RequestType.PING, 0, new byte[0]));
+        Scheduler.limit(ping, Scheduler.deadline(REFRESH_MILLIS), () -> connection.abandon(ping));
+        long start = System.nanoTime();
+        connection.send(ping).thenApply(pong -> (System.nanoTime() - start) / 1e6).thenAcceptAsync(millis -> {
+            synchronized (this) {
+                double average = connection.node.roundTripMillis;
+                connection.node.roundTripMillis = average == 0 ? millis : 0.8 * average + 0.2 * millis;
+            }
+        }, task -> Scheduler.after(0, task));
     }
 
     private void discovered(Address address) {
