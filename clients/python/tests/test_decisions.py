@@ -104,6 +104,12 @@ def test_a_queue_is_no_distance_and_an_unmeasured_node_displaces_none():
     assert {address(made.choose("secondary")) for _ in range(60)} == {"a", "b", "c"}
 
 
+def test_one_fast_sample_returns_a_node_to_the_window():
+    made = topology("follower", "follower", trips=(0.001, 0.080))
+    made.measured(made.servers[HOSTS[1]], 0.001)
+    assert {address(made.choose("secondary")) for _ in range(60)} == {"a", "b"}
+
+
 def test_a_restarted_follower_is_reconnected_although_another_serves():
     made = topology("follower", "leader", "follower")
     made.lost(made.servers[HOSTS[0]], OSError("closed"))

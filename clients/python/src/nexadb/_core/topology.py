@@ -108,8 +108,11 @@ class Topology:
 
     def measured(self, server: Server, round_trip: float) -> None:
         """Takes the time of a STATUS. Neither a login's password hash nor the wait behind other
-        requests is distance: either would put a healthy node outside the latency window."""
-        if server.in_flight == 0 or round_trip < server.round_trip:
+        requests is distance: either would put a healthy node outside the latency window. Noise
+        only adds time, so a shorter sample counts in full."""
+        if round_trip < server.round_trip:
+            server.round_trip = round_trip
+        elif server.in_flight == 0:
             server.round_trip += (round_trip - server.round_trip) * (_EWMA_WEIGHT if server.round_trip else 1)
 
     def greeted(self, server: Server, info: ServerInfo, now: float) -> None:
