@@ -12,11 +12,11 @@ TEST   := { python3 -c 'import tomllib' 2>/dev/null || $(SETUP) test; } && Tests
 only   := $(if $(value ONLY),'$(subst ','\'',$(value ONLY))')
 
 # `make bench-NAME` runs Tests/bench/run.py NAME.
-BENCHMARKS := backups deployed growth http import indexes mixed replication scaling shapes soak stages text tracing transactions values vectors
+BENCHMARKS := backups deployed growth http import indexes mixed replicas replication scaling shapes soak stages text tracing transactions values vectors
 PIP_text    := tantivy==0.27.0
 PIP_vectors := numpy faiss-cpu hnswlib
 
-.PHONY: help help-all setup build dev run test test-all test-rest e2e bench $(BENCHMARKS:%=bench-%) bench-counts bench-clients cluster failover docs-swift lint generate format freeze-release package package-test asan tsan ubsan fuzz kernels differential differential-work soak clean
+.PHONY: help help-all setup build dev run test test-all test-rest test-kubernetes e2e bench $(BENCHMARKS:%=bench-%) bench-counts bench-clients cluster failover docs-swift lint generate format freeze-release package package-test asan tsan ubsan fuzz kernels differential differential-work soak clean
 
 # `make help` describes the targets marked ## and only names those marked #:, to fit 24 lines of 100 columns.
 describe = awk -F':.*$(1) ' '/^[a-z0-9-]+:.*$(1) /{printf "  %-$(2)s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -82,6 +82,10 @@ package: build ## Packages of the node and its clients, in .build/packages (ARGS
 package-test: package #: Install each package where this checkout is not, use, upgrade and remove it (Debian, as root)
 	@$(SETUP) package-test
 	@.venv-e2e/bin/python -m pytest -q -c Tests/e2e/pytest.ini -o faulthandler_timeout=1500 $(or $(TESTS),Tests/packages)
+
+test-kubernetes: build #: The Helm chart on a real control plane and kubelet, in private namespaces (as root, with micromamba)
+	@$(SETUP) kubernetes && cluster/packaging/package.sh image
+	@Tests/kubernetes/run.sh .venv-e2e/bin/python -m pytest -xv -c Tests/e2e/pytest.ini --timeout 900 -o faulthandler_timeout=880 Tests/kubernetes $(ARGS)
 
 docs-swift: build #: The API reference of the Swift client, with DocC, into .build/docs/swift
 	@$(BUILD) --target NexaClient && clients/swift/docs.sh

@@ -162,6 +162,15 @@ group_package_test() {
     need systemd-container command -v systemd-nspawn
 }
 
+# The image, and the container runtime of Tests/kubernetes.
+group_kubernetes() {
+    group_debian
+    group_e2e
+    for name in mmdebstrap buildah runc iptables conntrack; do need "$name" command -v "$name"; done
+    need containernetworking-plugins test -x /usr/lib/cni/bridge
+    server containerd command -v containerd
+}
+
 # C programs for 64-bit ARM, and an emulator for them.
 group_arm() {
     need qemu-user command -v qemu-aarch64

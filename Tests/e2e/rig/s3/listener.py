@@ -40,13 +40,15 @@ def head(response: Response) -> bytes:
 class Listener(Endpoint):
     """Serves within a `with` block."""
 
+    host = "127.0.0.1"
+
     def __init__(self, tls: ssl.SSLContext | None = None) -> None:
         self.tls: ssl.SSLContext | None = tls
         self.lock: threading.Lock = threading.Lock()
         self.connection_count: int = 0
         self.is_open: bool = True
         self.server: socketserver.ThreadingTCPServer = socketserver.ThreadingTCPServer(
-            ("127.0.0.1", 0), lambda connection, *_: self.converse(connection))  # type: ignore[arg-type]
+            (self.host, 0), lambda connection, *_: self.converse(connection))  # type: ignore[arg-type]
         self.server.daemon_threads = True
         self.server.socket.listen(128)
         self.port = self.server.server_address[1]

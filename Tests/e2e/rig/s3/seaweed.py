@@ -1,13 +1,11 @@
 """SeaweedFS as a real S3 server: one process on loopback, without telemetry."""
 import contextlib
-import fcntl
 import json
-import shutil
 import subprocess
 from pathlib import Path
 from typing import Self
 
-from ..node import ROOT
+from .. import conda
 from ..ports import free_ports
 from ..waiting import wait_until
 from .client import Bucket, Endpoint
@@ -17,17 +15,7 @@ SERVICES: list[str] = ["master", "volume", "filer", "s3"]
 
 
 def install() -> str | None:
-    """conda-forge's `weed`, which is installed on first use; None without micromamba."""
-    prefix: Path = ROOT / ".bench/seaweedfs"
-    prefix.parent.mkdir(exist_ok=True)
-    with open(prefix.with_suffix(".lock"), "w") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)
-        if not (prefix / "bin/weed").exists():
-            if not shutil.which("micromamba"):
-                return None
-            subprocess.run(["micromamba", "create", "-y", "-q", "-p", str(prefix), "--override-channels", "-c", "conda-forge", "seaweedfs"],
-                           check=True, timeout=240)
-    return str(prefix / "bin/weed")
+    return conda.install("seaweedfs", "weed")
 
 
 class SeaweedFS(Endpoint):

@@ -1,0 +1,1 @@
+../../prometheus/nexadb.rules.yml
