@@ -30,6 +30,7 @@ BENCHMARKS = {
     "import": ("import_export", "Import and export beside Redis and PostgreSQL"),
     "indexes": ("indexes", "Indexes beside PostgreSQL"),
     "mixed": ("mixed", "Point requests under background load, beside MongoDB"),
+    "replicas": ("replicas", "Reads of one and six replicas, and the leader's cost"),
     "replication": ("replication", "Replication beside Redis, PostgreSQL and MongoDB"),
     "scaling": ("scaling", "Operators on N and 10 N documents"),
     "shapes": ("shapes", "Query shapes beside MongoDB"),

@@ -23,3 +23,9 @@ def test_the_quick_growth_run_loads_every_tenth_and_adds_a_follower(tmp_path):
 def test_the_quick_run_of_large_documents_accounts_for_the_wal(tmp_path):
     results, _ = quick("values", tmp_path)
     assert len(results) == 6 and all(0.9 < each["WAL"] < 1.2 for each in results)
+
+
+def test_the_quick_run_of_replicas_ships_each_write_to_all_of_them(tmp_path):
+    results, _ = quick("replicas", tmp_path)
+    one, six = (results.median("sent", part="writes", replicas=count) for count in (1, 6))
+    assert 4 < six / one < 8 and len(results.where(part="reads")) == 2
