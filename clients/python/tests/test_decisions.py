@@ -104,9 +104,11 @@ def test_a_queue_is_no_distance_and_an_unmeasured_node_displaces_none():
     assert {address(made.choose("secondary")) for _ in range(60)} == {"a", "b", "c"}
 
 
-def test_one_fast_sample_returns_a_node_to_the_window():
+def test_a_far_node_is_measured_again_and_one_fast_sample_returns_it_to_the_window():
     made = topology("follower", "follower", trips=(0.001, 0.080))
-    made.measured(made.servers[HOSTS[1]], 0.001)
+    made.wants("secondary")
+    assert [made.measured(made.servers[HOSTS[1]], 0.080) for _ in range(5)] == [True] * 4 + [False]
+    assert not made.measured(made.servers[HOSTS[1]], 0.001)
     assert {address(made.choose("secondary")) for _ in range(60)} == {"a", "b"}
 
 

@@ -225,7 +225,8 @@ class Pool:
             return
         try:
             reply = await connection.submit(call, now)[0]
-            self.topology.measured(server, clock() - now)
+            if self.topology.measured(server, clock() - now):
+                self._spawn(self._members(server))
             for gone in self.topology.learned(server, self.engine.result(reply), clock()):
                 self._retire(gone)
         except AuthenticationError as error:

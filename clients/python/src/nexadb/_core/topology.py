@@ -23,6 +23,8 @@ log = logging.getLogger("nexadb")
 
 LEADING = frozenset({"leader", "single"})
 _EWMA_WEIGHT = 0.2
+#: Consecutive samples that confirm a node to be outside the latency window.
+_FAR_SAMPLES = 5
 _BACKOFF_MIN, _BACKOFF_MAX = 0.02, 0.5
 #: The interval for asking the nodes for their role, while none of them is suitable.
 _STUCK_SECONDS = 0.1
@@ -56,6 +58,7 @@ class Server:
     is_login_refused: bool = False
     #: 0 until it is measured, which counts as near.
     round_trip: float = 0.0
+    far_samples: int = 0
     in_flight: int = 0
     failures: int = 0
     retry_at: float = 0.0
@@ -106,14 +109,20 @@ class Topology:
     def connecting(self, server: Server) -> None:
         server.is_connecting = True
 
-    def measured(self, server: Server, round_trip: float) -> None:
+    def measured(self, server: Server, round_trip: float) -> bool:
         """Takes the time of a STATUS. Neither a login's password hash nor the wait behind other
         requests is distance: either would put a healthy node outside the latency window. Noise
-        only adds time, so a shorter sample counts in full."""
+        only adds time, so a shorter sample counts in full.
+
+        Returns whether to measure again at once: a node that seems far may only have paused.
+        """
         if round_trip < server.round_trip:
             server.round_trip = round_trip
         elif server.in_flight == 0:
             server.round_trip += (round_trip - server.round_trip) * (_EWMA_WEIGHT if server.round_trip else 1)
+        is_far = self._uses_replicas and server.round_trip > self._window([each for each in self.servers.values() if each.is_ready])
+        server.far_samples = (server.far_samples + 1) % _FAR_SAMPLES if is_far else 0
+        return server.far_samples > 0
 
     def greeted(self, server: Server, info: ServerInfo, now: float) -> None:
         server.info, server.is_ready, server.is_connecting = info, True, False
@@ -257,11 +266,13 @@ class Topology:
             followers.append(leader)
         return self._nearest(followers) or (leader if preference == "secondaryPreferred" else None)
 
+    def _window(self, servers: list[Server]) -> float:
+        return min((each.round_trip for each in servers if each.round_trip), default=0.0) + self.options.local_threshold_ms / 1000
+
     def _nearest(self, candidates: list[Server]) -> Server | None:
         if not candidates:
             return None
-        fastest = min((each.round_trip for each in candidates if each.round_trip), default=0.0)
-        limit = fastest + self.options.local_threshold_ms / 1000
+        limit = self._window(candidates)
         near = [each for each in candidates if each.round_trip <= limit]
         if len(near) == 1:
             return near[0]

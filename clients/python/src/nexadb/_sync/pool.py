@@ -230,7 +230,8 @@ class Pool:
         try:
             status = self.engine.result(connection.exchange(call, now))
             with self._lock:
-                self.topology.measured(server, clock() - now)
+                if self.topology.measured(server, clock() - now):
+                    self._spawn(self._members, server)
                 unused = [each for gone in self.topology.learned(server, status, clock()) for each in self._connections.pop(gone, [])]
                 self._notify()
             for each in unused:
