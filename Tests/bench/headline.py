@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Draws the README's chart, headline.svg, from the tables of docs/reference/benchmarks.md.
 
-Each dot is one workload's throughput ratio. Only medians of repeated runs are drawn. Run it after
-changing those tables; Tests/e2e/test_readme.py fails while the chart is stale.
+Each dot is one workload's throughput ratio. Run it after changing those tables;
+Tests/e2e/test_readme.py fails while the chart is stale.
 """
 
 import math
@@ -25,16 +25,21 @@ def rows(page: str, column: str) -> list[dict[str, str]]:
     return [dict(zip(header, cells, strict=True)) for cells in body]
 
 
+def numbers(cell: str) -> list[float]:
+    """Returns the figures of a cell such as `49,800; 8,510`."""
+    return [float(figure.replace(",", "")) for figure in cell.split(";")]
+
+
 def ratios(page: str) -> dict[str, list[float]]:
     """Returns NexaDB's throughput relative to each peer, one ratio per workload."""
-    mongodb, postgresql, rocksdb = "times MongoDB 7.0.34", "times PostgreSQL", "times RocksDB"
+    mongodb, postgresql = "times MongoDB", "times PostgreSQL"
+    by_key = [numbers(row["requests/s"]) for row in rows(page, "beside")]
     return {
-        # The load was measured once.
-        "MongoDB 7.0": [float(row[mongodb]) for row in rows(page, mongodb) if "batches" not in row["workload"]],
-        "PostgreSQL 15 (jsonb)": [float(row[postgresql]) for row in rows(page, postgresql)],
+        "MongoDB 7.0, by key": [ours / theirs for ours, theirs in by_key],
+        "MongoDB 7.0, small cache": [float(row[mongodb]) for row in rows(page, mongodb)],
+        "PostgreSQL 15 (jsonb)": [ratio for row in rows(page, postgresql) for ratio in numbers(row[postgresql])],
         "better of Redis and Valkey": [float(cell) for row in rows(page, "64 x 16") if row["measure"] == "operations/s"
                                        for column, cell in row.items() if " x " in column],
-        "RocksDB (engine only)": [float(row[rocksdb]) for row in rows(page, rocksdb) if not row["workload"].startswith("MB")],
     }
 
 
