@@ -1,0 +1,38 @@
+"""The examples of a migration and of the load generator run, and the index is complete."""
+import gzip
+import json
+import re
+
+from rig.import_files import bson, int32
+from rig.manual import Block, blocks, run
+from rig.node import ROOT
+
+BENCHMARKS = "docs/reference/benchmarks.md"
+NODE_OPTIONS = ("--http-port", "0")
+
+
+def test_the_load_generator_writes_only_documented_fields(node, tmp_path):
+    example, = blocks(BENCHMARKS)
+    run(example, node, tmp_path)
+    result = json.loads((tmp_path / "result.json").read_text())
+    assert result["requests"] > 0
+    assert set(result) <= set(re.findall(r"`(\w+)`", (ROOT / BENCHMARKS).read_text()))
+
+
+def test_the_index_lists_every_page():
+    docs = ROOT / "docs"
+    listed = set(re.findall(r"\]\(([^)#]+)", (docs / "README.md").read_text()))
+    assert listed == {page.relative_to(docs).as_posix() for page in docs.rglob("*.md")} - {"README.md"}
+
+
+def test_the_migration_imports_each_collection_of_a_dump(node, tmp_path):
+    dump = tmp_path / "dump/shop"
+    dump.mkdir(parents=True)
+    keys = {"users": 1, "orders": 2}
+    for name, key in keys.items():
+        (dump / f"{name}.bson.gz").write_bytes(gzip.compress(bson(_id=int32(key))))
+    loop, = blocks("docs/start/mongodb.md")
+    run(loop, node, tmp_path)
+    for name, key in keys.items():
+        run(Block("sh", f"nexadb export {name} {name}.jsonl --database shop", None), node, tmp_path)
+        assert json.loads((tmp_path / f"{name}.jsonl").read_text())["_id"] == key
