@@ -3,26 +3,29 @@
 from __future__ import annotations
 
 import re
+from collections import Counter
 from collections.abc import Iterable
+from dataclasses import dataclass, replace
 from itertools import groupby
 
-from ..model import Content, Definition, Fields, Message, Request, Route, Table, Type
-from ..text import NOTICE, markdown_table, summary, wrap
+from ..model import Content, Definition, Field, Fields, Message, Request, Route, Table, Type
+from ..text import NOTICE, markdown_table, wrap
 from .openapi import JSON
 
 INTRODUCTION = """\
-The fields and the response of each request of the [NEXA protocol](protocol.md). `?` marks an optional
-field. Responses are the payload of SUCCESS in the [plain dialect](protocol.md#two-dialects). Examples
-are in JSON, `>` a request and `<` its response, with the metadata of documents omitted.
+This page describes each request of the [NEXA protocol](protocol.md#types). `?` marks an optional
+field, and a field without a type is a [common field](#common-fields). Responses are the payload of
+SUCCESS in the [plain dialect](protocol.md#two-dialects). Examples show a request (`>`) and its
+response (`<`) in JSON, without the metadata of documents.
 
 ## Permissions
 
-`none` is served before login and `login` to every user. `read`, `write` and `admin` need at least that
-[role](../operating/security.md). Only a leader accepts a write."""
+`none` is served before login and `login` to every user. `read`, `write` and `admin` need at least
+that [role](../operating/security.md). Only a leader accepts a request that has the write fields."""
 PRIMITIVES = """\
-`bool`, `int`, `uint`, `float`, `string`, `bytes` and `null` are the MessagePack types; numbers have 64
-bits. A `key` is a string, the `_id` of a document. `document`, `filter` and `object` are maps with
-string keys. `array<T>` and `map<T>` have values of type T."""
+`bool`, `int`, `uint`, `float`, `string`, `bytes` and `null` are the MessagePack types; numbers have
+64 bits. A `key` is the [`_id`](../using/documents.md#ids) of a document. `document`, `filter` and
+`object` are maps with string keys. `array<T>` and `map<T>` have values of type T."""
 #: The members that most HTTP responses have; the route table omits them.
 ENVELOPE = ("status", "database", "collection")
 #: The schemas that the route table describes in words.
@@ -31,12 +34,21 @@ PLACEHOLDERS = {"{collection}": "C", "{database}": "D", "{id}": "ID", "{name}": 
 
 
 def files(table: Table) -> dict[str, str]:
-    parts = [f"<!-- {NOTICE} -->\n# Requests", INTRODUCTION, permissions(table), "## Common fields"]
-    for access, fields in table.access.items():
-        parts += [f"### {access.capitalize()} fields", field_table("field", fields)]
+    objects = [type for type in table.types.values() if type.fields]
+    inputs = [request.fields + request.common for request in table.requests]
+    outputs = [request.response for request in table.requests if isinstance(request.response, tuple)] + [type.fields for type in objects]
+    in_requests = repeated(inputs)
+    in_responses = {name: field for name, field in repeated(outputs).items() if name not in in_requests}
+    layout = Layout(table.types, in_requests | in_responses)
+
+    parts = [f"<!-- {NOTICE} -->\n# Requests", INTRODUCTION, "## Common fields"]
+    parts += [wrap(f"The **{access} fields** are {', '.join(map(label, fields))}.") for access, fields in table.access.items()]
+    parts += ["These fields occur in several requests:", layout.field_list(in_requests.values())]
+    parts += ["These occur in several responses:", layout.field_list(in_responses.values())]
     for title, requests in groupby(table.requests, lambda request: request.group):
-        parts += [f"## {title}", *map(section, requests)]
-    parts += ["## Types", PRIMITIVES, *map(definition, table.types.values())]
+        parts += [f"## {title}", *map(layout.section, requests)]
+    aliases = [item(f"`{type.name}` (`{type.alias}`): {type.help}") for type in table.types.values() if type.alias]
+    parts += ["## Types", PRIMITIVES, "\n".join(aliases), *map(layout.definition, objects)]
     return {"docs/reference/requests.md": "\n\n".join(parts) + "\n"}
 
 
@@ -57,54 +69,94 @@ def blocks(table: Table, openapi: JSON) -> dict[tuple[str, str], str]:
     }
 
 
-def link(request: Request, page: str = "") -> str:
+def link(request: Request, page: str) -> str:
     return f"[{request.name}]({page}#{request.name.lower()})"
 
 
-def type_text(type: Type) -> str:
-    """The type in code font, with a link to each definition."""
-    names = dict.fromkeys(re.findall(r"\b[A-Z]\w*", str(type)))
-    links = [f"[{name}](#{name.lower()})" for name in names]
-    return links[0] if type.name in names else f"`{type}`" + (f" ({', '.join(links)})" if links else "")
+def label(field: Field) -> str:
+    return f"`{field.name}{'?' * field.optional}`"
 
 
-def field_table(title: str, fields: Fields) -> str:
-    rows = [(f"`{field.name}{'?' * field.optional}`", type_text(field.type), field.help) for field in fields]
-    return markdown_table((title, "type", "description"), rows)
+def item(text: str) -> str:
+    return "-" + wrap(text, indent="  ")[1:]
 
 
-def permissions(table: Table) -> str:
-    rows = [(link(each), each.permission, "yes" if each.is_write else "", summary(each.help)) for each in table.requests]
-    rows += [(each.name, "admin or replication", "", "Used by [backups](../operating/backup.md).") for each in table.snapshot_requests]
-    return markdown_table(("request", "permission", "write", "summary"), rows)
+def repeated(groups: Iterable[Fields]) -> dict[str, Field]:
+    """The most frequent definition of each name, if it occurs more than once, in alphabetical order."""
+    counts = Counter(replace(field, optional=False) for fields in groups for field in fields)
+    return dict(sorted({field.name: field for field, count in reversed(counts.most_common()) if count > 1}.items()))
 
 
-def section(request: Request) -> str:
-    facts = f"Type `{request.byte:02X}`, permission `{request.permission}`."
-    if request.access:
-        facts += f" Also takes the [{request.access} fields](#{request.access}-fields)."
-    parts = [f"### {request.name}", wrap(request.help), facts]
-    if request.fields:
-        parts.append(field_table("field", request.fields))
-    if request.tolerated:
-        groups = groupby(request.tolerated, request.tolerated.__getitem__)
-        rows = [(", ".join(f"`{name}`" for name in names), help) for help, names in groups]
-        parts.append(markdown_table(("also accepted", "description"), rows))
-    if rules := [rule for rule in request.rules if not {rule.field, rule.other} & {*request.legacy_fields}]:
-        parts.append(" ".join(f"`{rule.field}` is refused {'without' if rule.is_required else 'with'} `{rule.other}`." for rule in rules))
-    if isinstance(request.response, Type):
-        parts.append(f"Response: {type_text(request.response)}.")
-    elif request.response:
-        parts.append(field_table("response", request.response))
-    returns = f"< {request.returns}\n" if request.returns else ""
-    return "\n\n".join([*parts, f"```\n> {request.example}\n{returns}```"])
+def restates_name(field: Field) -> bool:
+    """Whether the description adds nothing, as in "The plan." for `plan`."""
+    return set(re.findall(r"\w+", field.help.lower())) <= {*field.name.split("_"), "the", "its", "of", "whether", "it", "is"}
 
 
-def definition(type: Definition) -> str:
-    if type.fields:
-        return f"### {type.name}\n\n{wrap(type.help)}\n\n{field_table('field', type.fields)}"
-    shape = f"Type: {type_text(type.alias)}" if type.alias else "One of " + ", ".join(f"`{value}`" for value in type.values)
-    return f"### {type.name}\n\n{wrap(type.help)}\n{shape}."
+@dataclass(frozen=True)
+class Layout:
+    """Formats the entries of the request reference, which only name the `common` fields."""
+
+    types: dict[str, Definition]
+    common: dict[str, Field]
+
+    def type_text(self, type: Type) -> str:
+        """The type in code font, with enumerations spelled out and a link to its definition."""
+        text, anchor = str(type), None
+        for named in (self.types[name] for name in re.findall(r"\b[A-Z]\w*", text)):
+            if named.values:
+                text = text.replace(named.name, "|".join(f'"{value}"' for value in named.values))
+            else:
+                anchor = named.name.lower() if named.fields else "types"
+        text = f"`{text.replace(' | ', '|')}`"
+        return f"[{text}](#{anchor})" if anchor else text
+
+    def is_common(self, field: Field) -> bool:
+        return self.common.get(field.name) == replace(field, optional=False)
+
+    def field_list(self, fields: Iterable[Field]) -> str:
+        return "\n".join(item(f"{label(each)} ({self.type_text(each.type)})" + f": {each.help}" * (not restates_name(each))) for each in fields)
+
+    def members(self, lead: str, fields: Fields) -> str:
+        """The names of the common fields after `lead`, and then a list of the others."""
+        names = ", ".join(label(field) for field in fields if self.is_common(field))
+        others = self.field_list(field for field in fields if not self.is_common(field))
+        if names:
+            lead += f" {names}" + (", and:" if others else ".")
+        return f"{wrap(lead)}\n\n{others}".strip()
+
+    def section(self, request: Request) -> str:
+        names = [label(field) for field in request.fields if self.is_common(field)]
+        if request.access:
+            names.append(f"[{request.access} fields](#common-fields)")
+        rows = [(label(field), self.type_text(field.type), field.help) for field in request.fields if not self.is_common(field)]
+        facts = f"Type `{request.byte:02X}`, permission `{request.permission}`."
+        if names:
+            facts += f" Fields: {', '.join(names)}" + (", and:" if rows else ".")
+        parts = [f"### {request.name}", wrap(request.help), wrap(facts)]
+        if rows:
+            parts.append(markdown_table(("field", "type", "description"), rows))
+        parts.append(exceptions(request))
+        if isinstance(request.response, Type):
+            parts.append(f"Response: {self.type_text(request.response)}.")
+        elif request.response:
+            parts.append(self.members("Response:", request.response))
+        if request.response and request.fields:
+            returns = f"< {request.returns}\n" if request.returns else ""
+            parts.append(f"```\n> {request.example}\n{returns}```")
+        return "\n\n".join(filter(None, parts))
+
+    def definition(self, type: Definition) -> str:
+        return f"### {type.name}\n\n" + self.members(f"{type.help} Fields:", type.fields)
+
+
+def exceptions(request: Request) -> str:
+    """The fields that a request tolerates, and the combinations that it refuses."""
+    groups = groupby(request.tolerated, request.tolerated.__getitem__)
+    tolerated = [", ".join(f"`{name}`" for name in names) + f" ({help[0].lower()}{help[1:].removesuffix('.')})" for help, names in groups]
+    sentences = [f"Also accepted: {'; '.join(tolerated)}."] if tolerated else []
+    rules = [rule for rule in request.rules if not {rule.field, rule.other} & {*request.legacy_fields}]
+    sentences += [f"`{rule.field}` is refused {'without' if rule.is_required else 'with'} `{rule.other}`." for rule in rules]
+    return wrap(" ".join(sentences))
 
 
 def message_types(table: Table) -> str:
