@@ -1,5 +1,6 @@
 """The Go client in a new module, from its archive and from a Git repository, running the tour of its README."""
 import os
+import re
 import subprocess
 from pathlib import Path
 
@@ -48,4 +49,8 @@ def test_go(source: str, node, repository: Path, tmp_path: Path) -> None:
     (app / "main.go").write_text(first_example("clients/go/README.md", "go"))
     run("go", "mod", "edit", f"-replace={MODULE}={target}", *(f"-replace={name}=/usr/share/gocode/src/{name}" for name in LIBRARIES))
     assert run("go", "run", ".", f"nexadb://127.0.0.1:{node.port}/go_{source}") == first_example("clients/go/README.md", "text")
-    assert (Path(run("go", "list", "-f", "{{.Dir}}", MODULE).strip()) / "LICENSE").read_text() == LICENCE
+    module = Path(run("go", "list", "-f", "{{.Dir}}", MODULE).strip())
+    assert (module / "LICENSE").read_text() == LICENCE
+    required = re.findall(r"^require (\S+ \S+)", (module / "go.mod").read_text(), re.M)
+    summed = re.findall(r"^(.+) h1:", (module / "go.sum").read_text(), re.M)
+    assert len(required) == len(LIBRARIES) and {name + part for name in required for part in ("", "/go.mod")} <= set(summed)

@@ -14,8 +14,8 @@ give_up() {
 command -v go >/dev/null || give_up "Go 1.19 or newer is missing (Debian: golang-go)"
 
 # use_module DIRECTORY: changes to a module, and replaces its go.mod by the copy $manifest, so that
-# no go.sum or path of this machine enters the checkout. The libraries come from the module proxy,
-# or from Debian's packages if NEXA_OFFLINE=1 or the download fails.
+# no path of this machine enters the checkout. The libraries come from the module proxy, verified by
+# the client's go.sum, or from Debian's packages if NEXA_OFFLINE=1 or the download fails.
 use_module() {
     local modules=(github.com/vmihailenco/{msgpack/v5,tagparser/v2}) module
     local reason="NEXA_OFFLINE=1" output=""
@@ -23,6 +23,7 @@ use_module() {
     mkdir -p "$build"
     cd "$1"
     cp go.mod "$manifest"
+    cp "$client/go.sum" "${manifest%.mod}.sum"
     export GOFLAGS="-modfile=$manifest -mod=mod -modcacherw -buildvcs=false"
     if [ "${NEXA_OFFLINE:-}" != 1 ]; then
         if output=$(timeout 60 go mod download "${modules[@]}" 2>&1); then
