@@ -16,6 +16,10 @@ POM = """\
   <groupId>example</groupId><artifactId>app</artifactId><version>1</version>
   <properties><maven.compiler.release>17</maven.compiler.release></properties>
   <dependencies>DEPENDENCY</dependencies>
+  <!-- The version that the client names is not in Debian's repository. -->
+  <dependencyManagement><dependencies>
+    <dependency><groupId>org.msgpack</groupId><artifactId>msgpack-core</artifactId><version>debian</version></dependency>
+  </dependencies></dependencyManagement>
   <build><plugins>
     <plugin><artifactId>maven-resources-plugin</artifactId><version>3.3.0</version></plugin>
     <plugin><artifactId>maven-compiler-plugin</artifactId><version>3.10.1</version></plugin>
@@ -46,7 +50,7 @@ def test_java(source, node, request, tmp_path):
     else:
         # Maven has no Git dependencies: a user clones and installs.
         run("git", "clone", "--quiet", "--depth=1", f"file://{request.getfixturevalue('repository')}", "nexadb", cwd=tmp_path)
-        run(*maven, "-f", "nexadb/clients/java", "compile", "jar:jar", f"{INSTALL}:install", cwd=tmp_path)
+        run(*maven, "-Pdebian", "-f", "nexadb/clients/java", "compile", "jar:jar", f"{INSTALL}:install", cwd=tmp_path)
         shutil.rmtree(tmp_path / "nexadb")
     (jar,) = local.glob("io/nexadb/nexadb-client/*/*.jar")
     assert zipfile.ZipFile(jar).read("META-INF/LICENSE").decode() == LICENCE

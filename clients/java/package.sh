@@ -26,7 +26,7 @@ if [ "$origin" = debian ]; then
     [ -z "${missing:-}" ] || { echo "these Debian packages are missing:$missing" >&2; exit 1; }
     # Maven writes to its local repository, so it gets a tree of links.
     cp -rs /usr/share/maven-repo "$work/repository"
-    offline=(--offline "-Dmaven.repo.local=$work/repository")
+    offline=(--offline -Pdebian "-Dmaven.repo.local=$work/repository")
 fi
 MAVEN_OPTS="$light ${MAVEN_OPTS:-}" mvn --batch-mode --quiet "${offline[@]}" \
     -Dnexadb.target="$work/target" -Dproject.build.outputTimestamp="$date" compile jar:jar

@@ -19,19 +19,24 @@
     <maven.compiler.release>17</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
     <nexadb.target>${project.basedir}/target</nexadb.target>
+    <msgpack.version>0.9.12</msgpack.version>
+    <!-- The maintained fork of org.lz4, with the same Java packages. -->
+    <lz4.group>at.yawk.lz4</lz4.group>
+    <lz4.version>1.14.1</lz4.version>
+    <jackson.version>2.21.9</jackson.version>
   </properties>
 
   <dependencies>
     <dependency>
       <groupId>org.msgpack</groupId>
       <artifactId>msgpack-core</artifactId>
-      <version>0.9.3</version>
+      <version>${msgpack.version}</version>
     </dependency>
     <!-- Only for compress=lz4. -->
     <dependency>
-      <groupId>org.lz4</groupId>
+      <groupId>${lz4.group}</groupId>
       <artifactId>lz4-java</artifactId>
-      <version>1.8.0</version>
+      <version>${lz4.version}</version>
       <optional>true</optional>
     </dependency>
     <dependency>
@@ -43,7 +48,7 @@
     <dependency>
       <groupId>com.fasterxml.jackson.core</groupId>
       <artifactId>jackson-databind</artifactId>
-      <version>2.14.0</version>
+      <version>${jackson.version}</version>
       <scope>test</scope>
     </dependency>
   </dependencies>
@@ -81,4 +86,17 @@
       </plugin>
     </plugins>
   </build>
+
+  <profiles>
+    <!-- Builds offline from Debian's /usr/share/maven-repo. Users of the jar get the versions above. -->
+    <profile>
+      <id>debian</id>
+      <properties>
+        <msgpack.version>debian</msgpack.version>
+        <lz4.group>org.lz4</lz4.group>
+        <lz4.version>debian</lz4.version>
+        <jackson.version>2.x</jackson.version>
+      </properties>
+    </profile>
+  </profiles>
 </project>
