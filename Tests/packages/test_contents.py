@@ -1,5 +1,6 @@
-"""What lies in the Debian package and the portable archive: quick, and a part of `make test-all`."""
+"""What lies in the Debian package, the portable archive and the chart: quick, and a part of `make test-all`."""
 import gzip
+import hashlib
 import json
 import re
 import shutil
@@ -8,7 +9,7 @@ import tarfile
 
 import pytest
 
-from conftest import LICENCE, ROOT, package
+from conftest import LICENCE, PACKAGES, ROOT, package
 from rig.node import environment
 
 
@@ -102,3 +103,15 @@ def test_the_clients_declare_and_hold_the_licence():
     assert manifest["license"] == "MIT" and "LICENSE" in manifest["files"]
     for client in ("python", "javascript"):
         assert (ROOT / "clients" / client / "LICENSE").read_text() == LICENCE
+
+
+def test_the_chart_holds_the_files_that_its_folder_links_to():
+    folder = ROOT / "cluster/chart"
+    with tarfile.open(package("nexadb-*.tgz")) as archive:
+        packed = {member.name: archive.extractfile(member).read() for member in archive if member.isfile()}
+    assert packed == {f"nexadb/{path.relative_to(folder)}": path.read_bytes() for path in folder.rglob("*") if path.is_file()}
+
+
+def test_the_checksums_are_those_of_all_files():
+    files = sorted(path for path in PACKAGES.iterdir() if path.is_file() and path.name != "SHA256SUMS")
+    assert (PACKAGES / "SHA256SUMS").read_text() == "".join(f"{hashlib.sha256(path.read_bytes()).hexdigest()}  {path.name}\n" for path in files)

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# Makes packages of the built binary and of the clients, in .build/packages: package.sh [debian] [archive] [image] [python] [javascript]
-# [go] [java] [rust], without a word all of them. NEXADB_BIN names another binary, PACKAGE_VERSION another version.
+# Makes packages of the built binary and of the clients, in .build/packages: package.sh [debian] [archive] [image] [chart] [python]
+# [javascript] [go] [java] [rust], without a word all of them. NEXADB_BIN names another binary, PACKAGE_VERSION another version.
+# SHA256SUMS lists every package in the folder, including those of earlier runs.
 set -euo pipefail
 shopt -s extglob
 here=$(cd "$(dirname "$0")" && pwd)
@@ -10,7 +11,7 @@ out=${PACKAGE_FOLDER:-$root/.build/packages}
 work=$out/work
 cd "$root"
 if [ $# = 0 ]; then
-    set -- debian archive python javascript go java rust
+    set -- debian archive chart python javascript go java rust
     if [ "$(id -u)" = 0 ]; then set -- "$@" image; else echo "without the container image, which takes root: package.sh image" >&2; fi
 fi
 # The same sources make the same packages.
@@ -100,6 +101,13 @@ make_image() {
     rm -rf "$work/image"
 }
 
+# A chart is a tar archive of its folder, so Helm is not needed. The alert rules and the dashboard are links.
+make_chart() {
+    rm -f "$out"/nexadb-*.tgz
+    tar --sort=name --owner=0 --group=0 --numeric-owner --mtime="@$SOURCE_DATE_EPOCH" --dereference --transform 's,^chart,nexadb,' \
+        -C cluster -c chart | gzip -n >"$out/nexadb-$(sed -n 's/^version: //p' cluster/chart/Chart.yaml).tgz"
+}
+
 make_python() {
     [ -x "$work/venv/bin/pip" ] || python3 -m venv --clear "$work/venv"
     "$work/venv/bin/python" -m pip install --quiet --disable-pip-version-check build==1.6.1
@@ -117,6 +125,9 @@ make_java() { clients/java/package.sh "$out"; }
 make_rust() { clients/rust/package.sh "$out"; }
 
 mkdir -p "$work"
+# A run that fails leaves no checksums.
+rm -f "$out/SHA256SUMS"
 case " $* " in *" debian "* | *" archive "* | *" image "*) lay_out ;; esac
 for product; do "make_$product"; done
+(cd "$out" && sha256sum nexa* | LC_ALL=C sort -k 2 >SHA256SUMS)
 ls -sh1 "$out" | grep -v -e '^total' -e ' work$'
