@@ -44,7 +44,7 @@ def test_python(source, node, repository, tmp_path):
     python = tmp_path / "venv/bin/python"
     run(python, "-m", "pip", "install", "--quiet", "--disable-pip-version-check", wanted, cwd=tmp_path)
     assert next(tmp_path.glob("venv/lib/*/site-packages/nexadb-*.dist-info/licenses/LICENSE")).read_text() == LICENCE
-    (tmp_path / "example.py").write_text(first_example("clients/python/README.md", "python").replace("port=6970", f"port={node.port}"))
+    (tmp_path / "example.py").write_text(first_example("clients/python/README.md", "python").replace("localhost:6970", f"127.0.0.1:{node.port}"))
     assert "Anna" in run(python, "example.py", cwd=tmp_path)
     assert run(python, "-c", "import nexadb, pathlib; print((pathlib.Path(nexadb.__file__).parent / 'py.typed').exists())", cwd=tmp_path) == "True\n"
 
@@ -63,7 +63,7 @@ def test_javascript(source, node, request, tmp_path):
     (tmp_path / "package.json").write_text('{"name": "app", "private": true, "type": "module"}')
     run("npm", "install", "--no-audit", "--no-fund", "--silent", wanted, cwd=tmp_path)
     assert (tmp_path / "node_modules/nexaclient/LICENSE").read_text() == LICENCE
-    (tmp_path / "example.cjs").write_text(first_example("clients/javascript/README.md", "cjs").replace("port: 6970", f"port: {node.port}"))
+    (tmp_path / "example.cjs").write_text(first_example("clients/javascript/README.md", "cjs").replace("localhost:6970", f"127.0.0.1:{node.port}"))
     assert "John" in run("node", "example.cjs", cwd=tmp_path)
     (tmp_path / "example.mjs").write_text(MODULE.replace("PORT", str(node.port)))
     assert run("node", "example.mjs", cwd=tmp_path) == "John\n"
