@@ -59,5 +59,9 @@ struct ServerSelectionTests {
         #expect(average.nanoseconds == 100)
         average.add(nanoseconds: 200)
         #expect(average.nanoseconds == 120)
+        average.add(nanoseconds: 9000, inFlight: 2)
+        #expect(average.nanoseconds == 120)
+        average.add(nanoseconds: 30, inFlight: 2)
+        #expect(average.nanoseconds == 30)
     }
 }

@@ -72,6 +72,20 @@ func choose(nodes []*node, preference ReadPreference, threshold time.Duration) *
 	return first
 }
 
+// measured updates the round-trip time. Noise only adds time, so a shorter sample counts in full. A
+// longer one is ignored while requests queue, or one idle node would displace all busy ones.
+func (n *node) measured(sample time.Duration) {
+	load := 0
+	for _, c := range n.conns {
+		load += int(c.load.Load())
+	}
+	if n.roundTrip == 0 || sample < n.roundTrip {
+		n.roundTrip = sample
+	} else if load <= 1 {
+		n.roundTrip += (sample - n.roundTrip) / 5
+	}
+}
+
 // pool returns the connections that serve any request.
 func (n *node) pool(size int) []*conn {
 	if len(n.conns) > size {

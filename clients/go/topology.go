@@ -307,10 +307,7 @@ func (t *topology) admit(c *conn, elapsed time.Duration) bool {
 		}
 		t.retire(n)
 	}
-	if n.roundTrip == 0 {
-		n.roundTrip = elapsed
-	}
-	n.roundTrip += (elapsed - n.roundTrip) / 5
+	n.measured(elapsed)
 	n.info, n.isReady, n.failures, n.err = c.info, true, 0, nil
 	if !c.info.leads() {
 		t.discover(c.info.Leader, false)

@@ -441,6 +441,8 @@ describe('selection', () => {
   it('averages and backs off', () => {
     assert.equal(averaged(0, 10), 10);
     assert.equal(averaged(10, 20), 12);
+    assert.equal(averaged(10, 500, 2), 10);
+    assert.equal(averaged(10, 3, 2), 3);
     assert.deepEqual([0, 1, 2, 10, 100].map((attempt) => backOff(attempt, 250, () => 1)), [20, 40, 80, 250, 250]);
     assert.equal(backOff(0, 250, () => 0), 10);
   });

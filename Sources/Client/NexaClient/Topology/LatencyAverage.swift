@@ -1,10 +1,12 @@
-/// The round-trip time to a node, as an exponentially weighted moving average: each measurement has a weight of a fifth.
+/// The round-trip time to a node. Noise only adds time, so a shorter sample counts in full. A longer
+/// one is ignored while requests queue, or one idle node would displace all busy ones.
 package struct LatencyAverage: Sendable {
     package private(set) var nanoseconds: Double?
 
     package init() {}
 
-    package mutating func add(nanoseconds measured: UInt64) {
-        nanoseconds = nanoseconds.map { $0 * 0.8 + Double(measured) * 0.2 } ?? Double(measured)
+    package mutating func add(nanoseconds measured: UInt64, inFlight: Int = 0) {
+        let sample = Double(measured)
+        nanoseconds = nanoseconds.map { min(sample, inFlight > 1 ? $0 : $0 * 0.8 + sample * 0.2) } ?? sample
     }
 }

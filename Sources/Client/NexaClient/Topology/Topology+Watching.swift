@@ -58,7 +58,8 @@ extension Topology {
         let took = UInt64(max(0, (NIODeadline.now() - began).nanoseconds))
         state.withLockedValue { state in
             guard let index = state.nodes.firstIndex(where: { $0.host == connection.host }) else { return }
-            state.nodes[index].latency.add(nanoseconds: took)
+            let inFlight = state.nodes[index].connections.reduce(0) { $0 + $1.inFlightCount }
+            state.nodes[index].latency.add(nanoseconds: took, inFlight: inFlight)
         }
         guard connection.hello.isInCluster else { return }
         let answer = await connection.send(.status(), Attempt(), StandingFields(), deadline: limit.uptimeNanoseconds)

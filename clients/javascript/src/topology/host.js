@@ -243,6 +243,7 @@ class Host {
   }
 
   askOn(connection, silenceMS) {
+    const inFlight = this.inFlight - this.asked.size;
     this.asked.add(connection);
     const askedAt = performance.now();
     const timer = setTimeout(() => {
@@ -262,7 +263,7 @@ class Host {
         {
           answer: (_, type, status) =>
             done(() => {
-              this.roundTripMS = averaged(this.roundTripMS, performance.now() - askedAt);
+              this.roundTripMS = averaged(this.roundTripMS, performance.now() - askedAt, inFlight);
               if (type === Type.SUCCESS) {
                 this.learn({ ...status, ...positionOf(status), cluster_id: clusterOf(status, connection) });
               } else this.lastError = errorFromAnswer(status);

@@ -42,7 +42,7 @@ function chooseForRead(nodes, preference, windowMS, random = Math.random) {
 
 function nearest(nodes, windowMS, random) {
   if (nodes.length < 2) return nodes[0] ?? null;
-  const fastest = Math.min(...nodes.map((node) => node.roundTripMS));
+  const fastest = Math.min(...nodes.map((node) => node.roundTripMS || Infinity));
   const near = nodes.filter((node) => node.roundTripMS <= fastest + windowMS);
   if (near.length === 1) return near[0];
   const first = Math.floor(random() * near.length);
@@ -50,9 +50,13 @@ function nearest(nodes, windowMS, random) {
   return near[first].inFlight <= near[second].inFlight ? near[first] : near[second];
 }
 
-/** The moving average of the round-trip times; a new value counts one fifth. */
-function averaged(roundTripMS, sample) {
-  return roundTripMS === 0 ? sample : roundTripMS * 0.8 + sample * 0.2;
+/**
+ * The next round-trip time. Noise only adds time, so a shorter sample counts in full. A longer one
+ * is ignored while requests queue, or one idle node would displace all busy ones.
+ */
+function averaged(roundTripMS, sample, inFlight = 0) {
+  if (roundTripMS === 0 || sample < roundTripMS) return sample;
+  return inFlight > 1 ? roundTripMS : roundTripMS * 0.8 + sample * 0.2;
 }
 
 /** The pause before the next attempt: it doubles from 20 ms up to `mostMS`, and up to half of it is random. */

@@ -348,8 +348,8 @@ impl Cluster {
         }
         node.probed_at = Some(Instant::now());
         node.status = result.map(|(status, sample)| {
-            let average = if node.round_trip.is_zero() { sample } else { node.round_trip };
-            node.round_trip = (average * 4 + sample) / 5;
+            let load = node.connections.iter().filter_map(|each| each.load()).sum();
+            node.round_trip = super::topology::next_round_trip(node.round_trip, sample, load);
             status
         });
         topology.settle(&self.options.hosts);

@@ -226,3 +226,21 @@ impl Topology {
         self.identity.conflict.clone().unwrap_or_else(|| Vec::from_iter(nodes).join("; "))
     }
 }
+
+/// Noise only adds time, so a shorter sample counts in full. A longer one is ignored while requests
+/// queue, or one idle node would displace all busy ones.
+pub fn next_round_trip(estimate: Duration, sample: Duration, load: usize) -> Duration {
+    match load {
+        _ if estimate.is_zero() || sample < estimate => sample,
+        0 | 1 => (estimate * 4 + sample) / 5,
+        _ => estimate,
+    }
+}
+
+#[test]
+fn queueing_does_not_raise_the_round_trip() {
+    let ms = Duration::from_millis;
+    for (sample, load, expected) in [(20, 0, 12), (500, 2, 10), (3, 2, 3)] {
+        assert_eq!(next_round_trip(ms(10), ms(sample), load), ms(expected));
+    }
+}

@@ -217,16 +217,19 @@ class Pool:
 
     async def _members(self, server: Server) -> None:
         """Asks for the other members of the cluster, for reads, and because one of them will lead if this node fails."""
-        call = Call(Request.STATUS, None, None)
+        ping, call = Call(Request.PING, None, None), Call(Request.STATUS, None, None)
         now = clock()
-        call.deadline = now + (self.engine.options.connect_timeout_ms / 1000 or 10.0)
+        ping.deadline = call.deadline = now + (self.engine.options.connect_timeout_ms / 1000 or 10.0)
         connection = next(iter(self._connections.get(server, [])), None)
         if connection is None:
             return
         try:
-            reply = await connection.submit(call, now)[0]
-            if self.topology.measured(server, clock() - now):
-                self._spawn(self._members(server))
+            is_far = True
+            while is_far:
+                now = clock()
+                await connection.submit(ping, now)[0]
+                is_far = self.topology.measured(server, clock() - now)
+            reply = await connection.submit(call, clock())[0]
             for gone in self.topology.learned(server, self.engine.result(reply), clock()):
                 self._retire(gone)
         except AuthenticationError as error:

@@ -110,16 +110,16 @@ class Topology:
         server.is_connecting = True
 
     def measured(self, server: Server, round_trip: float) -> bool:
-        """Takes the time of a STATUS. Neither a login's password hash nor the wait behind other
-        requests is distance: either would put a healthy node outside the latency window. Noise
-        only adds time, so a shorter sample counts in full.
+        """Takes the time of a PING. Noise only adds time, so a shorter sample counts in full. A
+        longer one is ignored while requests queue: one idle node would otherwise put all busy ones
+        outside the latency window.
 
         Returns whether to measure again at once: a node that seems far may only have paused.
         """
-        if round_trip < server.round_trip:
+        if not server.round_trip or round_trip < server.round_trip:
             server.round_trip = round_trip
-        elif server.in_flight == 0:
-            server.round_trip += (round_trip - server.round_trip) * (_EWMA_WEIGHT if server.round_trip else 1)
+        elif server.in_flight <= 1:
+            server.round_trip += (round_trip - server.round_trip) * _EWMA_WEIGHT
         is_far = self._uses_replicas and server.round_trip > self._window([each for each in self.servers.values() if each.is_ready])
         server.far_samples = (server.far_samples + 1) % _FAR_SAMPLES if is_far else 0
         return server.far_samples > 0

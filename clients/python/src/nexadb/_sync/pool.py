@@ -220,18 +220,22 @@ class Pool:
 
     def _members(self, server: Server) -> None:
         """Asks for the other members of the cluster, for reads, and because one of them will lead if this node fails."""
-        call = Call(Request.STATUS, None, None)
+        ping, call = Call(Request.PING, None, None), Call(Request.STATUS, None, None)
         now = clock()
-        call.deadline = now + (self.engine.options.connect_timeout_ms / 1000 or 10.0)
+        ping.deadline = call.deadline = now + (self.engine.options.connect_timeout_ms / 1000 or 10.0)
         with self._lock:
             connection = next(iter(self._connections.get(server, [])), None)
         if connection is None:
             return
         try:
-            status = self.engine.result(connection.exchange(call, now))
+            is_far = True
+            while is_far:
+                now = clock()
+                connection.exchange(ping, now)
+                with self._lock:
+                    is_far = self.topology.measured(server, clock() - now)
+            status = self.engine.result(connection.exchange(call, clock()))
             with self._lock:
-                if self.topology.measured(server, clock() - now):
-                    self._spawn(self._members, server)
                 unused = [each for gone in self.topology.learned(server, status, clock()) for each in self._connections.pop(gone, [])]
                 self._notify()
             for each in unused:

@@ -48,6 +48,22 @@ final class Node {
         return best;
     }
 
+    int load() {
+        return connections.stream().mapToInt(Connection::load).sum();
+    }
+
+    /**
+     * Updates the round-trip time. Noise only adds time, so a shorter sample counts in full. A
+     * longer one is ignored while requests queue, or one idle node would displace all busy ones.
+     */
+    void measured(double millis, int load) {
+        if (roundTripMillis == 0 || millis < roundTripMillis) {
+            roundTripMillis = millis;
+        } else if (load <= 1) {
+            roundTripMillis += (millis - roundTripMillis) / 5;
+        }
+    }
+
     boolean isReady() {
         return isConfirmed && leastLoaded(1) != null;
     }
@@ -89,8 +105,12 @@ final class Node {
         if (eligible.isEmpty()) {
             return preference == ReadPreference.SECONDARY_PREFERRED ? leader : null;
         }
-        double limit = eligible.stream().mapToDouble(node -> node.roundTripMillis).min().orElse(0) + thresholdMillis;
+        double limit = eligible.stream().mapToDouble(node -> node.roundTripMillis).filter(millis -> millis > 0).min()
+                .orElse(0) + thresholdMillis;
         List<Node> near = eligible.stream().filter(node -> node.roundTripMillis <= limit).toList();
-        return near.get(ThreadLocalRandom.current().nextInt(near.size()));
+        // The less loaded of two random choices.
+        Node first = near.get(ThreadLocalRandom.current().nextInt(near.size()));
+        Node second = near.get(ThreadLocalRandom.current().nextInt(near.size()));
+        return second.load() < first.load() ? second : first;
     }
 }

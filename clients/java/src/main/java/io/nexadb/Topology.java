@@ -79,7 +79,7 @@ final class Topology {
         try {
             this.lz4 = options.get(Setting.COMPRESS).equals("lz4") ? new Lz4() : null;
         } catch (NoClassDefFoundError e) {
-            throw new ConfigurationException("compress=lz4 needs org.lz4:lz4-java on the class path", e);
+            throw new ConfigurationException("compress=lz4 needs at.yawk.lz4:lz4-java on the class path", e);
         }
         options.warnings().forEach(warning -> LOG.log(System.Logger.Level.WARNING, warning));
         options.hosts.forEach(address -> nodes.put(address, new Node(address, true)));
@@ -289,8 +289,7 @@ final class Topology {
         long start = System.nanoTime();
         connection.send(ping).thenApply(pong -> (System.nanoTime() - start) / 1e6).thenAcceptAsync(millis -> {
             synchronized (this) {
-                double average = connection.node.roundTripMillis;
-                connection.node.roundTripMillis = average == 0 ? millis : 0.8 * average + 0.2 * millis;
+                connection.node.measured(millis, connection.node.load());
             }
         }, task -> Scheduler.after(0, task));
     }
