@@ -71,6 +71,22 @@ import Testing
         try await node.stop()
     }
 
+    @Test func aPortStaysReservedForARestartButRefusesConnections() async throws {
+        defer { try? FileManager.default.removeItem(atPath: directory) }
+        let node = try await LoopbackNode.start(directory)
+        let port = node.port
+        try await node.stop()
+        var address = sockaddr_in()
+        (address.sin_family, address.sin_port) = (sa_family_t(AF_INET), UInt16(port).bigEndian)
+        address.sin_addr.s_addr = INADDR_LOOPBACK.bigEndian
+        var generic = unsafeBitCast(address, to: sockaddr.self)
+        let other = socket(AF_INET, Int32(SOCK_STREAM.rawValue), 0)
+        defer { close(other) }
+        let errors = [bind(other, &generic, 16) < 0 ? errno : 0, connect(other, &generic, 16) < 0 ? errno : 0]
+        #expect(errors == [EADDRINUSE, ECONNREFUSED])
+        try await LoopbackNode.start(directory) { $0.port = port }.stop()
+    }
+
     @Test func theAdminPortShowsMetricsAndHealth() async throws {
         defer { try? FileManager.default.removeItem(atPath: directory) }
         let node = try await LoopbackNode.start(directory) { $0.adminPort = 0 }

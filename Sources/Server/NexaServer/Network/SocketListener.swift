@@ -7,6 +7,7 @@ import CSupport
 import Glibc
 import NIOCore
 import NexaSettings
+import Synchronization
 
 final class SocketListener: PolledDescriptor, @unchecked Sendable {
     /// How many clients are accepted before other sockets are served.
@@ -20,6 +21,10 @@ final class SocketListener: PolledDescriptor, @unchecked Sendable {
         (SOL_SOCKET, SO_REUSEADDR, 1), (Int32(IPPROTO_TCP), TCP_NODELAY, 1), (SOL_SOCKET, SO_KEEPALIVE, 1),
         (Int32(IPPROTO_TCP), TCP_KEEPIDLE, 60), (Int32(IPPROTO_TCP), TCP_KEEPINTVL, 10), (Int32(IPPROTO_TCP), TCP_KEEPCNT, 6),
     ]
+
+    /// A bound socket that does not listen, for each kind of closed listener. It keeps the kernel
+    /// from handing out the port as an ephemeral one while the node restarts within this process.
+    private static let reservations = Mutex<[ConnectionSlots.Port: Int32]>([:])
 
     let port: ConnectionSlots.Port
     let address: SocketAddress
@@ -42,7 +47,7 @@ final class SocketListener: PolledDescriptor, @unchecked Sendable {
         accept: @escaping (Int32, ConnectionSlot) -> Void
     ) throws {
         let wanted = try SocketAddress.makeAddressResolvingHost(address.host, port: address.port)
-        descriptor = try Self.listen(at: wanted)
+        descriptor = try Self.open(at: wanted, listens: true)
         self.address = SocketAddress(of: descriptor) ?? wanted
         (self.port, self.slots, self.loop, self.accept) = (port, slots, loop, accept)
         shortage = DescriptorShortage(listener: port.rawValue, logger: slots.logger)
@@ -52,7 +57,7 @@ final class SocketListener: PolledDescriptor, @unchecked Sendable {
         }
     }
 
-    private static func listen(at address: SocketAddress) throws -> Int32 {
+    private static func open(at address: SocketAddress, listens: Bool) throws -> Int32 {
         let family = address.protocol == .inet6 ? AF_INET6 : AF_INET
         let descriptor = socket(family, Int32(SOCK_STREAM.rawValue | SOCK_NONBLOCK.rawValue | SOCK_CLOEXEC.rawValue), 0)
         guard descriptor >= 0 else { throw IOError(errnoCode: errno, reason: "socket") }
@@ -61,7 +66,7 @@ final class SocketListener: PolledDescriptor, @unchecked Sendable {
             setsockopt(descriptor, option.level, option.name, &value, socklen_t(MemoryLayout<Int32>.size))
         }
         let status = address.withSockAddr { address, length in bind(descriptor, address, socklen_t(length)) }
-        guard status == 0, Glibc.listen(descriptor, backlog) == 0 else {
+        guard status == 0, !listens || listen(descriptor, backlog) == 0 else {
             let code = errno
             Glibc.close(descriptor)
             throw IOError(errnoCode: code, reason: "bind")
@@ -76,6 +81,10 @@ final class SocketListener: PolledDescriptor, @unchecked Sendable {
             self.isClosed = true
             self.loop.forget(self.token)
             Glibc.close(self.descriptor)
+            guard let reserved = try? Self.open(at: self.address, listens: false) else { return }
+            if let previous = Self.reservations.withLock({ $0.updateValue(reserved, forKey: self.port) }) {
+                Glibc.close(previous)
+            }
         }
     }
 
