@@ -240,7 +240,7 @@ def test_a_database_or_a_collection_is_restored_with_its_indexes(source, reposit
         link.ok(wire.BATCH_WRITE, collection="items", operations=[
             {"op": "delete", "key": "k1"}, {"op": "delete", "key": "k2"}, {"op": "put", "key": "new", "data": {"n": 2, "tag": "t"}}])
         output = repository.fails(4, "restore", *into, "--collection", "items", "--into", "items", "--into-database", "copy", "--missing-only")
-        assert "1 documents, 2,498 were present" in output and "a unique index rejected 1" in output
+        assert "1 document, 2,498 were present" in output and "a unique index rejected 1" in output
 
 
 def test_created_at_is_only_for_creates_and_never_in_the_future(node, name):

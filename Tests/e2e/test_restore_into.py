@@ -78,7 +78,7 @@ def test_any_stored_document_comes_back_byte_for_byte(source, repository, make_n
     assert repository.ok("restore", "--to", emptied, "--collection", "c", "--into", "empty", "--port", source.port)["documents"] == 0
     small = make_node("small", "--max-frame", "1MiB").start()
     ran = repository.run(*into, "c", "--port", small.port, "--json")
-    assert ran.returncode == 4 and "1 documents were not restored" in ran.stderr, ran.stderr
+    assert ran.returncode == 4 and "1 document was not restored" in ran.stderr, ran.stderr
     assert [(row["id"], "max-frame" in row["reason"]) for row in json.loads(ran.stdout)["skipped"]] == [("largest", True)]
 
 
@@ -227,3 +227,15 @@ def test_backup_create_and_export_follow_a_failover(cluster, repository, make_no
     copy = make_node("copy")
     repository.ok("restore", "b", copy.data)
     assert hashes(copy.start())[1:] == hashes(nodes.wait_leader())[1:]
+
+
+def test_a_document_that_had_expired_but_awaited_its_delete_is_not_restored(source, repository):
+    with Link(source) as link:
+        link.put("c", "live")
+        link.ok(wire.CREATE_INDEX, collection="c", keys="at", expire_after=0)
+        link.ok(wire.CREATE, collection="c", data={"at": msgpack.Timestamp(0)})
+    wait_restorable(source)
+    lsn = repository.ok("log", "--records", "--operation", "insert")[-1]["lsn"]
+    into = ["restore", "--to-lsn", lsn, "--collection", "c", "--port", source.port, "--into"]
+    assert repository.ok(*into, "visible")["documents"] == 1
+    assert repository.ok(*into, "all", "--no-ttl")["documents"] == 2

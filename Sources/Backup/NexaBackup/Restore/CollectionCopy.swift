@@ -51,6 +51,9 @@ package struct CollectionCopy {
     private let client: [UInt8] = (0..<16).map { _ in UInt8.random(in: .min ... .max) }
     private var batchNumber: UInt64 = 0
     package var createsTTLIndexes: Bool = true
+    /// The time of the restored state, in microseconds. A document that had expired by then is not
+    /// part of it, even if its delete was still to come. Nil copies all.
+    package var expiryTime: Int64?
     /// Of every write. With less than a majority, a failover can lose part of the copy unnoticed.
     package var writeConcern: MessagePackValue = "majority"
     package private(set) var outcome = Outcome()
@@ -203,6 +206,7 @@ package struct CollectionCopy {
         } catch {
             throw .node(error)
         }
+        let ttl = expiryTime.flatMap { TTLFilter(of: collection, at: $0) }
         while entries.isValid {
             var (operations, ids, byteCount): ([MessagePackValue], [String], Int) = ([], [], 0)
             while entries.isValid, operations.count < Self.batchCount,
@@ -212,9 +216,10 @@ package struct CollectionCopy {
                 guard let document = DocumentView(key: key, value: entries.value, lsn: 0) else {
                     throw .damaged("the document '\(key.idText)' of \(collection.name) cannot be decoded")
                 }
-                if document.bytes.count > frameByteCountMax {
+                let isLive = ttl?.includes(document.bytes) ?? true
+                if isLive, document.bytes.count > frameByteCountMax {
                     skip(key.idText, of: collection, "it has \(document.bytes.count) bytes, more than the node's max-frame")
-                } else {
+                } else if isLive {
                     operations.append(["op": "create", "stored": .binary(Array(document.bytes))])
                     ids.append(key.idText)
                     byteCount += entries.value.count

@@ -55,6 +55,11 @@ package struct TTLFilter {
         now = snapshot?.microseconds ?? clock.expiryMicroseconds()
     }
 
+    package init?(of collection: Collection, at microseconds: Int64) {
+        guard let ttl = collection.ttl else { return nil }
+        (self.ttl, now) = (ttl, microseconds)
+    }
+
     package func includes(_ document: UnsafeRawBufferPointer) -> Bool { !ttl.isExpired(document, at: now) }
 }
 

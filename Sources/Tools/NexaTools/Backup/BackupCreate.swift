@@ -60,7 +60,7 @@ struct BackupCreate: ParsableCommand {
                 report: { progress in
                     line.show(
                         progress.presentByteCount + progress.fetchedByteCount, of: progress.byteCount,
-                        detail: "\(progress.wholeFileCount) of \(progress.fileCount) files")
+                        detail: "\(progress.wholeFileCount) of \(Console.counted(progress.fileCount, "file"))")
                 }, isInterrupted: { signals.isRaised })
             do {
                 return try creation.run()
@@ -84,7 +84,7 @@ struct BackupCreate: ParsableCommand {
             return Console.say(JSONText.write(.map(value)))
         }
         Console.say(
-            "backup \(manifest.name): LSN \(manifest.checkpoint.point.lsn), \(manifest.checkpoint.files.count) files, "
+            "backup \(manifest.name): LSN \(manifest.checkpoint.point.lsn), \(Console.counted(manifest.checkpoint.files.count, "file")), "
                 + "\(Console.bytes(manifest.checkpoint.byteCount)), of which \(Console.bytes(manifest.newByteCount)) are new; "
                 + "fetched \(Console.bytes(fetched)) in \(Console.fixed(seconds, 1)) s")
     }

@@ -40,6 +40,7 @@ struct BackupDelete: ParsableCommand {
                 ]))
         }
         Console.say(
-            "removed \(outcome.removed.count) backups, \(outcome.objectCount) files, \(Console.bytes(outcome.byteCount))")
+            "removed \(Console.counted(outcome.removed.count, "backup")), \(Console.counted(outcome.objectCount, "file")), "
+                + Console.bytes(outcome.byteCount))
     }
 }

@@ -142,7 +142,7 @@ struct BackupDrill: ParsableCommand {
         }
         let verdict: String = differences.isEmpty ? "equal" : "NOT EQUAL (\(differences.joined(separator: ", ")))"
         Console.say(
-            "\(verdict) at LSN \(restored.lsn): \(Console.grouped(documentCount)) documents, restored from \(restored.manifest.name) "
+            "\(verdict) at LSN \(restored.lsn): \(Console.counted(documentCount, "document")), restored from \(restored.manifest.name) "
                 + "(\(Console.bytes(restored.manifest.checkpoint.byteCount))) and \(Console.grouped(restored.lsn - restored.manifest.lsn)) "
                 + "WAL records in \(Console.fixed(restoring / .seconds(1), 1)) s; the drill took \(Console.fixed(total / .seconds(1), 1)) s"
         )

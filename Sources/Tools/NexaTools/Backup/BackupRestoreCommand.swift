@@ -162,7 +162,7 @@ struct BackupRestoreCommand: ParsableCommand {
         }
         Console.say(
             "restored \(selection.map { "\($0) of " } ?? "")\(outcome.manifest.name) into \(directory): "
-                + "LSN \(checkpoint.point.lsn), \(checkpoint.files.count) files, \(Console.bytes(checkpoint.byteCount))"
+                + "LSN \(checkpoint.point.lsn), \(Console.counted(checkpoint.files.count, "file")), \(Console.bytes(checkpoint.byteCount))"
                 + (outcome.lsn > checkpoint.point.lsn ? "; replayed the WAL to \(outcome.position)" : "")
                 + (outcome.epoch.map { "; it continues in epoch \($0)" } ?? ""))
     }

@@ -40,7 +40,8 @@ struct BackupVerify: ParsableCommand {
             for line in report.damage { Console.say("DAMAGE " + line) }
             let segments: String = report.segmentCount > 0 ? "\(report.segmentCount) WAL segments, " : ""
             let read: String =
-                "\(report.backupCount) backups, \(report.objectCount) files, \(segments)\(Console.bytes(report.byteCount)) read"
+                "\(Console.counted(report.backupCount, "backup")), \(Console.counted(report.objectCount, "file")), "
+                + "\(segments)\(Console.bytes(report.byteCount)) read"
             Console.say(
                 report.damage.isEmpty ? "ok: \(read), no corruption found" : "\(report.damage.count) places are damaged; \(read)")
         }

@@ -1,6 +1,7 @@
 import ArgumentParser
 import NexaBackup
 import NexaBlockingClient
+import NexaDocumentModel
 import NexaDocuments
 import NexaStorage
 import NexaSystem
@@ -60,6 +61,8 @@ struct OnlineRestore: ParsableArguments {
         defer { withExtendedLifetime(directory) {} }
         let scratch: String = directory.path
         let restored: BackupRestore.Outcome = try restore(scratch)
+        // A clock that was ahead must not expire anything early.
+        if !noTtl { copy.expiryTime = min(restored.time ?? restored.manifest.createdAt, WallClock.system.microseconds()) }
         let engine: Engine = try BackupError.storing { () throws(StorageError) in
             try Engine.open(directory: scratch, fileSystem: PosixFileSystem(), options: .documents(memoryByteCount: 64 << 20))
         }
@@ -69,7 +72,7 @@ struct OnlineRestore: ParsableArguments {
         do throws(BackupError) {
             try copy.run(from: engine) { state throws(BackupError) in
                 if signals.isRaised { throw .interrupted }
-                let text: String = "copying: \(Console.grouped(state.documentCount + state.presentCount)) documents"
+                let text: String = "copying: \(Console.counted(state.documentCount + state.presentCount, "document"))"
                 line.show(at: (.now - start) / .seconds(1), share: nil, text: text)
             }
         } catch {
@@ -99,15 +102,15 @@ struct OnlineRestore: ParsableArguments {
             let rest: String =
                 missingOnly || copied.presentCount > 0
                 ? "\(Console.grouped(copied.presentCount)) were present"
-                : "\(copied.indexCount) index\(copied.indexCount == 1 ? "" : "es")"
-            Console.say("restored \(what): \(Console.grouped(copied.documentCount)) documents, \(rest)")
+                : Console.counted(copied.indexCount, "index", "indexes")
+            Console.say("restored \(what): \(Console.counted(copied.documentCount, "document")), \(rest)")
         }
         for note in copied.notes { Console.note(note) }
         guard copied.rejectedCount > 0 else { return }
         for each in copied.skipped.prefix(10) { Console.note("skipped '\(each.id)' of \(each.collection): \(each.reason)") }
         let unique: String =
             copied.duplicateCount > 0 ? "; a unique index rejected \(Console.grouped(copied.duplicateCount))" : ""
-        Console.complain("\(Console.grouped(copied.rejectedCount)) documents were not restored\(unique)")
+        Console.complain("\(Console.counted(copied.rejectedCount, "document was", "documents were")) not restored\(unique)")
         throw ToolExit.conflict
     }
 }

@@ -24,7 +24,7 @@ final class RestoreProgress {
             line.show(
                 at: seconds, share: share, isEnd: count == total,
                 text:
-                    "replaying \(Console.fixed(share * 100, 0)) %, \(Console.grouped(count)) of \(Console.grouped(total)) records"
+                    "replaying \(Console.fixed(share * 100, 0)) %, \(Console.grouped(count)) of \(Console.counted(total, "record"))"
                     + left)
         }
     }

@@ -113,7 +113,7 @@ struct ServerBench: ParsableCommand {
             if workload.readsRecords || loadOnly, !noLoad, let (count, seconds) = try space.load() {
                 let perSecond = UInt64(Double(count) / max(seconds, 1e-9))
                 Console.note(
-                    "loaded \(Console.grouped(count)) records in \(Console.fixed(seconds, 2)) s = \(Console.grouped(perSecond))/s"
+                    "loaded \(Console.counted(count, "record")) in \(Console.fixed(seconds, 2)) s = \(Console.grouped(perSecond))/s"
                 )
             }
             if loadOnly { return }

@@ -133,7 +133,7 @@ struct ClusterAddFollower: ParsableCommand {
                 let state = peer["state"]?.stringValue ?? "-"
                 if state == "streaming" && behind == 0 { return Console.say("\(name) is streaming and has caught up") }
                 text = "\(name) is \(state)"
-                if state == "streaming" { text += ", \(Console.grouped(behind)) records behind" }
+                if state == "streaming" { text += ", \(Console.counted(behind, "record")) behind" }
                 if state == "preparing", let share = snapshotShare() {
                     text += ", \(Console.fixed(share * 100, 0)) % of the snapshot"
                 }

@@ -71,7 +71,8 @@ struct ClusterVerify: ParsableCommand {
         for line in Console.columns(cells) { Console.say(line) }
         for name in comparison.otherLogs { Console.say("the log of \(name) diverges at LSN \(lsn)") }
         if comparison.isEqual {
-            Console.say("equal: \(names.joined(separator: ", ")) at LSN \(lsn), \(comparison.rows.count) collections")
+            Console.say(
+                "equal: \(names.joined(separator: ", ")) at LSN \(lsn), \(Console.counted(comparison.rows.count, "collection"))")
         } else {
             let texts = comparison.differences.map(comparison.label)
             Console.say("NOT EQUAL at LSN \(lsn): \(texts.isEmpty ? "the logs" : texts.joined(separator: ", "))")

@@ -91,10 +91,13 @@ struct Check: ParsableCommand {
     private static func lines(_ report: StoreCheckReport) -> [String] {
         let verified = report.verified
         var lines = [
-            "\(verified.tableCount) tables, \(Console.bytes(verified.tableByteCount)), \(Console.grouped(verified.entryCount)) entries",
-            "\(report.segmentCount) log segments, \(Console.grouped(UInt64(verified.logRecordCount))) records to replay",
+            "\(Console.counted(verified.tableCount, "table")), \(Console.bytes(verified.tableByteCount)), "
+                + Console.counted(verified.entryCount, "entry", "entries"),
+            "\(Console.counted(report.segmentCount, "log segment")), \(Console.counted(verified.logRecordCount, "record")) to replay",
         ]
-        if report.indexCount > 0 { lines.append("\(report.indexCount) indexes checked against their documents") }
+        if report.indexCount > 0 {
+            lines.append("\(Console.counted(report.indexCount, "index", "indexes")) checked against their documents")
+        }
         lines += report.remarks
         lines += report.damage.map { "DAMAGE " + $0 }
         lines.append(report.damage.isEmpty ? "ok: no corruption found" : "\(report.damage.count) places are damaged")

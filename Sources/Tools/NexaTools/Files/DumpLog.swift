@@ -61,8 +61,8 @@ struct LogDump {
         }
         let range = summary.firstLSN.flatMap { first in summary.lastLSN.map { "LSN \(first) to \($0)" } } ?? "no LSN"
         Console.note(
-            "\(summary.recordCount) records, \(range), end at offset \(summary.endOffset)\(summary.hasEnd ? " (END)" : ""), "
-                + "\(summary.problemCount) problems")
+            "\(Console.counted(summary.recordCount, "record")), \(range), end at offset \(summary.endOffset)\(summary.hasEnd ? " (END)" : ""), "
+                + "\(Console.counted(summary.problemCount, "problem"))")
         if summary.problemCount > 0 { throw ToolExit.failed }
     }
 

@@ -37,7 +37,7 @@ struct RollbackList: ParsableCommand {
             } else {
                 Console.say(
                     "\(Path.name(of: path))  epoch \(file.epoch)  LSN \(file.firstLSN) to \(file.lastLSN)  "
-                        + "\(Console.grouped(file.recordCount)) records  \(Console.bytes(file.recordsByteCount))")
+                        + "\(Console.counted(file.recordCount, "record"))  \(Console.bytes(file.recordsByteCount))")
             }
         }
     }

@@ -16,7 +16,7 @@ extension ShellSession {
             guard index["state"] == "building", options?["wait"] != false, options?["timeout_ms"] == nil else {
                 return try showIndexes([index])
             }
-            Console.note("\(Console.grouped(UInt64(index["documents_done"]?.intValue ?? 0))) documents done")
+            Console.note("\(Console.counted(index["documents_done"]?.intValue ?? 0, "document")) done")
         }
     }
 
@@ -37,8 +37,9 @@ extension ShellSession {
         let count = try results.writeTable(
             [Self.plan(plan, "taken")] + (plan["rejected"]?.arrayValue ?? []).map { Self.plan($0, "") })
         func number(_ name: String) -> String { Console.grouped(UInt64(answer[name]?.intValue ?? 0)) }
+        let examined = Console.counted(answer["documents_examined"]?.intValue ?? 0, "document")
         results.say(
-            "\(number("documents_examined")) documents examined, \(number("documents_matched")) matched, "
+            "\(examined) examined, \(number("documents_matched")) matched, "
                 + "\(number("documents_returned")) returned in \(Console.fixed(answer["milliseconds"]?.doubleValue ?? 0, 2)) ms")
         return count
     }
@@ -69,7 +70,7 @@ extension ShellSession {
         }
         if let text = index["text"] { options.append("text \(JSONText.write(text))") }
         var state = index["state"]?.stringValue ?? ""
-        if let done = index["documents_done"]?.intValue { state += ", \(done) documents done" }
+        if let done = index["documents_done"]?.intValue { state += ", \(Console.counted(done, "document")) done" }
         if let error = index["error"]?.stringValue { state += ": \(error)" }
         return .map([
             .init("name", index["name"] ?? .null), .init("fields", .string(keys.joined(separator: ", "))),

@@ -77,6 +77,11 @@ package enum Console {
         }.joined()
     }
 
+    /// "1 document", "2,000 documents".
+    static func counted(_ count: some BinaryInteger, _ noun: String, _ plural: String? = nil) -> String {
+        "\(grouped(UInt64(clamping: count))) \(count == 1 ? noun : plural ?? noun + "s")"
+    }
+
     /// The number with `places` decimals.
     static func fixed(_ number: Double, _ places: Int) -> String {
         var buffer = [CChar](repeating: 0, count: 64)

@@ -27,7 +27,7 @@ struct Export: ParsableCommand {
     @Argument(help: "Collection to read.") var collection: String
     @Argument(help: ArgumentHelp("File to write; - for standard output.", valueName: "file")) var file = "-"
     @Option(help: "Database of the collection.") var database = "default"
-    @Option(help: "jsonl, json, csv, tsv or msgpack. (default: by file extension, else jsonl)") var format: TransferFormat?
+    @Option(help: "Output format. (default: by file extension, else jsonl)") var format: TransferFormat?
     @Option(help: "Export only matching documents; JSON in the shell's syntax.") var filter: String?
     @Option(
         help: ArgumentHelp("Fields or dotted paths; the columns of CSV and TSV. (default: all fields)", valueName: "a,b.c,..."))
@@ -167,7 +167,7 @@ struct Export: ParsableCommand {
     }
 
     private static func text(_ summary: ExportSummary) -> String {
-        "\(summary.isStopped ? "stopped" : "complete"): \(Console.grouped(summary.documents)) documents, "
+        "\(summary.isStopped ? "stopped" : "complete"): \(Console.counted(summary.documents, "document")), "
             + "\(Console.bytes(summary.bytes)); \(Console.fixed(summary.elapsed / .seconds(1), 2)) s, "
             + "\(Console.grouped(UInt64(rate(summary)))) documents/s"
     }
@@ -179,4 +179,9 @@ struct Export: ParsableCommand {
             "documents_per_second": .double(rate(summary).rounded()), "notes": .array(notes.map { .string($0) }),
         ])
     }
+}
+
+extension TransferFormat: ExpressibleByArgument {
+    /// The vector formats still parse, so that their error can name the alternative.
+    package static var allValueStrings: [String] { allCases.filter { !$0.isVectors }.map(\.rawValue) }
 }

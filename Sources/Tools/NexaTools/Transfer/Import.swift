@@ -315,6 +315,5 @@ struct Import: ParsableCommand {
 }
 
 extension ImportFormat: ExpressibleByArgument {}
-extension TransferFormat: ExpressibleByArgument {}
 extension ImportMode: ExpressibleByArgument {}
 extension ImportPlan.OnError: ExpressibleByArgument {}

@@ -100,7 +100,7 @@ struct ImportIndex: ExpressibleByArgument {
             guard index["state"] == "building" else { return }
             let count = UInt64(index["documents_done"]?.intValue ?? 0)
             line.show(
-                at: (.now - begin) / .seconds(1), share: nil, text: "index \(text): \(Console.grouped(count)) documents")
+                at: (.now - begin) / .seconds(1), share: nil, text: "index \(text): \(Console.counted(count, "document"))")
         }
     }
 }

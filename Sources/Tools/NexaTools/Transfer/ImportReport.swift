@@ -27,7 +27,7 @@ struct ImportReport {
 
     var text: String {
         let counts = summary.progress.counts
-        var parts = ["\(state): \(Console.grouped(counts.written)) documents \(isDryRun ? "good" : "written")"]
+        var parts = ["\(state): \(Console.counted(counts.written, "document")) \(isDryRun ? "good" : "written")"]
         if counts.present > 0 { parts.append("\(Console.grouped(counts.present)) found already there on repeating") }
         parts.append("\(Console.grouped(counts.rejected)) rejected")
         let thisRun = summary.progress.countsBefore == ImportCounts() ? "" : "this run "

@@ -14,7 +14,7 @@ extension ProgressLine {
     func show(documents: UInt64, elapsed: Duration) {
         let seconds = elapsed / .seconds(1)
         let rate = UInt64(Double(documents) / max(seconds, 0.001))
-        show(at: seconds, share: nil, text: "\(Console.grouped(documents)) documents, \(Console.grouped(rate))/s")
+        show(at: seconds, share: nil, text: "\(Console.counted(documents, "document")), \(Console.grouped(rate))/s")
     }
 
     private static func share(_ progress: ImportProgress) -> Double? {
@@ -26,7 +26,7 @@ extension ProgressLine {
         let counts = progress.counts
         let rate = Double(progress.documentsThisRun) / max(seconds, 0.001)
         var parts = [
-            "\(Console.grouped(counts.written + counts.present)) documents", "\(Console.grouped(UInt64(rate)))/s",
+            Console.counted(counts.written + counts.present, "document"), "\(Console.grouped(UInt64(rate)))/s",
         ]
         if counts.rejected > 0 { parts.append("\(Console.grouped(counts.rejected)) rejected") }
         if let share = share(progress), let total = progress.bytesTotal {
