@@ -12,7 +12,7 @@ package struct NodeIdentity: Sendable, Equatable {
         self.version = version
     }
 
-    package static let currentVersion = "0.1.0"
+    package static let currentVersion = "1.0.0"
     static let fileName = "node-id"
 
     /// The id kept in `directory`; drawn and written when there is none or it cannot be read.
