@@ -4,7 +4,7 @@ import NexaDocuments
 import NexaWire
 import Testing
 
-/// The table of docs/operating/security.md, walked whole: every message type with every role.
+/// The permissions of docs/reference/requests.md, walked whole: every message type with every role.
 @Suite struct AuthorizationTests {
     private static let open: Set<MessageType> = [.connect, .ping, .disconnect]
     private static let anyUser: Set<MessageType> = [

@@ -126,7 +126,7 @@ public struct Document: Sendable, Hashable {
 extension Document: ExpressibleByDictionaryLiteral, CustomStringConvertible {
     public init(dictionaryLiteral elements: (String, DocumentValue)...) { self.init(elements) }
 
-    /// The document as JSON. docs/using/tools.md describes how values without a JSON form are written.
+    /// The document as JSON. docs/using/types.md describes how values without a JSON form are written.
     public var description: String {
         bytes.withUnsafeBytes { raw in
             (try? MessagePackValue(decoding: raw)).map { JSONText.write($0) } ?? "(damaged document of \(raw.count) bytes)"

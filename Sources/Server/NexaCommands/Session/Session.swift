@@ -6,7 +6,7 @@ import NexaDocumentModel
 import NexaDocuments
 import NexaTransactions
 
-/// The layout of responses (docs/reference/protocol.md, "Two dialects, one server").
+/// The layout of responses (docs/reference/protocol.md, "Two dialects").
 package enum Dialect: String, Sendable {
     /// The result itself: the document, the list of documents.
     case plain
