@@ -47,8 +47,10 @@ extension ShellParser {
     mutating func wordsOfLine() throws(TextProblem) -> [String] {
         var words: [String] = []
         while let byte = scanner.next, byte != 10, byte != UInt8(ascii: ";"), !scanner.isAtComment {
-            if byte == 32 || byte == 9 || byte == 13 {
+            if byte == 32 || (9...13).contains(byte) {
                 scanner.position += 1
+            } else if byte < 32 {
+                throw scanner.problem("unexpected control character (code \(byte))")
             } else if byte == UInt8(ascii: "\"") || byte == UInt8(ascii: "'") {
                 words.append(try scanner.quoted())
             } else {
