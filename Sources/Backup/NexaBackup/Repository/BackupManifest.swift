@@ -104,19 +104,19 @@ package struct BackupManifest: Equatable, Sendable {
         }
         guard let name = BackupName(try fields.text("name")) else { throw Problem(reason: "its name is invalid") }
         self.name = name
-        createdAt = Int64(clamping: try fields.number("created"))
+        createdAt = try fields.time("created")
         // Without `taken`, a minute is allowed for the node's flush.
-        takenAt = fields.map["taken"]?.intValue ?? min(createdAt, .max - 60_000_000) + 60_000_000
+        takenAt = fields.map["taken"] == nil ? min(createdAt + 60_000_000, Fields.timeMax) : try fields.time("taken")
         source = try fields.text("source")
         newByteCount = try fields.number("new_bytes")
         let (store, cluster) = (try fields.pair("store"), try fields.pair("cluster"))
         clusterID = ClusterID(high: cluster.high, low: cluster.low)
         let position = Fields(try fields.value("position"))
         let point = LogPoint(
-            epoch: try position.number("epoch"), lsn: try position.number("lsn"), chain: try position.hex("chain"))
+            epoch: try position.counter("epoch"), lsn: try position.counter("lsn"), chain: try position.hex("chain"))
         var epochs: [EpochStart] = []
         for row in try fields.rows("epochs") {
-            guard let row = row.arrayValue, row.count == 2, let epoch = row[0].unsigned, let lsn = row[1].unsigned else {
+            guard let row = row.arrayValue, row.count == 2, let epoch = row[0].counter, let lsn = row[1].counter else {
                 throw Problem(reason: "'epochs' is invalid")
             }
             epochs.append(EpochStart(epoch: epoch, firstLSN: lsn))
@@ -156,6 +156,9 @@ package struct BackupManifest: Equatable, Sendable {
 
 /// Reads fields of a map; throws if a field is missing or has another type.
 private struct Fields {
+    /// As in a segment's header: sums and differences of times cannot overflow.
+    static let timeMax: Int64 = 1 << 62 - 1
+
     let map: MessagePackValue
 
     init(_ map: MessagePackValue) { self.map = map }
@@ -175,6 +178,16 @@ private struct Fields {
     func number(_ name: String) throws(BackupManifest.Problem) -> UInt64 {
         guard let number = map[name]?.unsigned else { throw problem(name) }
         return number
+    }
+
+    func counter(_ name: String) throws(BackupManifest.Problem) -> UInt64 {
+        guard let number = map[name]?.counter else { throw problem(name) }
+        return number
+    }
+
+    func time(_ name: String) throws(BackupManifest.Problem) -> Int64 {
+        guard let time = map[name]?.intValue, (0...Self.timeMax).contains(time) else { throw problem(name) }
+        return time
     }
 
     func rows(_ name: String) throws(BackupManifest.Problem) -> [MessagePackValue] {
@@ -198,6 +211,9 @@ private struct Fields {
 }
 
 extension MessagePackValue {
+    /// An epoch or an LSN; limited, so that a next one always fits.
+    fileprivate var counter: UInt64? { unsigned.flatMap { $0 < 1 << 63 ? $0 : nil } }
+
     /// A number that is not negative.
     fileprivate var unsigned: UInt64? {
         switch self {
