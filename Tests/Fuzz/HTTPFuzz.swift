@@ -1,0 +1,67 @@
+// What arrives over HTTP: a request's path, parameters, headers, tokens and body, and the responses
+// of etcd, S3 and a trace collector.
+
+import HTTPTypes
+import NIOCore
+import NIOHTTP1
+import NexaCluster
+import NexaTelemetry
+import NexaTransactions
+import NexaWire
+
+@testable import NexaGateway
+@testable import NexaObjectStore
+
+@_cdecl("LLVMFuzzerTestOneInput")
+public func fuzzHTTP(_ data: UnsafePointer<UInt8>, _ count: Int) -> CInt {
+    guard let input = Input(data, count) else { return -1 }
+    let json = RequestJSON(keepsTypes: input.letter == "B", state: ExchangeState())
+    switch input.letter {
+    case "p":
+        for method in [HTTPRequest.Method.get, .post, .put, .delete] { _ = try? Route(path: input.text, method: method) }
+        precondition(PercentCoding.decode(PercentCoding.encode(input.text)[...].utf8) == input.text)
+    case "q":
+        guard let parameters = try? QueryParameters(input.text) else { break }
+        _ = (try? parameters.document(), try? QueryDescription(parameters, json))
+    case "h":
+        let text = input.text
+        _ = (Acceptance(text).quality(of: "application/json"), EntityTag.Condition(text), Preference(text))
+        _ = HostCheck(listensOn: "127.0.0.1", allowedHosts: ["db.example"]).accepts(text)
+        _ = (TraceContext(traceparent: input.bytes), PositionToken(text: text))
+    case "i":
+        _ = (IDType.allCases.map { $0.key(input.text) }, AmbiguousID(input.text, keepsTypes: true))
+    case "c":
+        for text in [input.text, Base64URL.encode(input.bytes)] {
+            if let cursor = PageCursor(text) { precondition(PageCursor(cursor.text) == cursor) }
+        }
+    case "r":
+        guard let token = input.packed.withUnsafeBytes(RetryToken.init(decoding:)) else { break }
+        precondition(token.encoded.withUnsafeBytes(RetryToken.init(decoding:)) == token)
+    case "b", "B":
+        guard let body = try? json.parse(ByteBuffer(bytes: input.bytes), as: .request) else { break }
+        _ = (try? QueryDescription(RequestMap(body), QueryParameters(nil), json), PageOrder(body), PageProjection(body))
+    case "l":
+        var lines = LineSplitter()
+        for piece in input.array.split(separator: UInt8(ascii: "|")) {
+            lines.append(ByteBuffer(bytes: piece))
+            while lines.next() != nil {}
+        }
+        lines.finish()
+        while lines.next() != nil {}
+    case "e":
+        for status in [200, 400] {
+            let response = EtcdResponse(status: status, body: input.array)
+            _ = (try? response.value(), response.refusal)
+        }
+    case "o":
+        for status in [HTTPResponseStatus.ok, .badRequest, .tooManyRequests] {
+            let headers: HTTPHeaders = ["Retry-After": input.text, "Content-Type": "application/x-protobuf"]
+            _ = ExportOutcome(HTTPResponseHead(version: .http1_1, status: status, headers: headers), body: input.array, now: 1)
+        }
+    case "x":
+        var listing = try? S3Listing(S3URL("s3://bucket/r"), folder: "log", after: nil)
+        try? listing?.add(XMLTree.parse(input.array))
+    default: return -1
+    }
+    return 0
+}

@@ -1,0 +1,36 @@
+// What an operator writes: the configuration file, the value of each setting, connection strings,
+// repository addresses, AWS profiles and credentials. Also the system's time zone files.
+
+import NexaAccess
+import NexaBackup
+import NexaTelemetry
+
+@testable import NexaClientConfiguration
+@testable import NexaDocumentModel
+@testable import NexaObjectStore
+@testable import NexaSettings
+
+@_cdecl("LLVMFuzzerTestOneInput")
+public func fuzzSettings(_ data: UnsafePointer<UInt8>, _ count: Int) -> CInt {
+    guard let input = Input(data, count) else { return -1 }
+    switch input.letter {
+    case "f":
+        let configuration = try? ConfigurationSources.merge(flags: [], environment: [:], file: ("file", input.text))
+        _ = configuration.map(ConfigurationSources.print)
+    case "v":
+        var configuration = ServerConfiguration()
+        let text = input.text
+        for setting in Setting.all where (try? setting.apply(text, to: &configuration, source: "")) != nil {
+            precondition((try? setting.apply(setting.text(in: configuration), to: &configuration, source: "")) != nil)
+        }
+    case "c": _ = try? ConnectionString(input.text)
+    case "s": _ = try? S3URL(input.text)
+    case "p": _ = (try? ProfileFile(input.array, path: ""), try? OTLPHeaders.parse(input.text, path: ""))
+    case "k": _ = (APIKey(parsing: input.text), PasswordHash(parsing: input.text))
+    case "m": _ = (try? Moment.parse(input.text, now: 1 << 50)).map(Moment.text)
+    case "r": _ = ZoneRule(input.text[...])?.offset(at: 1 << 31)
+    case "z": _ = TimeZone(input.array)?.instant(ofLocal: 1 << 31)
+    default: return -1
+    }
+    return 0
+}
