@@ -300,7 +300,14 @@ class Runner:
             # Connecting to a frozen leader would take `connectTimeoutMS`. A PING finds its successor.
             await self.run(self.engine.call(requests.ping(), preference=call.preference))
             chosen = await self.pool.select(call, started)
-        connection = await self.pool.open(chosen.server)
+        async with self.subscription_at(chosen.server, call) as subscribed:
+            yield subscribed
+
+    @asynccontextmanager
+    async def subscription_at(self, server: Server, call: Call) -> AsyncGenerator[tuple[Sink, Reply], None]:
+        """Like `subscription`, with one attempt to connect to this node."""
+        call.deadline = call.deadline or self.engine.deadline(None, clock())
+        connection = await self.pool.open(server)
         try:
             sink = connection.open_stream(call, clock(), StreamState())
             yield sink, await sink.next(call.deadline)

@@ -14,10 +14,11 @@ from .._core.engine import clock
 from .._core.identity import reports_mismatch
 from .._core.messages import CHANGE_EVENT, ERROR
 from .._core.retry import Sent, midway
+from .._core.topology import Server
 from .._core.typed import Shape
 from .._core.values import text_of
-from ..errors import ClosedError, NexaError, ServerError, ServerSelectionError
-from ..options import ReadPreference
+from ..errors import ClosedError, HistoryLostError, NexaError, ServerError, ServerSelectionError
+from ..options import Address, ReadPreference
 from ..types import ChangeEvent
 from .connection import Expired, Sink
 from .runner import Runner
@@ -41,6 +42,10 @@ class AsyncChangeStream(Generic[T]):
         self._sink: Sink | None = None
         self._failures = 0
         self._was_stale = False
+        #: From HISTORY_LOST to the next subscription: that error, the nodes asked, and the next.
+        self._history_lost: HistoryLostError | None = None
+        self._asked: set[Address] = set()
+        self._candidate: Server | None = None
         self._has_begun = self._is_closed = False
         token = fields.get("resume_after")
         self.resume_token: bytes | None = token if isinstance(token, bytes) else None
@@ -89,6 +94,13 @@ class AsyncChangeStream(Generic[T]):
             return await self._take(self._sink, until)
         except NexaError as error:
             await self._drop()
+            if self._history_lost is not None and not isinstance(error, ClosedError):
+                self._candidate = self._runner.engine.topology.other_than(self._asked)
+                if self._candidate is None:
+                    self._is_closed = True
+                    raise self._history_lost from None
+                self._asked.add(self._candidate.address)
+                return None
             if not is_resumable(error) or (isinstance(error, ServerSelectionError) and (not self._has_begun or reports_mismatch(error))):
                 self._is_closed = True
                 raise midway(error) if isinstance(error, Sent) else error from error.__cause__
@@ -109,16 +121,23 @@ class AsyncChangeStream(Generic[T]):
         preference = "primaryPreferred" if self._was_stale else self._preference
         call = self._runner.engine.call(requests.subscribe_changes(fields), database=database, preference=preference)
         resources = self._resources
-        sink, reply = await resources.enter_async_context(self._runner.subscription(call))
+        opening = self._runner.subscription(call) if self._candidate is None else self._runner.subscription_at(self._candidate, call)
+        sink, reply = await resources.enter_async_context(opening)
         if self._is_closed:
             await resources.aclose()
             raise ClosedError("this change stream was closed")
         if reply[0] == ERROR:
-            raise self._runner.engine.refusal(reply)
+            error = self._runner.engine.refusal(reply)
+            if isinstance(error, HistoryLostError):
+                self._history_lost = error
+                self._asked.add(sink.connection.server.address)
+            raise error
         token = subscription_token(self._runner.engine.result(reply))
         if token is not None:
             self.resume_token = token
         self._sink, self._has_begun = sink, True
+        self._history_lost = self._candidate = None
+        self._asked.clear()
 
     async def _take(self, sink: Sink, until: float | None) -> ChangeEvent[T] | None:
         now = clock()
@@ -135,7 +154,8 @@ class AsyncChangeStream(Generic[T]):
             raise
         if reply[0] == ERROR:
             error = self._runner.engine.refusal(reply)
-            if isinstance(error, ServerError) and isinstance(token := error.details.get("resume_token"), bytes):
+            token = error.details.get("resume_token") if isinstance(error, ServerError) and error.code == "SUBSCRIPTION_LOST" else None
+            if isinstance(token, bytes):
                 self.resume_token = token
             raise error
         if reply[0] != CHANGE_EVENT:

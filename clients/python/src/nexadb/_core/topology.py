@@ -266,6 +266,11 @@ class Topology:
             followers.append(leader)
         return self._nearest(followers) or (leader if preference == "secondaryPreferred" else None)
 
+    def other_than(self, asked: set[Address]) -> Server | None:
+        """Any other known node, a ready one first. It works on copies, and so needs no lock."""
+        known = [*self.servers.copy().values(), *(Server(each, is_seed=False, is_replica=True) for each in self._replicas)]
+        return max((each for each in known if each.address not in asked), key=lambda each: each.is_ready, default=None)
+
     def _window(self, servers: list[Server]) -> float:
         return min((each.round_trip for each in servers if each.round_trip), default=0.0) + self.options.local_threshold_ms / 1000
 

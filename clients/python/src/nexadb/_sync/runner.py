@@ -299,7 +299,14 @@ class Runner:
             # Connecting to a frozen leader would take `connectTimeoutMS`. A PING finds its successor.
             self.run(self.engine.call(requests.ping(), preference=call.preference))
             chosen = self.pool.select(call, started)
-        connection = self.pool.open(chosen.server)
+        with self.subscription_at(chosen.server, call) as subscribed:
+            yield subscribed
+
+    @contextmanager
+    def subscription_at(self, server: Server, call: Call) -> Generator[tuple[Sink, Reply], None, None]:
+        """Like `subscription`, with one attempt to connect to this node."""
+        call.deadline = call.deadline or self.engine.deadline(None, clock())
+        connection = self.pool.open(server)
         try:
             sink = connection.open_stream(call, clock(), StreamState())
             yield sink, sink.next(call.deadline)
