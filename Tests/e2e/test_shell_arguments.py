@@ -108,3 +108,8 @@ def test_output_keeps_its_file_until_there_is_a_result(run, tmp_path):
     assert file.read_text() == "3\n1\n"
     assert run(f".output {file}", "db.users.find({n: 5})").returncode == 0
     assert file.read_text() == ""
+
+
+def test_a_control_character_in_a_dot_command_is_refused(run):
+    ran = run(".mode \x01")
+    assert ran.returncode == 2 and "control character" in ran.stderr

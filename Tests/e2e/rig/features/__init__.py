@@ -1,0 +1,1 @@
+"""A workload that mixes all features, and its model."""
