@@ -384,24 +384,49 @@ def replicas():
     return [leader, silent, good]
 
 
-def stale_follower():
-    """The only follower ends every change stream as stale, and the leader has a change."""
-    def subscribed(then):
-        def act(line, request):
-            if request.type != SUBSCRIBE_CHANGES:
-                return line.proper(request)
-            position = {"subscription": 1, "resume_token": b"token", "epoch": 1, "lsn": 7}
-            fields, message_type = then(request)
-            line.send(request.answer({"subscribed": True, **position}) + request.answer({**fields, **position}, message_type))
-        return act
+def subscribed(then, token=b"token"):
+    """Confirms a subscription, and sends the result of `then`."""
+    def act(line, request):
+        if request.type != SUBSCRIBE_CHANGES:
+            return line.proper(request)
+        position = {"subscription": 1, "resume_token": token, "epoch": 1, "lsn": 7}
+        fields, message_type = then(request)
+        line.send(request.answer({"subscribed": True, **position}) + request.answer({**fields, **position}, message_type))
+    return act
 
-    def end(_):
-        return {"code": "SUBSCRIPTION_LOST", "error": "The subscription has ended", "reason": "stale", "retryable": True}, ERROR
 
-    def change(request):
-        return {"operationType": "insert", "ns": {"db": "default", "coll": "c"}, "documentKey": {"_id": "k"},
-                "fullDocument": document(request), "timestamp": 1}, CHANGE_EVENT
-    return [Node(subscribed(end), "follower", OURS), Node(subscribed(change), cluster=OURS)]
+def end(reason):
+    return lambda _: ({"code": "SUBSCRIPTION_LOST", "error": "The subscription has ended", "reason": reason, "retryable": True}, ERROR)
+
+
+def change(request):
+    return {"operationType": "insert", "ns": {"db": "default", "coll": "c"}, "documentKey": {"_id": "k"},
+            "fullDocument": document(request), "timestamp": 1}, CHANGE_EVENT
+
+
+history_lost = refuse("HISTORY_LOST", "The position is no longer in the log", resume_token=lambda line: b"oldest")
+
+
+def rebuilt(role, other_role):
+    """The seed loses a stream's position. Of the members that it names, one is broken and one has
+    the position. That one ends its first subscription, so the client has to find it twice."""
+    def begin(line, request):
+        # Repeats until the client has asked for the members.
+        if seed.polls.acquire(blocking=False):
+            seed.act = history_lost
+        subscribed(end("history changed"), b"position")(line, request)
+
+    def resume(line, request):
+        if request.type != SUBSCRIBE_CHANGES:
+            return line.proper(request)
+        if b"position" not in request.body:
+            return wrong_node(line, request)
+        subscribed(next(endings, change), b"position")(line, request)
+    endings = iter([end("slow")])
+    seed, broken, keeper = Node(begin, role, OURS), Node(close, greets=False), Node(resume, other_role, OURS)
+    seed.members = keeper.members = [seed, broken, keeper]
+    broken.is_seed = keeper.is_seed = False
+    return seed.members
 
 
 # Scenarios with several nodes. The wrong node is the first seed, the fastest, and of the newest epoch.
@@ -414,7 +439,11 @@ CLUSTERS = {
     "a seed without data": lambda: [Node(refuse("STALE_READ", "No data yet"), "follower", epoch=0), Node(Line.proper, cluster=OURS)],
     "replaced by another cluster": replaced,
     "read replicas": replicas,
-    "a stale follower": stale_follower,
+    "a stale follower": lambda: [Node(subscribed(end("stale")), "follower", OURS), Node(subscribed(change), cluster=OURS)],
+    "a rebuilt leader": lambda: rebuilt("leader", "follower"),
+    "a rebuilt follower": lambda: rebuilt("follower", "leader"),
+    "history lost everywhere": lambda: [Node(history_lost, cluster=OURS), Node(None), Node(history_lost, "follower", OURS)],
+    "history lost on a single node": lambda: [Node(history_lost, "single")],
 }
 
 

@@ -39,7 +39,7 @@ var kinds = map[string]error{
 	"Authentication": ErrAuthentication, "Timeout": ErrTimeout, "ServerSelection": ErrServerSelection,
 	"DuplicateKey": ErrDuplicateKey, "Conflict": ErrConflict, "Validation": ErrValidation,
 	"NotLeader": ErrNotLeader, "Overloaded": ErrOverloaded, "TooLarge": ErrTooLarge, "Server": ErrServer,
-	"TransactionAborted": ErrTransactionAborted,
+	"TransactionAborted": ErrTransactionAborted, "HistoryLost": ErrHistoryLost,
 }
 
 func TestURIs(t *testing.T) {

@@ -164,6 +164,23 @@ func (t *topology) choose(preference ReadPreference) *node {
 	return choose(t.nodes, preference, t.config.LocalThreshold)
 }
 
+// otherThan returns a known node whose address is not in asked, a ready one first, or nil.
+func (t *topology) otherThan(asked map[string]bool) (other *node) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, n := range t.nodes {
+		if !asked[n.address] && (other == nil || n.isReady && !other.isReady) {
+			other = n
+		}
+	}
+	for _, listed := range t.replicas {
+		if address, err := parseHost(listed); other == nil && err == nil && !asked[address] {
+			other = &node{address: address, isReplica: true}
+		}
+	}
+	return other
+}
+
 // settle pins the cluster id if the seeds have had their time, and drops the nodes that differ.
 func (t *topology) settle() {
 	now := time.Now()

@@ -78,7 +78,15 @@ type ChangeStream[T any] struct {
 	waiter   *waiter
 	failures int
 	wasStale bool // the last node had stopped receiving changes, and might be selected again
+	search   *historySearch
 	err      error
+}
+
+// A historySearch lasts from HISTORY_LOST to the next subscription, across calls of Next.
+type historySearch struct {
+	lost   error
+	asked  map[string]bool
+	waited time.Duration // for the current node, in attempts that their context interrupted
 }
 
 // Watch subscribes to the changes of the collection from now on.
@@ -113,20 +121,19 @@ func (s *ChangeStream[T]) subscribe(ctx context.Context) error {
 	if s.wasStale {
 		r.preference = PrimaryPreferred
 	}
-	return r.run(ctx, func(shared *conn) error {
+	if s.search != nil {
+		return s.askOthers(ctx, r)
+	}
+	var last *node
+	err := r.run(ctx, func(shared *conn) error {
 		// Dialing a frozen leader would take ConnectTimeout to fail. A PING detects it sooner.
 		ping := r.client.request(CommandPing).with(nil)
 		ping.deadline = r.deadline
 		if _, err := ping.roundTrip(ctx, shared); err != nil {
 			return err
 		}
-		dialing := ctx
-		if !r.deadline.IsZero() {
-			var cancel context.CancelFunc
-			dialing, cancel = context.WithDeadline(ctx, r.deadline)
-			defer cancel()
-		}
-		c, err := r.client.topology.open(dialing, shared.node)
+		last = shared.node
+		c, err := r.dial(ctx, last)
 		if err != nil {
 			if stop := expired(ctx, r.deadline); stop != nil {
 				return stop
@@ -135,23 +142,70 @@ func (s *ChangeStream[T]) subscribe(ctx context.Context) error {
 			}
 			return err
 		}
-		w := newWaiter()
-		w.isSubscription = true
-		var f frame
-		var start changeEvent
-		if err = r.submit(ctx, c, w); err == nil {
-			f, err = r.await(ctx, c, w)
+		return s.subscribeOn(ctx, r, c)
+	})
+	if asError(err).Kind == ErrHistoryLost && last != nil {
+		s.search = &historySearch{lost: err, asked: map[string]bool{last.address: true}}
+		return s.askOthers(ctx, r)
+	}
+	return err
+}
+
+// askOthers subscribes on the first node that still has the position.
+func (s *ChangeStream[T]) askOthers(ctx context.Context, r *request) error {
+	for search := s.search; ; {
+		n := r.client.topology.otherThan(search.asked)
+		if n == nil {
+			return search.lost
 		}
+		started := time.Now()
+		r.deadline = r.client.deadline(ctx)
+		c, err := r.dial(ctx, n)
 		if err == nil {
-			err = decodeEvent(f, responseSuccess, &start)
+			err = s.subscribeOn(ctx, r, c)
 		}
-		if err != nil {
-			c.close(errCursorClosed)
+		if err == nil || asError(err).Kind == ErrClosed {
 			return err
 		}
-		s.conn, s.waiter, s.token = c, w, start.Token
-		return nil
-	})
+		deadline, _ := ctx.Deadline()
+		stop, limit := expired(ctx, deadline), r.client.config.ConnectTimeout
+		if search.waited += time.Since(started); stop == nil || limit > 0 && search.waited >= limit {
+			search.asked[n.address], search.waited = true, 0
+		}
+		if stop != nil {
+			return stop
+		}
+	}
+}
+
+// dial opens a connection that is in no pool, within the deadline of the request.
+func (r *request) dial(ctx context.Context, n *node) (*conn, error) {
+	if !r.deadline.IsZero() {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithDeadline(ctx, r.deadline)
+		defer cancel()
+	}
+	return r.client.topology.open(ctx, n)
+}
+
+// subscribeOn makes c the connection of the stream, or closes it.
+func (s *ChangeStream[T]) subscribeOn(ctx context.Context, r *request, c *conn) (err error) {
+	w := newWaiter()
+	w.isSubscription = true
+	var f frame
+	var start changeEvent
+	if err = r.submit(ctx, c, w); err == nil {
+		f, err = r.await(ctx, c, w)
+	}
+	if err == nil {
+		err = decodeEvent(f, responseSuccess, &start)
+	}
+	if err != nil {
+		c.close(errCursorClosed)
+		return err
+	}
+	s.conn, s.waiter, s.token, s.search = c, w, start.Token, nil
+	return nil
 }
 
 func decodeEvent(f frame, kind byte, event *changeEvent) error {
@@ -165,7 +219,7 @@ func decodeEvent(f frame, kind byte, event *changeEvent) error {
 
 // Next waits for the next change, until ctx is done; Config.Timeout does not apply. The stream
 // remains usable after that, and after ErrDecode, which skips the change. Other errors end it, such
-// as ErrHistoryLost if the node's log no longer reaches back to its position.
+// as ErrHistoryLost if no reachable node has its position in the log any more.
 func (s *ChangeStream[T]) Next(ctx context.Context) (Change[T], error) {
 	for s.err == nil {
 		var event changeEvent

@@ -37,7 +37,6 @@ const known = new Set([
 ]);
 /** Errors after which another node or a later attempt would also fail. */
 const final = new Set([
-  'HISTORY_LOST',
   'TOKEN_LOST',
   'UNAUTHENTICATED',
   'FORBIDDEN',
@@ -68,6 +67,9 @@ class ChangeStream {
   #attempt = 0;
   /** The last node had stopped receiving changes. The read preference might select it again. */
   #wasStale = false;
+  /** From HISTORY_LOST to the next subscription: that error, and the addresses asked. */
+  #historyLost = null;
+  #asked = new Set();
   #lostAt = 0;
   #probedAt = 0;
   #ready;
@@ -170,16 +172,17 @@ class ChangeStream {
 
   // One subscription
 
-  /** Finds a node, connects and subscribes after the last received event. Never rejects. */
-  async #connect() {
+  /** Subscribes after the last received event, on `target` or a suitable node. Never rejects. */
+  async #connect(target = null) {
+    let connection = null;
     try {
       const { database } = this.#options;
       const readPreference = this.#wasStale ? 'primaryPreferred' : this.#options.readPreference;
-      await this.#client.ping({ readPreference });
+      if (target === null) await this.#client.ping({ readPreference });
       if (this.isClosed) return;
-      const host = this.#dispatcher().topology.choose({ isWrite: false, needsPrimary: false, readPreference });
-      if (host === null) throw new errors.ConnectionError('The node was lost');
-      const connection = new Connection(host.target, this.#settings, (_, error) => this.#lost(connection, error));
+      target ??= this.#dispatcher().topology.choose({ isWrite: false, needsPrimary: false, readPreference })?.target;
+      if (target === undefined) throw new errors.ConnectionError('The node was lost');
+      connection = new Connection(target, this.#settings, (_, error) => this.#lost(connection, error));
       this.#connection = connection;
       await connection.open(this.#settings.connectTimeoutMS);
       if (this.isClosed) return connection.close(new errors.ClosedError('The change stream was closed'));
@@ -208,7 +211,7 @@ class ChangeStream {
         (encoder) => encoder.writeValue(request),
       );
     } catch (error) {
-      this.#lost(this.#connection, error);
+      this.#lost(connection, error);
     }
   }
 
@@ -226,6 +229,8 @@ class ChangeStream {
   #subscribed(connection, value) {
     clearTimeout(this.#answerTimer);
     this.#attempt = 0;
+    this.#historyLost = null;
+    this.#asked.clear();
     if (this.#sentToken === undefined && value.resume_token instanceof Uint8Array) {
       this.#token = this.#sentToken = value.resume_token;
     }
@@ -272,6 +277,13 @@ class ChangeStream {
   /** Continues on another connection after the last received event. Buffered events are kept. */
   #lost(connection, error) {
     if (this.isClosed || connection !== this.#connection) return;
+    if (error.code === 'HISTORY_LOST') this.#historyLost = error;
+    if (this.#historyLost !== null && connection !== null && !(error instanceof errors.ClosedError)) {
+      const target = this.#dispatcher().topology.otherThan(this.#asked.add(connection.address));
+      if (target === null) return this.#fail(this.#historyLost);
+      this.#release(error);
+      return this.#connect(target);
+    }
     if (final.has(error.code) || error instanceof errors.ClosedError) return this.#fail(error);
     this.#wasStale = error.details?.reason === 'stale';
     if (this.#attempt === 0) this.#lostAt = performance.now();

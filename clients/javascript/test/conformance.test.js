@@ -211,7 +211,7 @@ describe('a hostile other side', { concurrency: 2 }, () => {
     let requestID = 0;
     db.on('error', (error) => strays.push(error));
     try {
-      for (const step of steps) await attempt(db, step, () => ++requestID);
+      for (const step of steps) await attempt(db, step, () => ++requestID, options);
       if (requestsAtMost !== undefined) {
         const { requests } = await other.stats();
         assert.ok(requests <= requestsAtMost, `${requests} requests were sent`);
@@ -226,7 +226,12 @@ describe('a hostile other side', { concurrency: 2 }, () => {
     }
   }
 
-  async function attempt(db, { op, kinds = [], mentions = '', answered, within, take, expect }, nextID) {
+  async function attempt(
+    db,
+    { op, kinds = [], mentions = '', answered, within, take, expect },
+    nextID,
+    { readPreference = 'primary' },
+  ) {
     const started = performance.now();
     let result;
     let failure;
@@ -248,7 +253,7 @@ describe('a hostile other side', { concurrency: 2 }, () => {
           result = await db.collection('c').distinct('n');
           break;
         case 'watch':
-          result = (await db.watch('c', { readPreference: 'secondary' }).next()).fullDocument;
+          result = (await db.watch('c', { readPreference }).next()).fullDocument;
           break;
         case 'deleteMany':
           result = (await db.collection('c').deleteMany({})).deletedCount;

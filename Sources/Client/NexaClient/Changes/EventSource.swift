@@ -27,6 +27,11 @@ final class EventSource: @unchecked Sendable {
     private var failureCount = 0
     /// The last node had stopped receiving changes. The read preference might select it again.
     private var wasStale = false
+    /// From HISTORY_LOST to the next subscription: that error, and the nodes asked.
+    private var historyLost: NexaError?
+    private var asked: Set<HostAddress> = []
+    /// During that time, a full connection is retried only up to this `failureCount`.
+    private static let fullFailuresMax = 8
 
     init(client: NexaClient, database: String?, collection: String?, options: WatchOptions) {
         self.client = client
@@ -56,6 +61,7 @@ final class EventSource: @unchecked Sendable {
                 switch error?.kind {
                 case .cancelled: return nil
                 case .connection: try await rest()
+                case _ where historyLost != nil: continue
                 default: throw error ?? NexaError(.protocolViolation, "A subscription ended unexpectedly")
                 }
             }
@@ -67,13 +73,16 @@ final class EventSource: @unchecked Sendable {
     /// Handles one frame of the subscription; answers it if it is an event for the reader.
     private func take(_ reply: Reply) async throws(NexaError) -> Reply? {
         let document = try reply.document()
-        if let token = document["resume_token"]?.binaryValue { resumeAfter = ResumeToken(bytes: token) }
+        // The token of HISTORY_LOST is the node's oldest position, which would skip events.
+        let isHistoryLost = reply.type == .error && document["code"]?.stringValue == "HISTORY_LOST"
+        if !isHistoryLost, let token = document["resume_token"]?.binaryValue { resumeAfter = ResumeToken(bytes: token) }
         switch reply.type {
         case .changeEvent:
             failureCount = 0
             return document["operationType"]?.stringValue == "heartbeat" ? nil : reply
         case .success:
             subscription?.number = document["subscription"]
+            (historyLost, asked) = (nil, [])
             return nil
         case .error:
             // ERROR is the last frame: the node has ended the subscription, so no UNSUBSCRIBE_CHANGES is sent.
@@ -82,12 +91,25 @@ final class EventSource: @unchecked Sendable {
             let refusal = NexaError(refusal: document)
             wasStale = document["reason"]?.stringValue == "stale"
             switch refusal.code {
+            case "HISTORY_LOST":
+                guard let connection else { throw refusal }
+                asked.insert(connection.host)
+                if exchange(&historyLost, with: refusal) == nil {
+                    failureCount = 0
+                    // A new client may not have heard of the other members yet.
+                    await client.topology.check(connection)
+                }
+                return nil
             case "SUBSCRIPTION_LOST", "OVERLOADED", "SHUTTING_DOWN", "STALE_READ", "NOT_LEADER":
                 if refusal.code == "NOT_LEADER", let connection {
                     client.topology.isNotLeader(connection.host, leader: ServerHello.address(document["leader"]?.stringValue))
                 }
                 // The node has refused the subscription: its connection may have as many as one connection can have.
-                if refusal.code == "OVERLOADED", let connection { client.topology.widen(connection.host) }
+                if refusal.code == "OVERLOADED", let connection {
+                    client.topology.widen(connection.host)
+                    let mayBeFull = connection.subscriptionCount.load(ordering: .relaxed) > 0
+                    if mayBeFull, failureCount < Self.fullFailuresMax { asked.remove(connection.host) }
+                }
                 try await rest()
                 return nil
             case "UNAUTHENTICATED" where client.configuration.hasCredentials:
@@ -95,6 +117,7 @@ final class EventSource: @unchecked Sendable {
                 if let connection { client.topology.logInAgain(connection) }
                 try await rest()
                 return nil
+            case _ where historyLost != nil: return nil
             default: throw refusal
             }
         default: throw NexaError(.protocolViolation, "\(reply.type.name) is not an event")
@@ -105,7 +128,14 @@ final class EventSource: @unchecked Sendable {
         guard client.scope == nil else { throw .unsupportedInTransaction("A change stream") }
         let deadline = client.configuration.timeout.map { NIODeadline.now().uptimeNanoseconds &+ UInt64($0.nanoseconds) } ?? .max
         let preference = exchange(&wasStale, with: false) ? .primaryPreferred : client.configuration.readPreference
-        let connection = try await client.topology.acquire(.read(preference), deadline: deadline)
+        let connection: Connection
+        if let historyLost {
+            guard let other = try await client.topology.acquire(otherThan: &asked) else { throw historyLost }
+            asked.insert(other.host)
+            connection = other
+        } else {
+            connection = try await client.topology.acquire(.read(preference), deadline: deadline)
+        }
         guard connection.hello.hasRequestIDs else {
             throw NexaError(
                 .validation, "\(connection.host) lacks request ids, which subscriptions on a shared connection need")

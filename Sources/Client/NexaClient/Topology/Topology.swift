@@ -155,6 +155,29 @@ package final class Topology: Sendable {
         }
     }
 
+    /// A connection to any known node that is not in `asked`; nil if there is none. Adds the nodes
+    /// to `asked` whose next attempt to connect fails.
+    func acquire(otherThan asked: inout Set<HostAddress>) async throws(NexaError) -> Connection? {
+        let replicas = state.withLockedValue { state in
+            state.usesReplicas = true
+            return state.replicas
+        }
+        for host in replicas { learn(host, isReplica: true) }
+        let limit = ContinuousClock.now + max(configuration.connectTimeout, configuration.serverSelectionTimeout)
+        var failures: [HostAddress: Int] = [:]
+        while true {
+            if let refusal = refusal() { throw refusal }
+            let nodes = state.withLockedValue(\.nodes).filter { !asked.contains($0.host) }
+            let connections = nodes.flatMap { $0.pool(size: configuration.poolSize) }
+            if let connection = connections.min(by: { $0.inFlightCount < $1.inFlightCount }) { return connection }
+            guard !nodes.isEmpty, ContinuousClock.now < limit else { return nil }
+            for node in nodes where failures.updateValue(node.failures, forKey: node.host) ?? .max < node.failures {
+                asked.insert(node.host)
+            }
+            do { try await Task.sleep(for: .milliseconds(20)) } catch { throw .cancelled }
+        }
+    }
+
     /// The reason why waiting cannot succeed; nil if it can.
     private func refusal() -> NexaError? {
         state.withLockedValue { state in

@@ -191,6 +191,19 @@ class Topology {
     return (operation.refusalCount > 0 ? among(hosts.filter((host) => host !== operation.host)) : null) ?? among(hosts);
   }
 
+  /** The target of a known node whose address is not in `asked`, an open one first, or null. */
+  otherThan(asked) {
+    const targets = [...this.hosts.values()].sort((a, b) => b.isOpen - a.isOpen).map((host) => host.target);
+    for (const address of this.replicas) {
+      try {
+        targets.push(readHost(address));
+      } catch {
+        // An unusable address is ignored, as in `discover`.
+      }
+    }
+    return targets.find((target) => !asked.has(formatHost(target))) ?? null;
+  }
+
   /** The login error if all nodes refused the login, so that waiting is useless; otherwise null. */
   get hopeless() {
     const hosts = [...this.hosts.values()];

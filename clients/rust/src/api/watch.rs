@@ -25,7 +25,8 @@ use crate::net::time::{backoff, Deadline};
 use crate::wire::fields::Fields;
 use crate::wire::{codec, scan, types::response};
 use crate::{
-    key, Binary, Document, Error, ErrorKind, Position, ReadPreference, RequestType, Result, Value,
+    key, Address, Binary, Document, Error, ErrorKind, Position, ReadPreference, RequestType,
+    Result, Value,
 };
 
 const HEARTBEAT_MS: u64 = 1000;
@@ -248,15 +249,32 @@ impl Subscription {
             if self.was_stale { ReadPreference::PrimaryPreferred } else { self.preference };
         ping.preference = Some(preference);
         self.executor.execute(&ping, deadline).await?;
+        let address = self.executor.cluster.select(preference, deadline).await?.address;
+        let lost = match self.subscribe_on(&address, deadline).await {
+            Err(error) if error.code() == Some("HISTORY_LOST") => error,
+            result => return result,
+        };
+        let mut asked = vec![Address::clone(&address)];
+        while let Some(other) = self.executor.cluster.other_than(&asked) {
+            // Each node has its own time limit, so that a silent one does not hide the next.
+            let deadline = Deadline::after(self.executor.options().timeout);
+            if let Ok(token) = self.subscribe_on(&other, deadline).await {
+                return Ok(token);
+            }
+            asked.push(other);
+        }
+        Err(if self.executor.cluster.is_closed() { Error::closed() } else { lost })
+    }
+
+    async fn subscribe_on(&mut self, address: &Address, deadline: Deadline) -> Result<Binary> {
         let cluster = &self.executor.cluster;
-        let route = cluster.select(preference, deadline).await?;
         let mut fields = self.fields.clone();
         match &self.token {
             Some(token) => fields.set("resume_after", token),
             None => fields.set_some("after", self.after.map(|after| [after.epoch, after.lsn])),
         }
         let subscribing = async {
-            let mut socket = cluster.connect(&route.address).await?;
+            let mut socket = cluster.connect(address).await?;
             socket.send(RequestType::SubscribeChanges, Some(1), &fields).await?;
             socket.receive(SILENCE_MAX).await.map(|frame| (socket, frame))
         };
@@ -316,7 +334,7 @@ fn resume_token(map: &[u8]) -> Result<Binary> {
 ///
 /// If its node fails, the stream continues on another without losing or repeating an event. A
 /// document that does not fit `T` yields an error and the stream continues. Any other error ends
-/// it, for example the code `HISTORY_LOST` if the log no longer reaches back to its position.
+/// it, for example the code `HISTORY_LOST` if no reachable node has its position any more.
 #[must_use = "streams do nothing unless polled"]
 pub struct ChangeStream<T> {
     step: Option<BoxFuture<Step>>,

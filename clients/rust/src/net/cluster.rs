@@ -127,6 +127,14 @@ impl Cluster {
         }
     }
 
+    /// A known node that is not in `asked`, a usable one first.
+    pub fn other_than(&self, asked: &[Address]) -> Option<Address> {
+        let topology = lock(&self.topology);
+        let usable = topology.nodes.iter().filter(|node| node.status.is_ok());
+        let nodes = usable.chain(&topology.nodes).map(|node| &*node.address);
+        nodes.chain(&topology.replicas).find(|address| !asked.contains(address)).cloned()
+    }
+
     /// Moves `route` to its node's least loaded connection, which may be an overflow connection.
     pub fn reroute_to_least_loaded(&self, route: &mut Route) {
         let mut topology = lock(&self.topology);

@@ -12,6 +12,7 @@ import io.nexadb.options.ReadPreference;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Function;
 
 /**
@@ -39,6 +40,9 @@ final class Subscription<T> {
     private volatile boolean isClosed;
     private volatile int failures;
     private volatile NexaException lastError;
+    /** From HISTORY_LOST to the next subscription: that error, and the addresses asked. */
+    private volatile NexaException historyLost;
+    private final Set<Address> asked = ConcurrentHashMap.newKeySet();
 
     Subscription(Scope scope, Document fields, Function<Object, T> convert) {
         scope.requireNoTransaction("a change stream");
@@ -65,8 +69,12 @@ final class Subscription<T> {
         Settings settings = wasStale ? scope.settings().with(ReadPreference.PRIMARY_PREFERRED) : scope.settings();
         Call<Frame> ping = new Call<>(
                 scope.session(), settings, new Request(RequestType.PING, Map.of()), Call.Sender.SINGLE);
-        CompletableFuture<Connection> connected = Futures.compose(ping.start(),
-                pong -> scope.session().topology.connect(ping.connection.node, made -> connection = made).ready);
+        subscribeOn(Futures.compose(ping.start(), pong -> Futures.done(ping.connection.node)));
+    }
+
+    private void subscribeOn(CompletableFuture<Node> selected) {
+        CompletableFuture<Connection> connected = Futures.compose(selected,
+                node -> scope.session().topology.connect(node, made -> connection = made).ready);
         Futures.compose(connected, this::listen).whenComplete((ignored, error) -> resume(error));
     }
 
@@ -88,6 +96,8 @@ final class Subscription<T> {
                     reject(response);
                     return;
                 }
+                historyLost = null;
+                asked.clear();
                 try {
                     own.isPaused = true;
                     events.awaitRoom(UNREAD_EVENTS_MAX);
@@ -127,6 +137,10 @@ final class Subscription<T> {
         lastError = error;
         Connection old = connection;
         disconnect();
+        if (error.code().equals("HISTORY_LOST")) {
+            historyLost = error;
+        }
+        NexaException lost = historyLost;
         boolean isTransient = error instanceof ConnectionException || error instanceof NexaTimeoutException
                 || error instanceof QueueFullException || error instanceof ServerSelectionException && opened.isDone()
                 || RESUMABLE.contains(error.code()) || Retry.isRedirect(error, false);
@@ -135,14 +149,26 @@ final class Subscription<T> {
             ClosedException closed = new ClosedException("the client is closed");
             events.fail(closed, true);
             opened.completeExceptionally(closed);
+        } else if (lost != null && old != null && !isClosed) {
+            asked.add(old.node.address);
+            Node other = scope.session().topology.otherThan(asked);
+            if (other == null) {
+                end(lost);
+            } else {
+                old.drained.thenRun(() -> Scheduler.after(0, () -> subscribeOn(Futures.done(other))));
+            }
         } else if (isTransient && !ClusterIdentity.reportsMismatch(error)) {
             // The old reader may still be delivering an event, which moves the token.
             long pause = Retry.backoff(++failures, 20, 2000);
             (old == null ? Futures.done(null) : old.drained).thenRun(() -> Scheduler.after(pause, this::subscribe));
         } else {
-            events.fail(error, false);
-            opened.completeExceptionally(error);
+            end(error);
         }
+    }
+
+    private void end(NexaException error) {
+        events.fail(error, false);
+        opened.completeExceptionally(error);
     }
 
     private void disconnect() {

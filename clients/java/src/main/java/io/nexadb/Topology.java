@@ -10,6 +10,7 @@ import io.nexadb.errors.ServerSelectionException;
 import io.nexadb.errors.StaleReadException;
 import io.nexadb.options.ReadPreference;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -102,6 +103,12 @@ final class Topology {
         }
         int threshold = options.number(Setting.LOCAL_THRESHOLD_MS);
         return identity.isSettled ? Node.choose(nodes.values(), preference, threshold) : null;
+    }
+
+    /** Returns a known node whose address is not in {@code asked}, a ready one first, or null. */
+    synchronized Node otherThan(Set<Address> asked) {
+        return Stream.concat(nodes.values().stream(), replicas.stream().map(address -> new Node(address, false)))
+                .filter(node -> !asked.contains(node.address)).max(Comparator.comparing(Node::isReady)).orElse(null);
     }
 
     /** Pins the cluster id if the seeds have had their time, and finds the leader of that cluster. */
