@@ -1,4 +1,5 @@
 """The shell, an import and `nexadb watch` with default options, while leaders fail and authentication is switched on."""
+import base64
 import json
 import subprocess
 from pathlib import Path
@@ -175,3 +176,16 @@ def test_watch_leaves_a_node_that_is_cut_off_from_the_cluster(proxied, tmp_path)
         assert [json.loads(line)["documentKey"]["_id"] for line in watch.lines()] == ["before", "after"]
     finally:
         watch.process.kill()
+
+
+def test_watch_resumes_on_another_node_if_one_was_rebuilt_from_a_snapshot(cluster):
+    c = cluster()
+    with c[0].wire() as link:
+        token = base64.b64encode(link.ok(wire.SUBSCRIBE_CHANGES, collection="c")["resume_token"]).decode()
+    with c[0].wire() as link:
+        create(link, "c", "missed")
+    tool_ok("resync", c[2].address)
+    c.wait(lambda: "snapshot received" in c[2].output() and c[2].output().count("data open") == 2, "a snapshot")
+    c.settle(c[0])
+    ran = tool_ok("watch", "c", "--resume", token, "--count", "1", "--port", str(c[2].port))
+    assert json.loads(ran.stdout)["documentKey"]["_id"] == "missed" and "resuming on" in ran.stderr

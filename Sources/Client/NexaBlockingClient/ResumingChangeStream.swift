@@ -16,6 +16,8 @@ package final class ResumingChangeStream {
     private var isSubscribed: Bool = false
     private var token: MessagePackValue?
     private var backoff: Backoff
+    /// The nodes that were asked for `token` in vain. One rebuilt from a snapshot has a shorter log.
+    private var withoutHistory: [Endpoint] = []
 
     /// - Parameter fields: The filter of SUBSCRIBE_CHANGES.
     package init(
@@ -46,7 +48,7 @@ package final class ResumingChangeStream {
         let position: [MessagePackValue.Entry] = token.map { [.init("resume_after", $0)] } ?? []
         let response: MessagePackValue = try connection.request(.subscribeChanges, .map(fields + position)).payload
         if token == nil { token = response["resume_token"] }
-        isSubscribed = true
+        (isSubscribed, withoutHistory) = (true, [])
     }
 
     /// Nil for a heartbeat, and for the response to the STATUS that each heartbeat triggers.
@@ -69,6 +71,13 @@ package final class ResumingChangeStream {
     }
 
     private func reconnect(after failure: ClientError) throws(ClientError) {
+        if failure.code == "HISTORY_LOST" {
+            withoutHistory.append(connection.endpoint)
+            for endpoint in topology.endpoints where !withoutHistory.contains(endpoint) {
+                if let other = try? topology.probe(endpoint) { return move(to: other) }
+                withoutHistory.append(endpoint)
+            }
+        }
         let decision: RetryDecision = RetryPolicy.changeStream.decision(
             after: failure, isClustered: topology.isClustered, canLogIn: topology.hasCredentials)
         guard decision != .fail, let deadline = backoff.wait() else { throw failure }
