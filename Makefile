@@ -119,7 +119,7 @@ differential: build #: Compare 200,000 random operations with a live MongoDB (AR
 differential-work: build #: Compare the keys and documents that 20,000 random queries examine with MongoDB 7.0's (ARGS="--help")
 	@$(SETUP) e2e && PYTHONPATH=Tests/e2e .venv-e2e/bin/python -m rig.optimizer.work $(ARGS)
 
-soak: build #: Hours: the suites at full size, long randomized runs, the sanitizers (ARGS="simulation tsan" for some parts)
+soak: build #: Hours, in resumable parts: full-size suites, randomized runs, fuzzers, sanitizers (ARGS=--list)
 	@SWIFT=$(SWIFT) Tests/scripts/soak.sh $(ARGS)
 
 fuzz: setup #: libFuzzer on every decoder, SECONDS_EACH seconds each (default 60)

@@ -44,14 +44,18 @@ let cSettings: [CSetting] =
 let hasClient = Context.environment["NEXA_WITHOUT_CLIENT"] == nil
 
 /// A release build of a program is one file that includes the Swift runtime and exports no symbols.
-let staticRuntime: [LinkerSetting] = [
-    .unsafeFlags(
-        [
-            "-static-stdlib", "-l_FoundationCShims", "-l_FoundationCollections", "-lswiftSynchronization",
-            "-Xlinker", "--no-export-dynamic",
-        ],
-        .when(configuration: .release))
-]
+/// The sanitizers intercept only calls into shared libraries.
+let staticRuntime: [LinkerSetting] =
+    Context.environment["NEXA_DYNAMIC_RUNTIME"] != nil
+    ? []
+    : [
+        .unsafeFlags(
+            [
+                "-static-stdlib", "-l_FoundationCShims", "-l_FoundationCollections", "-lswiftSynchronization",
+                "-Xlinker", "--no-export-dynamic",
+            ],
+            .when(configuration: .release))
+    ]
 
 /// The commit for `nexadb --version`. The linker stores it, so a new commit recompiles nothing.
 let commitNote: [LinkerSetting] =

@@ -1,38 +1,45 @@
 #!/usr/bin/env bash
-# sanitize.sh asan|tsan|ubsan: builds everything in debug under a sanitizer and runs the Swift tests, module by module, with the long ones
-# short (NEXA_TEST_SCALE=full for all of them). Ends with how long each module took; the exit status is 1 if one failed.
+# Builds under a sanitizer into .build-KIND and runs tests. Any report fails the run.
 #
-#   asan    AddressSanitizer for Swift and C, and UndefinedBehaviorSanitizer for the C core, which traps
-#   tsan    ThreadSanitizer for Swift and C
-#   ubsan   UndefinedBehaviorSanitizer for the C core alone, which traps: the quick one
+# usage: sanitize.sh asan|tsan|ubsan [build | node | SHARD COUNT]
+#
+#   asan    AddressSanitizer, and for the C core also UndefinedBehaviorSanitizer, which traps
+#   tsan    ThreadSanitizer
+#   ubsan   only UndefinedBehaviorSanitizer
+#
+# `node` runs the core end-to-end cases against the sanitized node. The default is the Swift tests.
+# The build is optimized: the optimizer shortens lifetimes, so some faults exist only there.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
+out=$PWD/.build-${1:-}
 
 undefined=(-Xcc -fsanitize=undefined -Xcc -fsanitize-trap=undefined)
-case "${1:-}" in
+case ${1:-} in
 asan) flags=(--sanitize=address "${undefined[@]}") ;;
-tsan) flags=(--sanitize=thread) ;;
 ubsan) flags=("${undefined[@]}") ;;
-*) echo "usage: sanitize.sh asan|tsan|ubsan" >&2; exit 64 ;;
+tsan) mkdir -p "$out" && clang -O2 -fPIC -c Tests/Sanitizers/mutex.c -o "$out/mutex.o"
+    flags=(--sanitize=thread -Xlinker "$out/mutex.o")
+    for symbol in $(nm -u "$out/mutex.o" | sed -n 's/.*__real_//p'); do flags+=(-Xlinker "--wrap=$symbol"); done ;;
+*) echo "usage: sanitize.sh asan|tsan|ubsan [build | node | SHARD COUNT]" >&2; exit 64 ;;
 esac
-flags+=(--scratch-path ".build-$1" -Xcc -O2)
-# Swift's own allocations at exit are no leaks.
-export ASAN_OPTIONS="${ASAN_OPTIONS:-detect_leaks=0}"
-# ThreadSanitizer's finder of deadlocks ends the process where a thread holds more than 64 locks, as a large batch does with its latches.
-export TSAN_OPTIONS="${TSAN_OPTIONS:-detect_deadlocks=0}"
-export NEXA_TEST_SCALE="${NEXA_TEST_SCALE:-small}"
+NEXA_DYNAMIC_RUNTIME=1 Tests/scripts/release.sh build --build-tests --scratch-path "$out" "${flags[@]}"
 
-swift=${SWIFT:-swift}
-started=$SECONDS
-"$swift" build --build-tests "${flags[@]}"
-table=("build $((SECONDS - started)) s")
-failed=0
-for module in $(ls Tests | grep -E '^[A-Za-z]+Tests$'); do
-    started=$SECONDS
-    outcome=passed
-    timeout --kill-after=10 "${NEXA_STAGE_SECONDS:-1800}" "$swift" test --skip-build --no-parallel "${flags[@]}" --filter "^$module\\." || { outcome=FAILED; failed=1; }
-    table+=("$module $outcome $((SECONDS - started)) s")
-done
-echo
-printf '%s\n' "$1:" "${table[@]/#/  }"
-exit $failed
+# Reports go to files, because tests kill their nodes and discard the output.
+reports=$(mktemp -d)
+trap 'rm -r "$reports"' EXIT
+# Leak detection is off: the Swift runtime frees nothing at exit, and it cannot run under strace.
+# Tests preload libraries that inject faults, ahead of the sanitizer's.
+export ASAN_OPTIONS="detect_leaks=0 verify_asan_link_order=0 handle_sigill=1 log_path=$reports/asan ${ASAN_OPTIONS:-}"
+# The deadlock detector aborts if a thread holds more than 64 locks, as a batch does with latches.
+export TSAN_OPTIONS="detect_deadlocks=0 suppressions=$PWD/Tests/Sanitizers/tsan.supp log_path=$reports/tsan ${TSAN_OPTIONS:-}"
+export NEXADB_BIN=$out/release/nexadb NEXA_TEST_SCALE=${NEXA_TEST_SCALE:-small} NEXA_SOAK=0
+
+status=0
+case ${2:-} in
+build) ;;
+node) mapfile -t omitted < <(sed -n 's/^test_/--deselect=&/p' Tests/Sanitizers/omitted.txt)
+    NEXA_E2E_WORKERS=$(nproc) NEXA_TURN_MILLISECONDS=10000 Tests/e2e/run.sh --core "${omitted[@]}" ;;
+*) Tests/scripts/shard.sh "$out" "${2:-1}" "${3:-1}" ;;
+esac || status=$?
+if [ -n "$(ls "$reports")" ]; then cat "$reports"/* | "${SWIFT:-swift}" demangle --simplified; exit 1; fi
+exit $status

@@ -1,53 +1,82 @@
 #!/usr/bin/env bash
-# `make soak`: the suites at full size, the long randomized runs, and the sanitizers. Takes hours.
-# A failure does not stop the later parts; the summary at the end names it.
+# `make soak`: the suites at full size, the long randomized runs, the fuzzers and the sanitizers, in
+# parts of at most 30 minutes. A failure does not stop the later parts.
 #
-# usage: soak.sh [PART...]    SEEDS and PAIRS set the size of `simulation` and `index_keys`
+# usage: soak.sh [--list] [PART | GROUP]...    the group `gray` has the parts gray-1, gray-2, ...
+#
+# Each result is appended to results.tsv in NEXA_SOAK_FOLDER, beside the part's log. A part that has
+# passed on this commit is skipped, so an interrupted soak resumes. --list prints the latest results.
 set -uo pipefail
 cd "$(dirname "$0")/../.."
 export NEXA_SOAK=1
+folder=${NEXA_SOAK_FOLDER:-.build/soak}
 
-e2e() { .venv-e2e/bin/python -m pytest -q --timeout 4000 -o faulthandler_timeout=3900 "$@"; }
+fuzzers=$(basename -a Tests/Fuzz/fuzz_*.c Tests/Fuzz/*Fuzz.swift | sed 's/\..*//; s/^/fuzz-/')
+# shellcheck disable=SC2206
+all=(swift-{1..3} end_to_end-{1..8} features-{1..3} clients-{python,javascript,go,java,rust} spark differential
+    work index_keys faults gray-{1,2} failovers busy-{1..3} requests memory-{1..3} {asan,tsan}-{build,1,2,3,node}
+    $fuzzers simulation-{1..20})
+
+e2e() { .venv-e2e/bin/python -m pytest -q --timeout 1750 -o faulthandler_timeout=1700 --basetemp "${TMPDIR:-/tmp}/nexadb-soak-$part" "$@"; }
 swift_test() {
     Tests/scripts/release.sh build --build-tests &&
-        Tests/scripts/release.sh test --skip-build --no-parallel --filter "$1"
+        .build/release/nexadbPackageTests.xctest --testing-library swift-testing --no-parallel "$@"
 }
 
-all=(swift end_to_end clients spark differential work simulation index_keys faults gray failovers requests memory fuzz asan tsan ubsan)
 run() {
-    case $1 in
-    swift) swift_test . ;;
-    end_to_end) e2e Tests/e2e --ignore Tests/e2e/test_gray_rounds.py ;;
-    clients) (export NEXA_TEST_SEED=${NEXA_TEST_SEED:-$((RANDOM + 2))}; echo "NEXA_TEST_SEED=$NEXA_TEST_SEED"
-        for client in python javascript go java rust; do "clients/$client/test.sh" || exit; done) ;;
+    local part=$1 suffix=${1#*-}
+    case $part in
+    swift-*) Tests/scripts/release.sh build --build-tests && Tests/scripts/shard.sh .build "$suffix" 3 ;;
+    end_to_end-*) e2e $(printf '%s\n' Tests/e2e/test_*.py | grep -v test_gray_rounds | sed -n "$suffix~8p") ;;
+    features-*) NEXA_FEATURES_SECONDS=1200 e2e Tests/e2e/test_all_features.py ;;
+    clients-*) export NEXA_TEST_SEED=${NEXA_TEST_SEED:-$((RANDOM + 2))}
+        echo "NEXA_TEST_SEED=$NEXA_TEST_SEED" && "clients/$suffix/test.sh" ;;
     spark) clients/python/test-spark.sh ;;
     differential) PYTHONPATH=Tests/e2e .venv-e2e/bin/python -m rig.differential --count 200000 ;;
     work) PYTHONPATH=Tests/e2e .venv-e2e/bin/python -m rig.optimizer.work ;;
-    simulation) NEXA_SIMULATION_SEEDS=${SEEDS:-1000000} swift_test keepsItsInvariantsUnderEverySeed ;;
-    index_keys) NEXA_PAIRS=${PAIRS:-10000000} swift_test randomPairsStandAsTheirValuesDo ;;
+    index_keys) NEXA_PAIRS=${PAIRS:-10000000} swift_test --filter randomPairsStandAsTheirValuesDo ;;
     faults) NEXA_CHAOS_ROUNDS=10 e2e Tests/e2e/test_default_settings.py ;;
-    gray) e2e Tests/e2e/test_gray_rounds.py ;;
-    failovers) NEXA_CHAOS_ROUNDS=17 NEXA_BUSY_SECONDS=3600 e2e Tests/e2e/test_failover.py ;;
+    gray-*) NEXA_GRAY_ROUNDS=${NEXA_GRAY_ROUNDS:-50} e2e Tests/e2e/test_gray_rounds.py ;;
+    failovers) NEXA_CHAOS_ROUNDS=17 e2e Tests/e2e/test_failover.py ;;
+    busy-*) NEXA_BUSY_SECONDS=1200 e2e Tests/e2e/test_failover.py -k a_busy_machine ;;
     requests) NEXA_FUZZ_REQUESTS=500000 e2e Tests/e2e/test_node_fuzz.py ;;
-    memory) NEXA_STRESS_SECONDS=1800 e2e Tests/e2e/test_memory_stress.py ;;
-    fuzz) Tests/Fuzz/run.sh 60 ;;
-    asan | tsan | ubsan) Tests/scripts/sanitize.sh "$1" ;;
+    memory-*) NEXA_STRESS_SECONDS=600 e2e Tests/e2e/test_memory_stress.py ;;
+    ?san-*) Tests/scripts/sanitize.sh "${part%-*}" "$suffix" 3 ;;
+    fuzz-*) Tests/Fuzz/run.sh 600 "$suffix" ;;
+    simulation-*) local count=$(((${SEEDS:-1000000} + 19) / 20))
+        NEXA_SIMULATION_SEEDS=$count NEXA_TEST_SEED=$((1 + (suffix - 1) * count)) swift_test --filter keepsItsInvariantsUnderEverySeed ;;
     esac
 }
 
-parts=("$@")
-[ $# -gt 0 ] || parts=("${all[@]}")
-for part in "${parts[@]}"; do
-    [[ " ${all[*]} " == *" $part "* ]] || { echo "soak.sh: unknown part '$part'; parts: ${all[*]}" >&2; exit 64; }
-done
-Tests/scripts/setup.sh all || exit 1
+latest() { grep -s "^$1	" "$folder/results.tsv" | tail -1 | grep . || printf '%s\t-\t-\tnot run\n' "$1"; }
 
-status=0 summary=()
-for part in "${parts[@]}"; do
-    echo "--- $part"
-    started=$SECONDS outcome=passed
-    run "$part" || { outcome=FAILED; status=1; }
-    summary+=("$(printf '%-14s %s %6d s' "$part" "$outcome" $((SECONDS - started)))")
+case ${1:-} in
+--run) run "$2"; exit ;;
+--list) is_listing=yes; shift ;;
+esac
+parts=()
+[ $# -gt 0 ] || parts=("${all[@]}")
+for name; do
+    count=${#parts[@]}
+    # The ASan build has UBSan too.
+    for part in "${all[@]}"; do [[ $part- != "${name/ubsan/asan}"-* ]] || parts+=("$part"); done
+    [ ${#parts[@]} -gt "$count" ] || { echo "soak.sh: unknown part '$name'; parts: ${all[*]}" >&2; exit 64; }
 done
-printf '%s\n' "" Summary "${summary[@]}"
+
+status=0
+if [ -z "${is_listing:-}" ]; then
+    Tests/scripts/setup.sh all && mkdir -p "$folder" || exit 1
+    trap 'kill $! 2>/dev/null; exit 130' INT TERM
+    for part in "${parts[@]}"; do
+        commit=$(git describe --always --dirty=-changed --exclude='*')
+        [[ $commit == *-changed || $(latest "$part") != *"	$commit	"*passed ]] || continue
+        echo "--- $part ($folder/$part.log)"
+        started=$SECONDS outcome=passed
+        # timeout signals the part's whole process group. The trap runs only while the shell waits.
+        timeout --kill-after=10 1800 Tests/scripts/soak.sh --run "$part" </dev/null >"$folder/$part.log" 2>&1 &
+        wait $! || { outcome="FAILED ($?)"; status=1; tail -20 "$folder/$part.log"; }
+        printf '%s\t%s\t%d s\t%s\n' "$part" "$commit" $((SECONDS - started)) "$outcome" >>"$folder/results.tsv"
+    done
+fi
+for part in "${parts[@]}"; do latest "$part"; done | expand -t 24,42,50
 exit $status

@@ -31,8 +31,7 @@ struct VectorResults: ~Copyable {
     var scoreNeeded: Double { heap.count == capacity ? heap.first?.score ?? .infinity : -.infinity }
 
     mutating func removeAll() {
-        memory.byteCount -= documents.byteCount
-        memory.resultCount -= heap.count
+        memory.add(bytes: -documents.byteCount, results: -heap.count)
         heap.removeAll()
         documents = HeldDocuments()
     }
@@ -51,7 +50,7 @@ struct VectorResults: ~Copyable {
     private mutating func take(_ document: DocumentView, _ score: Double) throws(DocumentError) {
         precondition(!score.isNaN, "every two vectors have a score")
         let slot = heap.count < capacity ? heap.count : heap[0].slot
-        if heap.count < capacity { memory.resultCount += 1 }
+        if heap.count < capacity { memory.add(results: 1) }
         try reserve(documents.prepare(slot, for: document))
         documents.put(document, in: slot)
         heap.insert(Entry(score: score, slot: slot), keeping: capacity) { Self.isWorse($0, $1, documents) }
@@ -60,9 +59,9 @@ struct VectorResults: ~Copyable {
     private mutating func reserve(_ needed: Int) throws(DocumentError) {
         let wasted: Int = documents.wastedByteCount
         if wasted > (memory.hasRoom(for: needed) ? max(64 << 10, documents.byteCount / 2) : 0) {
-            memory.byteCount -= documents.byteCount
+            memory.add(bytes: -documents.byteCount)
             documents.compact()
-            memory.byteCount += documents.byteCount
+            memory.add(bytes: documents.byteCount)
         }
         guard memory.hasRoom(for: needed) else {
             throw DocumentError(
@@ -70,7 +69,7 @@ struct VectorResults: ~Copyable {
                 "The results of this search need more than \(memory.byteCountMax >> 20) MiB, with those that 'skip' leaves out: "
                     + "set a smaller 'limit' or 'skip'")
         }
-        memory.byteCount += needed
+        memory.add(bytes: needed)
         try memory.reserve()
     }
 
@@ -100,8 +99,8 @@ final class ResultMemory {
 
     /// The limit of the documents.
     let byteCountMax: Int
-    fileprivate var byteCount = 0
-    fileprivate var resultCount: Int = 0
+    private var byteCount = 0
+    private var resultCount: Int = 0
     private var queryByteCount: Int = 0
     private var reservation: MemoryReservation
 
@@ -126,6 +125,12 @@ final class ResultMemory {
     @inline(__always)
     fileprivate func reserve() throws(DocumentError) {
         try reservation.grow(to: queryByteCount + 2 * (byteCount + resultCount * Self.resultByteCount))
+    }
+
+    /// Swift 6.3 crashes under ThreadSanitizer if a noncopyable owner changes these in place.
+    fileprivate func add(bytes: Int = 0, results: Int = 0) {
+        byteCount += bytes
+        resultCount += results
     }
 
     fileprivate func hasRoom(for count: Int) -> Bool { byteCount + count <= byteCountMax }
