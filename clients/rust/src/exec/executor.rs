@@ -191,7 +191,7 @@ impl Executor {
             Some("TOKEN_LOST") if !lock(&self.session).forget(after) => {
                 return Failure::ReadPositionLost(error)
             }
-            Some("UNAUTHENTICATED") => route.connection.close(lost(&error)),
+            Some("UNAUTHENTICATED") => route.connection.retire(lost(&error)),
             Some("STALE_READ" | "CORRUPTION") => self.cluster.probe_soon(),
             Some("NOT_LEADER" | "SHUTTING_DOWN") => self.cluster.suspect(&route.address, &error),
             _ if is_deposed(&error) => self.cluster.suspect(&route.address, &error),

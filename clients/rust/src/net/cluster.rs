@@ -273,7 +273,7 @@ impl Cluster {
                         ErrorKind::Authentication | ErrorKind::Connection
                     ) =>
                 {
-                    connection.close(lost(error));
+                    connection.retire(lost(error));
                 }
                 result => return result,
             }

@@ -31,6 +31,7 @@ const WRITE_BYTES: usize = 256 << 10;
 /// In ticks: a PING tells a slow request from a dead node, and keeps an idle connection alive.
 const PING_WHEN_SILENT: u32 = 4;
 const PING_WHEN_IDLE: u32 = 240;
+const DRAIN_LIMIT: std::time::Duration = std::time::Duration::from_secs(5);
 
 pub struct Connection {
     pub greeting: Greeting,
@@ -259,6 +260,24 @@ impl Connection {
         state.outbox.take(&mut Vec::new());
         self.closing.notify_one();
         self.stream_queue.signal();
+    }
+
+    /// Refuses new requests, and closes once those in flight have their responses. Closing at once
+    /// would leave the outcome of writes unknown.
+    pub fn retire(self: &Arc<Self>, error: Error) {
+        if lock(&self.state).error.replace(error).is_some() {
+            return;
+        }
+        let this = self.clone();
+        tokio::spawn(async move {
+            let drained = async {
+                while lock(&this.state).slots.values().any(|it| matches!(it, Slot::Batch { .. })) {
+                    tokio::time::sleep(DRAIN_LIMIT / 500).await;
+                }
+            };
+            let _ = tokio::time::timeout(DRAIN_LIMIT, drained).await;
+            this.close(this.error());
+        });
     }
 
     fn error(&self) -> Error {

@@ -16,7 +16,7 @@ use crate::support::{client_of, eventually, fails};
 use crate::transactions::run;
 
 /// A leader that records requests and gives prepared responses. One with a `code` is an error, and
-/// one with `silent` is not sent.
+/// one with `silent` is not sent. One with `late` waits for a second connection.
 #[derive(Default)]
 struct Script {
     responses: Mutex<VecDeque<(RequestType, Document)>>,
@@ -53,6 +53,7 @@ impl Script {
             self.requests.lock().unwrap().push((request[5], fields));
             let response = self.response(request[5]);
             eventually!(!self.is_stalled.load(SeqCst));
+            eventually!(response["late"] == Value::Null || self.sent(Connect, "").len() > 1);
             if response["silent"] == Value::Null {
                 let kind = if response["code"] == Value::Null { 0x81 } else { 0x82 };
                 let body = [id, &rmp_serde::to_vec(&response).unwrap()].concat();
@@ -216,4 +217,18 @@ async fn only_an_operation_repeats_a_refused_login() {
     assert_eq!([&first, &second].map(|script| script.sent(Connect, "").len()), [1, 2]);
     fails(refused.ping().await, ErrorKind::Authentication, "");
     assert_eq!(first.sent(Connect, "").len(), 2);
+}
+
+#[tokio::test]
+async fn a_write_in_flight_gets_its_response_when_a_login_becomes_necessary() {
+    let (client, _, script) = scripted("").await;
+    client.ping().await.unwrap();
+    let polls = script.sent(Status, "").len();
+    script.is_stalled.store(true, SeqCst);
+    script.respond(Status, [error("UNAUTHENTICATED")]);
+    script.respond(CreateUser, [doc! {"late": true}]);
+    eventually!(script.sent(Status, "").len() > polls);
+    let create = client.command::<Document>(CreateUser, doc! {"username": "ann"}).into_future();
+    let (created, ()) = tokio::join!(create, async { script.is_stalled.store(false, SeqCst) });
+    created.unwrap();
 }
