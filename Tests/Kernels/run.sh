@@ -8,7 +8,8 @@ mkdir -p $out
 echo "seed $seed"
 
 # The compiler and the options of the node's build.
-build() { clang -O2 -D_GNU_SOURCE -ICSupport/include -static CSupport/src/nexa_codes*.c Tests/Kernels/compare.c -lm "$@"; }
+clang=$(dirname "$(readlink -f "$(command -v swiftc)")")/clang
+build() { "$clang" -O2 -D_GNU_SOURCE -ICSupport/include -static CSupport/src/nexa_codes*.c Tests/Kernels/compare.c -lm "$@"; }
 build -o $out/native
 build -o $out/arm --target=aarch64-linux-gnu -fuse-ld=lld
 
