@@ -93,6 +93,8 @@ package final class ReplicationState: Sendable {
     private static let parked: UInt8 = 4
     /// The followers that a commit needs lag: writes are delayed.
     private static let slowing: UInt8 = 8
+    /// The node leads, but its EPOCH_START is not durable yet: writes wait.
+    private static let starting: UInt8 = 16
 
     /// The longest time that a write waits for a leadership transfer.
     package static let parkNanosecondsMax: UInt64 = 10_000_000_000
@@ -108,7 +110,7 @@ package final class ReplicationState: Sendable {
     /// Flow control delays a write only once, which `wasDelayed` records.
     package func admit(parkDeadline: UInt64, wasDelayed: Bool, now: UInt64) -> Admission {
         let bits = refusals.load(ordering: .acquiring)
-        if bits & Self.parked != 0 {
+        if bits & (Self.parked | Self.starting) != 0 {
             let deadline = parkDeadline > 0 ? parkDeadline : now &+ Self.parkNanosecondsMax
             return now < deadline ? .wait(deadline: deadline) : .refuse
         }
@@ -237,9 +239,13 @@ package final class ReplicationState: Sendable {
 
     // MARK: - For the replication loop
 
+    /// Makes writes wait until `open` or `close`: a node that reports itself as the leader must not
+    /// return NOT_LEADER.
+    func beginLeadership() { refusals.bitwiseOr(Self.starting, ordering: .releasing) }
+
     package func open(_ epoch: Epoch, address: String) {
         lock.withLock { leader = (address, epoch) }
-        refusals.bitwiseAnd(~(Self.notLeading | Self.parked), ordering: .releasing)
+        refusals.bitwiseAnd(~(Self.notLeading | Self.parked | Self.starting), ordering: .releasing)
         admissionChangeCount.add(1, ordering: .releasing)
     }
 

@@ -25,6 +25,7 @@ final class StatusPublisher {
     /// redirected to a new leader finds it leading.
     func publishRoleIfChanged() {
         guard replica.role != publishedRole || replica.node.vote.epoch != publishedEpoch else { return }
+        if replica.role == .leader, publishedRole != .leader { replicationState.beginLeadership() }
         publishedRole = replica.role
         publishedEpoch = replica.node.vote.epoch
         publishStatus()
