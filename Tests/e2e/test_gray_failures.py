@@ -10,11 +10,11 @@ import pytest
 from rig import wire
 from rig.changes import Watcher
 from rig.cluster import Cluster, ClusterNode, admin, create, ids
-from rig.gray import STALL_SECONDS, GrayCluster, Writer, count
+from rig.gray import STALL_SECONDS, GrayCluster, Writer, count, gray_box
 from rig.pagecache import needs_compiler
 from rig.proxy import Proxy
 from rig.transaction_link import Link
-from rig.waiting import holds
+from rig.waiting import holds, wait_until
 
 DAY = 86_400
 pytestmark = needs_compiler
@@ -34,6 +34,14 @@ def gray(tmp_path, rng, make_disk):
     for each in made:
         each.kill()
         each.proxy.close()
+
+
+def test_a_node_that_reports_itself_as_the_leader_accepts_writes(make_node, tmp_path):
+    env, knobs = gray_box(tmp_path, "n1")
+    knobs[0] = 200
+    with make_node("n1", "--node-name", "n1", env=env).start().wire() as link:
+        wait_until(lambda: link.ok(wire.STATUS, {})["role_in_cluster"] == "leader")
+        assert link.ask(wire.CREATE, {"collection": "c", "data": {}}).type == wire.SUCCESS
 
 
 def test_a_leader_with_a_stalled_disk_is_replaced_and_replicas_follow(gray):
