@@ -115,7 +115,9 @@ package final class WitnessRecords {
                 UInt64(littleEndian: buffer.loadUnaligned(fromByteOffset: offset, as: UInt64.self))
             }
             let end = buffer.count - 8
-            guard word(0) == magic, word(end) == nexa_xxh3(buffer.baseAddress, end, 0), word(8) > 0 else { return nil }
+            guard word(0) == magic, word(end) == nexa_xxh3(buffer.baseAddress, end, 0), (1..<UInt64.max).contains(word(8)) else {
+                return nil
+            }
             return SharedValue(bytes: [UInt8](buffer[16..<end]), version: word(8))
         }
     }

@@ -61,7 +61,7 @@ package struct IndexAccessMethods: Sendable {
     /// The index of a catalog entry; nil for any other entry, and if it cannot be read.
     func index(key: UnsafeRawBufferPointer, value: UnsafeRawBufferPointer, at lsn: LSN) -> (any CatalogIndex)? {
         guard CatalogRecord.kind(of: key) == .index, let position = position(of: key[4]),
-            let id = CatalogRecord.id(CatalogRecord.rest(of: key)), id & KeySpace.indexBit != 0,
+            let id = CatalogRecord.id(CatalogRecord.rest(of: key)), id & KeySpace.indexBit != 0, id < .max,
             let entry = try? MessagePackValue(decoding: value), let createdAt = entry["created_at"]?.intValue,
             let collectionID = entry["collection"]?.intValue.flatMap(UInt32.init(exactly:))
         else { return nil }

@@ -186,6 +186,7 @@ package struct IndexDefinition: Sendable {
         guard let name = map["name"]?.stringValue,
             let keys = (map["typed_keys"] ?? map["keys"] ?? map["collated_keys"])?.encoded()
         else { return nil }
+        guard (0...Self.expireAfterMax).contains(map["expire_after"]?.intValue ?? 0) else { return nil }
         let spec = keys.withUnsafeBytes { try? SortSpec(indexFields: $0) }
         guard let spec, let collation = try? Collation(map["collation"] ?? ["locale": "simple"]) else { return nil }
         self.init(

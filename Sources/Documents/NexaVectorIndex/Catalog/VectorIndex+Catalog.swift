@@ -124,7 +124,7 @@ extension IVFPartitions {
 
     fileprivate convenience init?(stored map: MessagePackValue, usableFrom: LSN) {
         guard let id = map["id"]?.intValue.flatMap(UInt32.init(exactly:)), id & KeySpace.indexBit != 0,
-            let staging = UInt32(exactly: map["staging"]?.intValue ?? 0),
+            let staging = UInt32(exactly: map["staging"]?.intValue ?? 0), max(id, staging) < .max,
             let partitionCount = map["clusters"]?.intValue.flatMap(Int.init(exactly:)), partitionCount > 0,
             let vectorCount = map["vectors"]?.intValue.flatMap(Int.init(exactly:))
         else { return nil }

@@ -78,7 +78,8 @@ extension CentroidTable.Header {
             let metric = map["metric"]?.stringValue.flatMap(VectorMetric.init),
             let precision = map["precision"]?.stringValue.flatMap(VectorPrecision.init),
             let norm = map["norm"]?.doubleValue, let trainedCount = map["vectors"]?.intValue,
-            let pageCount = map["pages"]?.intValue, case .array(let counts)? = map["depths"],
+            let pageCount = map["pages"]?.intValue, (1...Int64(UInt16.max)).contains(pageCount),
+            case .array(let counts)? = map["depths"],
             let depths = SearchDepths(counts.map { Int($0.intValue ?? 0) })
         else { return nil }
         self.init(

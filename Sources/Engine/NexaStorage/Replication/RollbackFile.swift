@@ -186,7 +186,7 @@ private final class RollbackReader {
         var (lsn, chain) = (header.firstLSN - 1, header.previousChain)
         while offset < end {
             let record = try record(at: offset, end: end)
-            guard record.header.lsn == lsn + 1, let payload = expander.expand(record.stored, record.header) else {
+            guard lsn < .max, record.header.lsn == lsn + 1, let payload = expander.expand(record.stored, record.header) else {
                 throw RollbackFile.damage(file.path, offset, "the record after LSN \(lsn) is out of sequence")
             }
             lsn = record.header.lsn
