@@ -123,3 +123,11 @@ def test_one_node_grows_into_three_as_documented(tmp_path, make_node):
         assert ids(leader, "c") == ["after", "before"]
     finally:
         c.kill()
+
+
+def test_seconds_out_of_range_are_a_usage_error(node):
+    address = f"127.0.0.1:{node.port}"
+    for arguments in (["promote", address, "--timeout=nan"], ["cluster", "status", address, "--timeout=inf"],
+                      ["cluster", "verify", address, address, "--wait=-1"]):
+        done = tool(*arguments)
+        assert done.returncode == 64 and "seconds" in done.stderr, done

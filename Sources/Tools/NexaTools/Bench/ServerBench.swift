@@ -98,7 +98,7 @@ struct ServerBench: ParsableCommand {
             throw ValidationError("--op-id goes with --mix create or batch, on nexa")
         }
         if let writeConcern, !(1...64).contains(writeConcern) { throw ValidationError("--write-concern is 1 to 64") }
-        if let rate, rate <= 0 || rate > 100_000_000 { throw ValidationError("--rate is more than 0, at most 100,000,000") }
+        if let rate, !(1e-6...1e8).contains(rate) { throw ValidationError("--rate is 0.000001 to 100,000,000") }
         if requests == 0 { throw ValidationError("--requests is at least 1") }
     }
 

@@ -29,6 +29,8 @@ struct ClusterAddFollower: ParsableCommand {
     @Option(help: "Seconds to wait for a response.") var timeout: Double = 5
 
     func validate() throws {
+        try validateSeconds(wait, of: "--wait")
+        try validateSeconds(timeout, of: "--timeout")
         guard ClusterMember.isName(name) else { throw ValidationError("'\(name)' is not a valid node name") }
     }
 

@@ -24,6 +24,7 @@ struct ClusterAdd: ParsableCommand {
     @Option(help: "Seconds to wait until it has caught up.") var timeout: Double = 60
 
     func validate() throws {
+        try validateSeconds(timeout, of: "--timeout")
         guard ClusterMember.isName(name) else { throw ValidationError("'\(name)' is not a valid node name") }
     }
 
@@ -50,6 +51,8 @@ struct ClusterRemove: ParsableCommand {
     @Argument(help: "HOST:PORT of any node of the cluster.") var node: NodeAddress
     @Option(help: "Name of the member.") var name: String
     @Option(help: "Seconds to wait.") var timeout: Double = 60
+
+    func validate() throws { try validateSeconds(timeout, of: "--timeout") }
 
     func run() throws {
         try MemberRequest(node: node, action: "remove", name: name, address: "", timeout: timeout).run()

@@ -26,6 +26,8 @@ struct ClusterLag: ParsableCommand {
     @Argument(help: "HOST:PORT of the leader, or of a follower that others follow.") var node: NodeAddress
     @Option(help: "Seconds to wait.") var timeout: Double = 5
 
+    func validate() throws { try validateSeconds(timeout, of: "--timeout") }
+
     func run() throws {
         try ToolExit.guarded {
             let status = try node.connect(timeout: timeout).request(.status).payload
@@ -70,6 +72,8 @@ struct ClusterSlots: ParsableCommand {
     @Argument(help: "HOST:PORT of the node.") var node: NodeAddress
     @Option(help: "Drop this slot; its follower must be disconnected.") var drop: String?
     @Option(help: "Seconds to wait.") var timeout: Double = 5
+
+    func validate() throws { try validateSeconds(timeout, of: "--timeout") }
 
     func run() throws {
         try ToolExit.guarded {

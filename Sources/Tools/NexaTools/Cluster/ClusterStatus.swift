@@ -23,6 +23,7 @@ struct ClusterStatus: ParsableCommand {
     @Option(help: "Seconds to wait for a node.") var timeout: Double = 3
 
     func validate() throws {
+        try validateSeconds(timeout, of: "--timeout")
         guard !nodes.isEmpty else { throw ValidationError("name a node: HOST:PORT") }
     }
 

@@ -26,6 +26,8 @@ struct Promote: ParsableCommand {
     /// An election that begins when the leader's process dies is over well within this time.
     private static let electionTime: Duration = .seconds(3)
 
+    func validate() throws { try validateSeconds(timeout, of: "--timeout") }
+
     func run() throws {
         try ToolExit.guarded {
             guard try promote() != nil else { return }

@@ -21,6 +21,8 @@ struct Switch: ParsableCommand {
     @Option(help: "Name of the new leader.") var to: String
     @Option(help: "Seconds for which writes may be paused.") var timeout: Double = 5
 
+    func validate() throws { try validateSeconds(timeout, of: "--timeout") }
+
     func run() throws { try LeadershipTransfer(node: node, to: to, timeout: timeout).run() }
 }
 

@@ -29,6 +29,8 @@ struct ClusterVerify: ParsableCommand {
     static let rowCountMax = 40
 
     func validate() throws {
+        try validateSeconds(wait, of: "--wait")
+        try validateSeconds(timeout, of: "--timeout")
         guard nodes.count > 1 else { throw ValidationError("name at least two nodes: HOST:PORT ...") }
     }
 

@@ -50,3 +50,10 @@ struct NodeOptions: ParsableArguments {
 
     static func environment(_ name: String) -> String? { getenv(name).map { String(cString: $0) } }
 }
+
+extension ParsableArguments {
+    /// Double parses "nan" and "1e300", which trap when converted to a Duration or an integer.
+    func validateSeconds(_ seconds: Double, of option: String) throws {
+        guard (0...1e9).contains(seconds) else { throw ValidationError("\(option) is 0 to 1,000,000,000 seconds") }
+    }
+}
