@@ -18,7 +18,7 @@ prepare_whole() {
         $(pkg-config --cflags-only-I libbson-1.0 minizip)"
     local map
     for map in $packages/{C,NexaConsole}*.build/module.modulemap CSupport/system/*/module.modulemap \
-        .build/checkouts/swift-{atomics,nio}/Sources/*/include/module.modulemap; do
+        .build/checkouts/swift-{atomics,nio,numerics}/Sources/*/include/module.modulemap; do
         whole_flags+=" -Xcc -fmodule-map-file=$map"
     done
 }
