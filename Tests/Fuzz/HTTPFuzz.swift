@@ -5,6 +5,7 @@ import HTTPTypes
 import NIOCore
 import NIOHTTP1
 import NexaCluster
+import NexaServer
 import NexaTelemetry
 import NexaTransactions
 import NexaWire
@@ -61,7 +62,24 @@ public func fuzzHTTP(_ data: UnsafePointer<UInt8>, _ count: Int) -> CInt {
     case "x":
         var listing = try? S3Listing(S3URL("s3://bucket/r"), folder: "log", after: nil)
         try? listing?.add(XMLTree.parse(input.array))
+    case "s":
+        let receiver = NexaObjectStore.HTTPConnection.Receiver(cancellation: Cancellation(), bodyByteCountMax: 1024)
+        for line in input.array.split(separator: UInt8(ascii: "\n")) {
+            _ = line.withUnsafeBytes { receiver.receive($0, isHeader: !receiver.isHeaderComplete) }
+        }
+        receiver.response.status = 206
+        _ = receiver.response.extent
+    case "a": _ = AdminReply(method: "GET", path: input.text, hosts: ["localhost"], source: HealthyFollower())
     default: return -1
     }
     return 0
+}
+
+private struct HealthyFollower: AdminSource {
+    func metricsText() -> String { "" }
+    func healthProblem() -> String? { nil }
+    func isDamaged() -> Bool { false }
+    func isReady() -> Bool { true }
+    func isLeader() -> Bool { false }
+    func stalenessMilliseconds() -> Int? { 10 }
 }

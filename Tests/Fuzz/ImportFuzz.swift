@@ -23,6 +23,8 @@ public func fuzzImport(_ data: UnsafePointer<UInt8>, _ count: Int) -> CInt {
     case "d", "D":
         _ = writeScratchFile("dump.metadata.json", input.array)
         _ = try? DumpMetadata.read(beside: scratch + "/dump.bson", keepsTypes: input.letter == "D")
+        guard let value = try? input.packed.withUnsafeBytes({ try MessagePackValue(decoding: $0) }) else { break }
+        _ = (TypeConditions.objection(to: value), TypeConditions.objectionAfterUUIDs(to: value))
     case "s":
         if let state = ImportState(text: input.text) { precondition(ImportState(text: state.text) != nil) }
     case "v":

@@ -20,6 +20,7 @@ public func fuzzStored(_ data: UnsafePointer<UInt8>, _ count: Int) -> CInt {
         let size: UInt64 = 1 << 20
         let sealed = input.array + checksum(input.array, seed: size) + TableFooter.endMagic
         _ = try? sealed.withUnsafeBytes { try TableFooter.decode($0, fileByteCount: size) }
+    case "T": try? readTable(input.array)
     case "i":
         for blockCount in 1...3 {
             guard let index = TableIndex(raw: input.bytes, blockCount: UInt64(blockCount), dataEnd: 64) else { continue }
@@ -50,6 +51,9 @@ public func fuzzStored(_ data: UnsafePointer<UInt8>, _ count: Int) -> CInt {
     case "s": try? readSegment(input.array)
     case "n":
         _ = (SegmentName(key: input.text), SegmentName.headEpoch(input.text), BackupName(input.text), LeaseRecord(input.array))
+        if let step = ClockStep(key: input.text) { precondition(ClockStep(key: step.key)?.description == step.description) }
+    case "k": _ = try? EncryptionKey(input.array, path: "")
+    case "e": try? readEncrypted(input.array)
     default: return -1
     }
     return 0
@@ -67,9 +71,43 @@ private func readSegment(_ bytes: [UInt8]) throws {
     let (lengths, rest) = (UInt64(bytes[128]) | UInt64(bytes[129]) << 32, Array(bytes[130...]))
     let file = header.encoded() + littleEndian(lengths) + checksum(Array(rest.prefix(Int(bytes[129]))), seed: lengths) + rest
     let files = ScratchFileSystem(over: PosixFileSystem())
-    let store = DirectoryStore(scratch, fileSystem: files)
+    let store = DirectoryStore(scratch + "/repository", fileSystem: files)
     guard let repository = try? BackupRepository.openOrCreate(store, fileSystem: files),
         (try? file.withUnsafeBytes { try store.put(header.name.key, $0) }) != nil
     else { preconditionFailure("the repository is in memory") }
     _ = try ArchivedSegment(header.name, in: repository)
+}
+
+/// `bytes` has blocks with the word CHECKSUM in place of each checksum. The last is the meta-index.
+private func readTable(_ bytes: [UInt8]) throws {
+    var (file, footer) = ([UInt8](), TableFooter())
+    footer.fileContext = 1
+    // The last byte is the highest of the raw length, which may exceed the fuzzer's memory limit.
+    for block in bytes.split(separator: Array("CHECKSUM".utf8)) where block.last == 0 {
+        footer.metaIndex = BlockHandle(offset: UInt64(file.count), byteCount: UInt32(block.count + 8))
+        file += Array(block) + checksum(Array(block), seed: footer.fileContext ^ footer.metaIndex.offset)
+    }
+    file += footer.encode(fileByteCount: UInt64(file.count + TableFooter.byteCount))
+    try withFile(file) { _ = try TableOpening(path: "", file: $0, expecting: nil).metadata() }
+}
+
+/// Encrypts an object and alters it by XOR with `mask`. Only an unaltered object may be readable.
+private func readEncrypted(_ mask: [UInt8]) throws {
+    let key = try EncryptionKey([UInt8](repeating: UInt8(ascii: "0"), count: 64), path: "")
+    let (header, cipher) = EncryptedFormat.begin("o", key: key)
+    let plaintext: [UInt8] = [1, 2, 3, 4]
+    var object = header
+    plaintext.withUnsafeBytes { cipher.seal($0, index: 0, isLast: true, to: &object) }
+    var altered: [UInt8] = zip(object, mask).map { $0 ^ $1 } + mask.dropFirst(object.count)
+    if altered.count >= header.count { altered[56..<64] = Digest.sha256(Array(altered[..<56])).prefix(8) }
+    try withFile(altered) { file in
+        let read = try? EncryptedFile(file, objectKey: "o", key: key, location: "").readBytes(4, at: 0)
+        precondition(read == (altered == object ? plaintext : nil))
+    }
+}
+
+private func withFile(_ bytes: [UInt8], _ body: (any File) throws -> Void) throws {
+    let file = try PosixFileSystem().open(writeScratchFile("file", bytes), .read)
+    defer { file.close() }
+    try body(file)
 }

@@ -9,7 +9,7 @@ final class HTTPConnection: @unchecked Sendable {
     private static let stallTimeoutSeconds: Int = 30
 
     /// Collects a response from libcurl's callbacks.
-    private final class Receiver {
+    final class Receiver {
         static let headerByteCountMax: Int = 256 << 10
 
         let cancellation: Cancellation
