@@ -81,6 +81,8 @@ REST = [
     Stage("client-javascript", ("clients/javascript/test.sh",), setup="javascript",
           programs=("npm", "tsc")),
     Stage("packages", ("Tests/packages/quick.sh",), setup="debian", programs=("dh", "lintian")),
+    Stage("freed-arrays", ("Tests/scripts/freed_arrays.py", ".build/release/nexadb"),
+          programs=("x86_64-linux-gnu-objdump",)),
     Stage("swift-vectors", swift("--filter", VECTOR_SUITES)),
     Stage("client-swift", swift("--filter", CLIENT_TESTS, "--skip", "RoundTripDriver")),
     Stage("exclusive", ("Tests/e2e/run.sh", "--exclusive"), setup="e2e", slots=SLOTS),

@@ -47,6 +47,9 @@ package final class Collection: Sendable {
     static var latestVersion: UInt64 { versionCounter.load(ordering: .acquiring) }
 
     package let id: UInt32
+    /// The collection's whole key space in the engine: its prefix, and the prefix of the next id.
+    /// Stored, because Swift 6.3 miscompiles a new array that is never read (freed_arrays.py).
+    package let keySpace: (lower: [UInt8], upper: [UInt8])
     /// Microseconds since 1970.
     package let createdAt: Int64
     /// For searches that skip invalid vectors in a field without an index.
@@ -70,6 +73,7 @@ package final class Collection: Sendable {
 
     init(id: UInt32, database: String, name: String, vectorDimensions: Int?, createdAt: Int64, namedAt: LSN = 0) {
         self.id = id
+        keySpace = (CatalogRecord.bytes(of: id), CatalogRecord.bytes(of: id &+ 1))
         self.createdAt = createdAt
         firstNaming = Naming(CollectionName(database: database, collection: name), since: namedAt)
         laterNaming = firstNaming
@@ -203,14 +207,5 @@ package final class Collection: Sendable {
     /// Whether an engine's key is that of a document of the collection.
     func owns(_ engineKey: UnsafeRawBufferPointer) -> Bool {
         engineKey.count > Self.prefixByteCount && UInt32(bigEndian: engineKey.loadUnaligned(as: UInt32.self)) == id
-    }
-
-    /// The collection's whole key space in the engine: its prefix, and the prefix of the next id.
-    package var keySpace: (lower: [UInt8], upper: [UInt8]) {
-        (Self.prefix(id), Self.prefix(id + 1))
-    }
-
-    private static func prefix(_ id: UInt32) -> [UInt8] {
-        withUnsafeBytes(of: id.bigEndian) { Array($0) }
     }
 }
