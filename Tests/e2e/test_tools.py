@@ -122,3 +122,10 @@ def test_bench_runs_each_mix_without_an_error(at, tmp_path, mix, report):
     assert json.loads(result.read_text())
     if mix in ("get", "create", "batch"):
         report(f"bench {mix}: {' '.join(ran.stdout.split())[:150]}")
+
+
+@pytest.mark.parametrize("benchmark", ["engine", "documents"])
+@pytest.mark.parametrize("option", ["--num=-1", "--batch-size=0"])
+def test_counts_out_of_range_are_a_usage_error(tmp_path, benchmark, option):
+    done = tool("bench", benchmark, "--directory", str(tmp_path), option)
+    assert done.returncode == 64 and option.split("=")[0] + " is " in done.stderr, done

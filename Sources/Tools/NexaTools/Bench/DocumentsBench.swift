@@ -20,6 +20,11 @@ struct DocumentsBench: ParsableCommand {
     @Option(help: "Dimensions of a vector.") var dimensions = 384
     @Option(help: "Memory of the engine in MiB.") var memory = 1024
 
+    func validate() throws {
+        try validateCounts(["--num": num, "--operations": operations, "--vectors": vectors, "--memory": memory], in: 0...1 << 40)
+        try validateCounts(["--batch-size": batchSize, "--dimensions": dimensions], in: 1...1 << 30)
+    }
+
     func run() throws {
         let names = try workloads.split(separator: ",").map { name in
             guard let workload = DocumentsBenchmark.Workload(rawValue: String(name)) else {

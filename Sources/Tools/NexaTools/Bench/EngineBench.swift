@@ -30,6 +30,13 @@ struct EngineBench: ParsableCommand {
     @Option(help: "Block size in bytes.") var blockSize = 4096
     @Flag(help: "Sync the log after each batch.") var sync = false
 
+    func validate() throws {
+        try validateCounts(["--num": num, "--reads": reads, "--value-size": valueSize, "--cache": cache ?? 0], in: 0...1 << 40)
+        try validateCounts(["--batch-size": batchSize], in: 1...1 << 30)
+        try validateCounts(
+            ["--memory": memory, "--memtable": memtable, "--threads": threads, "--block-size": blockSize], in: 0...1 << 30)
+    }
+
     func run() throws {
         var configuration = EngineBenchmark.Configuration(directory: directory)
         configuration.keyCount = num

@@ -56,4 +56,10 @@ extension ParsableArguments {
     func validateSeconds(_ seconds: Double, of option: String) throws {
         guard (0...1e9).contains(seconds) else { throw ValidationError("\(option) is 0 to 1,000,000,000 seconds") }
     }
+
+    func validateCounts(_ counts: KeyValuePairs<String, Int>, in range: ClosedRange<Int>) throws {
+        for (option, count) in counts where !range.contains(count) {
+            throw ValidationError("\(option) is \(range.lowerBound) to \(range.upperBound)")
+        }
+    }
 }
