@@ -40,7 +40,7 @@ class Applications:
         return all(process.returncode == 0 for process in self.processes.values())
 
     def has_progressed(self, since):
-        """Whether each has begun a step a second or more after that monotonic time."""
+        """Whether each has reported progress a second or more after that monotonic time."""
         assert not self.have_ended()
         return all(time.time() - path.stat().st_mtime < time.monotonic() - since - 1 for path in self.processes)
 
@@ -73,5 +73,5 @@ def test_every_response_is_that_of_the_model(tmp_path, network, repository, rng,
     for node in cluster.nodes:
         assert node.stop() == 0
         tool_ok("check", str(node.data))
-    steps = collections.Counter(line.split()[0] for line in applications.output().splitlines())
+    steps = collections.Counter(line.split()[0] for line in applications.output().splitlines() if not line.startswith("loaded"))
     report(f"all features: {steps.total():,} steps, of which {steps['restore']} restores, through {fault_count} faults")

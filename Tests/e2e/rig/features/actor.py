@@ -170,6 +170,9 @@ class Actor:
                 if key not in target.documents:
                     target.put(new := model.valid_document(self.rng, key))
                     writer.insert(new)
+                    if len(target.documents) % 2000 == 0:
+                        writer.flush()
+                        print("loaded", len(target.documents), moment(), flush=True)
 
     def expire(self, name: str) -> None:
         new = model.valid_document(self.rng, key := self.key()) | {"expires": datetime.now(UTC) + timedelta(milliseconds=100)}
