@@ -20,15 +20,15 @@ struct CatalogSizes: Sendable {
         var indexes: Largest<MetricLabels> = Largest(countMax: Self.labelledCountMax)
         for database in catalog.databaseNames {
             for collection in catalog.unsortedCollections(of: database) ?? [] {
-                func add(_ name: String, _ byteCount: UInt64?) {
-                    guard let byteCount else { return }
-                    indexes.add(
-                        "database=\"\(database)\",collection=\"\(collection.name)\",index=\"\(name)\"", byteCount: byteCount)
-                }
                 if let byteCount = try? sizes.byteCount(under: collection.id, mayBlock: mayBlock) {
                     collections.add("database=\"\(database)\",collection=\"\(collection.name)\"", byteCount: byteCount)
                 }
-                for index in collection.indexes { add(index.name, try? index.byteCount(in: sizes, mayBlock: mayBlock)) }
+                for index in collection.indexes {
+                    guard let byteCount = try? index.byteCount(in: sizes, mayBlock: mayBlock) else { continue }
+                    indexes.add(
+                        "database=\"\(database)\",collection=\"\(collection.name)\",index=\"\(index.name)\"",
+                        byteCount: byteCount)
+                }
             }
         }
         self.collections = collections.sorted
