@@ -17,9 +17,9 @@ undefined=(-Xcc -fsanitize=undefined -Xcc -fsanitize-trap=undefined)
 case ${1:-} in
 asan) flags=(--sanitize=address "${undefined[@]}") ;;
 ubsan) flags=("${undefined[@]}") ;;
-tsan) mkdir -p "$out" && clang -O2 -fPIC -c Tests/Sanitizers/mutex.c -o "$out/mutex.o"
-    flags=(--sanitize=thread -Xlinker "$out/mutex.o")
-    for symbol in $(nm -u "$out/mutex.o" | sed -n 's/.*__real_//p'); do flags+=(-Xlinker "--wrap=$symbol"); done ;;
+tsan) mkdir -p "$out" && clang -O2 -fPIC -c Tests/Sanitizers/runtime.c -o "$out/runtime.o"
+    flags=(--sanitize=thread -Xlinker "$out/runtime.o")
+    for symbol in $(nm -u "$out/runtime.o" | sed -n 's/.*__real_//p'); do flags+=(-Xlinker "--wrap=$symbol"); done ;;
 *) echo "usage: sanitize.sh asan|tsan|ubsan [build | node | SHARD COUNT]" >&2; exit 64 ;;
 esac
 NEXA_DYNAMIC_RUNTIME=1 Tests/scripts/release.sh build --build-tests --scratch-path "$out" "${flags[@]}"

@@ -1,0 +1,53 @@
+/* Shows ThreadSanitizer the synchronization in Swift's uninstrumented libraries, through the
+ * linker's --wrap. */
+#include <stdbool.h>
+#include <stdint.h>
+
+#define LOCK "$s15Synchronization12_MutexHandleV9_lockSlowyys6UInt32VF"
+#define UNLOCK "$s15Synchronization12_MutexHandleV11_unlockSlowyyF"
+#define SWIFT __attribute__((swiftcall))
+#define SELF __attribute__((swift_context))
+
+void __tsan_acquire(void *address);
+void __tsan_release(void *address);
+
+/* The contended paths of Mutex. Its uncontended paths are inlined atomics on the same address. */
+SWIFT void real_lock(uint32_t thread, SELF void *mutex) __asm__("__real_" LOCK);
+SWIFT void real_unlock(SELF void *mutex) __asm__("__real_" UNLOCK);
+SWIFT void lock(uint32_t thread, SELF void *mutex) __asm__("__wrap_" LOCK);
+SWIFT void unlock(SELF void *mutex) __asm__("__wrap_" UNLOCK);
+
+SWIFT void lock(uint32_t thread, SELF void *mutex) {
+    real_lock(thread, mutex);
+    __tsan_acquire(mutex);
+}
+
+SWIFT void unlock(SELF void *mutex) {
+    __tsan_release(mutex);
+    real_unlock(mutex);
+}
+
+/* Copy-on-write: a reader's release happens before the write that finds the storage unique. */
+extern const char array_storage[] __asm__("$ss23_ContiguousArrayStorageCMn");
+extern const char dictionary_storage[] __asm__("$ss18_DictionaryStorageCMn");
+extern const char set_storage[] __asm__("$ss11_SetStorageCMn");
+void __real_swift_release(void *object);
+bool __real_swift_isUniquelyReferenced_nonNull_native(void *object);
+
+/* The metadata of a class has kind 0 in its first word and the type descriptor in its sixth. */
+static bool is_collection(void *object) {
+    if ((intptr_t)object <= 0) return false;
+    void **metadata = *(void ***)object;
+    return !metadata[0] && (metadata[5] == array_storage || metadata[5] == dictionary_storage || metadata[5] == set_storage);
+}
+
+void __wrap_swift_release(void *object) {
+    if (is_collection(object) && !__real_swift_isUniquelyReferenced_nonNull_native(object)) __tsan_release(object);
+    __real_swift_release(object);
+}
+
+bool __wrap_swift_isUniquelyReferenced_nonNull_native(void *object) {
+    bool is_unique = __real_swift_isUniquelyReferenced_nonNull_native(object);
+    if (is_unique) __tsan_acquire(object);
+    return is_unique;
+}
