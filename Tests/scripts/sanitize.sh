@@ -24,21 +24,22 @@ tsan) mkdir -p "$out" && clang -O2 -fPIC -c Tests/Sanitizers/runtime.c -o "$out/
 esac
 NEXA_DYNAMIC_RUNTIME=1 Tests/scripts/release.sh build --build-tests --scratch-path "$out" "${flags[@]}"
 
-# Reports go to files, because tests kill their nodes and discard the output.
+# Reports are judged by their files, because tests kill their nodes and discard the output.
 reports=$(mktemp -d)
 trap 'rm -r "$reports"' EXIT
 # Leak detection is off: the Swift runtime frees nothing at exit, and it cannot run under strace.
 # Tests preload libraries that inject faults, ahead of the sanitizer's.
 export ASAN_OPTIONS="detect_leaks=0 verify_asan_link_order=0 handle_sigill=1 log_path=$reports/asan ${ASAN_OPTIONS:-}"
 # The deadlock detector aborts if a thread holds more than 64 locks, as a batch does with latches.
-export TSAN_OPTIONS="detect_deadlocks=0 suppressions=$PWD/Tests/Sanitizers/tsan.supp log_path=$reports/tsan ${TSAN_OPTIONS:-}"
+export TSAN_OPTIONS="exitcode=0 detect_deadlocks=0 suppressions=$PWD/Tests/Sanitizers/tsan.supp log_path=$reports/tsan ${TSAN_OPTIONS:-}"
 export NEXADB_BIN=$out/release/nexadb NEXA_TEST_SCALE=${NEXA_TEST_SCALE:-small} NEXA_SOAK=0
 
 status=0
 case ${2:-} in
 build) ;;
 node) mapfile -t omitted < <(sed -n 's/^test_/--deselect=&/p' Tests/Sanitizers/omitted.txt)
-    NEXA_E2E_WORKERS=$(nproc) NEXA_TURN_MILLISECONDS=10000 Tests/e2e/run.sh --core "${omitted[@]}" ;;
+    NEXA_E2E_WORKERS=$(nproc) NEXA_TURN_MILLISECONDS=10000 NEXA_RESPONSE_SECONDS=150 \
+        Tests/e2e/run.sh --core "${omitted[@]}" ;;
 *) Tests/scripts/shard.sh "$out" "${2:-1}" "${3:-1}" ;;
 esac || status=$?
 if [ -n "$(ls "$reports")" ]; then cat "$reports"/* | "${SWIFT:-swift}" demangle --simplified; exit 1; fi

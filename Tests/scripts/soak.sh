@@ -14,7 +14,7 @@ folder=${NEXA_SOAK_FOLDER:-.build/soak}
 fuzzers=$(basename -a Tests/Fuzz/fuzz_*.c Tests/Fuzz/*Fuzz.swift | sed 's/\..*//; s/^/fuzz-/')
 # shellcheck disable=SC2206
 all=(swift-{1..3} end_to_end-{1..8} features-{1..3} clients-{python,javascript,go,java,rust} spark differential
-    work index_keys faults gray-{1,2} failovers busy-{1..3} requests memory-{1..3} {asan,tsan}-{build,1,2,3,node}
+    work index_keys faults gray-{1,2} failovers busy-{1..3} requests memory-{1..3} {asan,tsan}-{build,{1..6},node}
     $fuzzers simulation-{1..20})
 
 e2e() { .venv-e2e/bin/python -m pytest -q --timeout 1750 -o faulthandler_timeout=1700 --basetemp "${TMPDIR:-/tmp}/nexadb-soak-$part" "$@"; }
@@ -41,7 +41,7 @@ run() {
     busy-*) NEXA_BUSY_SECONDS=1200 e2e Tests/e2e/test_failover.py -k a_busy_machine ;;
     requests) NEXA_FUZZ_REQUESTS=500000 e2e Tests/e2e/test_node_fuzz.py ;;
     memory-*) NEXA_STRESS_SECONDS=600 e2e Tests/e2e/test_memory_stress.py ;;
-    ?san-*) Tests/scripts/sanitize.sh "${part%-*}" "$suffix" 3 ;;
+    ?san-*) Tests/scripts/sanitize.sh "${part%-*}" "$suffix" 6 ;;
     fuzz-*) Tests/Fuzz/run.sh 600 "$suffix" ;;
     simulation-*) local count=$(((${SEEDS:-1000000} + 19) / 20))
         NEXA_SIMULATION_SEEDS=$count NEXA_TEST_SEED=$((1 + (suffix - 1) * count)) swift_test --filter keepsItsInvariantsUnderEverySeed ;;

@@ -7,6 +7,7 @@
     6       2      flags
     8       4      length of what follows       all integers big-endian
 """
+import os
 import socket
 import struct
 from typing import Any, NamedTuple
@@ -15,6 +16,8 @@ import msgpack
 
 from . import lz4block
 
+#: Raised for a sanitized node, which is many times slower.
+RESPONSE_SECONDS = float(os.environ.get("NEXA_RESPONSE_SECONDS", "15"))
 HEADER = struct.Struct(">4sBBHI")
 CONNECT, CREATE, READ, UPDATE, DELETE, QUERY, VECTOR_SEARCH, BATCH_WRITE, PING, DISCONNECT = range(0x01, 0x0B)
 QUERY_TOON, EXPORT_TOON, IMPORT_TOON, CREATE_USER, DELETE_USER, LIST_USERS, CHANGE_PASSWORD = range(0x0B, 0x12)
@@ -74,7 +77,7 @@ def request(message_type: int, value, **options) -> bytes:
 class Wire:
     """One connection: `send` and `recv` apart, so that tests can pipeline, or `ask` for one of each."""
 
-    def __init__(self, port: int, timeout: float = 15, receive_buffer: int | None = None, tls=None, host: str = "127.0.0.1"):
+    def __init__(self, port: int, timeout: float = RESPONSE_SECONDS, receive_buffer: int | None = None, tls=None, host: str = "127.0.0.1"):
         self.socket = socket.socket(socket.AF_INET, socket.SOCK_STREAM)
         if receive_buffer:
             self.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, receive_buffer)
