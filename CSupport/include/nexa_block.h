@@ -57,10 +57,10 @@ nexa_status nexa_block_open(const uint8_t *raw, size_t raw_len, uint8_t *scratch
                             size_t prefix_capacity, nexa_block *block);
 
 /* Prefetches the memory that a look-up in a checked block reads first: the bytes at `start`, and the block's restarts. The
- * addresses may be outdated: a prefetch never fails. */
+ * addresses may be outdated or null: a prefetch never fails, but pointer arithmetic would be undefined. */
 static inline void nexa_block_prefetch(const void *start, const void *restarts) {
-    for (int at = 0; at < 6; at++) __builtin_prefetch((const char *)start + at * 64);
-    for (int at = 0; at < 2; at++) __builtin_prefetch((const char *)restarts + at * 64);
+    for (int at = 0; at < 6; at++) __builtin_prefetch((const void *)((uintptr_t)start + at * 64));
+    for (int at = 0; at < 2; at++) __builtin_prefetch((const void *)((uintptr_t)restarts + at * 64));
 }
 
 /* Prefetches a line that says where a block lies: a slot of the block cache, or rows of a table's index. */
