@@ -32,6 +32,7 @@ extern const char array_storage[] __asm__("$ss23_ContiguousArrayStorageCMn");
 extern const char dictionary_storage[] __asm__("$ss18_DictionaryStorageCMn");
 extern const char set_storage[] __asm__("$ss11_SetStorageCMn");
 void __real_swift_release(void *object);
+void __real_swift_release_n(void *object, uint32_t count);
 bool __real_swift_isUniquelyReferenced_nonNull_native(void *object);
 
 /* The metadata of a class has kind 0 in its first word and the type descriptor in its sixth. */
@@ -46,8 +47,38 @@ void __wrap_swift_release(void *object) {
     __real_swift_release(object);
 }
 
+void __wrap_swift_release_n(void *object, uint32_t count) {
+    if (is_collection(object)) __tsan_release(object);
+    __real_swift_release_n(object, count);
+}
+
 bool __wrap_swift_isUniquelyReferenced_nonNull_native(void *object) {
     bool is_unique = __real_swift_isUniquelyReferenced_nonNull_native(object);
     if (is_unique) __tsan_acquire(object);
     return is_unique;
+}
+
+/* Resuming a continuation releases its task, but the runtime acquires the task only if it had
+ * suspended. Otherwise it calls the context's `resume` on this thread, which is intercepted here. */
+#define ASYNC __attribute__((swiftasynccall))
+#define CONTEXT __attribute__((swift_async_context))
+struct context;
+typedef ASYNC void resumption(CONTEXT struct context *);
+struct context {
+    void *parent;
+    resumption *resume;
+};
+static _Thread_local resumption *intercepted;
+SWIFT void *swift_task_getCurrent(void);
+ASYNC void __real_swift_continuation_await(struct context *context);
+
+static ASYNC void acquire_and_resume(CONTEXT struct context *context) {
+    __tsan_acquire(swift_task_getCurrent());
+    return intercepted(context);
+}
+
+ASYNC void __wrap_swift_continuation_await(struct context *context) {
+    intercepted = context->resume;
+    context->resume = acquire_and_resume;
+    return __real_swift_continuation_await(context);
 }
