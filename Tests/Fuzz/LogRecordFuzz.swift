@@ -14,6 +14,7 @@ public func fuzzLogRecord(_ data: UnsafePointer<UInt8>, _ count: Int) -> CInt {
     let input = UnsafeRawBufferPointer(start: data, count: count)
     checkRecord(input)
     checkEdit(input)
+    _ = (LogNote(input), StoreLayout.tableNumber(String(decoding: input, as: UTF8.self)))
     _ = LogFileHeader.decode(input, kind: .segment, fileID: fileID)
     _ = LogFileHeader.decode(input, kind: .manifest, fileID: fileID)
     guard count >= RecordHeader.byteCount else { return 0 }

@@ -1,5 +1,6 @@
 // What a node or a witness stores besides documents: catalog records, text index manifests, vector
-// centroids, remembered results, rollback files and cluster state. Also requests to a witness.
+// centroids, remembered results, rollback files and cluster state. Also requests to a witness,
+// sealed frames and the bounds of an index scan.
 
 import CSupport
 import Logging
@@ -47,6 +48,20 @@ public func fuzzRecord(_ data: UnsafePointer<UInt8>, _ count: Int) -> CInt {
         precondition(WitnessRecords.decode(WitnessRecords.encode(value)) == value)
         let request: MessagePackValue = ["name": "a", "version": .uint(value.version), "value": .binary([])]
         try? askWitness(request.encoded(), stored: input.array)
+    case "f":
+        let frame = input.array + littleEndian(nexa_xxh3(input.bytes.baseAddress, input.bytes.count, 0).byteSwapped)
+        frame.withUnsafeBytes { bytes in
+            guard case .frame(let sealed) = FrameParser(acceptedFlags: FrameFlags(rawValue: .max)).step(bytes),
+                let opened = FrameSeal.open(sealed, in: bytes)
+            else { return }
+            precondition(Array(opened.payload) == sealed.payload.dropLast(8))
+        }
+    case "b":
+        for isCollated in [false, true] {
+            // Bounds come from validated filters, whose nesting is limited.
+            var reader = EncodedValueReader(Array(input.bytes.prefix(200)), isCollated: isCollated)
+            _ = (reader.textBeginning, reader.next()?.encoded())
+        }
     default: return -1
     }
     return 0

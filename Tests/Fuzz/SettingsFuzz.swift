@@ -1,8 +1,9 @@
 // What an operator writes: the configuration file, the value of each setting, connection strings,
-// repository addresses, AWS profiles and credentials. Also the system's time zone files.
+// repository addresses, AWS profiles and credentials. Also the system's time zone and cgroup files.
 
 import NexaAccess
 import NexaBackup
+import NexaResources
 import NexaTelemetry
 
 @testable import NexaClientConfiguration
@@ -30,6 +31,11 @@ public func fuzzSettings(_ data: UnsafePointer<UInt8>, _ count: Int) -> CInt {
     case "m": _ = (try? Moment.parse(input.text, now: 1 << 50)).map(Moment.text)
     case "r": _ = ZoneRule(input.text[...])?.offset(at: 1 << 31)
     case "z": _ = TimeZone(input.array)?.instant(ofLocal: 1 << 31)
+    case "g":
+        _ = (CgroupMemory.limitPaths(membership: input.text), CgroupMemory.lowest([input.text]))
+        // The cost is cubic in the depth of a path when every file has this text.
+        let text = String(input.text.prefix(200))
+        precondition(UsableCores.limit(reading: { _ in text }) ?? 1 > 0)
     default: return -1
     }
     return 0

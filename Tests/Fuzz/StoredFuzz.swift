@@ -4,6 +4,7 @@
 import CSupport
 import NexaStorage
 import NexaSystem
+import NexaWAL
 import NexaWire
 
 @testable import NexaBackup
@@ -67,15 +68,22 @@ private func segmentHeader(_ bytes: [UInt8]) -> SegmentHeader? {
 
 /// `bytes` has a header of one epoch, a block's raw and stored length in a byte each, and the rest.
 private func readSegment(_ bytes: [UInt8]) throws {
-    guard bytes.count >= 130, let header = segmentHeader(Array(bytes[..<128])) else { return }
-    let (lengths, rest) = (UInt64(bytes[128]) | UInt64(bytes[129]) << 32, Array(bytes[130...]))
+    guard bytes.count >= 130, var header = segmentHeader(Array(bytes[..<128])) else { return }
+    let lengths = UInt64(bytes[128]) | UInt64(bytes[129]) << 32
+    var rest = Array(bytes[130...])
+    if bytes[128] == bytes[129], rest.count >= ReplicatedRecord.headerByteCount {
+        // An uncompressed block gets the hashes of a single record.
+        let hash = nexa_xxh3(Array(rest[8..<40]), 32, rest[40...].withUnsafeBytes(RecordHeader.payloadHash))
+        rest.replaceSubrange(..<8, with: littleEndian(hash))
+        header.chain = LogChain.advanced(header.previousChain, by: hash)
+    }
     let file = header.encoded() + littleEndian(lengths) + checksum(Array(rest.prefix(Int(bytes[129]))), seed: lengths) + rest
     let files = ScratchFileSystem(over: PosixFileSystem())
     let store = DirectoryStore(scratch + "/repository", fileSystem: files)
     guard let repository = try? BackupRepository.openOrCreate(store, fileSystem: files),
         (try? file.withUnsafeBytes { try store.put(header.name.key, $0) }) != nil
     else { preconditionFailure("the repository is in memory") }
-    _ = try ArchivedSegment(header.name, in: repository)
+    _ = try ArchivedSegment(header.name, in: repository).read(1...LSN.max) { _, _, _ in true }
 }
 
 /// `bytes` has blocks with the word CHECKSUM in place of each checksum. The last is the meta-index.
