@@ -65,8 +65,14 @@ extension ReplicaNode {
 
     package func name(of node: NodeID) -> String? { configuration.member(node)?.name ?? directory[node]?.report.name }
 
-    /// Records what this node has seen for itself, at most `transit` ago.
-    mutating func record(_ report: NodeReport, transit: Microseconds = 0) { merge([report], transit: transit) }
+    /// Records what this node has seen for itself, at most `transit` ago. A new node is passed
+    /// on at the next tick, because the next leader announces itself only to replicas it knows.
+    mutating func record(_ report: NodeReport, transit: Microseconds = 0) {
+        let count = directory.entries.count
+        merge([report], transit: transit)
+        guard directory.entries.count > count else { return }
+        for index in downstreams.indices { downstreams[index].gossip.timer = RetryTimer() }
+    }
 
     private mutating func merge(_ reports: [NodeReport], transit: Microseconds) {
         let members = clusterMembers.map(\.id)
