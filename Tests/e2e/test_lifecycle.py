@@ -211,6 +211,9 @@ def test_stop_with_idle_connections_and_open_streams_is_quick(make_node):
     start = time.monotonic()
     assert node.stop(20) == 0
     assert time.monotonic() - start < 12
+    while (frame := streamer.wire.recv()).type != wire.ERROR:
+        pass
+    assert frame.code == "SHUTTING_DOWN"
     [c.wire.close() for c in [*idle, streamer]]
 
 

@@ -320,7 +320,9 @@ extension ConnectionHandler {
             }
         }
         for task in tasks where task.isStream && task.state == .ready {
-            if task.credit <= 0 && !machine.takesCredit { task.cancel() }
+            if task.credit <= 0 && !machine.takesCredit {
+                if loop.node.isDraining { task.stop() } else { task.cancel() }
+            }
             let canSend = task.credit > 0 && machine.responses.byteCount <= machine.limits.outputByteCountMax
             if canSend || task.isEnding { submit(task) }
         }

@@ -39,6 +39,18 @@ def assert_same(found: Iterable[dict], expected: dict[Key, dict], context: objec
     assert not wrong and len(documents) == len(actual), f"{context}: {len(wrong)} differ; found and expected: {str(wrong[:2])[:2000]}"
 
 
+def read_all(open_cursor: Callable[[], Iterable[dict]]) -> list[dict]:
+    """Repeats a query whose cursor ends with its node. Until the first row, the client must retry."""
+    while True:
+        rows: list[dict] = []
+        try:
+            rows.extend(open_cursor())
+            return rows
+        except nexadb.NexaError as error:
+            if not rows or not (isinstance(error, nexadb.errors.ConnectionError) or error.code == "SHUTTING_DOWN"):
+                raise
+
+
 class Actor:
     def __init__(self, addresses: str, repository: str, seed: str, key_count: str) -> None:
         self.database, self.key_count, self.rng = f"d{seed}", int(key_count), random.Random(seed)
@@ -262,7 +274,7 @@ class Actor:
     # Reads
 
     def scan(self, name: str) -> None:
-        assert_same(self.reader(name).find({}), self.model[name].documents)
+        assert_same(read_all(lambda: self.reader(name).find({})), self.model[name].documents)
         indexes = self.db.list_indexes(name)
         # A vector index is also building while it is first trained.
         usable = {each["name"] for each in indexes if each["state"] == "ready" or (each["name"], each["state"]) == ("vector", "building")}
@@ -271,7 +283,7 @@ class Actor:
     def find(self, name: str) -> None:
         filters, predicate, options = model.condition(self.rng, key := self.key())
         reader, expected = self.reader(name), self.model[name].where(predicate)
-        assert_same(reader.find(filters, **options), expected, filters)
+        assert_same(read_all(lambda: reader.find(filters, **options)), expected, filters)
         assert reader.count(filters, **options) == len(expected), filters
         assert stored(reader.get(key) or {}) == self.model[name].documents.get(key, {}), key
 
