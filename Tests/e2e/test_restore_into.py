@@ -181,6 +181,20 @@ def test_a_copy_is_acknowledged_by_a_majority_whatever_the_default(source, repos
     assert repository.ok(*into, "--write-concern", 1)["documents"] == 1
 
 
+def test_a_lagging_follower_does_not_decide_whether_the_target_exists(source, repository, proxied):
+    with Link(source) as link:
+        link.put("c", "restored")
+    wait_restorable(source)
+    nodes = proxied(3)
+    leader, _, lagging = nodes.nodes
+    with Link(leader) as link:
+        link.put("c", "dropped")
+        nodes.settle(leader)
+        nodes.proxy.hold(*nodes.proxy.between(leader.name, lagging.name))
+        link.ok(wire.DROP_COLLECTION, collection="c")
+    assert repository.ok("restore", "--to", "latest", "--collection", "c", "--into", "c", "--port", lagging.port)["documents"] == 1
+
+
 def test_a_drill_compares_a_restore_with_the_node(source, repository, make_node, tmp_path):
     with Link(source) as link:
         link.ok(wire.BATCH_WRITE, collection="c", documents=[{"n": n, "text": f"word {n}"} for n in range(30_000)])

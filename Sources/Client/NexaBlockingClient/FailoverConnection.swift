@@ -10,6 +10,7 @@ package final class FailoverConnection {
     let topology: Topology
     private let notify: (String) -> Void
     private let limit: Duration
+    private let readsFromLeader: Bool
     private var current: ClientConnection
     private var interruption: Interruption?
     /// 16 random bytes, which together with `writeCount` identify each write.
@@ -18,8 +19,11 @@ package final class FailoverConnection {
 
     /// - Parameter notify: Receives a line for the user when the connection waits for a leader or moves to one.
     /// - Parameter limit: For how long a failure is retried; by default as long as a request.
-    package init(_ topology: Topology, limit: Duration? = nil, notify: @escaping (String) -> Void = { _ in }) throws(ClientError)
-    {
+    /// - Parameter readsFromLeader: For reads that decide what is written, as a follower may lag.
+    package init(
+        _ topology: Topology, limit: Duration? = nil, readsFromLeader: Bool = false, notify: @escaping (String) -> Void = { _ in }
+    ) throws(ClientError) {
+        self.readsFromLeader = readsFromLeader
         self.topology = topology
         self.notify = notify
         self.limit = limit ?? topology.options.timeout
@@ -124,6 +128,10 @@ package final class FailoverConnection {
             let start: ContinuousClock.Instant = .now
             do throws(ClientError) {
                 let connection: ClientConnection = try usable()
+                if isRead, readsFromLeader, connection.isClustered, !connection.isLeader {
+                    let message = "The node \(connection.endpoint) is not the leader"
+                    throw .refused(Refusal(payload: ["code": "NOT_LEADER", "error": .string(message)]))
+                }
                 let check: (() -> Bool)? = isIdempotent ? topology.failoverCheck(for: connection) : nil
                 connection.shouldStopWaiting = check.map { check in
                     {

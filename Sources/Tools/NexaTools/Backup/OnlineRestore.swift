@@ -52,7 +52,7 @@ struct OnlineRestore: ParsableArguments {
         let target: Selection =
             source.collection == nil
             ? Selection(database: into!, collection: nil) : Selection(database: intoDatabase ?? source.database, collection: into)
-        let connection: FailoverConnection = try FailoverConnection(topology, notify: Console.note)
+        let connection: FailoverConnection = try FailoverConnection(topology, readsFromLeader: true, notify: Console.note)
         var copy: CollectionCopy = try CollectionCopy(
             source, at: "\(position) \(noTtl)", to: target, over: connection, addsMissing: missingOnly)
         copy.createsTTLIndexes = !noTtl

@@ -172,7 +172,7 @@ struct Import: ParsableCommand {
         guard !catalog.indexes.isEmpty || catalog.validator != nil else { return }
         try ToolExit.guarded {
             let options: ClientConnection.Options = try node.clientOptions(name: "nexadb-import", features: ["op_id"])
-            let connection: FailoverConnection = try FailoverConnection(Topology(importer.topology, options))
+            let connection = try FailoverConnection(Topology(importer.topology, options), readsFromLeader: true)
             var refusal: ClientError?
             for index in catalog.indexes {
                 do throws(ClientError) { try index.build(database, collection, over: connection, line) } catch {

@@ -243,7 +243,7 @@ package final class Importer {
 
     /// Connects without retries, so that a wrong address fails at once.
     private func connect() throws(TransferError) -> FailoverConnection {
-        try client { () throws(ClientError) in try FailoverConnection(topology) }
+        try client { () throws(ClientError) in try FailoverConnection(topology, readsFromLeader: drops || resumed != nil) }
     }
 
     private func client<R>(_ body: () throws(ClientError) -> R) throws(TransferError) -> R {
