@@ -11,7 +11,8 @@ from conftest import ROOT, package, tour
 RELEASED = ROOT / "Tests/Released/ba2ffc6"
 #: Who may read everything there.
 ANN = {"NEXADB_USER": "ann", "NEXADB_PASSWORD": json.loads((RELEASED / "content.json").read_text())["users"]["ann"]["password"]}
-pytestmark = pytest.mark.skipif(bool(machine.can_run()), reason=machine.can_run())
+# The first test's time includes bootstrapping Debian and building a package.
+pytestmark = [pytest.mark.skipif(bool(machine.can_run()), reason=machine.can_run()), pytest.mark.timeout(1400)]
 
 
 @pytest.fixture(scope="module")
