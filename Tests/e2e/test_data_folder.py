@@ -106,3 +106,24 @@ def test_read_only_media_are_refused_and_can_be_checked(make_node, filled, folde
 def test_a_file_is_no_directory(make_node, folder):
     (folder / "file").write_text("")
     assert "is a file" in refusal(make_node, folder / "file")
+
+
+@pytest.mark.skipif(not AS_NOBODY, reason="needs root")
+def test_a_backup_by_root_leaves_the_repository_to_its_owner(make_node, folder):
+    def backup(user, command, *more):
+        return subprocess.run([*user, BINARY, "backup", command, folder / "backups", *more], capture_output=True, text=True, timeout=60)
+
+    os.chown(folder, 65534, 65534)
+    node = make_node().start()
+    for name, user in [("first", AS_NOBODY), ("manual", []), ("next", AS_NOBODY)]:
+        with PlainClient(node.port) as c:
+            c.create("c", {"_id": name})
+        ran = backup(user, "create", "--name", name, "--port", str(node.port))
+        assert ran.returncode == 0, ran
+    assert {path.stat().st_uid for path in folder.rglob("*")} == {65534}
+    assert backup(AS_NOBODY, "verify").returncode == 0
+
+    os.chown(folder / "backups/backups/manual.json", 0, 0)
+    for ran in backup(AS_NOBODY, "verify"), backup(AS_NOBODY, "create", "--port", str(node.port)):
+        output = ran.stdout + ran.stderr
+        assert ran.returncode != 0 and "Permission denied" in output and "DAMAGE" not in output and "Delete" not in output

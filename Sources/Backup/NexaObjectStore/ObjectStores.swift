@@ -39,7 +39,7 @@ package enum ObjectStores {
             let remote = S3Store(configuration, source: environment, temporaryDirectory: temporaryDirectory)
             (store, staging) = (remote, remote.privateStaging)
         } else {
-            store = DirectoryStore(location, fileSystem: PosixFileSystem())
+            store = DirectoryStore(location, fileSystem: OwnerFileSystem(repository: location) ?? PosixFileSystem())
             staging = PrivateStaging(parent: temporaryDirectory, identity: absolutePath(location))
         }
         guard let path = options.keyFile else { return store }
