@@ -2,6 +2,7 @@
 import os
 import shutil
 import signal
+import socket
 import subprocess
 import sys
 
@@ -26,6 +27,16 @@ def test_lines_of_a_filter_add_and_take_away():
 def test_a_call_that_the_unit_forbids_ends_the_command():
     ran = subprocess.run([*SANDBOX, sys.executable, "-c", "import os; os.setuid(0)"], capture_output=True, timeout=30)
     assert ran.returncode == -signal.SIGSYS, ran
+
+
+@pytest.mark.parametrize("prefix", ["", "@"])
+def test_a_node_reports_readiness(make_node, tmp_path, prefix):
+    name = f"{prefix}{tmp_path}/n"
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
+        manager.bind(name.replace("@", "\0"))
+        manager.settimeout(30)
+        make_node("node", wrapper=["env", f"NOTIFY_SOCKET={name}", *SANDBOX]).start()
+        assert manager.recv(100) == b"READY=1"
 
 
 def test_a_node_lives_under_the_rules_of_its_unit(make_node, tmp_path):

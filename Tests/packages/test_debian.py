@@ -49,7 +49,7 @@ def documents(debian) -> dict[str, str]:
 def test_installing_starts_a_node_that_answers_the_first_example(debian, older):
     debian.take(older)
     debian.run(f"dpkg --install /root/{older.name}")
-    assert debian.run("nexadb ping --wait 20").returncode == 0
+    assert debian.run("nexadb ping").returncode == 0
     found = state(debian)
     assert found["ActiveState"] == "active" and found["User"] == "nexadb" and found["NRestarts"] == "0"
     assert debian.run("stat --format='%U %a' /var/lib/nexadb").stdout == "nexadb 700\n"
@@ -61,7 +61,7 @@ def test_an_upgrade_restarts_the_node_on_the_data_of_a_release(debian, older):
     debian.run("systemctl stop nexadb; rm -rf /var/lib/nexadb/*")
     debian.take(RELEASED / "data.tar.gz")
     debian.run("tar -xzf data.tar.gz -C /var/lib/nexadb --strip-components=1; chown -R nexadb: /var/lib/nexadb")
-    debian.run("echo 'max-connections = 500' >>/etc/nexadb/nexadb.conf; systemctl start nexadb; nexadb ping --wait 20", **ANN)
+    debian.run("echo 'max-connections = 500' >>/etc/nexadb/nexadb.conf; systemctl start nexadb; nexadb ping", **ANN)
     before, stored = state(debian), documents(debian)
     assert sum(len(text.splitlines()) for text in stored.values()) > 100
     newer = package("nexadb_*.deb")

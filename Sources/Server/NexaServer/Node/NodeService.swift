@@ -50,6 +50,7 @@ package struct NodeService: Sendable {
         let counters = ReplicationCounters()
         var (node, gateway) = try await start(configuration, counters)
         onStart(node, gateway)
+        if let reason = ServiceManager.notifyReady() { logger.warning("cannot notify systemd: \(reason)") }
         configuration.isRestart = true
         configuration.port = node.port
         if let port = node.adminPort { configuration.adminPort = port }
