@@ -24,6 +24,15 @@ def shell(at, *commands, **more):
     return tool("shell", *at, *(part for c in commands for part in ("-e", c)), **more)
 
 
+def test_a_closed_port_is_reported_as_such():
+    with socket.socket() as bound:
+        bound.bind(("127.0.0.1", 0))
+        port = bound.getsockname()[1]
+        for flags in [], ["--tls"]:
+            assert f"127.0.0.1:{port}: Connection refused" in tool("ping", "--port", str(port), *flags).stderr
+        assert "no node reported its status" in tool("cluster", "status", f"127.0.0.1:{port}").stderr
+
+
 def test_ping_and_status(at):
     ping = tool("ping", *at)
     assert ping.returncode == 0 and ping.stdout.strip(), ping

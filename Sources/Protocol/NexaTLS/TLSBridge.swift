@@ -27,7 +27,7 @@ package enum TLSBridge {
             return try greeting.futureResult.wait()
         } catch {
             greeting.fail(error)
-            throw TLSFailure(TLSFailure.reason(of: error).map { "TLS: \($0)" } ?? "\(error)")
+            throw TLSFailure(TLSFailure.reason(of: error).map { "TLS: \($0)" } ?? ConnectFailure.reason(error, host: host))
         }
     }
 }

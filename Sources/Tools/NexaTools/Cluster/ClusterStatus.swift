@@ -35,7 +35,9 @@ struct ClusterStatus: ParsableCommand {
             for line in Console.columns(Self.table(nodes.count == 1 ? addingReplicas(to: health) : health)) { Console.say(line) }
             let unchecked: [String] = health.members.filter { !health.covers($0) }.map(\.name)
             if !unchecked.isEmpty { Console.note("members not checked: \(unchecked.joined(separator: ", "))") }
-            if health.leader == nil { Console.complain("no node leads") }
+            if health.leader == nil {
+                Console.complain(health.reports.contains { $0.role != nil } ? "no node leads" : "no node reported its status")
+            }
             guard let watch else {
                 if !health.isHealthy { throw ToolExit.failed }
                 return

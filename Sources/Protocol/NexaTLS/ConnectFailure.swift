@@ -1,4 +1,4 @@
-/// Why another node cannot be reached, in a few words.
+/// Why a node cannot be reached, in a few words.
 
 import Glibc
 import NIOCore
