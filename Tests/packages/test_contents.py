@@ -81,6 +81,19 @@ def test_the_archive_has_what_its_script_installs():
             "share/bash-completion/completions/nexadb"} <= names
 
 
+@pytest.mark.parametrize("kind", ["debian", "archive"])
+def test_no_relative_link_in_the_manual_is_dead(kind, tree, installed):
+    manual = (tree / "usr/share/doc/nexadb" if kind == "debian" else next(installed.parent.glob("nexadb-*"))).resolve()
+    links = {(page, (page.parent / target).resolve()) for page in manual.rglob("*.md")
+             for target in re.findall(r"\]\((?![a-z]+:)([^)\s#]+)(?:#[^)\s]*)?\)", page.read_text())}
+    assert [(page, target) for page, target in links if not (target.exists() and target.is_relative_to(manual))] == []
+    # Packaging unlinks what it does not ship, which must not happen to the files that users need.
+    needed = [f"clients/{client}/README.md" for client in ("python", "javascript", "swift", "go", "java", "rust", "conformance")]
+    needed += ["clients/python/docs/reference.md", "clients/python/examples/basic.py", "clients/javascript/examples/watch.mjs",
+               "cluster/chart/values.yaml"]
+    assert {manual / name for name in needed} <= {target for _, target in links}
+
+
 def test_the_packages_of_the_node_carry_the_licence(tree, installed):
     assert LICENCE.startswith("MIT License\n\nCopyright (c) 2026 The NexaDB authors\n")
     assert (tree / "usr/share/doc/nexadb/copyright").read_text().startswith(LICENCE)

@@ -34,8 +34,7 @@ lay_out() {
     "$binary" --generate-completion-script bash | sed '1{/^#!/d}' >"$tree/usr/share/bash-completion/completions/nexadb"
     "$binary" --generate-completion-script zsh >"$tree/usr/share/zsh/vendor-completions/_nexadb"
     "$binary" --generate-completion-script fish >"$tree/usr/share/fish/vendor_completions.d/nexadb.fish"
-    cp -r README.md docs "$tree/usr/share/doc/nexadb"
-    cp --parents cluster/{grafana/{nexadb.json,provider.yml},haproxy/*,prometheus/*,systemd/*.conf} "$tree/usr/share/doc/nexadb"
+    "$here/documentation.py" "$tree/usr/share/doc/nexadb"
     "$here/notices.py" "$root/.build" "$(command -v swift)" >"$tree/usr/share/doc/nexadb/NOTICES"
 }
 
@@ -66,7 +65,7 @@ make_archive() {
     rm -rf "$target" "$out"/nexadb-*-linux-*.tar.gz
     mkdir -p "$target"
     cp -r "$tree/usr/bin" "$tree/usr/share" "$tree/etc/nexadb/nexadb.conf" "$target"
-    mv "$target/share/doc/nexadb"/{README.md,docs,cluster} "$target"
+    mv "$target/share/doc/nexadb"/{README.md,docs,clients,cluster} "$target"
     # The licences are also in share/, so that install.sh installs them with the program.
     cp LICENSE "$target/share/doc/nexadb"
     cp "$target/share/doc/nexadb"/{LICENSE,NOTICES} "$target"
