@@ -1,5 +1,5 @@
-//! Connection strings, as `clients/conformance/README.md` defines them. URL parsers do not accept
-//! several hosts. No error quotes text from before the `?`, because it could be the password.
+//! Connection strings, as `docs/reference/connection-strings.md` defines them. URL parsers do not
+//! accept several hosts. No error quotes text from before the `?`, which could be the password.
 
 use std::net::Ipv6Addr;
 use std::str::FromStr;

@@ -1,7 +1,7 @@
 """The options of a client with their defaults, their names in a connection string, and the checks of their values.
 
 `ClientOptions` contains only valid values, because they are checked when it is created. The options are the same in all
-clients, see clients/conformance/README.md.
+clients, see docs/reference/connection-strings.md.
 """
 
 from __future__ import annotations
