@@ -10,6 +10,7 @@ const nexaclient = require('..');
 const { clientOf, closing, document, ok, scripted, until } = require('./support/scene');
 const { ScriptedNode } = require('./support/scripted');
 const { Type, Flag } = require('../src/wire/protocol');
+const { Host } = require('../src/topology/host');
 const { chooseForRead, choosePrimary, backOff, averaged } = require('../src/topology/selection');
 
 const { NexaClient } = nexaclient;
@@ -436,6 +437,35 @@ describe('selection', () => {
     for (const random of [() => 0, () => 0.5, () => 0.99]) {
       assert.equal(chooseForRead(nodes, 'nearest', 15, random).name, 'near too');
     }
+  });
+
+  it('measures a node again while it seems far, a limited number of times', (t) => {
+    let now = 0;
+    const timers = new Set();
+    t.mock.method(performance, 'now', () => now);
+    t.mock.method(globalThis, 'clearTimeout', (timer) => timers.delete(timer));
+    t.mock.method(globalThis, 'setTimeout', (run) => {
+      const timer = { run, unref: silent };
+      timers.add(timer);
+      return timer;
+    });
+    const measured = (samples) => {
+      const owner = { settings: { localThresholdMS: 15 }, identity: { responded: silent }, onChange: silent };
+      const host = new Host({ host: 'follower', port: 1 }, owner);
+      let count = 0;
+      const send = (request) => {
+        now += samples[count++] ?? 1;
+        request.answer(null, Type.SUCCESS, {});
+      };
+      host.connections.push({ isOpen: true, info: {}, pending: new Map(), send });
+      host.ask(BUDGET_MS);
+      for (const timer of timers) timer.run();
+      timers.clear();
+      return [host.roundTripMS, count];
+    };
+    const results = [[15], [200, 90, 2], Array(100).fill(40)].map(measured);
+    t.mock.restoreAll();
+    assert.deepEqual(results, [[15, 1], [2, 3], [40, 21]]);
   });
 
   it('averages and backs off', () => {

@@ -22,6 +22,9 @@ const REFUSED_PAUSE_MS = 1_000;
 const REPLICAS_MAX = 64;
 /** The limit of connections beyond `poolSize`. */
 const OVERFLOW_MAX = 64;
+/** The limit of extra round-trip samples of a node. */
+const RESAMPLES_MAX = 20;
+const RESAMPLE_PAUSE_MS = 100;
 
 class Host {
   /** @param {{host: string, port: number}} target @param {object} owner the topology */
@@ -45,6 +48,7 @@ class Host {
     this.clusterID = null;
     this.nodeID = null;
     this.roundTripMS = 0;
+    this.resamples = 0;
     this.lastError = null;
     this.failures = 0;
     this.timer = null;
@@ -266,6 +270,7 @@ class Host {
               this.roundTripMS = averaged(this.roundTripMS, performance.now() - askedAt, inFlight);
               if (type === Type.SUCCESS) {
                 this.learn({ ...status, ...positionOf(status), cluster_id: clusterOf(status, connection) });
+                this.resample(silenceMS);
               } else this.lastError = errorFromAnswer(status);
               if (type === Type.ERROR && this.lastError.code === 'UNAUTHENTICATED') this.retire(connection, this.lastError);
             }),
@@ -280,6 +285,15 @@ class Host {
         this.lastError = error;
       });
     }
+  }
+
+  /**
+   * Measures again if the node could be outside the latency window. The first samples compete with the handshakes of other
+   * connections, and would otherwise stand until the next heartbeat.
+   */
+  resample(silenceMS) {
+    if (this.roundTripMS <= this.owner.settings.localThresholdMS || this.asked.size > 0) return;
+    if (this.resamples++ < RESAMPLES_MAX) setTimeout(() => this.ask(silenceMS), RESAMPLE_PAUSE_MS).unref();
   }
 
   stop(error) {
