@@ -19,6 +19,7 @@ type node struct {
 	overflows bool // the running probe adds its connection even to a full pool
 	isShared  bool // the address leads to several nodes, so the pool does not grow
 	roundTrip time.Duration
+	resamples int
 	failures  int
 	probedAt  time.Time // when the latest probe ended
 	polledAt  time.Time

@@ -14,3 +14,14 @@ func TestQueueingDoesNotRaiseTheRoundTrip(t *testing.T) {
 		n.conns[0].load.Add(1)
 	}
 }
+
+func TestANodeThatSeemsFarIsMeasuredAgain(t *testing.T) {
+	// Every sample exceeds a threshold of 0.
+	topology := play(t, "leader?localThresholdMS=0").items.client.topology
+	c := try(topology.acquire(ctx, time.Now().Add(patience), Primary))(t)
+	eventually(t, "the extra samples", func() bool {
+		topology.mu.Lock()
+		defer topology.mu.Unlock()
+		return c.node.resamples == resamplesMax
+	})
+}

@@ -22,6 +22,9 @@ const (
 	replicasMax = 64
 	// overflowMax limits the connections to a node beyond its pool.
 	overflowMax = 64
+	// resamplesMax limits the extra round-trip samples of a node.
+	resamplesMax  = 20
+	resamplePause = 100 * time.Millisecond
 
 	// A silent connection gets a PING after 2 s. It is closed after 3 s if another node has taken
 	// over its leadership, and otherwise after 8 s. Counting ticks instead of reading a clock keeps
@@ -333,7 +336,35 @@ func (t *topology) admit(c *conn, elapsed time.Duration) bool {
 		return false
 	}
 	n.conns = append(n.conns, c)
+	if len(n.conns) == 1 && !c.info.isSingle() {
+		t.resample(c)
+	}
 	return true
+}
+
+// resample measures a node again while it could be outside the latency window. The first samples
+// compete with other handshakes, and would otherwise stand until the next probe. It requires t.mu.
+func (t *topology) resample(c *conn) {
+	n := c.node
+	if n.roundTrip <= t.config.LocalThreshold || n.resamples >= resamplesMax {
+		return
+	}
+	n.resamples++
+	t.spawn(func() {
+		ping := &request{command: CommandPing, spec: specs[CommandPing], deadline: time.Now().Add(refreshInterval)}
+		if pause(t.ctx, ping.deadline, resamplePause, nil) != nil {
+			return
+		}
+		started := time.Now()
+		if _, err := ping.roundTrip(t.ctx, c); err != nil {
+			return
+		}
+		elapsed := time.Since(started)
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		n.measured(elapsed)
+		t.resample(c)
+	})
 }
 
 // pollMembers adds the members and read replicas that a node lists. A failure only delays their

@@ -34,6 +34,8 @@ const LOST_TICKS: u32 = 40;
 const NODES_MAX: usize = 256;
 /// Bounds the connections to a node beyond its pool.
 const OVERFLOW_MAX: usize = 64;
+/// The limit of extra round-trip samples of a node.
+const RESAMPLES_MAX: u32 = 20;
 
 pub struct Cluster {
     pub options: Options,
@@ -237,10 +239,20 @@ impl Cluster {
 
     async fn monitor(self: Arc<Self>, address: Arc<Address>, wake: Arc<Notify>) {
         let (mut failures, mut refused_beside) = (0, Weak::new());
+        let mut resamples = 0;
         loop {
             let result = self.probe(&address).await;
             failures = if result.is_ok() { 0 } else { failures + 1 };
             let interval = match &result {
+                // The first samples compete with other handshakes, and could exclude a near node.
+                Ok((status, sample))
+                    if status.peers.len() > 1
+                        && *sample > self.options.local_threshold
+                        && resamples < RESAMPLES_MAX =>
+                {
+                    resamples += 1;
+                    PROBE_INTERVAL_MIN
+                }
                 Ok((status, _)) if status.peers.len() > 1 => POLL_INTERVAL,
                 Ok(_) => POLL_INTERVAL_ALONE,
                 // Nodes count failed logins, so only an operation repeats one.

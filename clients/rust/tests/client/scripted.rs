@@ -108,6 +108,17 @@ async fn a_write_is_retried_unchanged_after_corruption_or_a_deposed_leader() {
 }
 
 #[tokio::test]
+async fn a_node_that_seems_far_is_measured_again() {
+    // Every sample exceeds this threshold. Regular polls would take 200 s.
+    let (client, _, script) = scripted("localThresholdMS=0").await;
+    let other = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let members = vec![doc! {"address": other.local_addr().unwrap().to_string()}; 2];
+    script.respond(Status, vec![doc! {"replication": {"members": members}}; 21]);
+    client.ping().await.unwrap();
+    eventually!(script.sent(Status, "").len() > 20);
+}
+
+#[tokio::test]
 async fn a_traceparent_is_sent_only_with_its_feature() {
     let header = "00-0123456789abcdef0123456789abcdef-0123456789abcdef-01";
     for (features, expected) in [(&["traceparent"][..], header.into()), (&[], Value::Null)] {

@@ -26,6 +26,7 @@ final class Node {
     /** Whether it is known only from the list of read replicas. No operation waits for it. */
     boolean isReplica;
     double roundTripMillis;
+    int resamples;
     int failures;
     long checkedAt;
     long retryAt;

@@ -50,6 +50,9 @@ final class Topology {
     private static final int REPLICAS_MAX = 64;
     /** The limit of connections to a node beyond its pool. */
     private static final int OVERFLOW_MAX = 64;
+    /** The limit of extra round-trip samples of a node. */
+    private static final int RESAMPLES_MAX = 20;
+    private static final long RESAMPLE_MILLIS = 100;
 
     private final ClientOptions options;
     private final int poolSize;
@@ -296,7 +299,14 @@ final class Topology {
         long start = System.nanoTime();
         connection.send(ping).thenApply(pong -> (System.nanoTime() - start) / 1e6).thenAcceptAsync(millis -> {
             synchronized (this) {
-                connection.node.measured(millis, connection.node.load());
+                Node node = connection.node;
+                node.measured(millis, node.load());
+                // The first samples compete with other handshakes, and could exclude a near node.
+                boolean seemsFar = node.roundTripMillis > options.number(Setting.LOCAL_THRESHOLD_MS);
+                if (seemsFar && node.resamples < RESAMPLES_MAX) {
+                    node.resamples++;
+                    Scheduler.after(RESAMPLE_MILLIS, () -> measure(connection));
+                }
             }
         }, task -> Scheduler.after(0, task));
     }

@@ -14,4 +14,17 @@ public class NodeTest {
             assertEquals(step[1], node.roundTripMillis, 0);
         }
     }
+
+    @Test
+    public void aNodeThatSeemsFarIsMeasuredAgain() throws Exception {
+        TestNode leader = TestNode.create().start("--node-name", "n1");
+        // Every sample exceeds this threshold. Regular checks would take 200 s.
+        try (FaultyProxy proxy = new FaultyProxy(leader);
+                NexaClient client = NexaClient.create(proxy.uri() + "?localThresholdMS=0")) {
+            client.database().collection("c").insertMany(Support.numbered(1));
+            Support.eventually("the extra samples", () -> proxy.count(RequestType.PING) > 20);
+        } finally {
+            leader.kill();
+        }
+    }
 }
