@@ -92,6 +92,25 @@ def test_a_follower_with_a_stalled_disk_ends_change_streams_that_expect_heartbea
         plain.wait(lambda events: any(event["operationType"] == "insert" for event in events), "the insert")
 
 
+def test_a_follower_reports_a_stall_that_begins_outside_the_wal(gray):
+    c = gray()
+    hint = c[1].data / "coordination"
+
+    def is_stalled():
+        return "stalled" in c[1].http("/health")[1]
+
+    with c[0].wire() as link:
+        # The commit point is stored at most every five seconds, so here once the WAL is idle.
+        holds(lambda: not is_stalled(), "a healthy disk", 0.5)
+        before = hint.read_bytes()
+        create(link, "c", "a")
+        holds(lambda: not is_stalled(), "a healthy disk", 2)
+        c.delay_syncs(c[1], STALL_SECONDS)
+        c.wait(lambda: hint.with_suffix(".new").exists() or hint.read_bytes() != before or is_stalled(), "a write of the commit point")
+        create(link, "c", "b")
+        c.wait(is_stalled, "a reported stall", within=20)
+
+
 @pytest.mark.parametrize("member_count", [3, 4])
 def test_a_member_that_is_cut_off_from_the_leader_follows_through_a_peer(gray, member_count):
     c = gray(member_count=member_count)

@@ -41,8 +41,9 @@ final class HardStateStore {
     /// While this is true, input from the upstream is held back.
     var isPersistingVote: Bool { pendingVoteCount > 0 }
 
-    /// When the oldest vote or probe in flight began.
-    var awaitedSince: Microseconds? { awaited.first }
+    /// When the oldest vote or probe in flight began. On a follower any job of the worker counts,
+    /// because appends queue behind it and never reach the WAL.
+    var awaitedSince: Microseconds? { awaited.first ?? (replica.node.role == .follower ? worker.jobStartedAt : nil) }
 
     func persist(_ vote: Vote, _ cluster: ClusterID) {
         awaited.append(Replica.now())

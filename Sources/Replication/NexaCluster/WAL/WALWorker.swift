@@ -27,6 +27,7 @@ final class WALWorker: Sendable {
     // Guarded by `condition`.
     nonisolated(unsafe) private var queue: [Work] = []
     nonisolated(unsafe) private var isStopped = false
+    nonisolated(unsafe) private var jobStart: Microseconds?
     /// Appends since the last job were left to the log thread. Confined to the thread.
     nonisolated(unsafe) private var isLogThreadSyncing: Bool = false
     /// Started last, joined by `stop`.
@@ -42,6 +43,9 @@ final class WALWorker: Sendable {
         self.onFailure = onFailure
         thread = NexaThread(name: name) { [unowned self] in processQueue() }
     }
+
+    /// When the running job began. Its time in the queue is excluded: appends may wait for a flush.
+    var jobStartedAt: Microseconds? { condition.withLock { jobStart } }
 
     /// Appends one batch. `previousChain` is the leader's chain hash before its first record.
     func append(_ records: ByteBuffer, previousChain: UInt64) { submit(.append(records, previousChain: previousChain)) }
@@ -109,7 +113,9 @@ final class WALWorker: Sendable {
                 // A failure of the WAL is reported by the engine's durability observers.
                 if hasAppended || isLogThreadSyncing { try? engine.waitDurable(engine.newestLSN) }
                 (hasAppended, isLogThreadSyncing) = (false, false)
+                condition.withLock { jobStart = Replica.now() }
                 body()
+                condition.withLock { jobStart = nil }
             }
         }
         guard hasAppended else { return }
