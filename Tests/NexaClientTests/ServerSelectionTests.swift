@@ -53,6 +53,13 @@ struct ServerSelectionTests {
         #expect(ServerSelection.pick([3], nodes, random: 1) == 3)
     }
 
+    @Test(arguments: [(15, 0), (16, 20)]) func aNodeThatSeemsFarIsMeasuredAgain(milliseconds: Int, expected: Int) {
+        var average = LatencyAverage()
+        average.add(nanoseconds: UInt64(milliseconds) * 1_000_000)
+        let count = (0..<100).count { _ in average.takeResample(threshold: .milliseconds(15)) }
+        #expect(count == expected)
+    }
+
     @Test func latencyIsSmoothed() {
         var average = LatencyAverage()
         average.add(nanoseconds: 100)

@@ -56,12 +56,19 @@ extension Topology {
         let pong = await connection.send(.ping(), Attempt(), StandingFields(), deadline: limit.uptimeNanoseconds)
         guard case .reply = pong else { return }
         let took = UInt64(max(0, (NIODeadline.now() - began).nanoseconds))
-        state.withLockedValue { state in
-            guard let index = state.nodes.firstIndex(where: { $0.host == connection.host }) else { return }
+        let resamples = state.withLockedValue { state -> Bool in
+            guard let index = state.nodes.firstIndex(where: { $0.host == connection.host }) else { return false }
             let inFlight = state.nodes[index].connections.reduce(0) { $0 + $1.inFlightCount }
             state.nodes[index].latency.add(nanoseconds: took, inFlight: inFlight)
+            return state.nodes[index].latency.takeResample(threshold: configuration.localThreshold)
         }
         guard connection.hello.isInCluster else { return }
+        if resamples {
+            Task { [weak self] in
+                try? await Task.sleep(for: .milliseconds(100))
+                if let self, !state.withLockedValue(\.isClosed) { await check(connection) }
+            }
+        }
         let answer = await connection.send(.status(), Attempt(), StandingFields(), deadline: limit.uptimeNanoseconds)
         guard case .reply(let reply) = answer else { return }
         if reply.isError, reply.refusal.kind == .authentication { return logInAgain(connection) }
