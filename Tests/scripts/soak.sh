@@ -14,7 +14,7 @@ folder=${NEXA_SOAK_FOLDER:-.build/soak}
 fuzzers=$(basename -a Tests/Fuzz/fuzz_*.c Tests/Fuzz/*Fuzz.swift | sed 's/\..*//; s/^/fuzz-/')
 # shellcheck disable=SC2206
 all=(swift-{1..3} end_to_end-{1..8} features-{1..3} clients-{python,javascript,go,java,rust} spark differential
-    histories-{transaction,recovery} work index_keys faults gray-{1,2} failovers busy-{1..3} requests memory-{1..3}
+    histories-{transaction,recovery} metamorphic-{1..10} work index_keys faults gray-{1,2} failovers busy-{1..3} requests memory-{1..3}
     {asan,tsan}-{build,{1..6},node} $fuzzers simulation-{1..20})
 
 e2e() { .venv-e2e/bin/python -m pytest -q --timeout 1750 -o faulthandler_timeout=1700 --basetemp "${TMPDIR:-/tmp}/nexadb-soak-$part" "$@"; }
@@ -27,7 +27,8 @@ run() {
     local part=$1 suffix=${1#*-}
     case $part in
     swift-*) Tests/scripts/release.sh build --build-tests && Tests/scripts/shard.sh .build "$suffix" 3 ;;
-    end_to_end-*) e2e $(printf '%s\n' Tests/e2e/test_*.py | grep -v test_gray_rounds | sed -n "$suffix~8p" | grep -v _histories) ;;
+    end_to_end-*) e2e $(printf '%s\n' Tests/e2e/test_*.py | grep -v test_gray_rounds | sed -n "$suffix~8p" | grep -vE '_histories|metamorphic') ;;
+    metamorphic-*) NEXA_METAMORPHIC_ROUNDS=20 e2e Tests/e2e/test_metamorphic.py ;;
     histories-*) e2e "Tests/e2e/test_${suffix}_histories.py" ;;
     features-*) NEXA_FEATURES_SECONDS=1200 e2e Tests/e2e/test_all_features.py ;;
     clients-*) export NEXA_TEST_SEED=${NEXA_TEST_SEED:-$((RANDOM + 2))}
