@@ -12,8 +12,9 @@ export NEXA_SOAK=1
 folder=${NEXA_SOAK_FOLDER:-.build/soak}
 
 fuzzers=$(basename -a Tests/Fuzz/fuzz_*.c Tests/Fuzz/*Fuzz.swift | sed 's/\..*//; s/^/fuzz-/')
+families=$(sed -n 's/^FAMILIES = //p' Tests/e2e/rig/differential/__init__.py | grep -oE '\w+' | sed 's/^/differential-/')
 # shellcheck disable=SC2206
-all=(swift-{1..3} end_to_end-{1..8} features-{1..3} clients-{python,javascript,go,java,rust} spark differential
+all=(swift-{1..3} end_to_end-{1..8} features-{1..3} clients-{python,javascript,go,java,rust} spark $families
     histories-{transaction,recovery} metamorphic-{1..10} work index_keys faults gray-{1,2} failovers busy-{1..3} requests memory-{1..3}
     {asan,tsan}-{build,{1..6},node} $fuzzers simulation-{1..20})
 
@@ -34,7 +35,7 @@ run() {
     clients-*) export NEXA_TEST_SEED=${NEXA_TEST_SEED:-$((RANDOM + 2))}
         echo "NEXA_TEST_SEED=$NEXA_TEST_SEED" && "clients/$suffix/test.sh" ;;
     spark) clients/python/test-spark.sh ;;
-    differential) PYTHONPATH=Tests/e2e .venv-e2e/bin/python -m rig.differential --count 200000 ;;
+    differential-*) PYTHONPATH=Tests/e2e .venv-e2e/bin/python -m rig.differential "$suffix" --count 15400 ;;
     work) PYTHONPATH=Tests/e2e .venv-e2e/bin/python -m rig.optimizer.work ;;
     index_keys) NEXA_PAIRS=${PAIRS:-10000000} swift_test --filter randomPairsStandAsTheirValuesDo ;;
     faults) NEXA_CHAOS_ROUNDS=10 e2e Tests/e2e/test_default_settings.py ;;

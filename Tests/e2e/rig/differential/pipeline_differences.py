@@ -4,6 +4,7 @@ Most are stated as a rewrite: a pipeline that means in MongoDB what the original
 MongoDB runs that too, without its optimizer, and NexaDB must return exactly one of the outcomes.
 The others are recognized by an error message.
 """
+import math
 import re
 import sys
 
@@ -54,7 +55,7 @@ def more_dates(operator, operand):
 
 def null_operands(operator, operand):
     if operator in ("$substrCP", "$slice", "$arrayElemAt") and isinstance(operand, list):
-        decisive = operand[:1] if operator == "$substrCP" else operand[:2]
+        decisive = operand[:1] if operator == "$substrCP" else operand
         return {"$cond": [{"$or": [is_null(each) for each in decisive]}, "" if operator == "$substrCP" else None, {operator: operand}]}
     if operator == "$dateToString":
         unless_null = {"$cond": [is_null(operand.get("timezone", "UTC")), None, {operator: operand}]}
@@ -156,6 +157,17 @@ REWRITES = {
 }
 
 
+def filtered_roots(pipeline: list) -> list:
+    """A `$match` that moves before `$replaceRoot` spares it the rows whose field is not a map."""
+    stages = []
+    for at, stage in enumerate(pipeline):
+        root = stage.get("$replaceWith") or stage.get("$replaceRoot", {}).get("newRoot")
+        if isinstance(root, str) and any("$match" in later for later in pipeline[at:]):
+            stages.append({"$match": {"$expr": {"$eq": [{"$type": root}, "object"]}}})
+        stages.append(stage)
+    return stages
+
+
 def alternatives(pipeline: list, outcome: dict, run) -> dict[str, dict]:
     """MongoDB's other outcomes, by the row that explains each."""
     def rows(outcome: dict) -> list[str] | None:
@@ -167,6 +179,8 @@ def alternatives(pipeline: list, outcome: dict, run) -> dict[str, dict]:
     plain = run(pipeline)
     found = {} if essence(plain) == essence(outcome) else {OPTIMIZER: plain}
     steps = {}
+    if "must evaluate to an object" in plain.get("error", ""):
+        pipeline = steps[OPTIMIZER] = filtered_roots(pipeline)
     for row, rule in REWRITES.items():
         try:
             changed = rewritten(pipeline, rule)
@@ -281,11 +295,16 @@ def binary_order(case: Case, *_) -> bool:
 
 
 def last_digits(case: Case, mongodb: dict, nexadb: dict) -> bool:
-    """Where 2^63 and its negative cancel, MongoDB's rounding error of up to 2^10 is all that is left."""
-    cancels = {2.0**63, -2.0**63} <= {float(each) for each in values_read(case) if type(each) in (int, float)}
+    """Where a number and its negative cancel, MongoDB keeps a rounding error of that number's size."""
+    numbers = {float(each) for each in values_read(case) if type(each) in (int, float) and abs(each) <= 2**63}
+    error = math.ulp(max((each for each in numbers if -each in numbers), default=0))
+    ours = [each for each in compare.walk(nexadb) if isinstance(each, float)]
+
+    def snapped(value: float) -> float:
+        return min((each for each in ours if abs(each - value) < error), default=value)
 
     def rounded(outcome: dict) -> dict:
-        return compare.mapped(outcome, lambda each: (0.0 if cancels and abs(each) < 2**11 else float(f"{each:.12g}")) if isinstance(each, float) else each)
+        return compare.mapped(outcome, lambda each: float(f"{snapped(each):.12g}") if isinstance(each, float) else each)
     return bool(compare.operators(case.operation) & {"$sum", "$avg"}) and agrees(case, rounded(mongodb), rounded(nexadb))
 
 
