@@ -124,6 +124,5 @@ def test_a_backup_by_root_leaves_the_repository_to_its_owner(make_node, folder):
     assert backup(AS_NOBODY, "verify").returncode == 0
 
     os.chown(folder / "backups/backups/manual.json", 0, 0)
-    for ran in backup(AS_NOBODY, "verify"), backup(AS_NOBODY, "create", "--port", str(node.port)):
-        output = ran.stdout + ran.stderr
-        assert ran.returncode != 0 and "Permission denied" in output and "DAMAGE" not in output and "Delete" not in output
+    ran = backup(AS_NOBODY, "create", "--port", str(node.port))
+    assert ran.returncode != 0 and "Permission denied (errno 13). Make that backup readable" in ran.stderr

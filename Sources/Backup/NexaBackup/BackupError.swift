@@ -28,10 +28,10 @@ extension BackupError: CustomStringConvertible {
         }
     }
 
-    /// Whether an object store has failed or denies access, which says nothing about its objects.
+    /// Whether an object store has failed, which says nothing about the objects in it.
     var isUnreachable: Bool {
         switch self {
-        case .storage(.remote), .storage(.closed), .storage(.io(_, _, EACCES)), .interrupted: true
+        case .storage(.remote), .storage(.closed), .interrupted: true
         default: false
         }
     }

@@ -98,7 +98,7 @@ package struct BackupCreation {
             throw .conflict("there is a backup \(options.name) already in \(repository.location)")
         }
         let (known, damage) = try repository.manifests()
-        if let first = damage.first { throw .damaged("\(first). Delete that backup, then try again") }
+        if let first = damage.first { throw .damaged("\(first). Make that backup readable or delete it") }
         defer { if let heldID { source.done(heldID) } }
         let staging: Staging = try BackupError.storing { () throws(StorageError) in try repository.store.staging() }
         let snapshot = try fetch(known, into: staging)

@@ -34,7 +34,7 @@ package enum BackupRemoval {
         defer { lock.release() }
         let inventory: Inventory = try Inventory(repository)
         let manifests: [BackupManifest] = inventory.backups
-        if let first = inventory.damage.first { throw .damaged("\(first). Delete that backup by its name first") }
+        if let first = inventory.damage.first { throw .damaged("\(first). Make that backup readable or delete it by its name") }
         if manifests.count > count, let newest = manifests.last {
             try repository.requireObjects(of: newest, otherwise: "nothing was removed")
         }
