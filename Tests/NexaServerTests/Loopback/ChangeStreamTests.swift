@@ -210,7 +210,7 @@ struct ChangeStreamTests {
         try await node.stop()
         var codes: [String] = []
         while let frame = try client.receive() { codes.append(frame.code ?? "\(frame.header)") }
-        #expect(codes == ["CANCELLED", "SUBSCRIPTION_LOST"])
+        #expect(codes == ["SHUTTING_DOWN", "SUBSCRIPTION_LOST"])
     }
 
     @Test func aRecordLargerThanTheWindowIsToldFromTheFiles() async throws {
