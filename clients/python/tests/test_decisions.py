@@ -502,3 +502,8 @@ def test_replicas_are_connected_only_for_follower_reads_and_are_not_waited_for()
     assert made.to_look_at(10.0, True) == []
     assert made.learned(follower, {"replication": {"replicas": []}}, 10.0) == []
     assert [address(each) for each in made.learned(leader, {"replication": {"replicas": []}}, 10.0)] == ["r"]
+
+
+def test_a_write_that_is_not_retried_still_asks_for_its_position():
+    call = Engine(ClientOptions()).call((Request.MATERIALIZE, (), {"pipeline": [{"$out": "b"}]}, ()), "a")
+    assert call.wants_position and call.op_id is None

@@ -136,14 +136,11 @@ class Engine:
         if collection == "":
             raise invalid("the collection has no name", "collection")
         call = Call(kind, database, collection, values)
-        if kind in WRITES:
+        if kind in WRITES or kind in UNRETRYABLE_WRITES:
             call.is_write = call.wants_position = True
             defaults = self._write_options
-            if self.options.retry_writes:
+            if self.options.retry_writes and kind in WRITES:
                 call.op_id = self.new_op_id()
-        elif kind in UNRETRYABLE_WRITES:
-            call.is_write = True
-            defaults = self._write_options
         else:
             defaults = {} if self._read_options and kind in STRICT else self._read_options
             chosen = preference or self.options.read_preference
