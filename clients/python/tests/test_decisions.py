@@ -506,4 +506,5 @@ def test_replicas_are_connected_only_for_follower_reads_and_are_not_waited_for()
 
 def test_a_write_that_is_not_retried_still_asks_for_its_position():
     call = Engine(ClientOptions()).call((Request.MATERIALIZE, (), {"pipeline": [{"$out": "b"}]}, ()), "a")
-    assert call.wants_position and call.op_id is None
+    assert call.wants_position
+    assert call.op_id is None
