@@ -1,4 +1,4 @@
-// The meaning of each option in an address. The table with the defaults is in clients/conformance/README.md.
+// The meaning of each option in an address. The table with the defaults is in docs/reference/connection-strings.md.
 
 extension ClientConfiguration {
     private static let optionNames: [String] = [

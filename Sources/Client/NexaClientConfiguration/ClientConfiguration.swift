@@ -1,5 +1,5 @@
 /// All settings of a client. Every field has a default that is written down here and, for all clients, in
-/// clients/conformance/README.md. There is no default user and no default password.
+/// docs/reference/connection-strings.md. There is no default user and no default password.
 public struct ClientConfiguration: Sendable {
     /// Nodes to contact first, at least one. The client finds the leader by itself.
     public var hosts: [HostAddress]

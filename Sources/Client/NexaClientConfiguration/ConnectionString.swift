@@ -1,5 +1,5 @@
 /// Parses `nexadb://user:password@host:port,host:port/database?option=value`, or `nexadbs://` for TLS. The rules are in
-/// clients/conformance/README.md; uris.json in the same folder holds test cases for the parsers of all clients.
+/// docs/reference/connection-strings.md; clients/conformance/uris.json has the test cases.
 package struct ConnectionString: Sendable {
     package var configuration: ClientConfiguration
     /// Warnings about options that are dangerous or have no effect.
