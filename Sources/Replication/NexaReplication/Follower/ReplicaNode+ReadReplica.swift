@@ -30,10 +30,11 @@ extension ReplicaNode {
             && now - max(following.leaderStreamedAt, startedAt) < setup.options.deadAfter
     }
 
-    /// A replica that followed the last leader directly goes on to the new one, instead of depending
-    /// on the follower that it found first. It tries once, because it may not reach that leader.
+    /// Unless it is in a configured cascade, a replica goes on to the leader instead of depending on
+    /// the follower that it found first. It tries once per epoch, because it may not reach that leader.
     mutating func moveToLeader(of welcome: Welcome, into effects: inout [NodeEffect]) -> Bool {
-        guard isReadReplica, following.directEpoch > 0, welcome.epoch > following.directEpoch, welcome.node != welcome.leader,
+        let isConfigured = following.directEpoch == 0 && following.address == setup.follow
+        guard isReadReplica, !isConfigured, welcome.epoch > following.directEpoch, welcome.node != welcome.leader,
             !needsRepair, setup.rules.contains(.replicasFindLeader)
         else { return false }
         following.directEpoch = welcome.epoch
