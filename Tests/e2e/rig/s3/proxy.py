@@ -7,6 +7,7 @@ import socket
 import struct
 from collections.abc import Callable
 from typing import NoReturn
+from xml.etree import ElementTree
 
 from .client import Endpoint
 from .listener import Exchange, Listener, head
@@ -45,7 +46,7 @@ class FaultProxy(Listener):
         self.injected: collections.Counter[str] = collections.Counter()
         # The operation and the key of every request.
         self.requests: list[tuple[str, str]] = []
-        # The queries that the tokens of empty pages stand for.
+        # The queries that the proxy's continuation tokens stand for.
         self.postponed: dict[str, dict[str, str]] = {}
 
     def inject(self, fault: str | Refusal, when: Callable[[Request], bool] = lambda _: True, count: float = 1) -> Rule:
@@ -107,12 +108,24 @@ class FaultProxy(Listener):
     def list_objects(self, request: Request, is_empty: bool) -> Response:
         query: dict[str, str] = self.postponed.get(request.query.get("continuation-token", ""), request.query)
         if is_empty:
-            with self.lock:
-                self.postponed[token := f"empty/{len(self.postponed)}+="] = query
-            return document("ListBucketResult", elements(IsTruncated="true", NextContinuationToken=token))
-        if self.page_size:
-            query = {**query, "max-keys": str(self.page_size)}
-        return self.upstream.send(signed(dataclasses.replace(request, target=target(request.path, query))))
+            return self.truncated_page([], query)
+        response: Response = self.upstream.send(signed(dataclasses.replace(request, target=target(request.path, query))))
+        if not self.page_size or response.status != 200:
+            return response
+        # The page is cut here because, with a small max-keys, SeaweedFS 4.18 ends a listing at a
+        # run of emptied directories. NexaDB sends no max-keys.
+        entries: list[tuple[str, str]] = [(entry.findtext("{*}Key", ""), entry.findtext("{*}Size", ""))
+                                          for entry in ElementTree.fromstring(response.body).iterfind("{*}Contents")]
+        if len(entries) <= self.page_size:
+            return response
+        rest: dict[str, str] = {name: value for name, value in query.items() if name != "continuation-token"}
+        return self.truncated_page(entries[:self.page_size], {**rest, "start-after": entries[self.page_size - 1][0]})
+
+    def truncated_page(self, entries: list[tuple[str, str]], rest: dict[str, str]) -> Response:
+        with self.lock:
+            self.postponed[token := f"page/{len(self.postponed)}+="] = rest
+        contents: str = "".join(f"<Contents>{elements(Key=key, Size=size)}</Contents>" for key, size in entries)
+        return document("ListBucketResult", elements(IsTruncated="true", NextContinuationToken=token) + contents)
 
 
 def reset(exchange: Exchange) -> NoReturn:
