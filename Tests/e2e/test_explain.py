@@ -1,4 +1,6 @@
 """EXPLAIN: what a query looks at, which is what it costs."""
+import msgpack
+
 from rig import wire
 
 
@@ -36,3 +38,14 @@ def test_explain_refuses_what_a_query_refuses(node, name):
         assert link.ask(wire.EXPLAIN, {"collection": name, "filters": {"n": {"$frob": 1}}}).code == "BAD_FILTER"
         assert link.ask(wire.EXPLAIN, {"collection": name, "limit": -1}).code == "BAD_REQUEST"
         assert link.ask(wire.EXPLAIN, {}).code == "BAD_REQUEST"
+
+
+def test_explain_of_a_bound_that_is_cut_inside_a_date(node, name):
+    """An index key has the first 1,008 bytes of a long value, and then a hash."""
+    with node.wire() as link:
+        assert link.ask(wire.CREATE, {"collection": name, "data": {"_id": "k"}}).type == wire.SUCCESS
+        assert link.ask(wire.CREATE_INDEX, {"collection": name, "keys": {"v": 1}}).type == wire.SUCCESS
+        for length in range(980, 1010):
+            value = {"a": "x" * length, "b": msgpack.Timestamp(1), "c": "y" * 50}
+            assert link.ask(wire.CREATE, {"collection": name, "data": {"v": value}}).type == wire.SUCCESS
+            assert explain(link, name, filters={"v": value}, hint="v_1")[1][2] == 1

@@ -16,7 +16,7 @@ package struct EncodedValueReader {
         self.position = position
     }
 
-    /// The next value; nil where the bytes end within it.
+    /// The next value; nil where the bytes end within it or are invalid.
     package mutating func next() -> MessagePackValue? {
         guard let kind = byte() else { return nil }
         switch nexa_order_kind(UInt32(kind)) {
@@ -95,6 +95,7 @@ package struct EncodedValueReader {
         guard bytes.count - position >= 12 else { return nil }
         let seconds = bytes[position..<position + 8].reduce(0) { $0 << 8 | UInt64($1) } ^ 1 << 63
         let nanoseconds = bytes[position + 8..<position + 12].reduce(0) { $0 << 8 | UInt32($1) }
+        guard nanoseconds < 1_000_000_000 else { return nil }
         position += 12
         return .ext(-1, Timestamp(seconds: Int64(bitPattern: seconds), nanoseconds: nanoseconds).body)
     }
