@@ -197,8 +197,15 @@ def same_power(case: Case, mongodb: dict, nexadb: dict) -> bool:
     def rounded(outcome: dict) -> dict:
         return compare.mapped(outcome, lambda each: Context(prec=24).plus(typed.number(each)) if typed.is_a(typed.DECIMAL, each) else each)
 
-    if rounded({"operands": dict(compare.entries(case.operation)).get("$pow")})["operands"] == [10, 0]:
-        return [row["v"] for row in rounded(nexadb).get("result", [])] == [1]
+    def values(outcome: dict) -> list:
+        return [row.get("v") for row in rounded(outcome).get("result", [])]
+
+    match rounded({"operands": dict(compare.entries(case.operation)).get("$pow")})["operands"]:
+        case [10, 0]:
+            return values(nexadb) == [1]
+        case [Decimal() | int() | float() as base, Decimal() | int() | float() as exponent] if values(mongodb) == [Decimal("inf")]:
+            # MongoDB drops the sign on overflow, so Python's decimal128 arithmetic decides.
+            return values(nexadb) == [Context(prec=34, Emax=6144, traps=[]).power(Decimal(base), Decimal(exponent))]
     return bool(compare.operators(case.operation) & {"$pow", "$log"}) and rounded(mongodb) == rounded(nexadb)
 
 
