@@ -15,8 +15,8 @@ fuzzers=$(basename -a Tests/Fuzz/fuzz_*.c Tests/Fuzz/*Fuzz.swift | sed 's/\..*//
 families=$(sed -n 's/^FAMILIES = //p' Tests/e2e/rig/differential/__init__.py | grep -oE '\w+' | sed 's/^/differential-/')
 # shellcheck disable=SC2206
 all=(swift-{1..3} end_to_end-{1..8} features-{1..3} clients-{python,javascript,go,java,rust} spark $families
-    histories-{transaction,recovery} metamorphic-{1..10} work index_keys faults gray-{1,2} failovers busy-{1..3} requests memory-{1..3}
-    {asan,tsan}-{build,{1..6},node} $fuzzers simulation-{1..20})
+    histories-{transaction,recovery-{directory,s3}} metamorphic-{1..10} work index_keys faults gray-{1,2} failovers
+    busy-{1..3} requests-{1..4} memory-{1..3} {asan,tsan}-{build,{1..6},node} $fuzzers simulation-{1..20})
 
 e2e() { .venv-e2e/bin/python -m pytest -q --timeout 1750 -o faulthandler_timeout=1700 --basetemp "${TMPDIR:-/tmp}/nexadb-soak-$part" "$@"; }
 swift_test() {
@@ -30,7 +30,8 @@ run() {
     swift-*) Tests/scripts/release.sh build --build-tests && Tests/scripts/shard.sh .build "$suffix" 3 ;;
     end_to_end-*) e2e $(printf '%s\n' Tests/e2e/test_*.py | grep -v test_gray_rounds | sed -n "$suffix~8p" | grep -vE '_histories|metamorphic') ;;
     metamorphic-*) NEXA_METAMORPHIC_ROUNDS=20 e2e Tests/e2e/test_metamorphic.py ;;
-    histories-*) e2e "Tests/e2e/test_${suffix}_histories.py" ;;
+    histories-transaction) e2e Tests/e2e/test_transaction_histories.py ;;
+    histories-recovery-*) e2e Tests/e2e/test_recovery_histories.py -k "${suffix#*-}" ;;
     features-*) NEXA_FEATURES_SECONDS=1200 e2e Tests/e2e/test_all_features.py ;;
     clients-*) export NEXA_TEST_SEED=${NEXA_TEST_SEED:-$((RANDOM + 2))}
         echo "NEXA_TEST_SEED=$NEXA_TEST_SEED" && "clients/$suffix/test.sh" ;;
@@ -42,7 +43,7 @@ run() {
     gray-*) NEXA_GRAY_ROUNDS=${NEXA_GRAY_ROUNDS:-50} e2e Tests/e2e/test_gray_rounds.py ;;
     failovers) NEXA_CHAOS_ROUNDS=17 e2e Tests/e2e/test_failover.py ;;
     busy-*) NEXA_BUSY_SECONDS=1200 e2e Tests/e2e/test_failover.py -k a_busy_machine ;;
-    requests) NEXA_FUZZ_REQUESTS=500000 e2e Tests/e2e/test_node_fuzz.py ;;
+    requests-*) NEXA_FUZZ_REQUESTS=125000 e2e Tests/e2e/test_node_fuzz.py ;;
     memory-*) NEXA_STRESS_SECONDS=600 e2e Tests/e2e/test_memory_stress.py ;;
     ?san-*) Tests/scripts/sanitize.sh "${part%-*}" "$suffix" 6 ;;
     fuzz-*) Tests/Fuzz/run.sh 600 "$suffix" ;;
@@ -81,5 +82,5 @@ if [ -z "${is_listing:-}" ]; then
         printf '%s\t%s\t%d s\t%s\n' "$part" "$commit" $((SECONDS - started)) "$outcome" >>"$folder/results.tsv"
     done
 fi
-for part in "${parts[@]}"; do latest "$part"; done | expand -t 24,42,50
+for part in "${parts[@]}"; do latest "$part"; done | expand -t 30,48,56
 exit $status
