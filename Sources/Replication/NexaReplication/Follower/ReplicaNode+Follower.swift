@@ -266,7 +266,7 @@ extension ReplicaNode {
         following.leaderStreamedAt = now
         following.directAddress = following.via.count == 1 ? following.address : nil
         if following.via.count == 1 { following.directEpoch = following.epoch }
-        following.isConfiguredCascade = following.directEpoch == 0 && following.address == setup.follow
+        following.isConfiguredCascade = isAtConfiguredUpstream
         following.isSearching = false
         election.streamBegan(at: now)
         log.verifiedEpoch = following.epoch

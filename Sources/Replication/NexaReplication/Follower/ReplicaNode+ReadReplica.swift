@@ -19,6 +19,9 @@ extension ReplicaNode {
             .sorted { $0.name < $1.name }
     }
 
+    /// The upstream is the configured one, and the node has never followed a leader directly.
+    var isAtConfiguredUpstream: Bool { following.directEpoch == 0 && following.address == setup.follow }
+
     /// Whether the node follows another follower because it was configured so. It then waits for
     /// that one to find the leader, so that a failover does not flatten a cascade. Before its
     /// first stream it knows that only of an upstream that is not a member.
@@ -33,8 +36,7 @@ extension ReplicaNode {
     /// Unless it is in a configured cascade, a replica goes on to the leader instead of depending on
     /// the follower that it found first. It tries once per epoch, because it may not reach that leader.
     mutating func moveToLeader(of welcome: Welcome, into effects: inout [NodeEffect]) -> Bool {
-        let isConfigured = following.directEpoch == 0 && following.address == setup.follow
-        guard isReadReplica, !isConfigured, welcome.epoch > following.directEpoch, welcome.node != welcome.leader,
+        guard isReadReplica, !isAtConfiguredUpstream, welcome.epoch > following.directEpoch, welcome.node != welcome.leader,
             !needsRepair, setup.rules.contains(.replicasFindLeader)
         else { return false }
         following.directEpoch = welcome.epoch
