@@ -49,3 +49,13 @@ def test_explain_of_a_bound_that_is_cut_inside_a_date(node, name):
             value = {"a": "x" * length, "b": msgpack.Timestamp(1), "c": "y" * 50}
             assert link.ask(wire.CREATE, {"collection": name, "data": {"v": value}}).type == wire.SUCCESS
             assert explain(link, name, filters={"v": value}, hint="v_1")[1][2] == 1
+
+
+def test_explain_shows_only_the_stored_prefix_of_a_long_bound(node, name):
+    with node.wire() as link:
+        assert link.ask(wire.CREATE, {"collection": name, "data": {"_id": "k"}}).type == wire.SUCCESS
+        assert link.ask(wire.CREATE_INDEX, {"collection": name, "keys": {"v": 1}}).type == wire.SUCCESS
+        for length in range(2000, 2100):
+            for value, bound in [("x" * length, {"$regex": "^" + "x" * 1007}), ({"a": "x" * length}, {"$exists": True})]:
+                response = link.ask(wire.EXPLAIN, {"collection": name, "filters": {"v": value}, "hint": "v_1"})
+                assert response.value["bounds"] == [{"v": bound}]

@@ -64,7 +64,8 @@ extension QueryPlan.IndexUse {
         }
         // Only the kind of the value bounds it.
         if entries.isEmpty {
-            entries.append(.init("$exists", .bool(upper.bytes.last.map { $0 > UInt8(NEXA_ORDER_NULL.rawValue) } ?? true)))
+            let kind = upper.bytes.dropFirst(position).first
+            entries.append(.init("$exists", .bool(kind.map { $0 > UInt8(NEXA_ORDER_NULL.rawValue) } ?? true)))
         }
         return entries
     }

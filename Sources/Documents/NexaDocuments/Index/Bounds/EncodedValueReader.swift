@@ -9,10 +9,10 @@ package struct EncodedValueReader {
     /// Strings are sort keys, which do not tell their text.
     private let isCollated: Bool
 
-    /// Reads from `position` on; `isDescending`: the bytes are those of a descending field.
+    /// Reads the value at `position`. A truncated value ends before its hash, which is not data.
     package init(_ bytes: [UInt8], from position: Int = 0, isDescending: Bool = false, isCollated: Bool = false) {
         self.isCollated = isCollated
-        self.bytes = isDescending ? bytes.map { ~$0 } : bytes
+        self.bytes = bytes.prefix(position + Int(NEXA_ORDER_BYTES_KEPT)).map { isDescending ? ~$0 : $0 }
         self.position = position
     }
 
