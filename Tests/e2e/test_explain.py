@@ -58,4 +58,4 @@ def test_explain_shows_only_the_stored_prefix_of_a_long_bound(node, name):
         for length in range(2000, 2100):
             for value, bound in [("x" * length, {"$regex": "^" + "x" * 1007}), ({"a": "x" * length}, {"$exists": True})]:
                 response = link.ask(wire.EXPLAIN, {"collection": name, "filters": {"v": value}, "hint": "v_1"})
-                assert response.value["bounds"] == [{"v": bound}]
+                assert response.value["plan"]["bounds"] == [{"v": bound}]
