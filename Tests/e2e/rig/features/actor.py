@@ -4,7 +4,6 @@ Nobody else writes there, so the model predicts every response whatever fails in
 seed alone decides the steps. It prints each step's name, and ends after its standard input does.
 """
 import collections
-import contextlib
 import logging
 import math
 import random
@@ -221,10 +220,12 @@ class Actor:
         n = self.rng.randrange(36)
 
         def attempt() -> bool:
-            with contextlib.suppress(nexadb.UnknownOutcomeError, nexadb.CancelledError):
+            try:
                 self.db.collection(name).materialize([{"$match": {"n": {"$gte": n, "$lt": n + 4}}}, {"$unset": "login"}, last])
-                return True
-            return False
+            except (nexadb.UnknownOutcomeError, nexadb.CancelledError, nexadb.WriteConcernError) as error:
+                assert not isinstance(error, nexadb.WriteConcernError) or "leadership changed" in str(error)
+                return False
+            return True
         wait_until(attempt, last)
         rows = self.model[name].where(lambda d: n <= d["n"] < n + 4)
         return {key: {field: value for field, value in row.items() if field != "login"} for key, row in rows.items()}
