@@ -197,6 +197,9 @@ def first_is_forgotten(line, request):
 
 def first_is_late(line, request):
     """Answers the first request for a document after the second."""
+    # A slow client also cancels its own status polls.
+    if request.type == CANCEL:
+        return
     if line.is_first():
         line.held.append(request)
         return
