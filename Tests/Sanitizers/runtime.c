@@ -31,6 +31,7 @@ SWIFT void unlock(SELF void *mutex) {
 extern const char array_storage[] __asm__("$ss23_ContiguousArrayStorageCMn");
 extern const char dictionary_storage[] __asm__("$ss18_DictionaryStorageCMn");
 extern const char set_storage[] __asm__("$ss11_SetStorageCMn");
+extern const char buffer_storage[] __asm__("$s7NIOCore10ByteBufferV8_StorageCMn") __attribute__((weak));
 void __real_swift_release(void *object);
 void __real_swift_release_n(void *object, uint32_t count);
 bool __real_swift_isUniquelyReferenced_nonNull_native(void *object);
@@ -39,7 +40,9 @@ bool __real_swift_isUniquelyReferenced_nonNull_native(void *object);
 static bool is_collection(void *object) {
     if ((intptr_t)object <= 0) return false;
     void **metadata = *(void ***)object;
-    return !metadata[0] && (metadata[5] == array_storage || metadata[5] == dictionary_storage || metadata[5] == set_storage);
+    if (metadata[0]) return false;
+    const void *type = metadata[5];
+    return type == array_storage || type == dictionary_storage || type == set_storage || type == buffer_storage;
 }
 
 void __wrap_swift_release(void *object) {

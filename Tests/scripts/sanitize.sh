@@ -13,11 +13,14 @@ set -euo pipefail
 cd "$(dirname "$0")/../.."
 out=$PWD/.build-${1:-}
 
+skipped=()
 undefined=(-Xcc -fsanitize=undefined -Xcc -fsanitize-trap=undefined)
 case ${1:-} in
 asan) flags=(--sanitize=address "${undefined[@]}") ;;
 ubsan) flags=("${undefined[@]}") ;;
 tsan) mkdir -p "$out" && clang -O2 -fPIC -c Tests/Sanitizers/runtime.c -o "$out/runtime.o"
+    # Thousands of simulated runs on one thread, which cannot race.
+    skipped=(--skip SimulationTests/noticesPlantedBug)
     flags=(--sanitize=thread -Xlinker "$out/runtime.o")
     for symbol in $(nm -u "$out/runtime.o" | sed -n 's/.*__real_//p'); do flags+=(-Xlinker "--wrap=$symbol"); done ;;
 *) echo "usage: sanitize.sh asan|tsan|ubsan [build | node | SHARD COUNT]" >&2; exit 64 ;;
@@ -40,7 +43,7 @@ build) ;;
 node) mapfile -t omitted < <(sed -n 's/^test_/--deselect=&/p' Tests/Sanitizers/omitted.txt)
     NEXA_E2E_WORKERS=$(nproc) NEXA_TURN_MILLISECONDS=10000 NEXA_RESPONSE_SECONDS=150 \
         Tests/e2e/run.sh --core "${omitted[@]}" ;;
-*) Tests/scripts/shard.sh "$out" "${2:-1}" "${3:-1}" ;;
+*) Tests/scripts/shard.sh "$out" "${2:-1}" "${3:-1}" "${skipped[@]}" ;;
 esac || status=$?
 if [ -n "$(ls "$reports")" ]; then cat "$reports"/* | "${SWIFT:-swift}" demangle --simplified; exit 1; fi
 exit $status
