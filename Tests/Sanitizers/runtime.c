@@ -61,6 +61,20 @@ bool __wrap_swift_isUniquelyReferenced_nonNull_native(void *object) {
     return is_unique;
 }
 
+/* The library has a prespecialized copy for arrays of references, which releases the original. */
+#define COPY \
+    "$ss22_ContiguousArrayBufferV20_consumeAndCreateNew14bufferIsUnique15minimumCapacity" \
+    "13growForAppendAByxGSb_SiSbtFyXl_Ts5"
+void *swift_retain(void *object);
+SWIFT void *real_copy(uint8_t is_unique, intptr_t capacity, uint8_t grows, void *storage) __asm__("__real_" COPY);
+SWIFT void *copy(uint8_t is_unique, intptr_t capacity, uint8_t grows, void *storage) __asm__("__wrap_" COPY);
+
+SWIFT void *copy(uint8_t is_unique, intptr_t capacity, uint8_t grows, void *storage) {
+    void *result = real_copy(is_unique, capacity, grows, swift_retain(storage));
+    __wrap_swift_release(storage);
+    return result;
+}
+
 /* Resuming a continuation releases its task, but the runtime acquires the task only if it had
  * suspended. Otherwise it calls the context's `resume` on this thread, which is intercepted here. */
 #define ASYNC __attribute__((swiftasynccall))
