@@ -52,7 +52,8 @@ extension ClusterSimulation {
         case .answer(let event): answer = event
         case .write(let record, let event):
             coordinator!.record = record
-            coordinator!.rollback = nil
+            // A delayed claim keeps the outdated record's voters, so it does not end a rollback.
+            if case .votersSet = event { coordinator!.rollback = nil }
             if record != coordinator!.history.last { coordinator!.history.append(record) }
             answer = event
             // From now on this node may lead, even after a crash. Committed records that it lacks are therefore lost with this

@@ -68,6 +68,8 @@ extension ClusterSimulation {
         note("calm; n\(other) does not hear n\(leader)")
         cut[leader][other] = true
         cut[other][leader] = true
+        // Voters behind it are cut off too, and have to reconnect before check quorum fails.
+        hasTightBounds = machines[other].core.status().peers.contains { present.isVoter($0.node) }
         calm = .since(leader: leader, epoch: machines[leader].core.vote.epoch, end: now + 1_000_000)
     }
 

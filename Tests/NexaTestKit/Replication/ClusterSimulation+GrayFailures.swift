@@ -114,6 +114,7 @@ extension ClusterSimulation {
         note("gray phase: \(phase.faults), unhealthy \(phase.unhealthy)")
         report.grayFaultCount += phase.faults.count
         gray = phase
+        hasTightBounds = true
     }
 
     /// Does nothing if the fault would leave no healthy majority.
@@ -170,7 +171,12 @@ extension ClusterSimulation {
     func checkLiveness() {
         guard let phase = gray else { return }
         if judge.committedLSN > phase.commits.last!.lsn {
-            gray!.commits.append((now, judge.committedLSN))
+            // An ACK that was in transit commits records that an isolated leader cannot ship.
+            if unreachable == phase.leader, judge.committed.last!.by == phase.epoch {
+                gray!.commits[0].lsn = judge.committedLSN
+            } else {
+                gray!.commits.append((now, judge.committedLSN))
+            }
         } else if now > phase.commits.last!.at + Self.commitGapMax + phase.allowance {
             violateLiveness("no write has committed for too long")
         }

@@ -12,7 +12,7 @@ import NexaSystem
 struct SimulatedRollback: Sendable {
     let leader: Int
     let epoch: Epoch
-    /// How often the leader has read the outdated record.
+    /// How often the leader has read the outdated record, with no earlier response outstanding.
     var readCount = 0
 }
 
@@ -76,7 +76,7 @@ extension ClusterSimulation {
         }
         guard index == rollback.leader else { return false }
         // A leader that has noticed stops reading, so one that goes on has accepted the record.
-        if request == .read { coordinator!.rollback!.readCount += 1 }
+        if request == .read, coordinator!.lastAnswerAt[index] < now { coordinator!.rollback!.readCount += 1 }
         if coordinator!.rollback!.readCount > 4 { coordinator!.rollback = nil }
         return true
     }

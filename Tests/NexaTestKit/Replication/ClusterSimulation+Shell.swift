@@ -118,16 +118,16 @@ extension ClusterSimulation {
         let work = SimulatedWork.sync(upTo: machines[index].disk.end, generation: machines[index].generation)
         let duration = 100 + UInt64(random.below(isOutlier(0.03) ? 50_000 : 1_500)) + machines[index].ailments.syncDelay
         schedule.add(.work(index, life: machines[index].life, work), at: now + duration)
-        // Never within an effect, because a leader appends no batches.
         guard hasGrayFailures, machines[index].role == .leader else { return }
         let end = machines[index].disk.end
-        deliver(.appended(end: end, byteCount: end * SimulatedDisk.recordByteCount), to: index)
+        let event = NodeEvent.appended(end: end, byteCount: end * SimulatedDisk.recordByteCount)
+        schedule.add(.event(index, life: machines[index].life, event), at: now + 1)
     }
 
     func carryOut(_ work: SimulatedWork, on index: Int) {
         guard machines[index].isRunning else { return }
         if machines[index].ailments.stalledUntil > now {
-            return schedule.add(.work(index, life: machines[index].life, work), at: machines[index].ailments.stalledUntil)
+            return schedule.postpone(.work(index, life: machines[index].life, work), to: machines[index].ailments.stalledUntil)
         }
         switch work {
         case .sync(let lsn, let generation):
@@ -153,7 +153,9 @@ extension ClusterSimulation {
             report.truncationCount += 1
             judge.truncate(machines[index].disk, to: lsn, on: index)
             machines[index].disk.truncate(to: lsn)
+            let before = machines[index].disk.synced
             machines[index].disk.synced = lsn
+            if lsn > before { judge.synced(machines[index].disk, from: before, on: index, now: now) }
             machines[index].generation = generation
             machines[index].syncing = nil
             deliver(
@@ -259,9 +261,10 @@ extension ClusterSimulation {
             if !isHealed && random.chance(0.002) { continue }
             send(.batch(header, records), from: index, session)
         }
+        // As in the node, an order that finds no record completes before the next `appended`.
         schedule.add(
             .event(index, life: life, .shipped(session, last: next - 1, byteCount: UInt64(sent) * SimulatedDisk.recordByteCount)),
-            at: now + UInt64(random.below(300)))
+            at: now + UInt64(random.below(300)) * min(1, UInt64(sent)))
     }
 
     /// Passes a received batch to the core with its verified chain, as a real shell does.

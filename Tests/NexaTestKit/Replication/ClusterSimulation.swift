@@ -120,6 +120,8 @@ package final class ClusterSimulation {
     /// The run has read replicas, stalled, slow and full disks, slow links and wrong clocks.
     let hasGrayFailures: Bool
     var gray: SimulatedGrayPhase?
+    /// The phase checks a time bound that leaves no room for latency outliers.
+    var hasTightBounds = false
     /// The witness or etcd; nil if there is none.
     var coordinator: SimulatedCoordinator?
     var calm = SimulatedCalm.before
@@ -280,7 +282,7 @@ package final class ClusterSimulation {
 
     private func happen(_ what: SimulatedHappening) {
         if hasSlowMachines, let index = machine(of: what), machines[index].standsStillUntil > now {
-            return schedule.add(what, at: machines[index].standsStillUntil)
+            return schedule.postpone(what, to: machines[index].standsStillUntil)
         }
         switch what {
         case .tick(let index, let life):
@@ -429,8 +431,8 @@ package final class ClusterSimulation {
 
     func latency() -> Microseconds { 50 + UInt64(random.below(isOutlier(0.02) ? 60_000 : 900)) }
 
-    /// Whether a message or a disk is unusually slow. Never in the gray phase, whose bounds are tight.
-    func isOutlier(_ chance: Double) -> Bool { gray == nil && random.chance(chance) }
+    /// Whether a message or a disk is unusually slow.
+    func isOutlier(_ chance: Double) -> Bool { !hasTightBounds && random.chance(chance) }
 
     // MARK: - Driving the core
 

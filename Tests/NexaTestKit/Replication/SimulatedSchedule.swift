@@ -55,7 +55,8 @@ enum SimulatedHappening: Sendable {
 struct SimulatedSchedule {
     private struct Entry {
         var at: Microseconds
-        var order: UInt64
+        /// The original time, and the order of addition.
+        var order: (Microseconds, UInt64)
         var slot: Int32
     }
 
@@ -63,11 +64,21 @@ struct SimulatedSchedule {
     private var slab: [SimulatedHappening] = []
     private var free: [Int32] = []
     private var count: UInt64 = 0
+    private var currentOrder: (Microseconds, UInt64) = (0, 0)
 
     var isEmpty: Bool { heap.isEmpty }
     var nextTime: Microseconds? { heap.first?.at }
 
     mutating func add(_ what: SimulatedHappening, at time: Microseconds) {
+        count += 1
+        insert(what, at: time, order: (time, count))
+    }
+
+    /// Puts back the event that `next` has returned. Events that wait for the end of a pause keep
+    /// their order, even if the pause is extended.
+    mutating func postpone(_ what: SimulatedHappening, to time: Microseconds) { insert(what, at: time, order: currentOrder) }
+
+    private mutating func insert(_ what: SimulatedHappening, at time: Microseconds, order: (Microseconds, UInt64)) {
         let slot: Int32
         if let reused = free.popLast() {
             slot = reused
@@ -76,8 +87,7 @@ struct SimulatedSchedule {
             slot = Int32(slab.count)
             slab.append(what)
         }
-        count += 1
-        heap.append(Entry(at: time, order: count, slot: slot))
+        heap.append(Entry(at: time, order: order, slot: slot))
         var child = heap.count - 1
         while child > 0 {
             let parent = (child - 1) / 2
@@ -101,6 +111,7 @@ struct SimulatedSchedule {
             parent = least
         }
         free.append(first.slot)
+        currentOrder = first.order
         return (first.at, slab[Int(first.slot)])
     }
 
