@@ -310,6 +310,17 @@ import Testing
         #expect(hello.contains { if case .hello(let message) = $0 { message.want == .snapshot } else { false } })
     }
 
+    @Test func aRedirectionDuringATruncationTakesEffectAfterIt() {
+        var bench = diverged(committed: 0)
+        bench.tell(.chainRead(.truncate(Self.session), lsn: 20, chain: 2_000))
+        let other = NodeID(name: "c")
+        let promoted = Promoted(clusterID: Bench.cluster, epoch: 9, firstLSN: 40, leader: other, address: "c:1")
+        #expect(bench.tell(.peer(other, .promoted(promoted))).dialed == nil)
+        let done = bench.tell(.truncated(end: 20, chain: 2_000, generation: 1))
+        #expect(done.contains { if case .connectUpstream(_, "c:1") = $0 { true } else { false } })
+        #expect(done.messages.isEmpty)
+    }
+
     @Test func aTruncationOutlivesItsConnection() {
         var bench = diverged(committed: 0)
         bench.tell(.chainRead(.truncate(Self.session), lsn: 20, chain: 2_000))

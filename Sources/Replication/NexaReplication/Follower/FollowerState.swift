@@ -34,6 +34,8 @@ struct FollowerState: Sendable {
     var failedAddress: String?
     /// The present connection; nil when there is none, also while `truncating` or `installing` outlives its connection.
     var session: SessionID?
+    /// Differs from `address` only if the node was redirected during a truncation or a snapshot.
+    var sessionAddress: String?
     var welcome: Welcome?
     /// The epoch of the session, once it is persisted.
     var epoch: Epoch = 0

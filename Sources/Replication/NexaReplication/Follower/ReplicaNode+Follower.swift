@@ -17,6 +17,7 @@ extension ReplicaNode {
         else { return }
         let session = nextSession()
         following.session = session
+        following.sessionAddress = address
         following.phase = .connecting
         following.lastHeard = now
         following.theirClock = 0
@@ -248,6 +249,10 @@ extension ReplicaNode {
         following.staleness = Staleness()
         following.leaderSeenAt = now
         following.phase = .idle
+        if following.session != nil, following.address != following.sessionAddress {
+            dropUpstream(.quiet, into: &effects)
+            following.retryAt = now
+        }
         guard let session = following.session, role == .follower, following.epoch == vote.epoch, let chain = log.chain else {
             return connect(into: &effects)
         }
