@@ -37,7 +37,9 @@ extension ReplicaNode {
             if let transfer = leading.transfer { due = min(due, transfer.deadline, transfer.retry.dueAt) }
         case .modifyingLeader, .fenced, .failed: break
         }
-        for downstream in downstreams { due = min(due, downstream.lastSent + setup.options.heartbeatInterval) }
+        for downstream in downstreams where downstream.phase == .streaming {
+            due = min(due, downstream.lastSent + setup.options.heartbeatInterval)
+        }
         return max(due, now + 1)
     }
 }
