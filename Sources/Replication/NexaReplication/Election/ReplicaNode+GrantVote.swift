@@ -98,7 +98,10 @@ extension ReplicaNode {
         if following.isChangingLog && following.session != nil && now - following.lastHeard < setup.options.deadAfter {
             return leader
         }
-        if following.phase == .streaming && now - following.leaderStreamedAt < leaderTimeout { return leader }
+        // A relay's welcome is no sign of life: followers that detour through each other would
+        // keep a dead leader active.
+        let heardAt = following.via.count == 1 ? following.leaderStreamedAt : following.leaderSeenAt
+        if following.phase == .streaming && now - heardAt < leaderTimeout { return leader }
         guard let announced = following.announcement, now - announced.at < leaderTimeout,
             announced.leader.epoch >= vote.epoch
         else { return nil }

@@ -22,6 +22,8 @@ struct LeaderState: Sendable {
     var slowSyncs: SlowSyncs?
     /// Paces the transfers that the disk causes.
     var yielding = RetryTimer()
+    /// The targets of those transfers since `yielding` was last due.
+    var yieldTargets: [NodeID] = []
     /// A voter with automatic failover has followed this leader.
     var hasElectableFollower = false
     /// Scratch space of `durable(onNodes:)`, kept to avoid an allocation for each ACK.

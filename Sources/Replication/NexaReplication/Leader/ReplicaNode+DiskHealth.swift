@@ -50,7 +50,7 @@ extension ReplicaNode {
     mutating func stepDownIfStalled(into effects: inout [NodeEffect]) {
         guard case .leader(let leading) = state, setup.rules.contains(.yieldsWhenStalled) else { return }
         // Sealing the log takes several syncs, for which a very slow disk is as good as stalled.
-        let sealing = leading.transfer.flatMap { $0.finalLSN == nil && $0.isForDisk ? now - $0.since : nil }
+        let sealing = leading.transfer.flatMap { $0.isForDisk && ($0.finalLSN ?? .max) > log.durable ? now - $0.since : nil }
         guard let stall = diskStall ?? sealing, stall > diskStallTimeout else { return }
         // Starting a WAL segment takes several syncs in a row, during which nothing is shipped. Where
         // syncs are slow on the followers too, the leader therefore gets more time.
@@ -102,11 +102,13 @@ extension ReplicaNode {
         yield(to: target.node, "its disk is full", &leading, into: &effects)
     }
 
-    /// Writes wait during a transfer, so a failed one is not repeated at once.
+    /// Writes wait during a transfer, so a target that has failed is not tried again at once.
     private func yield(to target: NodeID, _ reason: String, _ leading: inout LeaderState, into effects: inout [NodeEffect]) {
-        guard leading.isOpen, leading.transfer == nil, leading.membershipChange == nil,
-            leading.yielding.fire(at: now, interval: 2 * setup.options.deadAfter)
+        if leading.yielding.isDue(at: now) { leading.yieldTargets = [] }
+        guard leading.isOpen, leading.transfer == nil, leading.membershipChange == nil, !leading.yieldTargets.contains(target)
         else { return }
+        leading.yieldTargets.append(target)
+        leading.yielding.restart(at: now, interval: 2 * setup.options.deadAfter)
         effects.append(.note(.yielding(to: target, reason: reason)))
         beginTransfer(to: target, timeout: setup.options.deadAfter, &leading, into: &effects)
         leading.transfer?.isForDisk = true

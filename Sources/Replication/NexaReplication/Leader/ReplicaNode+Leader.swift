@@ -52,7 +52,7 @@ extension ReplicaNode {
         guard let firstLSN = leading.firstLSN, leading.announcement.fire(at: now, interval: setup.options.heartbeatInterval)
         else { return }
         for node in configuration.members + (setup.rules.contains(.announcesToReplicas) ? readReplicas() : [])
-        where node.id != setup.id && !downstreams.contains(where: { $0.node == node.id || relays($0, node.id) }) {
+        where node.id != setup.id && !isConnected(node.id) {
             var promoted = Promoted(
                 clusterID: clusterID, epoch: vote.epoch, firstLSN: firstLSN, leader: setup.id, address: setup.address)
             promoted.member = configuration.member(node.id)?.id
@@ -62,8 +62,11 @@ extension ReplicaNode {
     }
 
     /// A silent follower relays nothing: the members behind it have to connect to the leader.
-    private func relays(_ downstream: Downstream, _ node: NodeID) -> Bool {
-        now - downstream.lastHeard <= 2 * setup.options.heartbeatInterval && downstream.relayed.contains { $0.node == node }
+    /// The route heard last decides, because a restart can leave a half-open connection behind.
+    private func isConnected(_ node: NodeID) -> Bool {
+        let routes = downstreams.lazy.filter { $0.node == node || $0.relayed.contains { $0.node == node } }
+        guard let route = routes.max(by: { $0.lastHeard < $1.lastHeard }) else { return false }
+        return route.node == node || now - route.lastHeard <= 2 * setup.options.heartbeatInterval
     }
 
     // MARK: - The commit point

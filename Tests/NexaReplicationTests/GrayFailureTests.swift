@@ -1,0 +1,74 @@
+import NexaReplication
+import Testing
+
+@Suite struct GrayFailureTests {
+    @Test func aFullLeaderTriesEachSuccessorOnce() {
+        var bench = Bench.leader(of: ["a", "b", "c", "d", "e"])
+        var followers: [UInt64: String] = [1: "b", 2: "c", 3: "d", 4: "e"]
+        for (session, name) in followers.sorted(by: { $0.key < $1.key }) {
+            bench.attach(name, session: session)
+            for case .topology(var response) in bench.effects.messages {
+                response.nodes = []
+                bench.tell(.downstream(SessionID(session), .topology(response)))
+            }
+        }
+        var host = HostState()
+        host.isLowOnSpace = true
+        /// Lets the transfer time out, if one begins, and returns its target.
+        func failTransfer() -> NodeID? {
+            func acknowledge() {
+                for session in followers.keys.sorted() { bench.acknowledge(session, durable: 1) }
+            }
+            acknowledge()
+            guard bench.tell(.host(host)).gates == [.parked],
+                case .switchover(let request) = bench.tell(.writesParked(end: 1)).messages.last
+            else { return nil }
+            for _ in 0..<11 {
+                bench.tell(.tick, after: ReplicationOptions().deadAfter / 10)
+                acknowledge()
+            }
+            return request.target
+        }
+
+        let first = failTransfer()
+        #expect(first != nil)
+        #expect(failTransfer() == nil)
+        for (session, name) in followers where NodeID(name: name) == first {
+            followers[session] = nil
+            bench.tell(.closed(SessionID(session)))
+        }
+        let second = failTransfer()
+        #expect(second != nil && second != first)
+    }
+
+    @Test func aHalfOpenConnectionDoesNotHideAMemberBehindASilentRelay() {
+        var bench = Bench.leader(of: ["a", "b", "c"])
+        bench.attach("c", session: 1)
+        bench.attach("b", session: 2)
+        var ack = Ack(epoch: 1, written: 1, durable: 1, applied: 1, sentAt: bench.now, echo: 0, isNewcomer: false)
+        ack.downstream = [Ack.Downstream(node: NodeID(name: "c"), durable: 1)]
+        bench.tell(.downstream(SessionID(2), .ack(ack)))
+        let announced = bench.tell(.tick, after: 3 * ReplicationOptions().heartbeatInterval).compactMap {
+            if case .sendPeer(let peer, .promoted) = $0 { peer } else { nil }
+        }
+        #expect(announced == [NodeID(name: "c")])
+    }
+
+    @Test(arguments: ["a", "b"]) func onlyTheWelcomeOfTheLeaderItselfShowsThatItIsAlive(upstream: String) throws {
+        let (leader, peer) = (NodeID(name: "a"), NodeID(name: "b"))
+        let state = DurableState(clusterID: Bench.cluster, vote: Vote(epoch: 1, leader: leader, standing: .member))
+        var bench = Bench("c", of: ["a", "b", "c"], follow: "\(upstream):1", state: state)
+        let session = try #require(bench.effects.dialed)
+        bench.tell(.upstreamConnected(session), after: 10_000_000)
+        let welcome = Welcome(
+            decision: .stream, clusterID: Bench.cluster, node: NodeID(name: upstream), epoch: 1, leader: leader,
+            leaderAddress: "a:1", history: EpochHistory(), from: 1, via: upstream == "a" ? [] : [leader])
+        #expect(bench.tell(.upstream(session, .welcome(welcome))).acks.count == 1)
+
+        let request = VoteRequest(clusterID: Bench.cluster, epoch: 1, candidate: peer, isPreVote: true)
+        let responses = bench.tell(.peer(peer, .voteRequest(request))).messages.compactMap {
+            if case .voteResponse(let response) = $0 { response } else { nil }
+        }
+        #expect(responses.map(\.leader) == [upstream == "a" ? leader : nil])
+    }
+}
