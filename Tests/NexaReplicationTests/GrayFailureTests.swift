@@ -17,7 +17,9 @@ import Testing
         /// Lets the transfer time out, if one begins, and returns its target.
         func failTransfer() -> NodeID? {
             func acknowledge() {
-                for session in followers.keys.sorted() { bench.acknowledge(session, durable: 1) }
+                var ack = Ack(epoch: 1, written: 1, durable: 1, applied: 1, sentAt: bench.now, echo: 0, isNewcomer: false)
+                ack.synced = 1
+                for session in followers.keys.sorted() { bench.tell(.downstream(SessionID(session), .ack(ack))) }
             }
             acknowledge()
             guard bench.tell(.host(host)).gates == [.parked],
