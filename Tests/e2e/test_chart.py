@@ -1,6 +1,7 @@
 """The Helm chart, rendered without a cluster. Tests/kubernetes installs it."""
 import base64
 import functools
+import re
 import shutil
 import subprocess
 
@@ -51,6 +52,22 @@ def test_the_chart_passes_lint_and_kubernetes_knows_every_field(values):
 def test_wrong_values_are_refused_with_the_cause(values, cause):
     ran = helm("template", "shop", CHART, "--set", values)
     assert ran.returncode != 0 and cause in ran.stderr.partition("Error")[2]
+
+
+def test_the_examples_of_the_manual_fit_the_chart():
+    page = (ROOT / "docs/operating/kubernetes.md").read_text()
+    examples = re.findall(r"^helm .*", page.replace("\\\n", ""), re.M)
+    assert examples
+    for example in examples:
+        # With --help, Helm parses the flags and contacts no cluster.
+        assert helm(*example.split()[1:], "--help").returncode == 0, example
+        values = ",".join(re.findall(r"--set (\S+)", example))
+        assert all(value in str(render(values)) for value in re.findall(r"=([^,]+)", values)), example
+    pod = yaml.safe_load(re.search(r"```yaml\n(.*?)```", page, re.S)[1])
+    kubernetes_validate.validate({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "app"}, "spec": pod}, "1.27", strict=True)
+    uri, authority = pod["containers"][0]["env"][0]["valueFrom"]["secretKeyRef"], pod["volumes"][0]["secret"]
+    for name, key in [(uri["name"], uri["key"]), (authority["secretName"], authority["items"][0]["key"])]:
+        assert key in render()["Secret", name.removeprefix("shop-nexadb")]["data"]
 
 
 def test_settings_reach_the_node_as_written():

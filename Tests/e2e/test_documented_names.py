@@ -106,3 +106,10 @@ def test_variables_of_the_pages_are_read_by_something():
         for variable in set(re.findall(r"\bNEXADB_[A-Z_]*[A-Z]\b", page.read_text())) - settings:
             used = subprocess.run(["grep", "-rqwF", variable, "Sources", "Tests", "cluster", "clients", "Makefile"], cwd=ROOT, timeout=60)
             assert used.returncode == 0, f"{page.name}: {variable}"
+
+
+def test_make_has_the_targets_of_the_pages():
+    targets = {word for page in PAGES for call in re.findall(r"`make((?: [a-z][a-z\d-]*(?=[ `]))+)|^make((?: [a-z][a-z\d-]*)+)(?=  | [A-Z]+=)", page.read_text(), re.M)
+               for word in "".join(call).split()}
+    phony = subprocess.check_output(["make", "--dry-run", "--print-data-base", "help"], cwd=ROOT, text=True)
+    assert "format" in targets and targets <= set(re.search(r"^\.PHONY:(.*)", phony, re.M)[1].split())

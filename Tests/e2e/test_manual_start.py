@@ -1,10 +1,15 @@
 """The examples of a migration and of the load generator run, and the index is complete."""
+import contextlib
 import gzip
 import json
 import re
 
+import pytest
+
+from rig import conda
+from rig.differential.mongodb import RELEASE_PACKAGE, Client, MongoDB
 from rig.import_files import bson, int32
-from rig.manual import Block, blocks, run
+from rig.manual import Block, blocks, commands, run
 from rig.node import ROOT
 
 BENCHMARKS = "docs/reference/benchmarks.md"
@@ -36,3 +41,18 @@ def test_the_migration_imports_each_collection_of_a_dump(node, tmp_path):
     for name, key in keys.items():
         run(Block("sh", f"nexadb export {name} {name}.jsonl --database shop", None), node, tmp_path)
         assert json.loads((tmp_path / f"{name}.jsonl").read_text())["_id"] == key
+
+
+@pytest.mark.soak
+def test_the_migration_from_a_running_mongodb(node, tmp_path):
+    mongodump = conda.install("mongo-tools", "mongodump") or pytest.skip("micromamba is not installed")
+    with contextlib.closing(MongoDB(tmp_path / "mongodb", RELEASE_PACKAGE)) as server:
+        shop = Client(server.socket, "shop")
+        shop.command({"insert": "customers", "documents": [{"email": f"{number}@example.org"} for number in range(1000)]})
+        shop.create_indexes([{"keys": {"email": 1}, "unique": True}], "customers")
+        dump = commands("docs/start/mongodb.md", "mongodump").replace("mongodump", f"{mongodump} --host 127.0.0.1:{server.socket.getpeername()[1]}")
+        run(Block("sh", dump, None), node, tmp_path)
+    run(*blocks("docs/start/mongodb.md"), node, tmp_path)
+    assert run(Block("js", "use shop; db.customers.countDocuments({})", None), node, tmp_path).split()[-1] == "1000"
+    with pytest.raises(AssertionError, match="index 'i0' is unique"):
+        run(Block("js", 'use shop; db.customers.insert({"email": "7@example.org"})', None), node, tmp_path)

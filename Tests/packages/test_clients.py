@@ -7,6 +7,7 @@ import sys
 import pytest
 
 from conftest import LICENCE, first_example, package
+from rig.manual import commands
 
 MODULE = """\
 import NexaClient from 'nexaclient';
@@ -50,10 +51,10 @@ def test_python(source, node, repository, tmp_path):
 
 
 @pytest.fixture(scope="module")
-def branch(repository) -> str:
-    """npm takes a whole repository and no folder of one: a branch whose top is the client, made as docs/start/installation.md says."""
-    tree = run("git", "commit-tree", "HEAD:clients/javascript", "-m", "The JavaScript client", cwd=repository).strip()
-    run("git", "branch", "--force", "javascript", tree, cwd=repository)
+def branch(repository, tmp_path_factory) -> str:
+    clone = tmp_path_factory.mktemp("clone")
+    run("git", "clone", "--no-checkout", repository, ".", cwd=clone)
+    run("bash", "-ec", commands("docs/start/installation.md", "git branch"), cwd=clone)
     return f"git+file://{repository}#javascript"
 
 

@@ -8,7 +8,8 @@ import time
 
 import pytest
 
-from conftest import LICENCE, package
+from conftest import LICENCE, package, tour
+from rig.manual import commands
 from rig.node import environment
 
 pytestmark = pytest.mark.skipif(not shutil.which("buildah"), reason="buildah is not installed")
@@ -54,3 +55,26 @@ def test_a_node_runs_as_the_image_says(container, tmp_path):
     finally:
         node.send_signal(signal.SIGTERM)
         node.wait(60)
+
+
+def test_the_manuals_container_serves_the_host_and_keeps_its_data_in_the_volume(installed, tmp_path):
+    """Private namespaces keep Podman's store, firewall rules and published ports off this machine."""
+    (tmp_path / "lib").mkdir()
+    (tmp_path / "containers.conf").write_text('[containers]\ndefault_ulimits = []\n[engine]\nevents_logger = "none"\n')
+    start = commands("docs/start/installation.md", "podman run") + "until nexadb ping; do sleep 0.1; done"
+    # The admin port is not published.
+    verify = re.sub(r".*:6971/.*", "", tour())
+    script = f"""
+        mount --bind lib /var/lib && mount -t tmpfs tmpfs /run && ip link set lo up
+        podman load -i {package('nexadb-*-image.tar')}
+        {start}
+        {verify}
+        podman stop nexadb && podman rm nexadb
+        {start}
+        curl -sf http://localhost:6969/collections/users/ada >ada.json
+        podman rm --force nexadb"""
+    ran = subprocess.run(["unshare", "--net", "--mount", "--pid", "--mount-proc", "--kill-child", "bash", "-ec", script],
+                         env={"PATH": f"{installed}/bin:/usr/sbin:/usr/bin", "CONTAINERS_CONF": str(tmp_path / "containers.conf")},
+                         cwd=tmp_path, capture_output=True, text=True, timeout=240)
+    assert ran.returncode == 0 and '"name":"Ada"' in ran.stdout, ran.stdout + ran.stderr
+    assert json.loads((tmp_path / "ada.json").read_text())["document"]["age"] == 37

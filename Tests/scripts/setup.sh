@@ -160,6 +160,8 @@ group_package_test() {
     group_package
     group_e2e
     need systemd-container command -v systemd-nspawn
+    for name in podman runc iptables; do need "$name" command -v "$name"; done
+    need containernetworking-plugins test -x /usr/lib/cni/bridge
 }
 
 # The image, and the container runtime of Tests/kubernetes.

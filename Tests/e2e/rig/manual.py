@@ -1,8 +1,8 @@
 """Runs the code blocks of the manual against a test's node.
 
 A `sh` block runs in bash, a `js` block in `nexadb shell` and a `python` block with this repository's
-client. A `text` block that directly follows one of them is its expected output. Blocks in other
-languages, such as `bash` for commands that install or start something, are not run.
+client. A `text` block that directly follows one of them is its expected output. A `bash` block
+needs more than a node, so a test of its own takes it from `commands`.
 """
 import re
 import subprocess
@@ -22,6 +22,12 @@ class Block(NamedTuple):
 def blocks(page: str) -> list[Block]:
     found = re.findall(r"^```(sh|js|python)\n(.*?)^```\n(?:\n```text\n(.*?)^```\n)?", (ROOT / page).read_text(), re.M | re.S)
     return [Block(language, source, output or None) for language, source, output in found]
+
+
+def commands(page: str, text: str) -> str:
+    """Returns the page's only `bash` block that contains the text."""
+    source, = [each for each in re.findall(r"^```bash\n(.*?)^```", (ROOT / page).read_text(), re.M | re.S) if text in each]
+    return source
 
 
 def run(block: Block, node: Node, directory: Path) -> str:

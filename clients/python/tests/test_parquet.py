@@ -11,7 +11,8 @@ import msgpack
 import pyarrow as pa
 import pyarrow.parquet as pq
 import pytest
-from rig.node import BINARY
+from rig import manual
+from rig.node import BINARY, Node
 from stored_values import documents, exact, insert_ids
 
 from nexadb import NexaClient
@@ -37,6 +38,15 @@ def test_rows_become_documents_with_vectors(node, name, tmp_path):
         expected = {**same, "day": moment.replace(hour=0, minute=0, second=0), "price": 1.1, "embedding": struct.pack("<2f", 1250.5, 1)}
         assert {field: db.get(name, "2501")[field] for field in expected} == expected
         assert [hit.id for hit in db.collection(name).vector_search([3.4, 1], 2, field="embedding", metric="l2")] == ["7", "6"]
+
+
+def test_the_example_of_the_manual(tmp_path):
+    for key in ("a", "b"):
+        pq.write_table(pa.table({"id": [key], "embedding": [[1.0, 2.0]]}), tmp_path / f"articles-{key}.parquet")
+    source = manual.commands("docs/using/file-formats.md", "nexadb.parquet").replace("python", sys.executable)
+    with Node(tmp_path / "node", "--http-port", "0") as node, NexaClient(host="127.0.0.1", port=node.port) as db:
+        manual.run(manual.Block("sh", source, None), node, tmp_path)
+        assert [db.get("articles", key)["embedding"] for key in ("a", "b")] == [struct.pack("<2f", 1, 2)] * 2
 
 
 @pytest.mark.parametrize(
