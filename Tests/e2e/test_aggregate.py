@@ -297,3 +297,10 @@ def test_random_pipelines_against_a_plain_walk(node, rng, report, name):
                 wrong.append(f"{pipeline}\n  answered {str(answer.value)[:600]}\n  expected {str(expected)[:600]}")
     report(f"aggregation: 250 random pipelines over {len(documents)} random documents, {len(wrong)} differ from the plain walk")
     assert wrong == [], "\n".join(wrong[:3])
+
+
+def test_ties_are_in_key_order_after_a_filter_that_stays_outside_the_scan(link):
+    link.insert("ties", [{"_id": key, "a": -key} for key in range(5)])
+    assert link.ask(wire.CREATE_INDEX, {"collection": "ties", "name": "a", "keys": {"a": 1}}).type == wire.SUCCESS
+    pipeline = [{"$match": {"a": {"$lte": 0}}}, {"$match": {"_rev": {"$gt": 0}}}, {"$sort": {"b": 1}}, {"$limit": 3}]
+    assert [row["_id"] for row in run(link, *pipeline, collection="ties", hint="a")] == [0, 1, 2]

@@ -57,6 +57,10 @@ extension PipelineCompiler {
             stages += compiled.stages
             if isExplained { explained += ExplainedStage.all(of: node, compiled) }
         }
+        // The order of ties must not depend on whether a filter was merged into the scan.
+        if place == .request, plan.scan != nil, stages.first is MatchStage {
+            (stages.first { !($0 is MatchStage) } as? SortStage)?.breaksTiesByKey = true
+        }
         if isExplained { explainedPipelines.append(explained) }
         if place == .request { scan = plan.scan } else if place == .join { joinedFields = plan.scan?.fields }
         return (filter, stages)

@@ -3,8 +3,8 @@ import NexaQuery
 import NexaStorage
 import NexaWire
 
-/// `$sort`. It is stable, and directly after a scan it orders ties by key, whatever the access
-/// path.
+/// `$sort`. It is stable, and after a scan and its filters it orders ties by key, whatever the
+/// access path.
 final class SortStage: Stage {
     let sort: SortSpec
     private let capacity: Int
@@ -16,8 +16,8 @@ final class SortStage: Stage {
     private var rowCount: UInt64 = 0
     /// An index delivers the rows in this order already: they are passed on as they come.
     var isPassing = false
-    /// The rows are documents that do not come in key order.
-    private var breaksTiesByKey = false
+    /// The rows are documents that may not come in key order.
+    var breaksTiesByKey = false
     private var projection: (shape: RowShape, program: ExpressionProgram, row: RowBuffer)?
 
     /// `capacity`: the most rows that are needed.
