@@ -103,6 +103,8 @@ import Testing
     }
 
     private func residentByteCount() -> Int {
+        // AddressSanitizer keeps freed memory resident in its quarantine.
+        if let purge = dlsym(nil, "__sanitizer_purge_allocator") { unsafeBitCast(purge, to: (@convention(c) () -> Void).self)() }
         let pages = (try? String(contentsOfFile: "/proc/self/statm", encoding: .utf8))?.split(separator: " ").dropFirst().first
         return (pages.flatMap { Int($0) } ?? 0) * 4096
     }
