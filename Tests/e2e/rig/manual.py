@@ -2,7 +2,7 @@
 
 A `sh` block runs in bash, a `js` block in `nexadb shell` and a `python` block with this repository's
 client. A `text` block that directly follows one of them is its expected output. A `bash` block
-needs more than a node, so a test of its own takes it from `commands`.
+needs more than a node, and runs only if a test takes it from `commands`.
 """
 import re
 import subprocess
