@@ -7,13 +7,14 @@ public func fuzzJSON(_ data: UnsafePointer<UInt8>, _ count: Int) -> CInt {
     let input = UnsafeRawBufferPointer(start: data, count: count)
     readAsFile(input)
     guard let once = try? JSONParser.parse(input) else { return 0 }
-    let text = once.withUnsafeBytes { bytes in
+    let text = OutputBytes()
+    once.withUnsafeBytes { bytes in
         precondition(payloadIsValid(bytes))
-        return try? JSONText.write(bytes)
+        // The default style is for display, and promises no round trip.
+        precondition((try? JSONText.write(bytes)) != nil)
+        precondition((try? JSONText.write(bytes, into: text, style: .compact)) != nil)
     }
-    guard let text else { preconditionFailure("what the parser makes can be written") }
-    let again = text.withUnsafeBytes { try? JSONParser.parse($0) }
-    precondition(again == once)
+    withExtendedLifetime(text) { precondition((try? JSONParser.parse(text.bytes)) == once) }
     return 0
 }
 
