@@ -84,6 +84,7 @@ group_e2e() {
     want curl command -v curl
     want nodejs command -v node
     want systemd command -v systemd-analyze
+    [ -z "${NEXA_SOAK:-}" ] || want linux-perf command -v perf
     server etcd-server command -v etcd
     server prometheus command -v promtool
     for group in cluster redis postgresql; do "group_$group"; done
