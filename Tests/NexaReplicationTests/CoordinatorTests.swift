@@ -47,7 +47,7 @@ import Testing
         for step in LSN(1)...8 {
             bench.tell(.shipped(SessionID(1), last: 20, byteCount: 0))
             bench.acknowledge(1, durable: isStuck ? 1 : step)
-            for case .setVoters(let voters, _) in requests(bench.tell(.tick, after: 500_000)) {
+            for case .setVoters(let voters, _, _) in requests(bench.tell(.tick, after: 500_000)) {
                 recorded = voters
                 bench.tell(.coordination(.votersSet(voters, epoch: 1)))
             }
@@ -64,7 +64,7 @@ import Testing
         #expect(requests(bench.tell(.tick, after: 300_000)).allSatisfy { $0 == .read })
         bench.acknowledge(1, durable: 1, recordEpoch: 1)
         let asked = requests(bench.tell(.tick, after: 300_000))
-        guard case .setVoters(let voters, 1)? = asked.first else { return #expect(Bool(false), "\(asked)") }
+        guard case .setVoters(let voters, 1, false)? = asked.first else { return #expect(Bool(false), "\(asked)") }
         #expect(Set(voters) == [a, b])
         // Nobody knows now which record holds.
         bench.tell(.appended(end: 2, byteCount: 200))

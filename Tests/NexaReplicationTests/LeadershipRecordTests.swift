@@ -57,6 +57,14 @@ import Testing
         #expect(decide(.setVoters([a], epoch: 5), nil) == .answer(.missing(5)))
     }
 
+    /// Before the loss, b may have led epoch 6 alone.
+    @Test func aRecordThatADelayedClaimRecreatedCountsAsLost() {
+        let recreated = record(5, a, [a, b], isSettled: false)
+        #expect(decide(.setVoters([a], epoch: 5), recreated) == .answer(.missing(5)))
+        #expect(decide(.setVoters([a, b], epoch: 5), recreated) == .answer(.missing(5)))
+        #expect(written(decide(.setVoters([a, b], epoch: 5, settles: true), recreated)) == record(5, a, [a, b]))
+    }
+
     @Test func aLostRecordIsWrittenAgainByItsLeaderAlone() {
         let lost = record(5, a, [a, b])
         #expect(decide(.restore(lost), nil) == .write(lost, then: .votersSet([a, b], epoch: 5)))

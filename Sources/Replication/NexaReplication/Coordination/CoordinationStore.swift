@@ -10,7 +10,8 @@ package enum CoordinationRequest: Hashable, Sendable {
     case read
     case acquire(LeadershipClaim)
     /// From now on these voters make commits and leaders. Only for the leader that holds the record.
-    case setVoters([NodeID], epoch: Epoch)
+    /// `settles`: the leader expects an unsettled record, and every voter has confirmed it.
+    case setVoters([NodeID], epoch: Epoch, settles: Bool = false)
     /// The store has lost its data: a leader that a quorum has just confirmed writes the record again.
     case restore(LeadershipRecord)
 }

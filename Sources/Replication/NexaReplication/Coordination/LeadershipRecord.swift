@@ -42,9 +42,12 @@ package struct LeadershipRecord: Hashable, Sendable {
         switch request {
         case .read: return .answer(.present(present))
         case .acquire(let claim): return acquire(claim, present, configuration)
-        case .setVoters(let voters, let epoch):
+        case .setVoters(let voters, let epoch, let settles):
             guard var next = present else { return .answer(.missing(epoch)) }
             guard next.epoch == epoch else { return .answer(next.epoch < epoch ? .missing(epoch) : .lost(epoch)) }
+            // A delayed claim of this leader has recreated a lost record, which may have been of a
+            // later epoch.
+            guard next.isSettled || settles else { return .answer(.missing(epoch)) }
             next.voters = voters
             next.isSettled = true
             return .write(next, then: .votersSet(voters, epoch: epoch))

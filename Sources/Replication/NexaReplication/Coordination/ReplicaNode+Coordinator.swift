@@ -113,7 +113,7 @@ extension ReplicaNode {
             effects.append(.coordinate(.restore(record)))
         } else {
             guard leading.voters.next != nil || beginVoterChange(&leading, into: &effects) else { return }
-            effects.append(.coordinate(.setVoters(leading.voters.latest, epoch: vote.epoch)))
+            effects.append(.coordinate(.setVoters(leading.voters.latest, epoch: vote.epoch, settles: !leading.voters.isSettled)))
         }
         leading.voters.retry.restart(at: now, interval: setup.options.retryInterval)
     }

@@ -55,6 +55,7 @@ import Testing
         }
         #expect(epoch > 6 && written.epoch == epoch && written.leader == a)
         #expect(await ask(coordination, .read) == .present(written))
+        #expect(await ask(coordination, .setVoters([a, b], epoch: epoch, settles: true)) == .votersSet([a, b], epoch: epoch))
         #expect(await ask(coordination, .setVoters([a], epoch: epoch)) == .votersSet([a], epoch: epoch))
         #expect(record.text == text(epoch: Int(epoch), leader: "a", voters: "a"))
         guard case .refused(let reason) = await ask(coordination, claim(b, floor: epoch)) else {
