@@ -56,6 +56,45 @@ import Testing
         #expect(announced == [NodeID(name: "c")])
     }
 
+    /// With only the durable end, a follower that knows of later commits would take them for lost.
+    @Test func aSnapshotWelcomeCoversTheRecordsThatTheLeaderIsSyncing() {
+        var bench = Bench.leader(of: ["a", "b", "c"])
+        bench.tell(.appended(end: 9, byteCount: 200))
+        let hello = Hello(
+            clusterID: Bench.cluster, node: NodeID(name: "b"), name: "b", address: "b:1", votedEpoch: 0, history: EpochHistory(),
+            last: LogPosition(epoch: 0, lsn: 0), chain: 0, durable: 0, committed: 0, slot: "b", want: .snapshot,
+            features: [], via: [NodeID(name: "b")], windowByteCount: 0)
+        let welcomes = bench.tell(.downstream(SessionID(1), .hello(hello))).messages.compactMap {
+            if case .welcome(let welcome) = $0 { welcome } else { nil }
+        }
+        #expect(welcomes.map(\.decision) == [.snapshot] && welcomes.map(\.end) == [9])
+    }
+
+    @Test(arguments: [Standing.newcomer, .member]) func aVoterThatDoesNotCampaignFindsADetour(standing: Standing) throws {
+        let (leader, peer) = (NodeID(name: "a"), NodeID(name: "b"))
+        var options = ReplicationOptions()
+        if standing == .member { options.failover = .noCandidate }
+        let state = DurableState(clusterID: Bench.cluster, vote: Vote(epoch: 1, leader: leader, standing: standing))
+        var bench = Bench("c", of: ["a", "b", "c"], follow: "a:1", state: state, options: options)
+        let session = try #require(bench.effects.dialed)
+        bench.tell(.upstreamConnected(session))
+        let welcome = Welcome(
+            decision: .stream, clusterID: Bench.cluster, node: leader, epoch: 1, leader: leader, leaderAddress: "a:1",
+            history: EpochHistory(), from: 1)
+        bench.tell(.upstream(session, .welcome(welcome)))
+
+        let probed = bench.tell(.tick, after: 2 * options.electionTimeout).compactMap {
+            if case .sendPeer(let peer, .voteRequest) = $0 { peer } else { nil }
+        }
+        #expect(probed == [peer])
+        var response = bench.reply(of: "b", epoch: 1, isGranted: false, isPreVote: true)
+        (response.leader, response.leaderEpoch) = (leader, 1)
+        let dialed = bench.tell(.peer(peer, .voteResponse(response))).compactMap {
+            if case .connectUpstream(_, let address) = $0 { address } else { nil }
+        }
+        #expect(dialed == ["b:1"])
+    }
+
     @Test(arguments: ["a", "b"]) func onlyTheWelcomeOfTheLeaderItselfShowsThatItIsAlive(upstream: String) throws {
         let (leader, peer) = (NodeID(name: "a"), NodeID(name: "b"))
         let state = DurableState(clusterID: Bench.cluster, vote: Vote(epoch: 1, leader: leader, standing: .member))

@@ -69,6 +69,8 @@ struct FollowerState: Sendable {
     /// The last epoch in which the external coordinator named the same leader as the upstream.
     var recordEpoch: Epoch = 0
     var recordPoll = RetryTimer()
+    /// Paces the search for a detour.
+    var peerProbe = RetryTimer()
     var lastAck: Microseconds = 0
     /// The `sentAt` of the last frame of this connection. One of another node's clock could confirm a linearizable read.
     var theirClock: Microseconds = 0

@@ -127,6 +127,7 @@ extension ReplicaNode {
         }
         lookForMember(into: &effects)
         leaveOrphanedUpstream(into: &effects)
+        probePeersIfCutOff(into: &effects)
         probeLeaderIfOnDetour(into: &effects)
         stepRepair(into: &effects)
         verifyCoordinator(into: &effects)

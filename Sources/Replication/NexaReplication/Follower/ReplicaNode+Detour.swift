@@ -13,6 +13,18 @@ extension ReplicaNode {
         following.detour = (now, now + setup.options.deadAfter)
     }
 
+    /// Candidates learn from their pre-vote which peers hear the leader. Other voters have to ask.
+    mutating func probePeersIfCutOff(into effects: inout [NodeEffect]) {
+        guard hasElections, vote.standing == .newcomer || setup.options.failover != .auto, configuration.isVoter(setup.id),
+            let leader, following.address == leader.address, !following.isChangingLog,
+            now - max(following.leaderStreamedAt, startedAt) >= 2 * setup.options.electionTimeout,
+            following.peerProbe.fire(at: now, interval: setup.options.electionTimeout)
+        else { return }
+        for member in configuration.members where member.id != setup.id && member.id != leader.node {
+            probe(member.id, into: &effects)
+        }
+    }
+
     /// The other responses of the same pre-vote arrive before the relay's stream, and must not undo it.
     var isBeginningDetour: Bool { following.detour?.since.map { now - $0 < setup.options.electionTimeout } ?? false }
 

@@ -79,7 +79,7 @@ extension ReplicaNode {
         guard let welcome = following.welcome, welcome.decision == .snapshot else { return nil }
         // The logs differ at an unknown LSN, so every record may be the only copy.
         if welcome.reason == HelloDecision.SnapshotReason.chain.rawValue { return 0 }
-        // The leader has every record of its own epoch, also those beyond the durable end in the welcome.
+        // The leader has every record of its own epoch, also those beyond the end in the welcome.
         if log.history.lastEpoch == welcome.epoch { return log.end }
         return log.history.commonPoint(end: log.end, other: welcome.history, otherEnd: welcome.end)
     }

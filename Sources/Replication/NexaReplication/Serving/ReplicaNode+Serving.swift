@@ -157,10 +157,9 @@ extension ReplicaNode {
         let downstream = downstreams[index]
         record(downstream.report)
         effects.append(.note(.handshake(peer: downstream.node, decision: decision.rawValue, reason: reason)))
-        var end = log.durable
+        // The follower repeats the comparison of the logs, and must find the same common point.
         var history = log.history
-        if decision == .truncate || decision == .stream { end = servedEnd }
-        history.truncate(to: end)
+        history.truncate(to: servedEnd)
         effects.append(
             .send(
                 downstream.session,
@@ -169,7 +168,7 @@ extension ReplicaNode {
                         decision: decision, reason: reason, clusterID: clusterID, node: setup.id, epoch: servingEpoch,
                         leader: leader?.node ?? setup.id, leaderAddress: leader?.address ?? setup.address, history: history,
                         from: from,
-                        truncateTo: truncateTo, chain: chain, end: end, committed: log.committed,
+                        truncateTo: truncateTo, chain: chain, end: servedEnd, committed: log.committed,
                         windowByteCount: downstream.windowByteCount, heartbeatInterval: setup.options.heartbeatInterval,
                         retryAfter: setup.options.reconnectDelay,
                         features: setup.features + ReplicationFeature.formats + (isDamaged ? [ReplicationFeature.damaged] : []),
