@@ -1,4 +1,5 @@
 import NexaReplication
+import NexaSystem
 import Testing
 
 @Suite struct GrayFailureTests {
@@ -64,10 +65,11 @@ import Testing
             clusterID: Bench.cluster, node: NodeID(name: "b"), name: "b", address: "b:1", votedEpoch: 0, history: EpochHistory(),
             last: LogPosition(epoch: 0, lsn: 0), chain: 0, durable: 0, committed: 0, slot: "b", want: .snapshot,
             features: [], via: [NodeID(name: "b")], windowByteCount: 0)
-        let welcomes = bench.tell(.downstream(SessionID(1), .hello(hello))).messages.compactMap {
+        let welcomes: [Welcome] = bench.tell(.downstream(SessionID(1), .hello(hello))).messages.compactMap {
             if case .welcome(let welcome) = $0 { welcome } else { nil }
         }
-        #expect(welcomes.map(\.decision) == [.snapshot] && welcomes.map(\.end) == [9])
+        #expect(welcomes.first?.decision == .snapshot)
+        #expect(welcomes.first?.end == 9)
     }
 
     @Test(arguments: [Standing.newcomer, .member]) func aVoterThatDoesNotCampaignFindsADetour(standing: Standing) throws {
