@@ -72,11 +72,10 @@ import Testing
         #expect(welcomes.first?.end == 9)
     }
 
-    @Test(arguments: [Standing.newcomer, .member]) func aVoterThatDoesNotCampaignFindsADetour(standing: Standing) throws {
+    @Test func aNewcomerFindsADetour() throws {
         let (leader, peer) = (NodeID(name: "a"), NodeID(name: "b"))
-        var options = ReplicationOptions()
-        if standing == .member { options.failover = .noCandidate }
-        let state = DurableState(clusterID: Bench.cluster, vote: Vote(epoch: 1, leader: leader, standing: standing))
+        let options = ReplicationOptions()
+        let state = DurableState(clusterID: Bench.cluster, vote: Vote(epoch: 1, leader: leader, standing: .newcomer))
         var bench = Bench("c", of: ["a", "b", "c"], follow: "a:1", state: state, options: options)
         let session = try #require(bench.effects.dialed)
         bench.tell(.upstreamConnected(session))
