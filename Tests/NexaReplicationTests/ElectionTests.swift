@@ -223,13 +223,27 @@ import Testing
         #expect(bench.tell(.tick, after: options.electionTimeout).gates == [.parked])
     }
 
-    @Test func whoIsNoCandidateNeverAsksByItself() {
-        for failover in [Failover.noCandidate, .off] {
-            var options = ReplicationOptions()
-            options.failover = failover
-            var bench = follower("b", options: options)
-            #expect(untilItAsks(&bench, within: 60 * Self.second) == nil)
+    @Test func failoverOffStartsNoPreVote() {
+        var options = ReplicationOptions()
+        options.failover = .off
+        var bench = follower("b", options: options)
+        #expect(untilItAsks(&bench, within: 60 * Self.second) == nil)
+    }
+
+    /// It probes its peers for a relay, and does not campaign even if they grant every probe.
+    @Test func aNoCandidateVoterOnlyProbes() {
+        var options = ReplicationOptions()
+        options.failover = .noCandidate
+        var bench = follower("b", options: options)
+        var requests: [VoteRequest] = []
+        for _ in 0..<1_200 {
+            let sent = voteRequests(bench.tell(.tick, after: 50_000))
+            guard !sent.isEmpty else { continue }
+            let grant = bench.reply(of: "c", epoch: 1, isGranted: true, isPreVote: true, last: position(1))
+            requests += sent + voteRequests(bench.tell(.peer(Self.c, .voteResponse(grant))))
         }
+        #expect(!requests.isEmpty && requests.allSatisfy { $0.isPreVote && !$0.isAutomatic && $0.last == nil })
+        #expect(bench.node.vote == Vote(epoch: 1, leader: Self.a))
     }
 
     @Test func twoNodesElectNobody() {

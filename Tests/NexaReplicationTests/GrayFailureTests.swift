@@ -72,10 +72,11 @@ import Testing
         #expect(welcomes.first?.end == 9)
     }
 
-    @Test func aNewcomerFindsADetour() throws {
+    @Test(arguments: [Standing.newcomer, .member]) func aVoterThatDoesNotCampaignFindsADetour(standing: Standing) throws {
         let (leader, peer) = (NodeID(name: "a"), NodeID(name: "b"))
-        let options = ReplicationOptions()
-        let state = DurableState(clusterID: Bench.cluster, vote: Vote(epoch: 1, leader: leader, standing: .newcomer))
+        var options = ReplicationOptions()
+        if standing == .member { options.failover = .noCandidate }
+        let state = DurableState(clusterID: Bench.cluster, vote: Vote(epoch: 1, leader: leader, standing: standing))
         var bench = Bench("c", of: ["a", "b", "c"], follow: "a:1", state: state, options: options)
         let session = try #require(bench.effects.dialed)
         bench.tell(.upstreamConnected(session))

@@ -13,9 +13,9 @@ extension ReplicaNode {
         following.detour = (now, now + setup.options.deadAfter)
     }
 
-    /// Candidates learn from their pre-vote which peers hear the leader. A newcomer has to ask.
+    /// Candidates learn from their pre-vote which peers hear the leader. Other voters have to ask.
     mutating func probePeersIfCutOff(into effects: inout [NodeEffect]) {
-        guard hasElections, vote.standing == .newcomer, configuration.isVoter(setup.id),
+        guard hasElections, vote.standing == .newcomer || setup.options.failover != .auto, configuration.isVoter(setup.id),
             let leader, following.address == leader.address, !following.isChangingLog,
             now - max(following.leaderStreamedAt, startedAt) >= 2 * setup.options.electionTimeout,
             following.peerProbe.fire(at: now, interval: setup.options.electionTimeout)
