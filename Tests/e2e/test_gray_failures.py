@@ -24,8 +24,9 @@ pytestmark = needs_compiler
 def gray(tmp_path, rng, make_disk):
     made = []
 
-    def make(replica_count=0, disk_mebibytes=0, member_count=3):
+    def make(replica_count=0, disk_mebibytes=0, member_count=3, n2_options=()):
         made.append(GrayCluster(tmp_path, Proxy(rng), replica_count, member_count))
+        made[-1][1].options += n2_options
         for member in made[-1].members if disk_mebibytes else ():
             member.data = make_disk(f"{member.name}-disk", disk_mebibytes) / "data"
         return made[-1].start()
@@ -111,9 +112,9 @@ def test_a_follower_reports_a_stall_that_begins_outside_the_wal(gray):
         c.wait(is_stalled, "a reported stall", within=20)
 
 
-@pytest.mark.parametrize("member_count", [3, 4])
-def test_a_member_that_is_cut_off_from_the_leader_follows_through_a_peer(gray, member_count):
-    c = gray(member_count=member_count)
+@pytest.mark.parametrize("member_count, failover", [(3, "auto"), (4, "auto"), (3, "no-candidate")])
+def test_a_member_that_is_cut_off_from_the_leader_follows_through_a_peer(gray, member_count, failover):
+    c = gray(member_count=member_count, n2_options=("--failover", failover))
 
     def followers(node: ClusterNode) -> set[str]:
         return {follower["name"] for follower in node.replication()["followers"]}
