@@ -15,6 +15,14 @@ package final class MemoryAccountant: Sendable {
         package var refusalCount: Int = 0
     }
 
+    struct Waiter {
+        let context: WorkContext
+        /// 0: it waits for a spill slot.
+        let byteCount: Int
+        /// Called once, on any thread, when the request has been served.
+        let wake: @Sendable () -> Void
+    }
+
     package let policy: GrantPolicy
     /// The limit of all temporary files together.
     package let temporaryByteCountMax: Int
@@ -22,8 +30,8 @@ package final class MemoryAccountant: Sendable {
     private let lock = NexaLock()
     // Guarded by `lock`.
     nonisolated(unsafe) private var totals = Counters()
-    nonisolated(unsafe) private var memoryQueue = WaitQueue()
-    nonisolated(unsafe) private var spillQueue = WaitQueue()
+    nonisolated(unsafe) private var memoryQueue = WaitQueue<Waiter>()
+    nonisolated(unsafe) private var spillQueue = WaitQueue<Waiter>()
     nonisolated(unsafe) private var spillerCount: Int = 0
 
     private let waiting = Atomic<Int>(0)
@@ -75,18 +83,26 @@ package final class MemoryAccountant: Sendable {
 
     func releaseSpillSlot() { serve { spillerCount -= 1 } }
 
-    func enqueue(_ waiter: WaitQueue.Waiter, forSpillSlot: Bool) {
+    func enqueue(_ waiter: Waiter, client: UInt64) {
         serve {
-            if forSpillSlot { spillQueue.add(waiter) } else { memoryQueue.add(waiter) }
+            withQueue(ofSpillSlots: waiter.byteCount == 0) { $0.add(waiter, client: client, deadline: waiter.context.deadline) }
             totals.waitCount += 1
         }
+    }
+
+    func noteTimeout(waited: UInt64, ran: UInt64, isSpilling: Bool, now: UInt64) {
+        serve { withQueue(ofSpillSlots: isSpilling) { $0.noteTimeout(waited: waited, ran: ran, now: now) } }
+    }
+
+    private func withQueue(ofSpillSlots: Bool, _ change: (inout WaitQueue<Waiter>) -> Void) {
+        if ofSpillSlots { change(&spillQueue) } else { change(&memoryQueue) }
     }
 
     /// Removes `context` from the queues. If it was served first, it keeps what it got.
     func dequeue(_ context: WorkContext) {
         serve {
-            memoryQueue.remove(context)
-            spillQueue.remove(context)
+            memoryQueue.remove { $0.context === context }
+            spillQueue.remove { $0.context === context }
         }
     }
 
@@ -97,18 +113,19 @@ package final class MemoryAccountant: Sendable {
 
     /// Runs `change` under the lock, then makes the grants that it has made possible.
     private func serve(after change: () -> Void) {
-        var served: [WaitQueue.Waiter] = []
+        let now = MonotonicClock.nanoseconds()
+        var served: [Waiter] = []
         lock.withLock {
             change()
-            while let first = memoryQueue.first, policy.admits(first.byteCount, under: totals.load) {
+            while let first = memoryQueue.take(now: now, if: { policy.admits($0.byteCount, under: totals.load) }) {
                 let held = first.context.receive(first.byteCount)
                 record(from: held, to: held + first.byteCount)
-                served.append(memoryQueue.removeFirst())
+                served.append(first)
             }
-            while let first = spillQueue.first, spillerCount < policy.spillerCountMax {
+            while let first = spillQueue.take(now: now, if: { _ in spillerCount < policy.spillerCountMax }) {
                 spillerCount += 1
                 first.context.receiveSpillSlot()
-                served.append(spillQueue.removeFirst())
+                served.append(first)
             }
             totals.load.waitingCount = memoryQueue.count
             totals.waitingCount = memoryQueue.count + spillQueue.count

@@ -1,31 +1,54 @@
-/// Requests that wait for the accountant, served round-robin by client: one client's backlog delays another's request by one
-/// turn. A connection has few requests here, so the linear searches are bounded by the number of connections.
-struct WaitQueue {
-    /// `wake` is called once, on any thread, when the request has been served.
-    struct Waiter {
-        let context: WorkContext
-        let byteCount: Int
+/// Requests that wait for the accountant, served round-robin by client: one client's backlog delays
+/// another's request by one turn. A connection has few requests here, so the linear searches are
+/// bounded by the number of connections.
+///
+/// Under overload that order admits each request just before its deadline, and none completes
+/// (congestion collapse). So while requests time out, the queue skips those with too little time
+/// left. If that is all of them, the one with the most goes first, as in adaptive LIFO (Maurer,
+/// "Fail at Scale", 2015). Times are in nanoseconds of `MonotonicClock`.
+package struct WaitQueue<Waiter> {
+    private struct Entry {
+        let waiter: Waiter
         let client: UInt64
-        let wake: @Sendable () -> Void
+        let deadline: UInt64
+        let round: UInt64
     }
 
     /// Sorted by round.
-    private var entries: [(waiter: Waiter, round: UInt64)] = []
+    private var entries: [Entry] = []
     private var round: UInt64 = 0
+    /// The time that a request needs after its admission; in force until `overloadedUntil`.
+    private var timeNeeded: UInt64 = 0
+    private var overloadedUntil: UInt64 = 0
 
-    var count: Int { entries.count }
-    var first: Waiter? { entries.first?.waiter }
+    package init() {}
 
-    mutating func add(_ waiter: Waiter) {
-        let own = max(round, entries.last { $0.waiter.client == waiter.client }?.round ?? 0) + 1
-        entries.insert((waiter, own), at: (entries.lastIndex { $0.round <= own } ?? -1) + 1)
+    package var count: Int { entries.count }
+
+    package mutating func add(_ waiter: Waiter, client: UInt64, deadline: UInt64) {
+        let own = max(round, entries.last { $0.client == client }?.round ?? 0) + 1
+        let previous = entries.lastIndex { $0.round <= own } ?? -1
+        entries.insert(Entry(waiter: waiter, client: client, deadline: deadline, round: own), at: previous + 1)
     }
 
-    mutating func removeFirst() -> Waiter {
-        let entry = entries.removeFirst()
-        round = entry.round
-        return entry.waiter
+    /// Removes the waiter whose turn it is, if `isAdmitted`.
+    package mutating func take(now: UInt64, if isAdmitted: (Waiter) -> Bool) -> Waiter? {
+        guard let index = nextIndex(now: now), isAdmitted(entries[index].waiter) else { return nil }
+        round = max(round, entries[index].round)
+        return entries.remove(at: index).waiter
     }
 
-    mutating func remove(_ context: WorkContext) { entries.removeAll { $0.waiter.context === context } }
+    package mutating func remove(where matches: (Waiter) -> Bool) { entries.removeAll { matches($0.waiter) } }
+
+    /// A request has timed out. `ran` is only a lower bound of what it needed, so the estimate
+    /// doubles. It holds for as long as the request waited: a short wait is no sign of overload.
+    package mutating func noteTimeout(waited: UInt64, ran: UInt64, now: UInt64) {
+        timeNeeded = max(now < overloadedUntil ? timeNeeded : 0, 2 * ran)
+        overloadedUntil = max(overloadedUntil, now + waited)
+    }
+
+    private func nextIndex(now: UInt64) -> Int? {
+        entries.firstIndex { now >= overloadedUntil || $0.deadline > now + timeNeeded }
+            ?? entries.indices.max { entries[$0].deadline < entries[$1].deadline }
+    }
 }

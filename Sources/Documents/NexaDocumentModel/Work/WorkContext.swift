@@ -48,6 +48,8 @@ package final class WorkContext: @unchecked Sendable {
     /// It has to wait for its turn to spill, or has that turn: see `GrantPolicy.spillerCountMax`.
     private var wantsSpillSlot: Bool = false
     private var hasSpillSlot: Bool = false
+    /// From the start of its first wait to the end of its last. A timeout is reported to the queue.
+    private var waits: (start: UInt64, end: UInt64, isSpilling: Bool)?
     private var required: Int = 0
     private var spillable: Int = 0
     /// The grant that was waited for. It stays available for required memory.
@@ -156,7 +158,7 @@ package final class WorkContext: @unchecked Sendable {
     /// The work is about to give up its thread: all that it holds needs a grant now. Throws like `MemoryReservation.grow`.
     package func settle() throws(DocumentError) {
         if mode == .committed {
-            floor = 0
+            (floor, waits) = (0, nil)
             releaseSpillSlot()
         }
         let (held, total) = (memoryByteCount, Self.steps(usedByteCount))
@@ -169,6 +171,9 @@ package final class WorkContext: @unchecked Sendable {
 
     /// The work is over, or has ended an attempt: releases the grant, except for reservations that still exist.
     package func finish() {
+        if let (start, end, isSpilling) = waits.take(), case let now = MonotonicClock.nanoseconds(), now >= deadline {
+            accountant.noteTimeout(waited: end - start, ran: now - end, isSpilling: isSpilling, now: now)
+        }
         releaseSpillSlot()
         releaseFloor()
     }
@@ -230,14 +235,16 @@ package final class WorkContext: @unchecked Sendable {
     /// A spill slot is kept during a wait for memory, but no memory during a wait for a slot, so the two cannot form a cycle.
     package func wait(client: UInt64, wake: @escaping @Sendable () -> Void) {
         releaseFloor()
-        let waiter = WaitQueue.Waiter(context: self, byteCount: wantedByteCount, client: client, wake: wake)
-        accountant.enqueue(waiter, forSpillSlot: wantedByteCount == 0)
+        let now = MonotonicClock.nanoseconds()
+        waits = (waits?.start ?? now, now, wantsSpillSlot || hasSpillSlot)
+        accountant.enqueue(.init(context: self, byteCount: wantedByteCount, wake: wake), client: client)
     }
 
     /// Leaves the queue. Returns whether the wait had succeeded.
     @discardableResult
     package func endWait() -> Bool {
         accountant.dequeue(self)
+        waits?.end = MonotonicClock.nanoseconds()
         defer { (wantedByteCount, wantsSpillSlot) = (0, false) }
         return !mustWait
     }
