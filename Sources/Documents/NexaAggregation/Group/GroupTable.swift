@@ -86,7 +86,7 @@ final class GroupTable {
     func find(_ key: ValueBytes) -> Group? { find(key, hash(key)) }
 
     @inline(__always)
-    private func find(_ key: ValueBytes, _ hash: UInt64) -> Group? {
+    func find(_ key: ValueBytes, _ hash: UInt64) -> Group? {
         slots.find(hash) { collation.equates(self.key($0.assumingMemoryBound(to: GroupHeader.self)), key) }?
             .assumingMemoryBound(to: GroupHeader.self)
     }

@@ -27,22 +27,22 @@ final class SpilledGroups {
         self.work = work
         known = GroupTable([], for: "$group", work)
         knownRoomByteCount = min(Self.knownByteCountMax, byteCountMax / 2)
-        byHash = RecordSorter(for: "$group", byteCountMax: byteCountMax, work.context)
-        byOrdinal = RecordSorter(for: "$group", byteCountMax: byteCountMax, work.context)
+        byHash = RecordSorter(for: "$group", work.context)
+        byOrdinal = RecordSorter(for: "$group", work.context)
     }
 
     /// Groups have to be added in the order in which they appeared. Changes `record`.
     func add(_ record: RowBuffer) throws(DocumentError) {
         let key = GroupTable.key(of: record.bytes)
-        if let group = known.find(key) { return try byOrdinal.add(record.bytes, key: group.pointee.ordinal) }
+        let hash = known.hash(key)
+        if let group = known.find(key, hash) { return try byOrdinal.add(record.bytes, key: group.pointee.ordinal) }
         defer { nextOrdinal += 1 }
         // Never positive again, so a key that has gone to `byHash` stays there.
         knownRoomByteCount -= key.count + Self.keyOverheadByteCount
         if knownRoomByteCount > 0 {
-            try known.group(key).pointee.ordinal = nextOrdinal
+            try known.group(key, hash).pointee.ordinal = nextOrdinal
             return try byOrdinal.add(record.bytes, key: nextOrdinal)
         }
-        let hash = known.hash(key)
         try record.reserve()
         record.output.appendBE(nextOrdinal)
         try byHash!.add(record.bytes, key: hash)
@@ -56,7 +56,7 @@ final class SpilledGroups {
             currentHash = hash
             let record = UnsafeRawBufferPointer(rebasing: bytes.dropLast(8))
             let count = known.count
-            let group = try known.group(GroupTable.key(of: record))
+            let group = try known.group(GroupTable.key(of: record), hash)
             if known.count > count {
                 group.pointee.ordinal = UInt64(bigEndian: bytes.loadUnaligned(fromByteOffset: record.count, as: UInt64.self))
             }

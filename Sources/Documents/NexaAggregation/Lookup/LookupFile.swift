@@ -42,7 +42,7 @@ final class LookupFile {
     init(byteCountMax: Int, _ work: WorkClock) throws(DocumentError) {
         self.work = work
         file = try SpillStore(work.context)
-        sorter = RecordSorter(for: "$lookup", byteCountMax: byteCountMax, work.context)
+        sorter = RecordSorter(for: "$lookup", work.context)
         firstHashes = RowBuffer(work.context, for: "$lookup")
         page = RowBuffer(work.context, for: "$lookup")
         document = RowBuffer(work.context, for: "$lookup")

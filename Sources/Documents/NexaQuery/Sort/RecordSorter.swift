@@ -17,7 +17,6 @@ package final class RecordSorter {
 
     private static let pageByteCount = 16 << 10
 
-    private let byteCountMax: Int
     private var memory: MemoryReservation
     private var buffer = UnsafeMutableRawBufferPointer(start: nil, count: 0)
     private var entries: ContiguousArray<Entry> = []
@@ -26,8 +25,7 @@ package final class RecordSorter {
     /// Whether `next` has returned the merge's current record.
     private var isConsumed = false
 
-    package init(for subject: StaticString, byteCountMax: Int, _ context: WorkContext) {
-        self.byteCountMax = byteCountMax
+    package init(for subject: StaticString, _ context: WorkContext) {
         memory = MemoryReservation(context, for: subject)
     }
 
@@ -35,7 +33,7 @@ package final class RecordSorter {
 
     package func add(_ record: UnsafeRawBufferPointer, key: UInt64) throws(DocumentError) {
         var start = Int(entries.last?.range.upperBound ?? 0)
-        if start + record.count > buffer.count || entries.count == entries.capacity {
+        if start + record.count > buffer.count || entries.count == entryCountMax {
             try writeRun()
             try growBuffer()
             start = 0
@@ -44,6 +42,11 @@ package final class RecordSorter {
             try file!.append(record, key: key)
             return try file!.endRun()
         }
+        if entries.count == entries.capacity {
+            let count = min(max(64, 2 * entries.count), entryCountMax)
+            try reserve(bufferByteCount: buffer.count, entryCount: count)
+            entries.reserveCapacity(count)
+        }
         entries.append(Entry(key: key, range: Int32(start)..<Int32(start + record.count)))
         UnsafeMutableRawBufferPointer(rebasing: buffer[start...]).copyMemory(from: record)
     }
@@ -51,15 +54,18 @@ package final class RecordSorter {
     private func growBuffer() throws(DocumentError) {
         // Reads of single pages from the disk would take longer than all other work.
         if file == nil { file = try SpillFile(memory.context, isCached: true) }
-        let pageCount = (file!.runs.count / 4 + 1) * 4
-        let count = max(min(MemoryReservation.spillFloorByteCount, byteCountMax), pageCount * Self.pageByteCount)
+        let count = (file!.runs.count / 4 + 1) * 4 * Self.pageByteCount
         guard count > buffer.count else { return }
-        // The entries, and the scratch memory of their sort.
-        try memory.grow(to: count + count / 2 + count / 4)
+        try reserve(bufferByteCount: count, entryCount: entries.capacity)
         buffer.deallocate()
         buffer = .allocate(byteCount: count, alignment: 16)
-        entries = []
-        entries.reserveCapacity(count / 2 / MemoryLayout<Entry>.stride)
+    }
+
+    private var entryCountMax: Int { buffer.count / 2 / MemoryLayout<Entry>.stride }
+
+    /// Sorting the entries takes half their size in scratch memory.
+    private func reserve(bufferByteCount: Int, entryCount: Int) throws(DocumentError) {
+        try memory.grow(to: bufferByteCount + entryCount * MemoryLayout<Entry>.stride * 3 / 2)
     }
 
     private func writeRun() throws(DocumentError) {
