@@ -23,8 +23,8 @@ def test_heavy_requests_end_in_a_result_or_a_named_error_within_the_limit(mebiby
     assert not result.faults, "\n".join(result.faults)
     assert result.points["count"] and any(counts["ok"] for counts in result.outcomes.values())
     if SOAK_SECONDS:
-        assert [kind for kind, counts in result.outcomes.items() if not counts["ok"]] == []
         assert result.points["p99"] < 10
+        assert [kind for kind, counts in result.outcomes.items() if not counts["ok"]] == []
 
 
 @pytest.fixture
