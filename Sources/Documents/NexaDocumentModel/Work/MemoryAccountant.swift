@@ -90,8 +90,10 @@ package final class MemoryAccountant: Sendable {
         }
     }
 
-    func noteTimeout(waited: UInt64, ran: UInt64, isSpilling: Bool, now: UInt64) {
-        serve { withQueue(ofSpillSlots: isSpilling) { $0.noteTimeout(waited: waited, ran: ran, now: now) } }
+    /// Only the queue for spill slots skips waiters. In the queue for memory that would refuse large
+    /// writes, which need little time once they are admitted.
+    func noteTimeout(waited: UInt64, ran: UInt64, now: UInt64) {
+        serve { spillQueue.noteTimeout(waited: waited, ran: ran, now: now) }
     }
 
     private func withQueue(ofSpillSlots: Bool, _ change: (inout WaitQueue<Waiter>) -> Void) {

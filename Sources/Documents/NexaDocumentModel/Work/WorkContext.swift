@@ -48,7 +48,7 @@ package final class WorkContext: @unchecked Sendable {
     /// It has to wait for its turn to spill, or has that turn: see `GrantPolicy.spillerCountMax`.
     private var wantsSpillSlot: Bool = false
     private var hasSpillSlot: Bool = false
-    /// From the start of its first wait to the end of its last. A timeout is reported to the queue.
+    /// From the start of its first wait to the end of its last. See `noteTimeout` of the accountant.
     private var waits: (start: UInt64, end: UInt64, isSpilling: Bool)?
     private var required: Int = 0
     private var spillable: Int = 0
@@ -171,8 +171,8 @@ package final class WorkContext: @unchecked Sendable {
 
     /// The work is over, or has ended an attempt: releases the grant, except for reservations that still exist.
     package func finish() {
-        if let (start, end, isSpilling) = waits.take(), case let now = MonotonicClock.nanoseconds(), now >= deadline {
-            accountant.noteTimeout(waited: end - start, ran: now - end, isSpilling: isSpilling, now: now)
+        if let (start, end, isSpilling) = waits.take(), isSpilling, case let now = MonotonicClock.nanoseconds(), now >= deadline {
+            accountant.noteTimeout(waited: end - start, ran: now - end, now: now)
         }
         releaseSpillSlot()
         releaseFloor()
