@@ -5,6 +5,7 @@ import pytest
 
 from rig import wire
 from rig.certificates import Authority
+from rig.transaction_link import Link
 from rig.waiting import wait_until
 
 LIST_OPERATIONS, KILL_OPERATION = 0x34, 0x35
@@ -74,6 +75,20 @@ def test_a_short_query_passes_many_endless_ones(make_node):
         for link in links:
             link.close()
         wait_until(lambda: not operations(other), within=10)
+
+
+def test_an_update_that_waits_for_memory_reports_its_progress_at_its_deadline(make_node):
+    node = make_node("node", "--memory", "256MiB", "--durability", "os", "--transaction-timeout", "10m").start()
+    with node.wire() as link, Link(node) as holder:
+        link.ok(wire.BATCH_WRITE, collection="c", documents=[{"_id": f"a{n:03}"} for n in range(256)])
+        link.ok(wire.CREATE, collection="c", data={"_id": "z", "text": "x" * (15 << 20)})
+        # Open transactions leave less work memory than the last document needs.
+        while link.ok(LIST_OPERATIONS)["memory"]["granted_bytes"] < 58 << 20:
+            holder.begin().put("c", "held", text="x" * (1 << 20))
+        update = {"collection": "c", "filters": {}, "updates": {"$inc": {"n": 1}}, "many": True}
+        progress = link.ok(wire.UPDATE_BY_FILTER, **update, timeout_ms=1_000)
+        assert not progress["done"] and progress["next"] == f"a{progress['modified'] - 1:03}"
+        assert len(link.ok(wire.QUERY, collection="c", filters={"n": 1}, limit=1_000)) == progress["modified"]
 
 
 def test_idle_streams_are_spooled_when_a_request_waits_for_their_memory(make_node):

@@ -76,7 +76,10 @@ extension ConnectionHandler {
     func resumeAfterMemoryWait(_ task: PoolTask) {
         guard task.state == .waitingForMemory else { return }
         endMemoryWait(task)
-        guard !task.isEnding, MonotonicClock.nanoseconds() >= task.context.deadline, let error = task.memoryTimeout else {
+        guard !task.isEnding, MonotonicClock.nanoseconds() >= task.context.deadline else { return submit(task) }
+        guard let error = task.memoryTimeout else {
+            // It only reports its progress: a last batch would queue for memory again.
+            task.cancel()
             return submit(task)
         }
         task.context.finish()
