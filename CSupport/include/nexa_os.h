@@ -22,4 +22,7 @@ bool nexa_os_read_cached(int fd, void *buffer, size_t byte_count, int64_t offset
  * it. */
 void nexa_os_write_back(int fd, int64_t offset, int64_t byte_count);
 
+/* Waits for the write-back that is in progress in a file, then starts that of its dirty pages. */
+void nexa_os_write_behind(int fd);
+
 #endif

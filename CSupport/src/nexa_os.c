@@ -22,3 +22,5 @@ bool nexa_os_read_cached(int fd, void *buffer, size_t byte_count, int64_t offset
 void nexa_os_write_back(int fd, int64_t offset, int64_t byte_count) {
     (void)sync_file_range(fd, offset, byte_count, SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER);
 }
+
+void nexa_os_write_behind(int fd) { (void)sync_file_range(fd, 0, 0, SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE); }

@@ -7,7 +7,7 @@ import pytest
 from rig import pagecache, wire
 from rig.faults import without_system_call
 from rig.node import metric
-from rig.slow_disk import KEYS
+from rig.slow_disk import COUNT, KEYS, SPILL_READ, SPILL_WRITE
 from rig.waiting import wait_until
 
 
@@ -49,6 +49,25 @@ def test_pipelined_reads_are_in_flight_together(slow, has_ids):
         release_at(disk, 32)
         found = [link.recv().value["_id"] for _ in KEYS]
         assert (sorted(found) if has_ids else found) == KEYS
+
+
+@pagecache.needs_compiler
+@pytest.mark.parametrize("held", [SPILL_READ, SPILL_WRITE], ids=["read", "write"])
+def test_a_scan_runs_while_every_worker_waits_for_a_temporary_file(slow, held):
+    node, disk = slow
+    # 1,800 groups of 100 kB exceed the 160 MiB that one request gets before it spills.
+    pipeline = [{"$limit": 1_800}, {"$group": {"_id": "$n", "text": {"$last": "x" * 100_000}}}, {"$count": "n"}]
+    with node.wire(timeout=60) as first, node.wire(timeout=60) as second, node.wire() as scanner:
+        disk[0] = held
+        try:
+            for link in (first, second):
+                link.send(wire.AGGREGATE, {"collection": "c", "pipeline": pipeline})
+            wait_until(lambda: disk[1] >= 2, "both requests wait for the disk")
+            counting = [{"$match": {"n": {"$gte": 0}}}, {"$count": "n"}]
+            assert scanner.ok(wire.AGGREGATE, collection="c", pipeline=counting) == [{"n": COUNT}]
+        finally:
+            disk[0] = 0
+        assert first.recv().value == second.recv().value == [{"n": 1_800}]
 
 
 @pytest.mark.parametrize("denied", [None, "io_uring_setup", "io_uring_enter"])

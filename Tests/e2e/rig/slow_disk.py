@@ -10,6 +10,7 @@ import pytest
 from . import pagecache, wire
 from .node import Node
 
+SPILL_READ, SPILL_WRITE = 2, 3
 COUNT = 12_000
 KEYS = [f"k{n:05}" for n in range(0, 6400, 100)]
 

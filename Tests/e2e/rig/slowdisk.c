@@ -1,6 +1,6 @@
-/* A disk without a page cache whose reads of tables a test can hold: LD_PRELOAD for a node with
+/* A disk without a page cache whose operations a test can hold: LD_PRELOAD for a node with
  * `--disk-reads threads`. SLOWDISK names a file of three 32-bit integers that both sides map:
- * whether reads are held, how many are in flight, and the latency of each in microseconds. */
+ * which `operation` is held, how many are in flight, and the latency of each in microseconds. */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>
@@ -13,8 +13,10 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
+enum operation { TABLE_READ = 1, SPILL_READ, SPILL_WRITE };
+
 static struct {
-    atomic_int is_held, in_flight, latency;
+    atomic_int held, in_flight, latency;
 } *shared;
 
 __attribute__((constructor)) static void map(void) {
@@ -24,11 +26,17 @@ __attribute__((constructor)) static void map(void) {
     close(fd);
 }
 
-static int is_table(int fd) {
+static void delay(int fd, enum operation operation) {
+    const char *suffix = operation == TABLE_READ ? ".sst" : "spill.tmp (deleted)";
     char link[40], path[4096];
     snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
-    ssize_t count = readlink(link, path, sizeof path);
-    return count > 4 && memcmp(path + count - 4, ".sst", 4) == 0;
+    ssize_t count = readlink(link, path, sizeof path), length = strlen(suffix);
+    if (count <= length || memcmp(path + count - length, suffix, length) != 0) return;
+    if (shared->held && shared->held != (int)operation) return;
+    shared->in_flight++;
+    while (shared->held == (int)operation) usleep(5000);
+    if (shared->latency) usleep(shared->latency);
+    shared->in_flight--;
 }
 
 ssize_t preadv2(int fd, const struct iovec *parts, int count, off_t offset, int flags) {
@@ -38,11 +46,12 @@ ssize_t preadv2(int fd, const struct iovec *parts, int count, off_t offset, int 
 }
 
 ssize_t pread(int fd, void *buffer, size_t count, off_t offset) {
-    if (is_table(fd)) {
-        shared->in_flight++;
-        while (shared->is_held) usleep(5000);
-        if (shared->latency) usleep(shared->latency);
-        shared->in_flight--;
-    }
+    delay(fd, TABLE_READ);
+    delay(fd, SPILL_READ);
     return syscall(SYS_pread64, fd, buffer, count, offset);
+}
+
+int sync_file_range(int fd, off64_t offset, off64_t count, unsigned flags) {
+    delay(fd, SPILL_WRITE);
+    return syscall(SYS_sync_file_range, fd, offset, count, flags);
 }

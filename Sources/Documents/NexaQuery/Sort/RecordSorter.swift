@@ -1,3 +1,4 @@
+import CSupport
 import NexaDocumentModel
 import NexaWire
 
@@ -71,7 +72,9 @@ package final class RecordSorter {
     private func writeRun() throws(DocumentError) {
         guard let file, !entries.isEmpty else { return }
         entries.sort { $0.key < $1.key }
-        for entry in entries {
+        for (index, entry) in entries.enumerated() {
+            let ahead = entries[min(index + 4, entries.count - 1)].range
+            nexa_codes_prefetch(buffer.baseAddress! + Int(ahead.lowerBound), min(ahead.count + 64, 512))
             let record = buffer[Int(entry.range.lowerBound)..<Int(entry.range.upperBound)]
             try file.append(UnsafeRawBufferPointer(rebasing: record), key: entry.key)
         }

@@ -1,3 +1,4 @@
+import CSupport
 import Glibc
 import NexaDocumentModel
 import NexaStorage
@@ -11,7 +12,8 @@ import NexaWire
 /// The file is unlinked as soon as it is open, so its space is freed when it is closed, also by a
 /// crash. It is closed, and stops counting against `max-temp-space`, when neither its owner nor a
 /// reader with unread records refers to it. Its pages are evicted from the page cache, which a
-/// control group charges to the node.
+/// control group charges to the node. Waits for the disk are reported to `DiskWait`, so that
+/// requests that spill do not keep others from running.
 package final class SpillFile {
     struct Run {
         let range: Range<UInt64>
@@ -20,8 +22,8 @@ package final class SpillFile {
     }
 
     private static let bufferByteCount: Int = 32 << 10
-    /// The most dirty bytes in the page cache, so that the sync of a commit never waits for more of
-    /// this file.
+    /// The most dirty bytes in the page cache, and the most under write-back, so that the sync of a
+    /// commit waits for little of this file.
     private static let dirtyByteCountMax: Int = 512 << 10
     /// All files are created under one name. A crash before the unlink thus leaves one empty file,
     /// which the next one replaces.
@@ -31,7 +33,8 @@ package final class SpillFile {
     private let file: any File
     private let isCached: Bool
     private var memory: MemoryReservation
-    private var buffer: OutputBytes?
+    private var buffer: UnsafeMutableRawPointer?
+    private var bufferedByteCount = 0
     private var reservedByteCount: Int = 0
     /// The offset in the file at which the buffer will be written.
     private var position: UInt64 = 0
@@ -58,16 +61,18 @@ package final class SpillFile {
         self.isCached = isCached
         memory = MemoryReservation(context, for: "A temporary file's buffer")
         // Read-ahead would fill the page cache for every run of a merge.
-        advise(POSIX_FADV_RANDOM)
+        file.adviseRandomAccess()
     }
 
     deinit {
-        file.close()
+        buffer?.deallocate()
+        // Frees the blocks of the unlinked file.
+        DiskWait.during(file.close)
         context.releaseTemporary(reservedByteCount)
     }
 
-    private func advise(_ advice: Int32) {
-        if let file = file as? PosixFile { _ = posix_fadvise(file.fileDescriptor, 0, 0, advice) }
+    private func evict() {
+        if !isCached, let file = file as? PosixFile { _ = posix_fadvise(file.fileDescriptor, 0, 0, POSIX_FADV_DONTNEED) }
     }
 
     private static func failure(_ error: StorageError) -> DocumentError {
@@ -79,14 +84,19 @@ package final class SpillFile {
     /// `key` becomes the record's first 8 bytes. If it throws `wouldBlock`, nothing was appended.
     func append(_ record: UnsafeRawBufferPointer, key: UInt64? = nil) throws(DocumentError) {
         try memory.grow(to: Self.bufferByteCount)
-        let buffer = buffer ?? OutputBytes(capacity: Self.bufferByteCount)
+        let buffer = buffer ?? .allocate(byteCount: Self.bufferByteCount, alignment: 16)
         self.buffer = buffer
         let count = record.count + (key == nil ? 0 : 8)
         recordByteCountMax = max(recordByteCountMax, count)
-        if buffer.byteCount + 4 + count > Self.bufferByteCount { try flush() }
-        buffer.appendBE(UInt32(count))
-        if let key { withUnsafeBytes(of: key) { buffer.append($0) } }
-        if 4 + count <= Self.bufferByteCount { return buffer.append(record) }
+        if bufferedByteCount + 4 + count > Self.bufferByteCount { try flush() }
+        buffer.storeBytes(of: UInt32(count).bigEndian, toByteOffset: bufferedByteCount, as: UInt32.self)
+        if let key { buffer.storeBytes(of: key, toByteOffset: bufferedByteCount + 4, as: UInt64.self) }
+        bufferedByteCount += 4 + count - record.count
+        if 4 + count <= Self.bufferByteCount {
+            UnsafeMutableRawBufferPointer(start: buffer + bufferedByteCount, count: record.count).copyMemory(from: record)
+            bufferedByteCount += record.count
+            return
+        }
         try flush()
         for start in stride(from: 0, to: record.count, by: Self.dirtyByteCountMax) {
             if start > 0 { try context.check() }
@@ -100,14 +110,14 @@ package final class SpillFile {
         try flush()
         runs.append(Run(range: (runs.last?.range.upperBound ?? 0)..<position, recordByteCountMax: recordByteCountMax))
         recordByteCountMax = 0
-        buffer = nil
+        buffer.take()?.deallocate()
         memory.shrink()
     }
 
     private func flush() throws(DocumentError) {
-        guard let buffer, !buffer.isEmpty else { return }
-        try write(buffer.bytes)
-        buffer.removeAll()
+        guard bufferedByteCount > 0 else { return }
+        try write(UnsafeRawBufferPointer(start: buffer, count: bufferedByteCount))
+        bufferedByteCount = 0
     }
 
     /// Appends bytes without framing or buffering. Other files use it only instead of `append`.
@@ -118,8 +128,8 @@ package final class SpillFile {
         do throws(StorageError) { try file.write(bytes, at: position) } catch { throw Self.failure(error) }
         position += UInt64(bytes.count)
         guard position - dirtyStart >= UInt64(Self.dirtyByteCountMax) else { return }
-        file.writeBack(dirtyStart..<position)
-        if !isCached { advise(POSIX_FADV_DONTNEED) }
+        if let file = file as? PosixFile { DiskWait.during { nexa_os_write_behind(file.fileDescriptor) } }
+        evict()
         dirtyStart = position
     }
 
@@ -136,11 +146,13 @@ package final class SpillFile {
         runs.map { SpillReader(self, $0, byteCountMin: byteCountMin) }
     }
 
+    func readAhead(_ range: Range<UInt64>) { if isCached { file.readAhead(range) } }
+
     /// Fills `target`.
     package func read(into target: UnsafeMutableRawBufferPointer, at offset: UInt64) throws(DocumentError) {
         let count: Int
         do throws(StorageError) { count = try file.read(into: target, at: offset) } catch { throw Self.failure(error) }
         guard count == target.count else { throw DocumentError(.storageFailed, "A temporary file is truncated") }
-        if !isCached { advise(POSIX_FADV_DONTNEED) }
+        evict()
     }
 }

@@ -10,11 +10,13 @@ import NexaWire
 final class SpillReader {
     static let byteCountMin: Int = 32 << 10
     private static let byteCountMax: Int = 256 << 10
+    private static let readAheadByteCountMin = 64 << 10
 
     /// Nil for a run in memory, and after the last record.
     private var file: SpillFile?
     private var position: UInt64 = 0
     private var end: UInt64 = 0
+    private var readAheadEnd: UInt64 = 0
     private var memory: MemoryReservation
     private var buffer = UnsafeMutableRawBufferPointer(start: nil, count: 0)
     /// The size that the buffer will have.
@@ -84,6 +86,12 @@ final class SpillReader {
         let filled = left + Int(min(UInt64(buffer.count - left), end - position))
         guard let file, filled >= count else { throw DocumentError(.storageFailed, "A temporary file is corrupt") }
         if left > 0 { memmove(buffer.baseAddress!, buffer.baseAddress! + unread.lowerBound, left) }
+        // Keeps the next buffer on its way from the disk while this one is merged.
+        if readAheadEnd < min(position + UInt64(2 * buffer.count), end) {
+            let start = max(position, readAheadEnd)
+            readAheadEnd = min(start + UInt64(max(2 * buffer.count, Self.readAheadByteCountMin)), end)
+            file.readAhead(start..<readAheadEnd)
+        }
         try file.read(into: UnsafeMutableRawBufferPointer(rebasing: buffer[left..<filled]), at: position)
         position += UInt64(filled - left)
         unread = 0..<filled
