@@ -63,6 +63,20 @@ def test_groups_and_their_order_do_not_depend_on_spilling(node, collection, key)
     assert aggregate_model.agree(rows, aggregate_model.group(DOCUMENTS, group))
 
 
+def test_groups_that_are_only_summed_are_spilled_once(node):
+    # The keys -1 and 2**64 - 1 have the same hash.
+    group = {"_id": "$f", "rows": {"$count": {}}, "first": {"$first": "$k"}, "last": {"$last": "$k"}}
+    groups = aggregate_model.group(DOCUMENTS, group)
+    assert all(key in [each["_id"] for each in groups] for key in (-1, 2**64 - 1))
+    padded = {"$group": {**group, "pad": {"$push": "$pad"}}}
+    totals = {"_id": None, "groups": {"$count": {}}, **{name: {"$sum": f"${name}"} for name in ("rows", "first", "last")}}
+    before = spilled_bytes(node)
+    assert run(node, "padded", padded, {"$unset": "pad"}, {"$group": totals}, spills=True) == aggregate_model.group(groups, totals)
+    assert spilled_bytes(node) - before < 1.1 * COUNT * len(PADDING)
+    for observer in ({"_id": None, "firsts": {"$push": "$first"}}, {"_id": "$first", "groups": {"$count": {}}}):
+        assert run(node, "padded", padded, {"$group": observer}, spills=True) == aggregate_model.group(groups, observer)
+
+
 def test_first_fails_only_on_the_first_row_of_a_group_after_a_spill(node):
     def pipeline(key):
         first = {"$first": {"$size": {"$cond": [{"$lt": ["$_id", "11990"]}, [1], "no array"]}}}

@@ -40,6 +40,8 @@ struct ExplainedStage {
 final class RowCounter: Stage {
     var count = 0
 
+    override var ignoresOrder: Bool { next.ignoresOrder }
+
     override func take(_ row: ValueBytes) throws(DocumentError) -> Flow {
         count += 1
         return try next.take(row)

@@ -9,10 +9,10 @@ extension GroupTable {
         row.output.writeMapHeader(1 + accumulators.count)
         row.output.writeString("_id")
         try row.append(key(group))
-        for (index, accumulator) in accumulators.enumerated() {
-            try row.append(accumulator.name)
-            let state = state(group, index).pointee
-            switch accumulator.operation {
+        for index in accumulators.indices {
+            try row.append(accumulators[index].name)
+            let (state, operation) = (state(group, index).pointee, accumulators[index].operation)
+            switch operation {
             case .count: row.output.writeInt(state.count)
             case .sum:
                 guard let sum = state.sum else {
@@ -27,14 +27,14 @@ extension GroupTable {
                     row.output.append(atMost: UpdateNumber.byteCountMax) { $0 + state.average.write(to: $0) }
                 }
             case .stdDevPop, .stdDevSamp:
-                if let deviation = state.deviation(isOfSample: accumulator.operation == .stdDevSamp) {
+                if let deviation = state.deviation(isOfSample: operation == .stdDevSamp) {
                     row.output.writeDouble(deviation)
                 } else {
                     row.output.writeNil()
                 }
             case .mergeObjects: try appendMergedObject(state, to: row)
             case .firstN, .lastN, .minN, .maxN, .top, .topN, .bottom, .bottomN:
-                try appendSelected(state, accumulator.selection!, to: row)
+                try appendSelected(state, accumulators[index].selection!, to: row)
             case .min, .max, .first, .last:
                 let value = held(state)
                 if value.count == 0 { row.output.writeNil() } else { try row.append(value) }
@@ -45,9 +45,10 @@ extension GroupTable {
                 output.writeArrayHeader(Int(state.count))
                 try eachElement(state) { output.append($0) }
             case .percentile, .median:
-                try row.reserve(9 * accumulator.shares.count)
-                if accumulator.operation == .percentile { row.output.writeArrayHeader(accumulator.shares.count) }
-                try appendPercentiles(state, accumulator.shares, to: row.output)
+                let shares = accumulators[index].shares
+                try row.reserve(9 * shares.count)
+                if operation == .percentile { row.output.writeArrayHeader(shares.count) }
+                try appendPercentiles(state, shares, to: row.output)
             }
         }
     }

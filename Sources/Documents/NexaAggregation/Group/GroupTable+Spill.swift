@@ -44,9 +44,9 @@ extension GroupTable {
         ValueBytes(rebasing: record[4..<4 + Int(UInt32(bigEndian: record.loadUnaligned(as: UInt32.self)))])
     }
 
-    /// Adds the states in the record to its group, which is the only one in the table and so needs
-    /// no hash. The records have to come in the order in which they were written, because `$first`,
-    /// `$last` and `$push` depend on the order of the rows.
+    /// Adds the states in the record to its group. The table has only groups with one hash, so
+    /// none is computed. The records have to come in the order in which they were written, because
+    /// `$first`, `$last` and `$push` depend on the order of the rows.
     func absorb(_ record: UnsafeRawBufferPointer) throws(DocumentError) {
         let key = Self.key(of: record)
         let group = try group(key, 0)

@@ -16,8 +16,8 @@ final class GroupTable {
     struct GroupHeader {
         var next: Group?
         let keyByteCount: Int
-        /// For the owner of the table. At first, the number of groups that appeared earlier.
-        var ordinal: UInt64
+        /// For the owner of the table. At first, the hash of the key.
+        var tag: UInt64
     }
 
     private struct ElementHeader {
@@ -96,7 +96,7 @@ final class GroupTable {
         let start = try memory.allocate(keyOffset + key.count)
         try slots.insert(start, hash: hash, memory)
         let group = start.initializeMemory(
-            as: GroupHeader.self, to: GroupHeader(next: nil, keyByteCount: key.count, ordinal: UInt64(count)))
+            as: GroupHeader.self, to: GroupHeader(next: nil, keyByteCount: key.count, tag: hash))
         (start + MemoryLayout<GroupHeader>.stride)
             .initializeMemory(as: AccumulatorState.self, repeating: AccumulatorState(), count: operations.count)
         (start + keyOffset).copyMemory(from: key.baseAddress!, byteCount: key.count)

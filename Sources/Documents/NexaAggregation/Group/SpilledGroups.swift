@@ -8,6 +8,8 @@ import NexaWire
 ///     other keys ─► sort by hash ─► ordinal of the first record of the key ─┘
 ///
 /// The ordinals of the first keys stay in memory, so a few large groups are sorted only once. Both sorts are stable.
+/// If the order of the groups does not matter, the hash serves as the ordinal, and all are sorted
+/// once. Keys that collide then share an ordinal.
 final class SpilledGroups {
     private static let knownByteCountMax: Int = 256 << 10
     /// Approximately the memory of a key in `known`, without its bytes.
@@ -21,9 +23,11 @@ final class SpilledGroups {
     /// Its records are followed by their ordinals.
     private var byHash: RecordSorter?
     let byOrdinal: RecordSorter
+    private let isOrdered: Bool
     private let work: WorkClock
 
-    init(byteCountMax: Int, _ work: WorkClock) {
+    init(byteCountMax: Int, isOrdered: Bool, _ work: WorkClock) {
+        self.isOrdered = isOrdered
         self.work = work
         known = GroupTable([], for: "$group", work)
         knownRoomByteCount = min(Self.knownByteCountMax, byteCountMax / 2)
@@ -32,15 +36,15 @@ final class SpilledGroups {
     }
 
     /// Groups have to be added in the order in which they appeared. Changes `record`.
-    func add(_ record: RowBuffer) throws(DocumentError) {
+    func add(_ record: RowBuffer, hash: UInt64) throws(DocumentError) {
+        guard isOrdered else { return try byOrdinal.add(record.bytes, key: hash) }
         let key = GroupTable.key(of: record.bytes)
-        let hash = known.hash(key)
-        if let group = known.find(key, hash) { return try byOrdinal.add(record.bytes, key: group.pointee.ordinal) }
+        if let group = known.find(key, hash) { return try byOrdinal.add(record.bytes, key: group.pointee.tag) }
         defer { nextOrdinal += 1 }
         // Never positive again, so a key that has gone to `byHash` stays there.
         knownRoomByteCount -= key.count + Self.keyOverheadByteCount
         if knownRoomByteCount > 0 {
-            try known.group(key, hash).pointee.ordinal = nextOrdinal
+            try known.group(key, hash).pointee.tag = nextOrdinal
             return try byOrdinal.add(record.bytes, key: nextOrdinal)
         }
         try record.reserve()
@@ -58,9 +62,9 @@ final class SpilledGroups {
             let count = known.count
             let group = try known.group(GroupTable.key(of: record), hash)
             if known.count > count {
-                group.pointee.ordinal = UInt64(bigEndian: bytes.loadUnaligned(fromByteOffset: record.count, as: UInt64.self))
+                group.pointee.tag = UInt64(bigEndian: bytes.loadUnaligned(fromByteOffset: record.count, as: UInt64.self))
             }
-            try byOrdinal.add(record, key: group.pointee.ordinal)
+            try byOrdinal.add(record, key: group.pointee.tag)
             if try work.isTimeUp(after: record.count) { return false }
         }
         byHash = nil

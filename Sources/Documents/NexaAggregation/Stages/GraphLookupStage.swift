@@ -57,7 +57,7 @@ final class GraphLookupStage: JoinStage {
         for value in found.values.elements {
             let count: Int = values.count
             let group: GroupTable.Group = try values.group(value)
-            if values.count > count { group.pointee.ordinal = depth }
+            if values.count > count { group.pointee.tag = depth }
         }
     }
 
@@ -76,7 +76,7 @@ final class GraphLookupStage: JoinStage {
         // Unlike in a filter, null does not equal a missing field.
         if values.key(current!).isNullOrMissing, plan.key.field.find(in: document) == nil { return }
         guard var fields = FieldWalk(document), fields.next() else { return }
-        let (count, depth): (Int, UInt64) = (visited.count, current!.pointee.ordinal)
+        let (count, depth): (Int, UInt64) = (visited.count, current!.pointee.tag)
         // `_id` is the first field.
         _ = try visited.group(fields.value)
         guard visited.count > count else { return }

@@ -14,8 +14,7 @@ final class GroupStage: Stage {
         /// The groups from `position` on are spilled.
         case spilling(isLast: Bool)
         case sorting
-        case merging
-        /// The rows of the groups from `position` on are handed on.
+        /// The rows of the groups from `position` on are handed on, then those of spilled groups.
         case handingOn
         case over
     }
@@ -97,6 +96,11 @@ final class GroupStage: Stage {
 
     override var needsFewBytes: Bool { true }
 
+    /// Except for the rounding of sums, which also depends on where a spill divides them.
+    override var ignoresOrder: Bool {
+        program.nodes[Int(key)].op == .constant && table.accumulators.allSatisfy { [.sum, .avg, .count].contains($0.operation) }
+    }
+
     override func makeEncoder() -> EncodingStage { Encoder(self) }
 
     override func replay(_ record: UnsafeRawBufferPointer) throws(DocumentError) -> Flow {
@@ -151,7 +155,7 @@ final class GroupStage: Stage {
     @inline(__always)
     private func endRow() -> Flow {
         guard table.memory.isFull else { return .more }
-        if spilled == nil { spilled = SpilledGroups(byteCountMax: byteCountMax, work) }
+        if spilled == nil { spilled = SpilledGroups(byteCountMax: byteCountMax, isOrdered: !next.ignoresOrder, work) }
         (phase, position) = (.spilling(isLast: false), table.first)
         return .stop
     }
@@ -178,7 +182,7 @@ final class GroupStage: Stage {
     override var isPending: Bool {
         switch phase {
         case .collecting, .over: false
-        case .draining, .spilling, .sorting, .merging, .handingOn: true
+        case .draining, .spilling, .sorting, .handingOn: true
         }
     }
 
@@ -194,7 +198,7 @@ final class GroupStage: Stage {
             while let group = position {
                 made.removeAll()
                 try table.appendRecord(group, to: made)
-                try spilled!.add(made)
+                try spilled!.add(made, hash: group.pointee.tag)
                 position = group.pointee.next
                 if try work.isTimeUp(after: made.byteCount) { return .pause }
             }
@@ -205,43 +209,38 @@ final class GroupStage: Stage {
         case .sorting:
             guard try spilled!.finish() else { return .pause }
             upcoming = try spilled!.byOrdinal.next()
-            phase = .merging
+            phase = .handingOn
             return .more
-        case .merging: return try merge()
-        case .handingOn:
+        case .handingOn: return try handOnGroups()
+        }
+    }
+
+    private func handOnGroups() throws(DocumentError) -> Flow {
+        while true {
             while let group = position {
-                try makeRow(group)
+                if !failures.isEmpty { try throwDeferredFailure(of: group) }
+                made.removeAll()
+                try table.appendRow(group, stage: number, to: made)
                 position = group.pointee.next
                 if position == nil { table.removeAll() }
                 let flow = try handOn()
                 if flow != .more { return flow }
             }
-            return end()
-        }
-    }
-
-    private func merge() throws(DocumentError) -> Flow {
-        while let (ordinal, record) = upcoming {
+            guard let (ordinal, record) = upcoming else { return end() }
             try table.absorb(record)
             upcoming = try spilled!.byOrdinal.next()
-            guard upcoming?.key != ordinal, let group = table.first else {
-                if try work.isTimeUp(after: record.count) { return .pause }
-                continue
+            if upcoming?.key != ordinal {
+                position = table.first
+            } else if try work.isTimeUp(after: record.count) {
+                return .pause
             }
-            for (index, error) in failures where table.held(table.state(group, index).pointee).first == Self.failureMark {
-                throw error
-            }
-            try makeRow(group)
-            table.removeAll()
-            let flow = try handOn()
-            if flow != .more { return flow }
         }
-        return end()
     }
 
-    private func makeRow(_ group: GroupTable.Group) throws(DocumentError) {
-        made.removeAll()
-        try table.appendRow(group, stage: number, to: made)
+    private func throwDeferredFailure(of group: GroupTable.Group) throws(DocumentError) {
+        for (index, error) in failures where table.held(table.state(group, index).pointee).first == Self.failureMark {
+            throw error
+        }
     }
 
     private func handOn() throws(DocumentError) -> Flow {

@@ -86,6 +86,7 @@ final class CountStage: Stage {
     }
 
     override var needsFewBytes: Bool { true }
+    override var ignoresOrder: Bool { true }
 
     override func makeEncoder() -> EncodingStage { Encoder(work) }
 

@@ -43,6 +43,8 @@ class Stage {
 
     /// What it does with a row does not depend on other rows, so a helper can do it.
     var isStateless: Bool { false }
+    /// The pipeline's result does not depend on the order of the rows that this stage takes.
+    var ignoresOrder: Bool { isStateless && next.ignoresOrder }
     /// Helpers pay even if all documents reach this stage, since it needs little of each.
     var needsFewBytes: Bool { false }
     /// The stage that replaces this one in a helper, and writes the records for `replay`.
