@@ -60,6 +60,31 @@ struct MemoryAccountantTests {
         #expect(error?.message == "The test needs more than the 96 MiB of work memory that one request may use (memory)")
     }
 
+    @Test func aRequestThatHasSpilledSurvivesASmallShortage() throws {
+        let (hog, spiller) = (Holder(accountant), Holder(accountant))
+        #expect(hog.grow(to: 92 * mib) == nil)
+        #expect(spiller.grow(to: 20 * mib) == nil)
+        try spiller.context.reserveTemporary(mib)
+        #expect(hog.grow(to: 93 * mib)?.isWouldBlock == true)
+        #expect(spiller.grow(to: 25 * mib)?.isWouldBlock == true)
+        for total in 21...28 { #expect(spiller.grow(to: total * mib) == nil) }
+        #expect(spiller.grow(to: 29 * mib)?.isWouldBlock == true)
+        #expect(Holder(accountant, .committed).grow(to: 8 * mib) == nil)
+    }
+
+    @Test func theHoldersOfSpillSlotsGetTheWeightOfTheWaiters() throws {
+        let accountant = MemoryAccountant(test.engine, policy: GrantPolicy(capacity: 128 * mib, spillerCountMax: 2))
+        let contexts = (0..<6).map { _ in WorkContext(accountant, .restartable) }
+        for context in contexts[..<2] { try context.beginSpill() }
+        for context in contexts[2...] {
+            #expect(throws: DocumentError.self) { try context.beginSpill() }
+            context.wait(client: 1) {}
+        }
+        #expect(contexts.map(\.weight) == [3, 3, 1, 1, 1, 1])
+        for context in contexts[2...] { context.endWait() }
+        #expect(contexts[0].weight == 1)
+    }
+
     @Test func aProcessOverItsLimitGrantsHalfButLetsOneRequestRun() {
         accountant.setOverLimit(true)
         let (first, second) = (Holder(accountant), Holder(accountant))

@@ -25,6 +25,22 @@ struct FairQueueTests {
         #expect(drain(&queue) == ["light1", "light2", "heavy"])
     }
 
+    @Test func threadTimeIsSharedByWeight() throws {
+        var queue = FairQueue<Int>()
+        let shares = [ClientShare(), ClientShare()]
+        shares[1].weight = 10
+        var turns = [0, 0]
+        for client in 0..<2 { _ = queue.add(client, for: shares[client]) }
+        for _ in 0..<110 {
+            let next = queue.take(now: 0)
+            let client = try #require(next).job
+            turns[client] += 1
+            queue.charge(shares[client], nanoseconds: 5_000_000)
+            _ = queue.add(client, for: shares[client])
+        }
+        #expect(turns == [10, 100])
+    }
+
     @Test func jobsThatHaveToEndGoFirstAndRunOnce() {
         var queue = FairQueue<String>()
         _ = queue.add("first", for: nil, deadline: 100)

@@ -10,6 +10,8 @@ package struct GrantPolicy: Sendable {
     package enum Need: Sendable {
         case spillable
         case restartable
+        /// A restart would discard temporary files, so small steps may use half of the last eighth.
+        case spilled
         case committed
     }
 
@@ -60,6 +62,9 @@ package struct GrantPolicy: Sendable {
             if total <= smallByteCount, load.smallByteCount - held + total <= capacity / 8 { return granted <= capacity }
             // A request that has begun passes those that wait, because it releases its memory sooner that way.
             return (held > 0 || load.waitingCount == 0) && fits(granted, isAlone: others == 0, load)
+        case .spilled:
+            let isSmallStep = total - held <= smallByteCount && granted <= capacity / 16 * 15
+            return isSmallStep || allows(from: held, to: total, .restartable, under: load)
         case .committed:
             return granted <= capacity
         }

@@ -81,11 +81,17 @@ package final class MemoryAccountant: Sendable {
         }
     }
 
+    var waiterCountPerSpillSlot: Int { lock.withLock { spillQueue.count } / policy.spillerCountMax }
+
     func releaseSpillSlot() { serve { spillerCount -= 1 } }
 
     func enqueue(_ waiter: Waiter, client: UInt64) {
         serve {
-            withQueue(ofSpillSlots: waiter.byteCount == 0) { $0.add(waiter, client: client, deadline: waiter.context.deadline) }
+            if waiter.byteCount == 0 {
+                spillQueue.add(waiter, client: client, deadline: waiter.context.deadline)
+            } else {
+                memoryQueue.add(waiter, client: client, deadline: waiter.context.deadline)
+            }
             totals.waitCount += 1
         }
     }
@@ -94,10 +100,6 @@ package final class MemoryAccountant: Sendable {
     /// writes, which need little time once they are admitted.
     func noteTimeout(waited: UInt64, ran: UInt64, now: UInt64) {
         serve { spillQueue.noteTimeout(waited: waited, ran: ran, now: now) }
-    }
-
-    private func withQueue(ofSpillSlots: Bool, _ change: (inout WaitQueue<Waiter>) -> Void) {
-        if ofSpillSlots { change(&spillQueue) } else { change(&memoryQueue) }
     }
 
     /// Removes `context` from the queues. If it was served first, it keeps what it got.

@@ -128,6 +128,7 @@ package final class WorkContext: @unchecked Sendable {
     /// The current grant.
     package var memoryByteCount: Int { granted.load(ordering: .relaxed) }
     private var usedByteCount: Int { max(floor, required) + spillable }
+    private var restartableNeed: GrantPolicy.Need { temporaryByteCount > 0 ? .spilled : .restartable }
 
     func require(_ count: Int, for subject: StaticString, code: ErrorCode) throws(DocumentError) {
         let (total, limit) = (required + count, accountant.policy.requestByteCountMax)
@@ -137,7 +138,7 @@ package final class WorkContext: @unchecked Sendable {
                 code, "\(subject) needs more than the \(limit >> 20) MiB of work memory that one request may use (memory)",
                 details: [.init("limit", .int(Int64(limit))), .init("setting", "memory")])
         }
-        if !cover(max(floor, total) + spillable, mode == .committed ? .committed : .restartable) {
+        if !cover(max(floor, total) + spillable, mode == .committed ? .committed : restartableNeed) {
             throw shortage(total, for: subject)
         }
         required = total
@@ -163,7 +164,7 @@ package final class WorkContext: @unchecked Sendable {
         }
         let (held, total) = (memoryByteCount, Self.steps(usedByteCount))
         guard total > held else { return releaseGrant(keeping: total) }
-        guard accountant.grow(from: held, to: total, mode == .committed ? nil : .restartable) else {
+        guard accountant.grow(from: held, to: total, mode == .committed ? nil : restartableNeed) else {
             throw shortage(required, for: "The request")
         }
         granted.store(total, ordering: .relaxed)
@@ -263,6 +264,10 @@ package final class WorkContext: @unchecked Sendable {
 
     /// Bytes in this work's temporary files.
     package var temporaryByteCount: Int { temporary.load(ordering: .relaxed) }
+
+    /// Its weight in fair queueing. Requests that wait for a spill slot lend their shares to the
+    /// holders, which prevents priority inversion (ticket transfer: Waldspurger and Weihl, 1994).
+    package var weight: Int { hasSpillSlot ? 1 + accountant.waiterCountPerSpillSlot : 1 }
 
     /// Call before creating a temporary file. Throws like `MemoryReservation.grow`.
     package func beginSpill() throws(DocumentError) {

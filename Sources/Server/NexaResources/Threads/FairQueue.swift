@@ -6,6 +6,8 @@ import HeapModule
 package final class ClientShare: @unchecked Sendable {
     /// The virtual time, in nanoseconds, up to which the client has been served.
     fileprivate var servedUntil: UInt64 = 0
+    /// Its thread time is divided by this.
+    package var weight: UInt64 = 1
 
     package init() {}
 }
@@ -50,7 +52,7 @@ package struct FairQueue<Job> {
 
     package mutating func add(_ job: Job, for share: ClientShare?, deadline: UInt64 = .max) -> Ticket {
         let (ticket, start) = (Ticket(job, share), max(virtualTime, share?.servedUntil ?? 0))
-        share?.servedUntil = start + Self.depositNanoseconds
+        if let share { share.servedUntil = start + Self.depositNanoseconds / share.weight }
         sequence += 1
         count += 1
         byStart.insert(Entry(time: start, sequence: sequence, ticket: ticket))
@@ -85,6 +87,6 @@ package struct FairQueue<Job> {
 
     /// Charges a job's run time to `share`.
     package mutating func charge(_ share: ClientShare, nanoseconds: UInt64) {
-        share.servedUntil += nanoseconds - min(nanoseconds, Self.depositNanoseconds)
+        share.servedUntil += (nanoseconds - min(nanoseconds, Self.depositNanoseconds)) / share.weight
     }
 }

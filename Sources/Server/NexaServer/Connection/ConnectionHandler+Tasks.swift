@@ -169,8 +169,10 @@ extension ConnectionHandler {
         _ task: PoolTask, in pool: WorkPool<Executor>, for share: ClientShare?, home: TaskHome, isContinued: Bool = false
     ) -> Bool {
         let deadline = task.isEnding ? 0 : task.context.deadline
+        let weight = UInt64(task.context.weight)
         return pool.submit(for: share, deadline: deadline, isContinued: isContinued) {
             task.ticket = $0
+            share?.weight = weight
         } _: { executor in
             let start = MonotonicClock.nanoseconds()
             let turn = task.turn(executor) { pool.queuedCount > 0 }
