@@ -49,6 +49,12 @@ struct WaitQueueTests {
         #expect(simulate(clientCount: 19, cost: 50).timedOut == 0)
     }
 
+    @Test func underOverloadTheLastArrivalGoesFirstUnlessItHasLittleTime() {
+        var queue = queue([100, 90, 20])
+        queue.noteTimeout(waited: 10, ran: 100, now: 0)
+        #expect(order(queue, at: 0) == [90, 100, 20])
+    }
+
     @Test func aTimeoutChangesTheOrderForAsLongAsItsRequestWaited() {
         var queue = queue([100, 150, .max, 300])
         queue.noteTimeout(waited: 10, ran: 100, now: 0)

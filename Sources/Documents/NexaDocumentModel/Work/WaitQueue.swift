@@ -4,19 +4,22 @@
 ///
 /// Under overload that order admits each request just before its deadline, and none completes
 /// (congestion collapse). So while requests time out, the queue skips those with too little time
-/// left. If that is all of them, the one with the most goes first, as in adaptive LIFO (Maurer,
-/// "Fail at Scale", 2015). Times are in nanoseconds of `MonotonicClock`.
+/// left. If that is all of them, the last to arrive goes first, as in adaptive LIFO (Maurer, "Fail
+/// at Scale", 2015), unless it has much less time than another. The latest deadline alone would
+/// starve requests that work before they queue. Times are in nanoseconds of `MonotonicClock`.
 package struct WaitQueue<Waiter> {
     private struct Entry {
         let waiter: Waiter
         let client: UInt64
         let deadline: UInt64
         let round: UInt64
+        let arrival: UInt64
     }
 
     /// Sorted by round.
     private var entries: [Entry] = []
     private var round: UInt64 = 0
+    private var arrivalCount: UInt64 = 0
     /// The time that a request needs after its admission; in force until `overloadedUntil`.
     private var timeNeeded: UInt64 = 0
     private var overloadedUntil: UInt64 = 0
@@ -28,7 +31,9 @@ package struct WaitQueue<Waiter> {
     package mutating func add(_ waiter: Waiter, client: UInt64, deadline: UInt64) {
         let own = max(round, entries.last { $0.client == client }?.round ?? 0) + 1
         let previous = entries.lastIndex { $0.round <= own } ?? -1
-        entries.insert(Entry(waiter: waiter, client: client, deadline: deadline, round: own), at: previous + 1)
+        arrivalCount += 1
+        let entry = Entry(waiter: waiter, client: client, deadline: deadline, round: own, arrival: arrivalCount)
+        entries.insert(entry, at: previous + 1)
     }
 
     /// Removes the waiter whose turn it is, if `isAdmitted`.
@@ -48,7 +53,9 @@ package struct WaitQueue<Waiter> {
     }
 
     private func nextIndex(now: UInt64) -> Int? {
-        entries.firstIndex { now >= overloadedUntil || $0.deadline > now + timeNeeded }
-            ?? entries.indices.max { entries[$0].deadline < entries[$1].deadline }
+        if let index = entries.firstIndex(where: { now >= overloadedUntil || $0.deadline > now + timeNeeded }) { return index }
+        guard let latest = entries.lazy.map(\.deadline).max() else { return nil }
+        let earliest = latest - (latest - min(now, latest)) / 4
+        return entries.indices.filter { entries[$0].deadline >= earliest }.max { entries[$0].arrival < entries[$1].arrival }
     }
 }
