@@ -67,6 +67,9 @@ struct MemoryAccountantTests {
         try spiller.context.reserveTemporary(mib)
         #expect(hog.grow(to: 93 * mib)?.isWouldBlock == true)
         #expect(spiller.grow(to: 25 * mib)?.isWouldBlock == true)
+        accountant.setOverLimit(true)
+        #expect(spiller.grow(to: 21 * mib)?.isWouldBlock == true)
+        accountant.setOverLimit(false)
         for total in 21...28 { #expect(spiller.grow(to: total * mib) == nil) }
         #expect(spiller.grow(to: 29 * mib)?.isWouldBlock == true)
         #expect(Holder(accountant, .committed).grow(to: 8 * mib) == nil)

@@ -64,7 +64,7 @@ package struct GrantPolicy: Sendable {
             return (held > 0 || load.waitingCount == 0) && fits(granted, isAlone: others == 0, load)
         case .spilled:
             let isSmallStep = total - held <= smallByteCount && granted <= capacity / 16 * 15
-            return isSmallStep || allows(from: held, to: total, .restartable, under: load)
+            return (isSmallStep && !load.isOverLimit) || allows(from: held, to: total, .restartable, under: load)
         case .committed:
             return granted <= capacity
         }

@@ -83,10 +83,12 @@ package final class DocumentWorker {
         operationKey.deallocate()
     }
 
-    /// Drops cached views, so that an idle thread keeps no memory of the engine alive.
+    /// Drops cached views, so that an idle thread keeps no memory of the engine alive, and frees the
+    /// batch, which no budget counts between requests.
     package func release() {
         reader.release()
         changes.removeAll()
+        changes.batch.shrink()
         changes.indexes.release()
         batchScratch.plan.release()
         endWrite()

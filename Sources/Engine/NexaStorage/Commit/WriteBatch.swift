@@ -60,19 +60,25 @@ package final class WriteBatch {
         compressedByteCountMax = .max
         waitsForReaders = false
         prepared = nil
-        if capacity > Self.keptByteCountMax {
-            free(storage)
-            capacity = 4096
-            storage = malloc(capacity)
-            trimScratch()
-        }
+        if capacity > Self.keptByteCountMax { shrink() }
+    }
+
+    /// Frees the memory of an empty batch beyond a page.
+    package func shrink() {
+        precondition(byteCount == 0)
+        guard capacity > 4096 else { return }
+        free(storage)
+        capacity = 4096
+        storage = malloc(capacity)
+        freeScratch()
     }
 
     private static let keptByteCountMax: Int = 2 << 20
 
     /// Frees the compressed form of a large payload after its commit.
-    package func trimScratch() {
-        guard scratch.count > Self.keptByteCountMax else { return }
+    package func trimScratch() { if scratch.count > Self.keptByteCountMax { freeScratch() } }
+
+    private func freeScratch() {
         prepared = nil
         scratch.deallocate()
         scratch = UnsafeMutableRawBufferPointer(start: nil, count: 0)

@@ -319,7 +319,7 @@ final class ConnectionHandler {
         session.transactions?.expire(at: MonotonicClock.nanoseconds())
         expireClaimWaits()
         spoolIdleStreams(now)
-        for task in tasks where !task.state.mayHaveResult { task.releasePins(loop.node.engine) }
+        for task in tasks where task.state != .inPool { task.releasePins(loop.node.engine) }
         // A connection with subscriptions sends no requests but is not idle.
         if !subscriptions.isEmpty { machine.clock.served(at: now) }
         machine.clock.received(inbound?.readableBytes ?? 0, at: now)
