@@ -62,6 +62,19 @@ def test_only_a_connection_whose_client_does_nothing_is_idle(make_node):
         assert is_whole(slow)
 
 
+def test_a_response_that_is_sent_in_pieces_has_its_length_and_no_body_for_head(make_node, rng):
+    node = make_node("node", "--http-port", "0").start()
+    api, text = Http(node), rng.randbytes(1_500_000).hex()
+    api("POST", "/collections/c", {"_id": "large", "text": text})
+    request = "{} /collections/c/large HTTP/1.1\r\nHost: localhost\r\n{}\r\n"
+    with opened(node) as peer:
+        peer.sendall((request.format("HEAD", "") + request.format("GET", "Connection: close\r\n")).encode())
+        *heads, body = until_end(peer).split(b"\r\n\r\n")
+    assert len(heads) == 2 and json.loads(body)["document"]["text"] == text
+    for head in heads:
+        assert head.startswith(b"HTTP/1.1 200") and b"content-length: %d" % len(body) in head.lower().splitlines()
+
+
 def test_a_slow_client_gets_all_of_its_last_answer(make_node):
     with downloading(make_node("node", "--http-port", "0").start(), "Connection: close\r\n") as slow:
         time.sleep(1.5)

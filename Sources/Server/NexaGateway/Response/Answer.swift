@@ -8,8 +8,23 @@ struct Answer {
     enum Body {
         case none
         case bytes(ByteBuffer)
+        case large(LargeBody)
         /// Writes the parts of the body, without its end.
         case stream(@Sendable (AnswerWriter) async throws -> Void)
+    }
+
+    /// Sent in pieces, so that it is never in memory twice. `@unchecked Sendable`: only read.
+    struct LargeBody: @unchecked Sendable {
+        static let pieceByteCount = 1 << 20
+
+        let text: OutputBytes
+
+        func write(to writer: AnswerWriter) async throws {
+            for start in stride(from: 0, to: text.byteCount, by: Self.pieceByteCount) {
+                let piece = ByteBuffer(bytes: UnsafeRawBufferPointer(rebasing: text.bytes[start...].prefix(Self.pieceByteCount)))
+                try await writer.write(.body(piece))
+            }
+        }
     }
 
     var status: Int
@@ -21,11 +36,11 @@ struct Answer {
         self.fields = fields
     }
 
-    /// An answer whose body is finished JSON text.
+    /// An answer whose body is finished JSON text, which must not change afterwards.
     init(status: Int = 200, json: OutputBytes, type: String = MediaType.json) {
         self.status = status
         fields[.contentType] = type
-        body = .bytes(ByteBuffer(bytes: json.bytes))
+        body = json.byteCount > LargeBody.pieceByteCount ? .large(LargeBody(text: json)) : .bytes(ByteBuffer(bytes: json.bytes))
     }
 
     init(status: Int = 200, text: String, type: String) {

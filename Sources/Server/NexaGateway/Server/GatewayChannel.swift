@@ -10,6 +10,7 @@ import NexaCommands
 import NexaServer
 import NexaSettings
 import NexaTLS
+import NexaWire
 
 struct GatewayChannel: Sendable {
     typealias Connection = NIOAsyncChannel<RequestPart, AnswerPart>
@@ -119,6 +120,11 @@ struct GatewayChannel: Sendable {
             head.headerFields[.contentLength] = "\(bytes.readableBytes)"
             try await writer.write(
                 contentsOf: request.method == .head ? [.head(head), .end] : [.head(head), .body(bytes), .end])
+        case .large(let body):
+            head.headerFields[.contentLength] = "\(body.text.byteCount)"
+            try await writer.write(.head(head))
+            if request.method != .head { try await body.write(to: writer) }
+            try await writer.write(.end)
         case .stream(let writeBody):
             try await writer.write(.head(head))
             try await writeBody(writer)
