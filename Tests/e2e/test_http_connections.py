@@ -159,6 +159,8 @@ def test_requests_and_bytes_are_counted(api, name):
 
 def test_conditions_are_compared_as_http_compares_them(api, name):
     path = f"/collections/{name}/x"
+    # On a new node, the first write has one of the revisions that must not match.
+    api("PUT", path, {"n": 0})
     api("PUT", path, {"n": 1})
     assert api("GET", path)[0] == 200
     tag = api.last.headers["ETag"]
