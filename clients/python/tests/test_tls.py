@@ -1,6 +1,8 @@
 """TLS with a node, and with a proxy that can misbehave: only TLS 1.3, and certificates are verified by default."""
 
 import asyncio
+import contextlib
+import selectors
 import ssl
 import threading
 
@@ -8,7 +10,7 @@ import pytest
 import trustme
 from faces import FLAVOURS, client
 
-from nexadb import ServerSelectionError
+from nexadb import AsyncNexaClient, ServerSelectionError
 
 
 @pytest.fixture(scope="module")
@@ -169,3 +171,40 @@ def test_a_node_speaks_tls_itself_and_asks_for_certificates_where_it_is_told_who
         play(flavour, f"nexadbs://127.0.0.1:{strict_node.port}", name, REFUSED_MS, tls_ca_file=ca_file)
     own, own_key = files["client@example.com"]
     play(flavour, f"nexadbs://127.0.0.1:{strict_node.port}", name, tls_ca_file=ca_file, tls_cert_file=own, tls_key_file=own_key)
+
+
+def test_a_client_that_is_closed_while_it_connects_leaves_no_socket_open(make_node, authority, ca_file, tmp_path):
+    issued, certificate, key = authority.issue_cert("127.0.0.1"), str(tmp_path / "cert.pem"), str(tmp_path / "key.pem")
+    issued.cert_chain_pems[0].write_to_path(certificate)
+    issued.private_key_pem.write_to_path(key)
+    node = make_node("node", "--tls-cert", certificate, "--tls-key", key).start()
+
+    class Lockstep(selectors.DefaultSelector):
+        """Lets the node respond between two turns of the loop, until `is_waiting` is cleared."""
+
+        is_waiting = True
+
+        def select(self, timeout=None):
+            return super().select(0.01 if self.is_waiting else timeout)
+
+    async def run(turns, selector):
+        db = AsyncNexaClient(f"nexadbs://127.0.0.1:{node.port}", tls_ca_file=ca_file)
+        before = set(selector.get_map())
+        ping = asyncio.ensure_future(db.ping())
+        for _ in range(turns):
+            await asyncio.sleep(0)
+        selector.is_waiting = False
+        # A stopped node does not respond to the TLS shutdown.
+        node.freeze()
+        try:
+            await db.close()
+        finally:
+            node.thaw()
+        ping.cancel()
+        await asyncio.gather(ping, return_exceptions=True)
+        assert set(selector.get_map()) == before, turns
+
+    for turns in range(14):
+        selector = Lockstep()
+        with contextlib.closing(asyncio.SelectorEventLoop(selector)) as loop:
+            loop.run_until_complete(run(turns, selector))

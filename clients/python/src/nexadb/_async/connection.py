@@ -146,16 +146,16 @@ class Connection(asyncio.Protocol):
         try:
             await asyncio.wait_for(connection._open(tls), seconds)
         except (asyncio.TimeoutError, builtins.TimeoutError):
-            connection.close()
+            connection.discard()
             raise ConnectionError(f"{text_of(server.address)} did not respond within {seconds} s") from None
         except NexaError:
-            connection.close()
+            connection.discard()
             raise
         except (OSError, ssl.SSLError, UnicodeError) as error:
-            connection.close()
+            connection.discard()
             raise ConnectionError(f"cannot connect to {text_of(server.address)}: {error}") from error
         except BaseException:
-            connection.close()
+            connection.discard()
             raise
         return connection
 
@@ -209,11 +209,16 @@ class Connection(asyncio.Protocol):
     def close(self, error: NexaError | None = None) -> None:
         self._flush()
         if self._transport is not None:
-            if error is None:
-                self._transport.close()
-            else:
+            if error is not None:
                 self._transport.abort()
+            elif not self._transport.is_closing():
+                # After a second `close`, asyncio's TLS transport ignores `abort`.
+                self._transport.close()
         self._end(error or ConnectionError("this client closed the connection"))
+
+    def discard(self) -> None:
+        """Closes the socket without a TLS shutdown, which would have to wait for the node."""
+        self.close(ConnectionError("this client closed the connection"))
 
     @property
     def is_here(self) -> bool:
@@ -238,6 +243,9 @@ class Connection(asyncio.Protocol):
     async def wait_closed(self) -> None:
         if self._transport is not None:
             await asyncio.wait({self._closed}, timeout=1)
+            if not self._closed.done():
+                self.discard()
+                await asyncio.sleep(0)
             if not self._closed.done():
                 self._transport.abort()
 

@@ -279,13 +279,13 @@ class Pool:
         try:
             connection = await Connection.open(self.engine, server, self._tls)
             if connection.link.info is not None and (mismatch := self.topology.identity.mismatch(server.address, connection.link.info)):
-                connection.close()
+                connection.discard()
                 raise mismatch
         except NexaError as error:
             self.engine.tell(ConnectionEvent(server.address, False, error))
             raise
         if self.is_closed:
-            connection.close()
+            connection.discard()
             raise ClosedError("this client was closed")
         self._made.add(connection)
         connection.on_silence = self._silent
