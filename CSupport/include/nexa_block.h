@@ -111,7 +111,9 @@ typedef struct nexa_block_builder nexa_block_builder;
 
 nexa_block_builder *nexa_block_builder_create(uint32_t restart_interval, size_t byte_count_max);
 void nexa_block_builder_destroy(nexa_block_builder *builder);
-/* Entries must come in strict internal order, also across blocks of one builder. A failed add changes nothing. */
+/* Entries must come in strict internal order, also across blocks of one builder. A failed add changes nothing.
+ * If `value` is NULL and `value_len` is not 0, the block must be finished next. It then lacks the
+ * value, which belongs directly before the restarts. */
 nexa_status nexa_block_builder_add(nexa_block_builder *builder, const uint8_t *key, size_t key_len, uint64_t lsn, uint8_t kind,
                                    const uint8_t *value, size_t value_len);
 /* Size of the raw block if it were finished now; 0 when it has no entries. */

@@ -15,6 +15,23 @@ size_t nexa_lz4_compress(const void *src, size_t len, void *dst, size_t capacity
 /* Decompresses into dst; true only when the block is well formed and yields exactly `raw_len` bytes. */
 _Bool nexa_lz4_decompress(const void *src, size_t len, void *dst, size_t raw_len);
 
+/* A compressed chunk, split so that consecutive ones can be joined into one block: the literals at
+ * its two ends are only counted. Without a match, all its bytes are leading and `body_len` is 0. */
+typedef struct nexa_lz4_chunk {
+    size_t leading_literal_count;
+    /* The low four bits of the first token. */
+    uint8_t match_code;
+    /* From the offset of the first match to the end of the last. */
+    const uint8_t *body;
+    size_t body_len;
+    size_t trailing_literal_count;
+} nexa_lz4_chunk;
+
+/* Compresses [src + start, src + start + len) into `dst`, which holds nexa_lz4_bound(len) bytes.
+ * Chunks must come in order from `start` 0, with the same `state` of nexa_codec_state_size bytes;
+ * matches reach into earlier ones. */
+nexa_lz4_chunk nexa_lz4_compress_chunk(void *state, const uint8_t *src, size_t start, size_t len, uint8_t *dst);
+
 /* A match reaches at most 65,535 bytes back. */
 #define NEXA_DICTIONARY_BYTE_COUNT_MAX 65535u
 #define NEXA_DICTIONARY_SLACK 32u

@@ -19,6 +19,8 @@ struct nexa_block_builder {
     uint64_t last_lsn;
     uint64_t base_lsn;
     size_t byte_count_max;
+    /* Bytes of the last value, if the caller keeps them. */
+    size_t omitted_len;
     uint32_t restart_interval;
     uint32_t entry_count;
     uint32_t key_len_max;
@@ -62,33 +64,8 @@ void nexa_block_builder_destroy(nexa_block_builder *builder) {
     free(builder);
 }
 
-/* From this size on, values are not copied when a block is finished, and their memory is not kept. */
-enum { LARGE_BYTE_COUNT = 1 << 20 };
-
-/* Puts the values behind the keys, with room for `total` bytes. */
-static bool join_values(nexa_block_builder *builder, size_t total) {
-    buffer *keys = &builder->keys, *values = &builder->values;
-    if (values->len < LARGE_BYTE_COUNT) {
-        if (!reserve(keys, total - keys->len)) return false;
-        append(keys, values->bytes, values->len);
-        return true;
-    }
-    if (!reserve(values, total - values->len)) return false;
-    memmove(values->bytes + keys->len, values->bytes, values->len);
-    memcpy(values->bytes, keys->bytes, keys->len);
-    values->len += keys->len;
-    free(keys->bytes);
-    *keys = *values;
-    *values = (buffer){0};
-    return true;
-}
-
 static void start_block(nexa_block_builder *builder) {
-    if (builder->keys.len >= LARGE_BYTE_COUNT) {
-        free(builder->keys.bytes);
-        builder->keys = (buffer){0};
-    }
-    builder->keys.len = builder->values.len = builder->restarts.len = 0;
+    builder->keys.len = builder->values.len = builder->restarts.len = builder->omitted_len = 0;
     builder->entry_count = 0;
     builder->key_len_max = 0;
     builder->is_finished = false;
@@ -129,8 +106,9 @@ nexa_status nexa_block_builder_add(nexa_block_builder *builder, const uint8_t *k
     }
     bool is_restart = builder->entry_count == builder->restarts.len / 8 * builder->restart_interval;
     size_t unshared_from = is_restart ? 0 : shared;
+    size_t copied_len = value ? value_len : 0;
     size_t key_growth = key_len > builder->last_key.len ? key_len - builder->last_key.len : 0;
-    if (!reserve(&builder->keys, key_len + ENTRY_OVERHEAD_MAX) || !reserve(&builder->values, value_len) ||
+    if (!reserve(&builder->keys, key_len + ENTRY_OVERHEAD_MAX) || !reserve(&builder->values, copied_len) ||
         !reserve(&builder->restarts, 8) || !reserve(&builder->last_key, key_growth))
         return NEXA_NO_MEMORY;
 
@@ -146,7 +124,8 @@ nexa_status nexa_block_builder_add(nexa_block_builder *builder, const uint8_t *k
     out = nexa_varint_put(out, nexa_zigzag((int64_t)(lsn - builder->base_lsn)) << 2 | kind);
     builder->keys.len = (size_t)(out - builder->keys.bytes);
     append(&builder->keys, key + unshared_from, key_len - unshared_from);
-    append(&builder->values, value, value_len);
+    append(&builder->values, value, copied_len);
+    builder->omitted_len = value_len - copied_len;
 
     builder->last_key.len = shared;
     append(&builder->last_key, key + shared, key_len - shared);
@@ -161,8 +140,9 @@ const uint8_t *nexa_block_builder_finish(nexa_block_builder *builder, size_t *ra
     *raw_len = 0;
     size_t total = nexa_block_builder_byte_count(builder);
     uint32_t values_offset = (uint32_t)builder->keys.len;
-    if (total == 0 || !join_values(builder, total)) return NULL;
-    uint32_t restarts_offset = (uint32_t)builder->keys.len;
+    if (total == 0 || !reserve(&builder->keys, total - builder->keys.len)) return NULL;
+    append(&builder->keys, builder->values.bytes, builder->values.len);
+    uint32_t restarts_offset = (uint32_t)(builder->keys.len + builder->omitted_len);
     append(&builder->keys, builder->restarts.bytes, builder->restarts.len);
 
     uint8_t tail[NEXA_BLOCK_TAIL_BYTE_COUNT] = {0};

@@ -23,3 +23,17 @@ uint64_t nexa_xxh3(const void *data, size_t len, uint64_t seed) {
     if (len > SHORT_INPUT_MAX && nexa_xxh3_has_avx2()) return nexa_xxh3_avx2(data, len, seed);
     return XXH3_64bits_withSeed(data, len, seed);
 }
+
+nexa_xxh3_stream *nexa_xxh3_create(uint64_t seed) {
+    XXH3_state_t *state = XXH3_createState();
+    if (state) XXH3_64bits_reset_withSeed(state, seed);
+    return (nexa_xxh3_stream *)state;
+}
+
+void nexa_xxh3_update(nexa_xxh3_stream *stream, const void *data, size_t len) {
+    XXH3_64bits_update((XXH3_state_t *)stream, data, len);
+}
+
+uint64_t nexa_xxh3_digest(const nexa_xxh3_stream *stream) { return XXH3_64bits_digest((const XXH3_state_t *)stream); }
+
+void nexa_xxh3_destroy(nexa_xxh3_stream *stream) { XXH3_freeState((XXH3_state_t *)stream); }

@@ -29,6 +29,31 @@ _Bool nexa_lz4_decompress(const void *src, size_t len, void *dst, size_t raw_len
     return LZ4_decompress_safe(src, dst, (int)len, (int)raw_len) == (int)raw_len;
 }
 
+/* A length whose token has `code`. */
+static size_t read_length(const uint8_t **in, size_t code) {
+    if (code < 15) return code;
+    do code += **in;
+    while (*(*in)++ == 255);
+    return code;
+}
+
+nexa_lz4_chunk nexa_lz4_compress_chunk(void *state, const uint8_t *src, size_t start, size_t len, uint8_t *dst) {
+    if (start == 0) LZ4_initStream(state, (size_t)LZ4_sizeofState());
+    const int written = LZ4_compress_fast_continue(state, (const char *)src + start, (char *)dst, (int)len, (int)nexa_lz4_bound(len), 1);
+    if (written <= 0) return (nexa_lz4_chunk){.leading_literal_count = len};
+    const uint8_t *in = dst + 1, *end = dst + written;
+    nexa_lz4_chunk chunk = {.leading_literal_count = read_length(&in, dst[0] >> 4), .match_code = dst[0] & 15};
+    chunk.body = in += chunk.leading_literal_count;
+    for (uint8_t token = dst[0]; in < end; in += chunk.trailing_literal_count) {
+        in += 2;
+        read_length(&in, token & 15);
+        chunk.body_len = (size_t)(in - chunk.body);
+        token = *in++;
+        chunk.trailing_literal_count = read_length(&in, token >> 4);
+    }
+    return chunk;
+}
+
 /* Each further level searches twice as far; level 9 saves 2 % more at half the speed. */
 enum { HC_LEVEL = 5 };
 

@@ -39,10 +39,41 @@ static void decode(nexa_dictionary dictionary, const uint8_t *bytes, size_t len,
     free(theirs);
 }
 
+static uint8_t *begin_sequence(uint8_t *out, const uint8_t *literals, size_t count, uint8_t match_code) {
+    *out++ = (uint8_t)((count < 15 ? count : 15) << 4 | match_code);
+    for (size_t rest = count - 15; count >= 15; rest -= 255) {
+        *out++ = rest < 255 ? (uint8_t)rest : 255;
+        if (rest < 255) break;
+    }
+    return (uint8_t *)memcpy(out, literals, count) + count;
+}
+
+/* Chunks join into a block that liblz4 decompresses. */
+static void join_chunks(const uint8_t *raw, size_t len, size_t chunk_len) {
+    void *state = malloc(nexa_codec_state_size());
+    uint8_t *scratch = malloc(nexa_lz4_bound(chunk_len)), *block = malloc(2 * len + 16), *out = block, *back = malloc(len);
+    size_t literals = 0;
+    for (size_t start = 0; start < len; start += chunk_len) {
+        size_t count = len - start < chunk_len ? len - start : chunk_len;
+        nexa_lz4_chunk chunk = nexa_lz4_compress_chunk(state, raw, start, count, scratch);
+        if (chunk.body_len == 0) continue;
+        out = begin_sequence(out, raw + literals, start + chunk.leading_literal_count - literals, chunk.match_code);
+        out = (uint8_t *)memcpy(out, chunk.body, chunk.body_len) + chunk.body_len;
+        literals = start + count - chunk.trailing_literal_count;
+    }
+    out = begin_sequence(out, raw + literals, len - literals, 0);
+    require(nexa_lz4_decompress(block, (size_t)(out - block), back, len) && memcmp(back, raw, len) == 0);
+    free(state);
+    free(scratch);
+    free(block);
+    free(back);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     static nexa_lz4hc *compressor;
     if (!compressor) compressor = nexa_lz4hc_create();
     if (size < 8 || size > NEXA_DICTIONARY_BYTE_COUNT_MAX) return 0;
+    join_chunks(data, size, 8 + 4 * (size_t)data[7]);
     size_t dictionary_len = 1 + (size - 2) * data[0] / 256, len = size - dictionary_len;
     uint8_t *dictionary_bytes = copy(data, dictionary_len, NEXA_DICTIONARY_SLACK);
     nexa_dictionary dictionary = {dictionary_bytes, dictionary_len};

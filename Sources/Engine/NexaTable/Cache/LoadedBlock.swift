@@ -35,25 +35,26 @@ package struct LoadedBlock {
         }
     }
 
-    /// As `decode`, for a large data block that `read` reads: an uncompressed one stays where it
-    /// was read to. Its trailer lies in the room of the prefixes until those are written.
+    /// As `decode`, for a large data block that `read` reads, in one allocation. A raw payload stays
+    /// where it was read to. A compressed one is read to the end and decompressed in place, for which
+    /// LZ4 needs a margin of 1/256; the room of the prefixes is ten times that.
+    ///
+    /// - Parameter rawByteCount: from the trailer, not yet verified.
     static func load(
-        storedByteCount: Int, context: UInt64, offset: UInt64, read: (UnsafeMutableRawBufferPointer) -> Bool
+        storedByteCount: Int, rawByteCount: Int, context: UInt64, offset: UInt64, read: (UnsafeMutableRawBufferPointer) -> Bool
     ) -> UnsafeMutablePointer<LoadedBlock>? {
-        let rawByteCount: Int = storedByteCount - Int(NEXA_TRAILER_BYTE_COUNT)
-        var expanded: UnsafeMutablePointer<LoadedBlock>?
-        let inPlace = make(rawByteCount: rawByteCount) { bytes in
+        let payloadByteCount: Int = storedByteCount - Int(NEXA_TRAILER_BYTE_COUNT)
+        guard payloadByteCount <= rawByteCount, rawByteCount <= NEXA_BLOCK_BYTE_COUNT_MAX else { return nil }
+        let isRaw: Bool = payloadByteCount == rawByteCount
+        return make(rawByteCount: rawByteCount) { raw in
+            let stored = isRaw ? raw : raw + rawByteCount + prefixCapacity(rawByteCount: rawByteCount) * 8 - storedByteCount
             var trailer = nexa_trailer()
-            guard read(UnsafeMutableRawBufferPointer(start: bytes, count: storedByteCount)),
-                nexa_block_check_stored(bytes, storedByteCount, BlockType.data.rawValue, context, offset, &trailer) == NEXA_OK
+            guard read(UnsafeMutableRawBufferPointer(start: stored, count: storedByteCount)),
+                nexa_block_check_stored(stored, storedByteCount, BlockType.data.rawValue, context, offset, &trailer) == NEXA_OK,
+                Int(trailer.raw_len) == rawByteCount, isRaw == (Int(trailer.codec) == Int(NEXA_CODEC_RAW))
             else { return false }
-            if Int(trailer.codec) == Int(NEXA_CODEC_RAW) { return true }
-            expanded = make(rawByteCount: Int(trailer.raw_len)) {
-                nexa_block_expand(bytes, storedByteCount, &trailer, $0) == NEXA_OK
-            }
-            return false
+            return isRaw || nexa_block_expand(stored, storedByteCount, &trailer, raw) == NEXA_OK
         }
-        return inPlace ?? expanded
     }
 
     /// A copy of a raw block. Nil: damaged.

@@ -68,6 +68,26 @@ final class TableOutput {
         return handle
     }
 
+    /// Stores a data block in pieces, with the trailer of `nexa_block_store`.
+    func append(_ block: LargeBlock, compresses: Bool) throws(StorageError) -> BlockHandle {
+        let start: UInt64 = offset
+        guard let hash = nexa_xxh3_create(fileContext ^ start) else {
+            throw .overloaded(reason: "out of memory for a block of \(path)")
+        }
+        defer { nexa_xxh3_destroy(hash) }
+        let isCompressed: Bool = try block.encode(state: compresses ? compressionState : nil) { piece throws(StorageError) in
+            nexa_xxh3_update(hash, piece.baseAddress, piece.count)
+            try write(piece)
+        }
+        let codec = UInt64(isCompressed ? NEXA_CODEC_LZ4 : NEXA_CODEC_RAW)
+        var fields: UInt64 = (UInt64(BlockType.data.rawValue) | codec << 8 | UInt64(block.byteCount) << 32).littleEndian
+        nexa_xxh3_update(hash, &fields, 8)
+        let checksum: UInt64 = nexa_xxh3_digest(hash)
+        try withUnsafeBytes(of: (fields, checksum.littleEndian), write)
+        digestInput += [start, checksum]
+        return BlockHandle(offset: start, byteCount: UInt32(offset - start))
+    }
+
     /// XXH3-64 over the offsets and checksums of all blocks so far.
     var digest: UInt64 { TableOutput.digest(digestInput) }
 
@@ -77,12 +97,22 @@ final class TableOutput {
 
     /// Writes the footer and everything that still waits, and syncs the file.
     func finish(_ footer: [UInt8]) throws(StorageError) {
-        try makeRoom(footer.count)
-        let pending = Int(offset - written)
-        UnsafeMutableRawBufferPointer(rebasing: buffer[pending...]).copyBytes(from: footer)
-        offset += UInt64(footer.count)
+        try footer.withUnsafeBytes { bytes in Result { () throws(StorageError) in try write(bytes) } }.get()
         try flush()
         try file.sync()
+    }
+
+    /// Appends any number of bytes through the buffer.
+    private func write(_ bytes: UnsafeRawBufferPointer) throws(StorageError) {
+        var rest = bytes[...]
+        while !rest.isEmpty {
+            let pending = Int(offset - written)
+            let piece = UnsafeRawBufferPointer(rebasing: rest.prefix(TableOutput.chunkByteCount - pending))
+            UnsafeMutableRawBufferPointer(rebasing: buffer[pending...]).copyMemory(from: piece)
+            offset += UInt64(piece.count)
+            rest = rest.dropFirst(piece.count)
+            if Int(offset - written) >= TableOutput.chunkByteCount { try flush() }
+        }
     }
 
     private func makeRoom(_ byteCount: Int) throws(StorageError) {

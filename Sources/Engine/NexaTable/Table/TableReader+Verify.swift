@@ -56,9 +56,15 @@ private struct TableCheck {
 
     mutating func dataBlock(_ ordinal: Int, of index: TableIndex, _ blocks: inout TableReadAhead) throws(StorageError) {
         let handle = index.handle(ordinal)
-        let stored = try blocks.stored(ordinal, of: index, in: reader)
-        digestInput += [handle.offset, ByteOrder.loadLE(stored.baseAddress!, at: stored.count - 8)]
-        let loaded = try reader.decodeDataBlock(stored, at: handle.offset)
+        let loaded: UnsafeMutablePointer<LoadedBlock>
+        if Int(handle.byteCount) >= LoadedBlock.largeByteCount {
+            digestInput += [handle.offset, try reader.readTrailer(of: handle).checksum]
+            loaded = try reader.readDataBlock(ordinal, of: index)
+        } else {
+            let stored = try blocks.stored(ordinal, of: index, in: reader)
+            digestInput += [handle.offset, ByteOrder.loadLE(stored.baseAddress!, at: stored.count - 8)]
+            loaded = try reader.decodeDataBlock(stored, at: handle.offset)
+        }
         defer { LoadedBlock.free(loaded) }
         try withUnsafeTemporaryAllocation(
             of: UInt8.self, capacity: Int(loaded.pointee.block.key_len_max) + Int(NEXA_KEY_BUFFER_SLACK)

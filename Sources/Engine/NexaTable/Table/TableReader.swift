@@ -147,14 +147,24 @@ package final class TableReader: Sendable {
     private func readLargeDataBlock(_ handle: BlockHandle) throws(StorageError) -> UnsafeMutablePointer<LoadedBlock> {
         cache.largeUseCount.add(1, ordering: .relaxed)
         var failure: StorageError?
-        let loaded = LoadedBlock.load(storedByteCount: Int(handle.byteCount), context: footer.fileContext, offset: handle.offset)
-        {
-            stored in
+        let loaded = LoadedBlock.load(
+            storedByteCount: Int(handle.byteCount), rawByteCount: try readTrailer(of: handle).rawByteCount,
+            context: footer.fileContext, offset: handle.offset
+        ) { stored in
             do throws(StorageError) { try readDataBlocks(into: stored, at: handle.offset) } catch { failure = error }
             return failure == nil
         }
         guard let loaded else { throw failure ?? blockDamage(at: handle.offset) }
         return loaded
+    }
+
+    /// Fields of a data block's trailer, unverified.
+    func readTrailer(of handle: BlockHandle) throws(StorageError) -> (rawByteCount: Int, checksum: UInt64) {
+        var words: (UInt64, UInt64) = (0, 0)
+        try withUnsafeMutableBytes(of: &words) { bytes throws(StorageError) in
+            try readDataBlocks(into: bytes, at: handle.end - UInt64(bytes.count))
+        }
+        return (Int(UInt64(littleEndian: words.0) >> 32), UInt64(littleEndian: words.1))
     }
 
     /// Nil also for a large block, whose reading would hold up an event loop for milliseconds.

@@ -74,11 +74,12 @@ package final class TableWriter {
     package func add(key: UnsafeRawBufferPointer, lsn: LSN, kind: OpKind, value: UnsafeRawBufferPointer) throws(StorageError) {
         precondition(kind != .rangeDelete, "range tombstones have a block of their own")
         // A large value gets a block of its own, so that reading its neighbour does not load it.
-        if value.count >= LoadedBlock.largeByteCount, nexa_block_builder_entry_count(data) > 0 { try finishDataBlock() }
+        let isLarge: Bool = value.count >= LoadedBlock.largeByteCount
+        if isLarge, nexa_block_builder_entry_count(data) > 0 { try finishDataBlock() }
         if pendingBlock != nil { try addIndexEntry(before: key) }
         if info.entryCount == 0 { info.smallest = Array(key) }
         let status = nexa_block_builder_add(
-            data, key.bytePointer, key.count, lsn, kind.rawValue, value.bytePointer, value.count)
+            data, key.bytePointer, key.count, lsn, kind.rawValue, isLarge ? nil : value.bytePointer, value.count)
         guard status == NEXA_OK else { throw failure(status, key: key, value: value) }
         info.entryCount += 1
         if kind == .delete { info.tombstoneCount += 1 }
@@ -87,6 +88,7 @@ package final class TableWriter {
         if lsn < info.lsnMin { info.lsnMin = lsn }
         if lsn > info.lsnMax { info.lsnMax = lsn }
         if options.filterBitsPerKey > 0 { hashes.append(filterHash(key)) }
+        if isLarge { return try finishDataBlock(around: value) }
         if nexa_block_builder_byte_count(data) >= options.blockByteCount { try finishDataBlock() }
     }
 
@@ -111,14 +113,21 @@ package final class TableWriter {
 
     // MARK: blocks
 
-    private func finishDataBlock() throws(StorageError) {
+    /// `largeValue`: the block's only value, which the builder has omitted.
+    private func finishDataBlock(around largeValue: UnsafeRawBufferPointer? = nil) throws(StorageError) {
         let raw = try finishBlock(of: data)
-        let tries = compressionTrials.shouldTry(byteCount: raw.count)
-        let handle = try output.append(.data, raw, codec: dataCodec(for: raw, tries: tries))
-        if raw.count < LoadedBlock.largeByteCount { cache?.replace(context: output.fileContext, offset: handle.offset, raw: raw) }
+        let byteCount: Int = raw.count + (largeValue?.count ?? 0)
+        let tries = compressionTrials.shouldTry(byteCount: byteCount)
+        let handle: BlockHandle
+        if let largeValue {
+            handle = try output.append(LargeBlock(largeValue, within: raw), compresses: tries)
+        } else {
+            handle = try output.append(.data, raw, codec: dataCodec(for: raw, tries: tries))
+        }
+        if byteCount < LoadedBlock.largeByteCount { cache?.replace(context: output.fileContext, offset: handle.offset, raw: raw) }
         if tries {
-            let saved = raw.count - Int(handle.byteCount)
-            compressionTrials.note(byteCount: raw.count, succeeded: saved >= raw.count / options.savingShareMin)
+            let saved = byteCount - Int(handle.byteCount)
+            compressionTrials.note(byteCount: byteCount, succeeded: saved >= byteCount / options.savingShareMin)
         }
         pendingBlock = handle
         dataBlockCount += 1
