@@ -1,5 +1,6 @@
 """Large values in many tables: merges release and reload their blocks, and memory stays bounded."""
 import threading
+from concurrent.futures import ThreadPoolExecutor
 
 from rig import wire
 from rig.stress import kinds, run
@@ -43,6 +44,22 @@ def test_rewriting_documents_of_a_whole_frame_stays_within_the_limit(make_node):
             connection.raw(requests[n % 3])
             assert connection.recv().type == wire.SUCCESS
             assert connection.ask(wire.COUNT, {"collection": "huge", "filters": {"n": {"$gte": 0}}}).value["count"] == min(n + 1, 3)
+    assert run.peak_resident(node) < 320 << 20
+
+
+def test_many_cores_reading_documents_of_a_whole_frame_stay_within_the_limit(make_node):
+    node = make_node("node", "--memory", "256MiB", "--workers", "32", "--durability", "os").start()
+    with node.wire(timeout=60) as connection:
+        for n in range(16):
+            connection.ok(wire.CREATE, {"collection": "huge", "data": kinds.blob(n, kinds.HUGE)})
+
+    def read(client):
+        with node.wire(timeout=60) as connection:
+            for n in (client % 16, (client + 5) % 16):
+                assert connection.ok(wire.READ, {"collection": "huge", "key": str(n)})["blob"] == kinds.blob(n, kinds.HUGE)["blob"]
+
+    with ThreadPoolExecutor(32) as clients:
+        list(clients.map(read, range(32)))
     assert run.peak_resident(node) < 320 << 20
 
 

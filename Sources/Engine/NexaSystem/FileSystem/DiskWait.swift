@@ -4,7 +4,7 @@ import Glibc
 package protocol DiskWaitObserver: AnyObject {
     func diskWaitBegan()
     func diskWaitEnded()
-    /// The thread is about to allocate a large block. May wait until fewer threads hold one.
+    /// The thread is about to load or copy a large block. May wait until fewer threads hold one.
     func admitLargeBlock()
 }
 

@@ -55,11 +55,15 @@ package final class RequestPools: Sendable {
     package init(_ node: NodeContext, threadCount: Int) {
         // 16 with 256 MiB, 64 from 1 GiB on.
         let spareCount: Int = min(max(node.configuration.memory.value >> 24, 16), 64)
+        // A block and its response take up to 32 MiB, so this is an eighth of `memory`.
+        let largeBlockCount: Int = max(node.configuration.memory.value >> 28, 2)
         func makePool(
             _ name: String, spareCount: Int, isBulk: Bool = false, isThrottled: @escaping @Sendable () -> Bool = { false }
         ) -> WorkPool<Executor> {
             let started = Counter()
-            return WorkPool(name: name, threadCount: threadCount, spareCount: spareCount, capacity: 65_536) {
+            return WorkPool(
+                name: name, threadCount: threadCount, spareCount: spareCount, largeBlockCount: largeBlockCount, capacity: 65_536
+            ) {
                 if isBulk { NexaThread.lowerPriority(to: .bulk) }
                 let isSpare: Bool = started.value.add(1, ordering: .relaxed).newValue > threadCount
                 if isSpare { node.engine.lendCache(Self.threadByteCount) }

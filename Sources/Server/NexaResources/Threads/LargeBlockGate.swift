@@ -1,7 +1,7 @@
 import NexaSystem
 
-/// Limits the jobs of a pool that hold large blocks to those it could run without spare threads: a
-/// block can have 16 MiB, and a point read reserves no work memory.
+/// Limits the jobs of a pool that hold large blocks: a block can have 16 MiB, and a point read
+/// reserves no work memory.
 final class LargeBlockGate: Sendable {
     /// A job inside may need a latch or a block that a waiting job holds. So one more is admitted
     /// when none has entered for this long.

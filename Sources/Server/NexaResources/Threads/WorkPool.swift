@@ -71,13 +71,14 @@ package final class WorkPool<Worker>: Sendable {
     /// - Parameters:
     ///   - name: of each thread, as `top -H` shows it.
     ///   - spareCount: the most threads beyond `threadCount`.
+    ///   - largeBlockCount: the most jobs that hold a large block, if fewer than `threadCount`.
     ///   - makeWorker: called once on each thread, before its first job.
     ///   - rest: called on a thread idle for `restNanoseconds`, to release what its worker holds.
     ///     A thread that never rests calls it between two jobs, once a second.
     ///   - isThrottled: while it returns true, jobs start on half of the threads only. Called under
     ///     the pool's lock.
     package init(
-        name: String = "nexa-pool", threadCount: Int, spareCount: Int = 0, capacity: Int,
+        name: String = "nexa-pool", threadCount: Int, spareCount: Int = 0, largeBlockCount: Int = .max, capacity: Int,
         makeWorker: @escaping @Sendable () -> Worker, rest: @escaping @Sendable (Worker) -> Void = { _ in },
         isThrottled: @escaping @Sendable () -> Bool = { false }
     ) {
@@ -89,7 +90,7 @@ package final class WorkPool<Worker>: Sendable {
         self.makeWorker = makeWorker
         self.rest = rest
         self.isThrottled = isThrottled
-        largeBlocks = LargeBlockGate(capacity: threadCount)
+        largeBlocks = LargeBlockGate(capacity: min(threadCount, largeBlockCount))
         lock.withLock {
             runningCount = threadCount
             wakingCount = threadCount

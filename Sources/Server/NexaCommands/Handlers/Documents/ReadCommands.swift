@@ -2,6 +2,7 @@
 
 import NexaDocumentModel
 import NexaDocuments
+import NexaSystem
 import NexaWire
 
 struct ReadCommands: RequestHandler {
@@ -22,7 +23,7 @@ struct ReadCommands: RequestHandler {
                 respondNotFound(call, lsn: lsn, output)
                 return .responded(hold: 0, commitCount: 0)
             }
-            if document.bytes.count > Self.inlineResponseByteCountMax, !mayBlock { throw .wouldBlock }
+            if document.bytes.count > Self.inlineResponseByteCountMax { try admitLargeResponse() }
             let mark = begin(.success, call, lsn: lsn, output)
             document.append(to: output, shape: try fields.shape(session))
             if isTooLarge(mark, output) { throw .documentTooLarge(node.limits.frameByteCountMax) }
@@ -35,13 +36,19 @@ struct ReadCommands: RequestHandler {
             respondNotFound(call, lsn: lsn, output)
             return .responded(hold: 0, commitCount: 0)
         }
-        if document.bytes.count > Self.inlineResponseByteCountMax, !mayBlock { throw .wouldBlock }
+        if document.bytes.count > Self.inlineResponseByteCountMax { try admitLargeResponse() }
         let mark = begin(.success, call, lsn: lsn, output)
         session.writer.beginDocument(in: collection, output)
         document.append(to: output, shape: try fields.shape(session))
         if session.writer.limitsDocumentSize, isTooLarge(mark, output) { throw .documentTooLarge(node.limits.frameByteCountMax) }
         end(mark, session, output)
         return .responded(hold: 0, commitCount: 0)
+    }
+
+    /// The response is not counted until it is complete, so only a few threads may build one.
+    private func admitLargeResponse() throws(DocumentError) {
+        guard mayBlock else { throw .wouldBlock }
+        DiskWait.admitLargeBlock()
     }
 
     func multiRead(_ call: inout Call, _ session: Session, _ output: OutputBytes) throws(DocumentError) -> Outcome {
