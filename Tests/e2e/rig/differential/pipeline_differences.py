@@ -168,6 +168,20 @@ def filtered_roots(pipeline: list) -> list:
     return stages
 
 
+def filtered_early(pipeline: list) -> list:
+    """A condition that moves before a `$set` of other fields spares it the rows that do not match."""
+    stages = []
+    for stage in reversed(pipeline):
+        fields = stage.get("$set") or stage.get("$addFields")
+        later = stages[0].get("$match") if stages else None
+        stages.insert(0, stage)
+        if isinstance(fields, dict) and isinstance(later, dict):
+            roots = {path.split(".")[0] for path in fields}
+            stages.insert(0, {"$match": {path: condition for path, condition in later.items()
+                                         if not path.startswith("$") and path.split(".")[0] not in roots}})
+    return stages
+
+
 def alternatives(pipeline: list, outcome: dict, run) -> dict[str, dict]:
     """MongoDB's other outcomes, by the row that explains each."""
     def rows(outcome: dict) -> list[str] | None:
@@ -190,6 +204,9 @@ def alternatives(pipeline: list, outcome: dict, run) -> dict[str, dict]:
             pipeline = steps[row] = changed
     if steps and repr(final := run(pipeline)) != repr(plain):
         found[next((row for row, step in steps.items() if rows(run(step)) == rows(final)), [*steps][-1])] = final
+    early = filtered_early(pipeline)
+    if len(early) > len(pipeline) and OPTIMIZER not in found and "error" in run(pipeline) and "result" in (spared := run(early)):
+        found[OPTIMIZER] = spared
     return found
 
 
