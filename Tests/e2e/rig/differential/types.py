@@ -189,7 +189,7 @@ def last_digit(case: Case, mongodb: dict, nexadb: dict) -> bool:
     def is_full(value):
         return typed.is_a(typed.DECIMAL, value) and len(typed.number(value).as_tuple().digits) == 34
 
-    return (bool(compare.operators(case.operation) & {"$sum", "$avg"}) and holds([case.operation, case.documents], is_full)
+    return (bool(compare.operators(case.operation) & {"$sum", "$avg"}) and holds([case.operation, case.documents, mongodb], is_full)
             and rounded(mongodb) == rounded(nexadb))
 
 
