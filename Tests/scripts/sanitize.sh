@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Builds under a sanitizer into .build-KIND and runs tests. Any report fails the run.
 #
-# usage: sanitize.sh asan|tsan|ubsan [build | node | SHARD COUNT]
+# usage: sanitize.sh asan|tsan|ubsan [build-node | build-tests | node | SHARD COUNT]
 #
 #   asan    AddressSanitizer, and for the C core also UndefinedBehaviorSanitizer, which traps
 #   tsan    ThreadSanitizer
@@ -23,9 +23,11 @@ tsan) mkdir -p "$out" && clang -O2 -fPIC -c Tests/Sanitizers/runtime.c -o "$out/
     skipped=(--skip SimulationTests/noticesPlantedBug)
     flags=(--sanitize=thread -Xlinker "$out/runtime.o")
     for symbol in $(nm -u "$out/runtime.o" | sed -n 's/.*__real_//p'); do flags+=(-Xlinker "--wrap=$symbol"); done ;;
-*) echo "usage: sanitize.sh asan|tsan|ubsan [build | node | SHARD COUNT]" >&2; exit 64 ;;
+*) echo "usage: sanitize.sh asan|tsan|ubsan [build-node | build-tests | node | SHARD COUNT]" >&2; exit 64 ;;
 esac
-NEXA_DYNAMIC_RUNTIME=1 Tests/scripts/release.sh build --build-tests --scratch-path "$out" "${flags[@]}"
+# The whole build takes longer than a part of the soak may, so the node can be built first.
+if [ "${2:-}" = build-node ]; then flags+=(--product nexadb); else flags+=(--build-tests); fi
+NEXA_DYNAMIC_RUNTIME=1 Tests/scripts/release.sh build --scratch-path "$out" "${flags[@]}"
 
 # Reports are judged by their files, because tests kill their nodes and discard the output.
 reports=$(mktemp -d)
@@ -39,7 +41,7 @@ export NEXADB_BIN=$out/release/nexadb NEXA_TEST_SCALE=${NEXA_TEST_SCALE:-small} 
 
 status=0
 case ${2:-} in
-build) ;;
+build-*) ;;
 node) mapfile -t omitted < <(sed -n 's/^test_/--deselect=&/p' Tests/Sanitizers/omitted.txt)
     NEXA_E2E_WORKERS=$(nproc) NEXA_TURN_MILLISECONDS=10000 NEXA_RESPONSE_SECONDS=150 \
         Tests/e2e/run.sh --core "${omitted[@]}" ;;

@@ -16,7 +16,7 @@ families=$(sed -n 's/^FAMILIES = //p' Tests/e2e/rig/differential/__init__.py | g
 # shellcheck disable=SC2206
 all=(swift-{1..3} end_to_end-{1..8} features-{1..3} clients-{python,javascript,go,java,rust} spark $families
     histories-{transaction,recovery-{directory,s3}} metamorphic-{1..10} work index_keys faults gray-{1,2} failovers
-    busy-{1..3} requests-{1..4} memory-{1..3} {asan,tsan}-{build,{1..6},node} $fuzzers simulation-{1..20})
+    busy-{1..3} requests-{1..4} memory-{1..3} {asan,tsan}-{build-{node,tests},{1..6},node} $fuzzers simulation-{1..20})
 
 e2e() { .venv-e2e/bin/python -m pytest -q --timeout 1750 -o faulthandler_timeout=1700 --basetemp "${TMPDIR:-/tmp}/nexadb-soak-$part" "$@"; }
 swift_test() {
@@ -45,7 +45,7 @@ run() {
     busy-*) NEXA_BUSY_SECONDS=1200 e2e Tests/e2e/test_failover.py -k a_busy_machine ;;
     requests-*) NEXA_FUZZ_REQUESTS=125000 e2e Tests/e2e/test_node_fuzz.py ;;
     memory-*) NEXA_STRESS_SECONDS=600 e2e Tests/e2e/test_memory_stress.py ;;
-    ?san-*) Tests/scripts/sanitize.sh "${part%-*}" "$suffix" 6 ;;
+    ?san-*) Tests/scripts/sanitize.sh "${part%%-*}" "$suffix" 6 ;;
     fuzz-*) Tests/Fuzz/run.sh 600 "$suffix" ;;
     simulation-*) local count=$(((${SEEDS:-1000000} + 19) / 20))
         NEXA_SIMULATION_SEEDS=$count NEXA_TEST_SEED=$((1 + (suffix - 1) * count)) swift_test --filter keepsItsInvariantsUnderEverySeed ;;
