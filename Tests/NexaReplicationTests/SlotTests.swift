@@ -161,6 +161,45 @@ import Testing
         #expect(refusals("b", 7).isEmpty)
     }
 
+    @Test(arguments: [(0, ["b", "c"]), (48 * 3_600_000_000, ["b"])] as [(Int64, [String])])
+    func aNewLeaderRetainsItsLogForMembersThatWereHeardRecently(age: Int64, names: [String]) {
+        var bench = restarted([], oldest: 60)
+        let (leader, session) = (NodeID(name: "b"), SessionID(ReplicaNode.ownSessionBit | 1))
+        let welcome = Welcome(
+            decision: .stream, clusterID: Bench.cluster, node: leader, epoch: 1, leader: leader, leaderAddress: "b:1",
+            history: EpochHistory([.init(epoch: 1, firstLSN: 1)])!, from: 101, end: 100)
+        var topology = Topology(epoch: 1, leader: leader, leaderAddress: "b:1", version: 1, members: [], commitQuorum: 2)
+        var report = NodeReport(name: "c", address: "c:1", formatCount: 0)
+        report.age = age
+        (topology.nodes, topology.timestamps) = ([report], Topology.Timestamps(sentAt: 1, echo: 0, held: 0))
+        bench.tell(.upstreamConnected(session))
+        bench.tell(.upstream(session, .welcome(welcome)))
+        bench.tell(.votePersisted(Vote(epoch: 1, leader: leader)))
+        bench.tell(.upstream(session, .topology(topology)))
+        bench.tell(.closed(session))
+
+        bench.tell(.promote(.none))
+        bench.tell(.coordination(.acquired(4, nil)))
+        bench.tell(.votePersisted(Vote(epoch: 4, leader: NodeID(name: "a"))))
+        bench.tell(.peer(NodeID(name: "c"), .voteResponse(bench.reply(of: "c", epoch: 4, isGranted: true))))
+        #expect(bench.node.role == .leader)
+        #expect(bench.node.keptSlots(now: bench.now).map(\.name).sorted() == names)
+        #expect(retained(bench.effects) == 60)
+    }
+
+    @Test func relayedAcknowledgementsAdvanceTheSlotOfAMember() {
+        var bench = Bench.leader(of: ["a", "b", "c"])
+        bench.attach("b", session: 1)
+        bench.attach("c", session: 2)
+        bench.tell(.closed(SessionID(2)))
+        bench.acknowledge(1, durable: 1)
+        #expect(bench.node.keptSlots(now: bench.now).map(\.restartLSN) == [2, 1])
+        let relayed = Ack.Downstream(node: NodeID(name: "c"), durable: 1)
+        let ack = Ack(epoch: 1, written: 1, durable: 1, applied: 1, sentAt: bench.now, echo: 0, downstream: [relayed])
+        bench.tell(.downstream(SessionID(1), .ack(ack)))
+        #expect(bench.node.keptSlots(now: bench.now).map(\.restartLSN) == [2, 2])
+    }
+
     /// A former leader, and a member that follows the new one.
     @Test func aNodeThatFollowsForgetsMembersButNobodyElse() {
         var options = ReplicationOptions()

@@ -215,3 +215,18 @@ def test_bits_that_flip_in_a_snapshot_are_noticed_and_never_stored(proxied, rng,
     # A flipped bit ends the connection, perhaps before the next one that was to flip has passed.
     assert way.flipped > 0
     report(f"bit flips in a snapshot: {way.flipped}, none stored, {way.chunk_bytes_again / MIB:.1f} MiB of {way.chunk_bytes / MIB:.0f} sent again")
+
+
+def test_a_failed_leader_catches_up_from_the_wal_of_its_successor(cluster, rng):
+    c = cluster(3, "--memory", "16MiB", "--change-log-bytes", "0")
+    c[0].kill()
+    leader = c.wait_leader()
+    c.wait(leader.takes_writes, "writes")
+    with leader.wire() as link:
+        for _ in range(100):
+            link.insert("flood", [{"bytes": rng.randbytes(64 << 10)} for _ in range(16)])
+    assert leader.status()["engine"]["flushes"] > 10
+    c[0].start()
+    c.settle(leader)
+    assert leader.resyncs("snapshot") == 0 and len(ids(c[0], "flood")) == 1600
+    c.wait(lambda: leader.replication()["oldest_lsn"] > 1, "the release of the retained WAL")

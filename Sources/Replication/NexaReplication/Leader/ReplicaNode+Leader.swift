@@ -28,6 +28,7 @@ extension ReplicaNode {
         leader = LeaderHint(node: setup.id, address: setup.address, epoch: campaign.epoch)
         following.address = nil
         become(.leader(leading), into: &effects)
+        reserveSlotsForMembers(into: &effects)
         effects.append(.appendEpochStart(campaign.epoch))
     }
 

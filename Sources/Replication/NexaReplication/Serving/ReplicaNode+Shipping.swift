@@ -68,10 +68,10 @@ extension ReplicaNode {
         if ack.echo <= lastStamp { downstreams[index].echoed = max(downstreams[index].echoed, ack.echo) }
         if !(ack.downstream.isEmpty && downstreams[index].relayed.isEmpty) { downstreams[index].relayed = ack.downstream }
         downstreams[index].inFlight.acknowledged(ack.written)
-        // The slot keeps the log from the end of this node's disk on: after a crash this log may be shorter than the follower's,
-        // which then needs the rest.
-        let kept = min(ack.durable, log.durable)
-        slots.advance(downstreams[index].slot, to: kept + 1, byteCount: marks.byteCount(at: kept), now: now)
+        advanceSlot(downstreams[index].slot, durable: ack.durable)
+        for relayed in ack.downstream {
+            if let member = configuration.member(relayed.node) { advanceSlot(member.name, durable: relayed.durable) }
+        }
         // A newcomer that has everything learns so at once: only then it counts.
         if ack.isNewcomer && ack.durable >= min(log.durable, servedEnd) { sendHeartbeat(index, into: &effects) }
         if role == .leader {

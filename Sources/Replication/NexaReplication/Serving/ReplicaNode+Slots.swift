@@ -24,6 +24,26 @@ extension ReplicaNode {
         return isReserved
     }
 
+    /// Slots are not replicated, so a new leader has none for its predecessor or for another absent
+    /// member. It does not know their positions, and retains all that is left of its log. A member
+    /// that has not been heard of within `slotAgeMax` gets no slot.
+    mutating func reserveSlotsForMembers(into effects: inout [NodeEffect]) {
+        for member in configuration.members where member.id != setup.id && !slots.contains(member.name) {
+            guard let age = directory[member.id]?.age(at: now), age <= setup.options.slotAgeMax else { continue }
+            _ = slots.reserve(
+                member.name, node: member.id, from: log.oldestLSN, byteCount: marks.byteCount(at: log.oldestLSN), isActive: false,
+                now: now, countMax: setup.options.slotCountMax)
+        }
+        updateRetention(into: &effects)
+    }
+
+    /// A slot retains the log from the end of this node's disk on: after a crash this log may be
+    /// shorter than the follower's, which then needs the rest.
+    mutating func advanceSlot(_ name: String, durable: LSN) {
+        let kept = min(durable, log.durable)
+        slots.advance(name, to: kept + 1, byteCount: marks.byteCount(at: kept), now: now)
+    }
+
     /// A follower goes on after the end of its snapshot, which may be older than the log's end was when it connected: its slot
     /// begins there.
     mutating func snapshotOffered(_ session: SessionID, through lsn: LSN, into effects: inout [NodeEffect]) {
