@@ -5,7 +5,7 @@ import shlex
 import shutil
 
 from rig.cluster import Cluster, admin, create, ids
-from rig.damage import EAGER, Rot, fill
+from rig.damage import EAGER, Rot, compact, fill
 from rig.node import ROOT, tool, tool_ok
 
 
@@ -60,6 +60,7 @@ def test_status_shows_the_ailment_of_a_member(cluster):
     c = cluster(1, *EAGER)
     fill(c[0])
     assert status(c[0]) == (0, {"n1": ("yes", "ok")})
+    compact(c[0])
     Rot(c[0]).until_found()
     c.wait(lambda: c[0].http("/health")[0] == 503, "a failing health check")
     code, rows = status(c[0])

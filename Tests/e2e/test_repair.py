@@ -5,7 +5,7 @@ import pytest
 
 from rig import wire
 from rig.cluster import PATIENT, admin, ids
-from rig.damage import DOCUMENTS, EAGER, SMALL, Rot, assert_whole, fill, overwrite, repairs, tables
+from rig.damage import DOCUMENTS, EAGER, SMALL, Rot, assert_whole, compact, fill, overwrite, repairs, tables
 from rig.node import StartFailed, metric, tool
 
 NO_SCRUB = (*SMALL, "--scrub-rate", "0")
@@ -89,6 +89,7 @@ def test_a_damaged_leader_that_stays_serves_no_snapshot(cluster):
     refused = admin(c[0], "resync")
     assert refused.returncode == 1 and "nexadb switchover" in refused.stderr, refused
 
+    compact(c[0])
     rot = Rot(c[0])
 
     def resync() -> None:
@@ -108,6 +109,9 @@ def test_a_damaged_leader_that_stays_serves_no_snapshot(cluster):
 def test_without_a_healthy_member_the_data_stays(cluster):
     c = cluster(2, *EAGER, "--failover", "off")
     fill(c[0])
+    c.settle(c[0])
+    for node in c.nodes:
+        compact(node)
     rots = [Rot(node).until_found() for node in c.nodes]
     with c[0].wire(timeout=30) as link:
         assert link.ask(wire.CREATE, {"collection": "intact", "data": {"_id": "b"}, "w": 2}).type == wire.SUCCESS
@@ -141,6 +145,7 @@ def test_a_single_node_says_what_is_affected(make_node, finder):
     assert node.http("/health")[0] == 200 and node.status()["integrity"]["damage"] is None
     rot = Rot(node)
     if finder == "scrub":
+        compact(node)
         rot.until_found()
         assert metric(node, "nexadb_scrub_bytes_total") > 0
     else:

@@ -25,6 +25,12 @@ def fill(node) -> None:
             assert link.ask(wire.BATCH_WRITE, {"collection": "big", "documents": batch}).type == wire.SUCCESS
 
 
+def compact(node) -> None:
+    """For damage that must stay. A running compaction that has read the intact block would replace
+    the table even after the scrub has reported it."""
+    tool_ok("compact", "--port", str(node.port))
+
+
 def overwrite(path: Path, offset: int) -> None:
     with open(path, "r+b") as file:
         file.seek(offset)
