@@ -14,6 +14,7 @@ import pytest
 from rig import wire
 from rig.node import ROOT
 from rig.scale import scaled
+from rig.waiting import ticks
 
 sys.path.insert(0, str(ROOT / "Tests/Fuzz"))
 from node_requests import DIMENSIONS, KEYS, Requests  # noqa: E402
@@ -78,7 +79,12 @@ class Fuzzer:
         self.require("BATCH_WRITE", collection="large", documents=documents)
         self.require("CREATE_INDEX", collection="large", name="i0", keys={"tags": 1})
         self.require("CREATE_INDEX", collection="large", name="i1", keys={"b": -1})
-        assert self.require("CREATE_INDEX", collection="large", keys="vector", vector={})["clusters"] > 0
+        # Under a sanitizer the build can outlast the request's timeout, and a repeat waits again.
+        for _ in ticks(RESPONSE_SECONDS):
+            index = self.require("CREATE_INDEX", collection="large", keys="vector", vector={})
+            if index["state"] != "building":
+                break
+        assert index["clusters"] > 0, index
 
     def advance_log(self, lsn):
         link = self.links[0]
