@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING
 
 from . import wire
 from .waiting import Value, ticks, wait_until
+from .wire import RESPONSE_SECONDS
 
 # network.py imports pytest, which would double the start-up time of the launcher.
 if TYPE_CHECKING:
@@ -182,7 +183,7 @@ class Node:
         """Where the gateway listens."""
         return int(re.search(r"HTTP on https?://[^ ,]*:(\d+)", self.output())[1])
 
-    def http(self, path: str, timeout: float = 5) -> tuple[int, str]:
+    def http(self, path: str, timeout: float = RESPONSE_SECONDS / 3) -> tuple[int, str]:
         try:
             with DIRECT.open(f"http://{self.ip}:{self.admin_port}{path}", timeout=timeout) as answer:
                 return answer.status, answer.read().decode()

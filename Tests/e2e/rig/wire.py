@@ -16,7 +16,8 @@ import msgpack
 
 from . import lz4block
 
-#: Raised for a sanitized node, which is many times slower.
+#: Raised for a sanitized node, which is many times slower. TSan also stops it for seconds to
+#: symbolize a report, even a suppressed one, and the report is lost if the node is killed then.
 RESPONSE_SECONDS = float(os.environ.get("NEXA_RESPONSE_SECONDS", "15"))
 HEADER = struct.Struct(">4sBBHI")
 CONNECT, CREATE, READ, UPDATE, DELETE, QUERY, VECTOR_SEARCH, BATCH_WRITE, PING, DISCONNECT = range(0x01, 0x0B)
