@@ -95,7 +95,7 @@ lint: build ## The style of Swift and Python; the links, files and flags that th
 	@$(SETUP) test && .venv-e2e/bin/python -m pytest -q Tests/e2e/test_documented_names.py
 
 freeze-release: build #: Keep what this version stores and offers as a release that later ones are checked against (NAME=...)
-	@$(SETUP) package && Tests/Released/freeze.sh $(or $(NAME),$(shell git rev-parse --short HEAD))
+	@$(SETUP) package released-programs && Tests/Released/freeze.sh $(or $(NAME),$(shell git rev-parse --short HEAD))
 
 generate: #: Rewrite the files that are generated from the table of requests, and the Grafana dashboard
 	@Tests/scripts/generate.py

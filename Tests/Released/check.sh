@@ -5,7 +5,8 @@
 #   data       What a release stored opens whole, and a cluster restarts node by node under load,
 #              from NEXA_RELEASED_BIN if that is set. Needs only Python with msgpack.
 #   programs   The public surface is kept, and what was written against a release keeps working.
-#              Needs Node.js, Go, Java and Rust.
+#              Needs Node.js, Go, Java, Rust, PyYAML and the built Swift programs, all of which
+#              `make test ONLY=released-programs` provides.
 set -uo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 root=$(cd "$here/../.." && pwd)

@@ -2,7 +2,8 @@
 # freeze.sh NAME: keeps what the checkout's binary stores and offers as release NAME, beside the
 # earlier ones; `check.sh` holds every later version to it. First extend make_data.py, features/ and
 # surface/ by what is new since the last release. Then write programs that use it into
-# NAME/programs; those of earlier releases run against this one's clients, too.
+# NAME/programs; those of earlier releases run against this one's clients, too. Add NAME to
+# `releasedPrograms` in Package.swift, which builds NAME/programs/swift.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 root=$(cd "$here/../.." && pwd)

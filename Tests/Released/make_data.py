@@ -408,6 +408,8 @@ def main(binary: str, out: Path):
         tables = (work / "indexed").rglob("*.sst")
         assert table_formats(work / "indexed") == {2}
         assert any(b"!dictionary.0" in table.read_bytes() for table in tables)
+        # The catalog entry of an index of format 2; see docs/reference/formats/documents.md.
+        assert any(b"typed_keys" in log.read_bytes() for log in (work / "indexed").rglob("*.wal"))
         archive("indexed.tar.gz", work / "indexed", out)
         content |= {"analyzers": text.fingerprints(binary, work),
                     "archives": wal_archive.make(binary, work / "archives"),

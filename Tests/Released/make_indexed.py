@@ -10,7 +10,7 @@ from pathlib import Path
 
 import node as nodes
 import wire
-from features import FEATURES, Probed, between, catalog, collation, geo, text, transactions, typed
+from features import FEATURES, Probed, between, catalog, collation, covered, geo, text, transactions, typed
 from node import Node, tool
 
 CITIES = ["Oslo", "Rome", "Lima", "\u00c5re", "Kyiv"]
@@ -99,6 +99,7 @@ def fill_tables(store: Store) -> None:
     nodes.wait(lambda: all(one["clusters"] for one in store.ask(wire.LIST_INDEXES, "points")["indexes"]),
                "clusters", 120)
     store.ask(wire.BATCH_WRITE, "few", documents=[point(f"f{group}", group) for group in range(5)])
+    store.ask(wire.CREATE, "few", data={"_id": "malformed", "vector": [None] * DIMENSIONS})
     store.ask(wire.CREATE_INDEX, "few", keys="vector", vector={})
 
 
@@ -187,6 +188,7 @@ def probe_vectors(store: Store) -> None:
                     {**search, "filters": {"group": 9}}, {"results": [{"document": {"group": 9}}]})
     store.probe("search without clusters", wire.VECTOR_SEARCH, "few", {"vector": corner(3), "limit": 1},
                 {"results": [{"document_id": "f3"}]})
+    store.probe("malformed vectors", wire.LIST_INDEXES, "few", {}, {"indexes": [{"invalid_vectors": 1}]})
 
 
 def probe_writes(store: Store) -> None:
@@ -204,12 +206,13 @@ def probe_writes(store: Store) -> None:
 def make(binary: str, data: Path) -> list[dict]:
     with Node(binary, data) as running, wire.Wire(running.port, timeout=120, features=FEATURES) as link:
         store = Store(running, link)
-        parts = [part.fill(store) for part in (text, geo, collation, typed, catalog, transactions)]
+        parts = [part.fill(store) for part in (text, geo, collation, typed, covered, catalog, transactions)]
         fill_tables(store)
         for part in parts:
             next(part)
         compacted = tool(binary, "compact", "--port", running.port)
         assert compacted.returncode == 0, compacted.stderr
+        nodes.wait(lambda: len([*data.rglob("*.sst")]) == 1, "deletion of the compaction's inputs")
         fill_log(store)
         for part in parts:
             next(part, None)

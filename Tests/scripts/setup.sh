@@ -73,7 +73,7 @@ group_launcher() { environment .venv-e2e Tests/e2e/requirements-core.txt; }
 group_python_client() { environment .venv-clients-python clients/python/requirements-test.txt; }
 
 # `make test-all`.
-group_all() { for group in test lint browser clients spark debian; do "group_$group"; done; }
+group_all() { for group in test lint browser released_programs spark debian; do "group_$group"; done; }
 
 group_e2e() {
     environment .venv-e2e Tests/e2e/requirements-core.txt
@@ -136,6 +136,11 @@ group_clients() {
         librust-{bytes,futures-core,getrandom,log,openssl,rmp-serde,serde-derive,serde-json}-dev \
         librust-{serde-path-to-error,tokio,tokio-macros,tokio-openssl}-dev
     [ -z "${NEXA_SOAK:-}" ] || want_packages go-staticcheck
+}
+
+group_released_programs() {
+    group_clients
+    environment .venv-e2e Tests/Released/requirements-surface.txt
 }
 
 group_round_trips() { for group in python_client clients browser; do "group_$group"; done; }

@@ -75,7 +75,7 @@ REST = [
     Stage("spark", ("clients/python/test-spark.sh",), setup="spark", programs=("java",)),
     Stage("console", ("Tests/console/run.sh",), setup="browser", programs=("chromium",)),
     Stage("released-programs", ("Tests/Released/check.sh", "programs"),
-          ("build", "client-go-build", "client-java-build", "client-rust-build"), "clients", ("npm",)),
+          ("build", "client-go-build", "client-java-build", "client-rust-build"), "released_programs", ("npm",)),
     Stage("round-trips", ("Tests/roundtrip/run.sh",),
           ("build", "client-go-build", "client-java-build", "client-rust-build"), "round_trips", ("node", "chromium")),
     Stage("client-javascript", ("clients/javascript/test.sh",), setup="javascript",
@@ -103,9 +103,13 @@ def with_needs(stages: Iterable[Stage]) -> list[Stage]:
 
 def build_command(plan: Collection[Stage], has_node: bool) -> tuple[str, ...]:
     """The cheapest build that serves these stages."""
-    if any(stage.name in ("client-swift", "round-trips") for stage in plan):
-        return ("env", "NEXA_BENCHMARKS=1", *BUILD_TESTS)
-    if any(".xctest" in word for stage in plan for word in stage.command):
+    names = {stage.name for stage in plan}
+    has_swift_tests = any(".xctest" in word for stage in plan for word in stage.command)
+    if names & {"client-swift", "round-trips"} or (has_swift_tests and "released-programs" in names):
+        return ("env", "NEXA_BENCHMARKS=1", "NEXA_RELEASED_PROGRAMS=1", *BUILD_TESTS)
+    if "released-programs" in names:
+        return ("env", "NEXA_RELEASED_PROGRAMS=1", "Tests/scripts/release.sh", "build")
+    if has_swift_tests:
         return ("env", "NEXA_WITHOUT_CLIENT=1", *BUILD_TESTS)
     return ("true",) if has_node else BUILD_NODE
 

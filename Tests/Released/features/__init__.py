@@ -42,6 +42,11 @@ def between(low: float, high: float) -> dict:
     return {"$between": [low, high]}
 
 
+def exactly(document: dict) -> dict:
+    """Matches a document with just these fields, in this order and of these types."""
+    return {"$exactly": wire.document_text(wire.unpack(wire.pack(document))), "_id": document["_id"]}
+
+
 def shown(value: object) -> object:
     """A value as a probe expects it. JSON has no ext values, so these are their canonical text."""
     is_ext = isinstance(value, wire.msgpack.ExtType)
@@ -53,6 +58,8 @@ def contains(found: object, expected: object) -> bool:
     match expected:
         case {"$between": [low, high]}:
             return type(found) in (int, float) and low <= found <= high
+        case {"$exactly": fields, "_id": key}:
+            return contains(found, {"_id": key}) and wire.document_text(found) == fields
         case dict():
             return isinstance(found, dict) and all(
                 name in found and contains(found[name], value) for name, value in expected.items())

@@ -1,6 +1,7 @@
 """Repositories with a backup and a WAL archive, plain and encrypted, restored to points in time."""
 import datetime
 import tempfile
+import time
 from pathlib import Path
 
 import node as nodes
@@ -10,6 +11,7 @@ from node import Node, Report, tool
 from . import FEATURES, Probed, contains
 
 KEY = bytes(range(32)).hex()
+LONG_AGO = "2020-01-02T03:04:05.000006"
 
 
 def key_option(name: str, repository: Path) -> list[str]:
@@ -22,24 +24,39 @@ def archiving(binary: str, data: Path, repository: Path, *options: str) -> Node:
                 *key_option("--backup-key-file", repository), *options)
 
 
+def now() -> str:
+    return datetime.datetime.now(datetime.UTC).isoformat()
+
+
 def make_repository(binary: str, data: Path, repository: Path) -> list[dict]:
-    """Returns recovery targets, each with the documents of `ledger` at that moment."""
+    """Returns recovery targets, each with the documents of `ledger` at that moment.
+
+    A target that the clock skipped has None instead.
+    """
+    from rig.gray import gray_box  # compiles C, which `check` must not need
+
     moments, ledger = [], {}
 
     def note(*target: object) -> None:
-        moments.append({"target": [*map(str, target)], "documents": [*ledger.values()]})
+        moments.append({"target": [*map(str, target)], "documents": [ledger[key] for key in sorted(ledger)]})
+
+    def set_clock(skew_seconds: int) -> None:
+        steps = {*repository.glob("log/*.step")}
+        knobs[1] = skew_seconds
+        nodes.wait(lambda: {*repository.glob("log/*.step")} - steps, "recorded step of the clock")
 
     with Node(binary, data) as running, wire.Wire(running.port, client="make_data") as link:
         ledger[1] = {"_id": 1, "n": 10}
         link.ask(wire.CREATE, {"collection": "ledger", "data": ledger[1]})
         assert running.stop() == 0
-    with (archiving(binary, data, repository) as running,
-          wire.Wire(running.port, features=[*FEATURES, "token"]) as link):
+    running = archiving(binary, data, repository, "--archive-interval", "1s")
+    running.env, knobs = gray_box(data.parent, data.name)
+    with running, wire.Wire(running.port, features=[*FEATURES, "token", "restore"]) as link:
         nodes.wait(lambda: [*repository.glob("backups/*.json")], "scheduled backup")
         store = Probed(running, link)
         ledger[2] = {"_id": 2, "n": 0}
         store.ask(wire.CREATE, "ledger", data=ledger[2])
-        note("--to", datetime.datetime.now(datetime.UTC).isoformat())
+        note("--to", now())
         link.ask(wire.BEGIN, {"txn": 1})
         for key, n in ((1, 7), (2, 3)):
             ledger[key] = {"_id": key, "n": n}
@@ -48,6 +65,15 @@ def make_repository(binary: str, data: Path, repository: Path) -> list[dict]:
         link.ask(wire.DELETE, {"collection": "ledger", "key": 1}, flags=wire.TOKEN)
         note("--before-lsn", link.position[1])
         del ledger[1]
+        # The WAL dates a restored document by an annotation, and not by its own times.
+        ledger[0] = {"_id": 0, "_created_at": LONG_AGO, "_updated_at": LONG_AGO}
+        store.ask(wire.BATCH_WRITE, "ledger", operations=[{"op": "create", "stored": wire.pack(ledger[0])}])
+        time.sleep(1)  # A step begins at the last reading of the clock, which must follow the targets.
+        set_clock(3600)
+        store.ask(wire.UPDATE, "ledger", key=2, updates={"n": 4})
+        ledger[2] = {"_id": 2, "n": 4}
+        moments.append({"target": ["--to", now()], "documents": None})
+        set_clock(0)
         note("--to", "latest")
         assert running.stop() == 0
     return moments
@@ -82,7 +108,11 @@ def check(report: Report, binary: str, repository: Path, moments: list[dict]) ->
     deletes = backup("log", "--operation", "delete", "--records").splitlines()[1:]
     report.equal([row.split()[1] for row in deletes], [moments[1]["target"][1]],
                  f"{repository.name} archive: LSN of the delete")
-    data = [restore(**moment) for moment in moments][-1]
+    for target in (moment["target"] for moment in moments if moment["documents"] is None):
+        done = tool(binary, "backup", "restore", repository, repository.parent / "none", *target, *key)
+        report.check(done.returncode == 4 and "clock" in done.stderr,
+                     f"{repository.name} archive: skipped time: {done.returncode} {done.stderr[-300:]}")
+    data = [restore(**moment) for moment in moments if moment["documents"] is not None][-1]
     with (archiving(binary, data, repository, "--backup-interval", "off") as running,
           wire.Wire(running.port, client="check_data") as link):
         link.ask(wire.CREATE, {"collection": "ledger", "data": {"_id": 3}})

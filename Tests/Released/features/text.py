@@ -67,7 +67,8 @@ def fill(store: Probed) -> Iterator[None]:
     store.ask(wire.CREATE_INDEX, "notizen", name="german", keys=["text"],
               text={"language": "german"})
     store.ask(wire.BATCH_WRITE, "notizen", documents=[
-        {"_id": "de", "text": "Die H\u00e4user von M\u00fcller"}, {"_id": "ja", "text": "\u6771\u4eac\u90fd"}])
+        {"_id": "de", "text": "Die H\u00e4user von M\u00fcller"}, {"_id": "ja", "text": "\u6771\u4eac\u90fd"},
+        {"_id": "parts", "text": "rechnung_mai.pdf"}])
     change(200)
     unfolded = re.compile(r"^nexadb_text_index_backlog_bytes\S* [1-9]", re.MULTILINE)
     nodes.wait(lambda: not unfolded.search(store.node.http("/metrics")[1]), "folded deltas")
@@ -83,7 +84,8 @@ def fill(store: Probed) -> Iterator[None]:
         assert count, query
         store.probe(f"$text {query}", wire.COUNT, "articles",
                     {"filters": {"$text": {"$search": query}}}, {"count": count})
-    for query, key in (("haus", "de"), ("mueller", "de"), ("\u6771\u4eac", "ja")):
+    for query, key in (("haus", "de"), ("mueller", "de"), ("\u6771\u4eac", "ja"),
+                       ("rechnung", "parts"), ("pdf", "parts")):  # parts need version 2 of the analyzer
         store.probe(f"search for {query}", wire.TEXT_SEARCH, "notizen", {"text": query},
                     {"results": [{"id": key}]})
     # The later version supersedes a stored posting, and restores it so that probes can be repeated.

@@ -57,4 +57,16 @@ def summaries(leader: Node, folder: Path) -> dict:
         assert done.returncode == 0, f"{name}: {done.stderr}"
         found[name] = shape(json.loads(done.stdout))
     found["check"]["remarks"] = None  # there may be none
-    return found
+    return found | {"backup drill": drill(leader.binary, folder)}
+
+
+def drill(binary: str, folder: Path) -> dict:
+    """A drill needs a node that archives its WAL."""
+    repository = folder / "drilled"
+    with Node(binary, folder / "drill", "--backup-repository", str(repository),
+              "--archive-interval", "1s") as node:
+        wait(lambda: [*repository.glob("backups/*.json")], "scheduled backup")
+        done = tool(binary, "backup", "drill", repository, "--port", node.port,
+                    "--scratch-dir", folder, "--json")
+    assert done.returncode == 0, f"backup drill: {done.stderr}"
+    return shape(json.loads(done.stdout))
