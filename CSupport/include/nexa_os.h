@@ -17,12 +17,18 @@ int nexa_os_accept(int fd);
  * not, or the file system does not support such reads. */
 bool nexa_os_read_cached(int fd, void *buffer, size_t byte_count, int64_t offset);
 
-/* Writes a range of a file from the page cache to the disk, and returns when the disk has taken it. This does not make the bytes
- * durable: the disk's own cache and the file's metadata are not flushed. Does nothing where the file system does not support
- * it. */
-void nexa_os_write_back(int fd, int64_t offset, int64_t byte_count);
+/* The next three return 0 or an errno, and do nothing where sync_file_range is unavailable. Each
+ * consumes a write-back error of any part of the file: a later fdatasync succeeds although the
+ * pages were not written. */
+
+/* Writes a range of a file from the page cache to the disk, and returns when the disk has taken it.
+ * This does not make the bytes durable: the disk's cache and the file's metadata are not flushed. */
+__attribute__((warn_unused_result)) int nexa_os_write_back(int fd, int64_t offset, int64_t byte_count);
 
 /* Waits for the write-back that is in progress in a file, then starts that of its dirty pages. */
-void nexa_os_write_behind(int fd);
+__attribute__((warn_unused_result)) int nexa_os_write_behind(int fd);
+
+/* The error of a write-back that has failed since the last check. Does not wait. */
+__attribute__((warn_unused_result)) int nexa_os_write_back_error(int fd);
 
 #endif

@@ -19,8 +19,25 @@ bool nexa_os_read_cached(int fd, void *buffer, size_t byte_count, int64_t offset
     return preadv2(fd, &part, 1, offset, RWF_NOWAIT) == (ssize_t)byte_count;
 }
 
-void nexa_os_write_back(int fd, int64_t offset, int64_t byte_count) {
-    (void)sync_file_range(fd, offset, byte_count, SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER);
+/* A call without flags does nothing, so it tells a seccomp filter from a file system that reports
+ * EPERM for a write. */
+static int sync_range(int fd, int64_t offset, int64_t byte_count, unsigned flags) {
+    if (sync_file_range(fd, offset, byte_count, flags) == 0) return 0;
+    int error = errno;
+    bool is_unavailable = error == ENOSYS || (error == EPERM && sync_file_range(fd, 0, 0, 0) != 0);
+    return is_unavailable ? 0 : error;
 }
 
-void nexa_os_write_behind(int fd) { (void)sync_file_range(fd, 0, 0, SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE); }
+int nexa_os_write_back(int fd, int64_t offset, int64_t byte_count) {
+    unsigned flags = SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER;
+    return sync_range(fd, offset, byte_count, flags);
+}
+
+int nexa_os_write_behind(int fd) {
+    return sync_range(fd, 0, 0, SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE);
+}
+
+/* The kernel checks the whole file after it has waited for the range, which has no pages. */
+int nexa_os_write_back_error(int fd) {
+    return sync_range(fd, INT64_MAX - 1, 1, SYNC_FILE_RANGE_WAIT_BEFORE);
+}

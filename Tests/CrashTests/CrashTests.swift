@@ -19,7 +19,7 @@ import Testing
             crashes \(total.crashCount) (\(total.crashesInsideCallsCount) inside a call, \(total.crashesInRecoveryCount) in recovery), \
             batches \(total.batchCount), flushes \(total.flushCount), compactions \(total.compactionCount), \
             clean re-opens \(total.reopenCount), failed disks survived \(total.failureCount), unacknowledged batches forgotten \(total.forgottenBatchCount), \
-            violations \(total.violations.count)
+            write-back errors \(total.writeBackErrorCount), violations \(total.violations.count)
             """)
         #expect(total.violations.isEmpty)
     }

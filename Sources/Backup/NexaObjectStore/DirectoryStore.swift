@@ -84,7 +84,7 @@ package final class DirectoryStore: ObjectStore {
         for start in stride(from: 0, to: bytes.count, by: Self.pieceByteCount) {
             let end: Int = min(start + Self.pieceByteCount, bytes.count)
             try file.write(UnsafeRawBufferPointer(rebasing: bytes[start..<end]), at: UInt64(start))
-            if end < bytes.count { file.writeBack(UInt64(start)..<UInt64(end)) }
+            if end < bytes.count { try file.writeBack(UInt64(start)..<UInt64(end)) }
         }
         try file.sync()
     }

@@ -101,4 +101,19 @@ import Testing
         let second = disk.crashClone(keepUnsynced: 0.5, seed: 42)
         #expect(try first.list("/") == second.list("/") && (1...19).contains(first.list("/").count))
     }
+
+    @Test(arguments: [true, false]) func aWriteBackErrorIsReportedOnceAndItsPagesAreLost(isSyncFirst: Bool) throws {
+        let disk = CrashFileSystem()
+        let faulty = FaultFileSystem(disk, rules: [FaultRule(.write, effect: .failWriteBack(errno: 5))])
+        let file = try faulty.open("/a", .createNew)
+        try [UInt8](repeating: 7, count: 1000).withUnsafeBytes { try file.write($0, at: 0) }
+        #expect(throws: StorageError.io(operation: isSyncFirst ? "fdatasync" : "sync_file_range", path: "/a", errno: 5)) {
+            if isSyncFirst { try file.sync() } else { try file.writeBack(0..<1000) }
+        }
+        try file.writeBack(0..<1000)
+        try file.sync()
+        try disk.syncDirectory("/")
+        #expect(try disk.contents("/a") == [UInt8](repeating: 7, count: 1000))
+        #expect(try disk.crashClone(keepUnsynced: 0.99, seed: 1).contents("/a") == [UInt8](repeating: 0, count: 1000))
+    }
 }

@@ -71,7 +71,7 @@ import Testing
             let file = try fileSystem.open(path, .createNew)
             let bytes = [UInt8](repeating: 7, count: 3 << 20)
             try write(file, bytes, at: 0)
-            file.writeBack(0..<3 << 20)
+            try file.writeBack(0..<3 << 20)
             file.close()
             try fileSystem.link(path, to: other)
             try fileSystem.removeLarge(path)

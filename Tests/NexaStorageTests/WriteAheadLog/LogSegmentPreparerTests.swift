@@ -46,6 +46,22 @@ import Testing
         #expect(found.payloads.count == Int(writer.end.lsn))
     }
 
+    @Test func aSegmentWhoseZerosWereNotWrittenIsReplaced() throws {
+        let writer = try fixture.start()
+        let next = LogFixture.path(writer.end.segmentID + 1)
+        faulty.add(FaultRule(.writeBack, pathSuffix: next, effect: .fail(errno: EIO)))
+        writer.requestNextSegment()
+        for _ in 0..<6000 where faulty.faultCount == 0 { usleep(10_000) }
+        try #require(faulty.faultCount == 1)
+        let failed = try disk.open(next, .read)
+        try write(writer, segments: 1)
+        try writer.close()
+        var start = [UInt8](repeating: 1, count: 64)
+        #expect(try start.withUnsafeMutableBytes { try failed.read(into: $0, at: 0) } == 64)
+        #expect(start.allSatisfy { $0 == 0 }, "the log has used the file")
+        #expect(try fixture.recover().log.end == writer.end)
+    }
+
     @Test func startsWithFewRecordsTakeNoWholeSegments() throws {
         var fixture = fixture
         fixture.options = LogOptions(segmentByteCount: 2 << 20, starterByteCount: 64 << 10, preparesInBackground: true)

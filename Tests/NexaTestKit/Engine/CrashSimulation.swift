@@ -13,6 +13,8 @@ package enum PlantedBug: String, CaseIterable, Sendable {
     case tableSyncLies = "no fsync of tables"
     /// After a failed sync, the next start only syncs the log again instead of writing it again, and then takes it for durable.
     case failedSyncRetried = "a failed fsync tried again"
+    /// The result of a write-back is discarded, and the sync after it succeeds.
+    case writeBackErrorDiscarded = "write-back error discarded"
 }
 
 /// The crash test for one seed: an engine without threads on a disk in memory, with a random workload and crashes at random
@@ -29,6 +31,8 @@ package struct CrashSimulation {
         package var reopenCount = 0
         /// Stores that were opened again after a write or sync failed.
         package var failureCount = 0
+        /// Flushes and compactions that failed in a write-back and were repeated.
+        package var writeBackErrorCount = 0
         /// Batches that were committed but not acknowledged as durable, and that a crash removed.
         package var forgottenBatchCount = 0
         /// Descriptions of broken invariants.
@@ -45,6 +49,7 @@ package struct CrashSimulation {
             total.compactionCount += part.compactionCount
             total.reopenCount += part.reopenCount
             total.failureCount += part.failureCount
+            total.writeBackErrorCount += part.writeBackErrorCount
             total.forgottenBatchCount += part.forgottenBatchCount
             total.violations += part.violations
         }
@@ -120,6 +125,7 @@ package struct CrashSimulation {
             crash.watch(engine, committed: history.lastLSN)
             try engine.shrinkLog()
         case 80..<84: engine.stepIdleLog()
+        case 84..<86 where bug == nil || bug == .writeBackErrorDiscarded: try failTableWriteBack(engine, files)
         case 84..<90:
             try engine.flush()
             report.flushCount += 1
@@ -136,6 +142,22 @@ package struct CrashSimulation {
             engine = try Engine.open(directory: Self.directory, fileSystem: files, options: options())
             crash.watch(engine, committed: history.lastLSN)
             report.reopenCount += 1
+        }
+    }
+
+    /// The disk refuses the pages of a table. The flush or compaction may fail, and must succeed
+    /// when it is repeated; the next crash shows whether a table with lost pages is in use.
+    private mutating func failTableWriteBack(_ engine: Engine, _ files: FaultFileSystem) throws {
+        let rule = FaultRule(.write, pathSuffix: ".sst", nth: 1 + generator.below(3), effect: .failWriteBack(errno: 5))
+        func work() throws(StorageError) {
+            try engine.flush()
+            _ = try engine.stepCompaction()
+        }
+        do throws(StorageError) {
+            try files.withRule(rule, work)
+        } catch .io(_, _, 5) {
+            report.writeBackErrorCount += 1
+            try work()
         }
     }
 

@@ -37,6 +37,7 @@ package final class PendingCrash: @unchecked Sendable {
             case .logSyncLies: [FaultRule(.sync, pathSuffix: ".wal", count: .max, effect: .drop)]
             case .tableSyncLies: [FaultRule(.sync, pathSuffix: ".sst", count: .max, effect: .drop)]
             case .directorySyncLies: [FaultRule(.syncDirectory, count: .max, effect: .drop)]
+            case .writeBackErrorDiscarded: [FaultRule(.writeBack, count: .max, effect: .discardError)]
             case .checksumIgnored, .failedSyncRetried, nil: []
             }
         let base: any FileSystem = bug == .checksumIgnored ? ForgingFileSystem(disk) : disk

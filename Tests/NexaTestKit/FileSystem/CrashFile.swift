@@ -33,8 +33,21 @@ final class CrashFile: File, @unchecked Sendable {
         }
     }
 
+    func writeBack(_ range: Range<UInt64>) throws(StorageError) {
+        try locked { () throws(StorageError) in try takeWriteBackError("sync_file_range") }
+    }
+
     func sync() throws(StorageError) {
-        try locked { () throws(StorageError) in node.sync() }
+        try locked { () throws(StorageError) in
+            try takeWriteBackError("fdatasync")
+            node.sync()
+        }
+    }
+
+    func failWriteBack(errno number: Int32) { lock.withLock { node.failWriteBack(errno: number) } }
+
+    private func takeWriteBackError(_ operation: String) throws(StorageError) {
+        if let number = node.writeBackError.take() { throw .io(operation: operation, path: path, errno: number) }
     }
 
     /// Simulates a failed sync on Linux (see `CrashNode.failSync`); the caller throws the error.

@@ -12,6 +12,8 @@ final class CrashNode {
     private var syncedSectors: [Int: [UInt8]] = [:]
     /// The same for sectors whose sync failed: reads return the new content, but no later sync writes it.
     private var lostSectors: [Int: [UInt8]] = [:]
+    /// The errno of a failed write-back that no call has reported yet.
+    var writeBackError: Int32?
     /// For tests that add this defect: writing a sector's current content does not make it dirty.
     var ignoresRewrites = false
 
@@ -25,6 +27,7 @@ final class CrashNode {
         result.syncedByteCount = syncedByteCount
         result.syncedSectors = syncedSectors
         result.lostSectors = lostSectors
+        result.writeBackError = writeBackError
         result.ignoresRewrites = ignoresRewrites
         return result
     }
@@ -98,6 +101,14 @@ final class CrashNode {
             lostSectors[sector] = bytes
         }
         syncedSectors.removeAll()
+    }
+
+    /// A failed write-back as on Linux: the dirty sectors become clean without being written. Only
+    /// the next `writeBack` or `sync` reports it, through whichever handle.
+    func failWriteBack(errno number: Int32) {
+        lostSectors.merge(syncedSectors) { $1 }
+        syncedSectors.removeAll()
+        writeBackError = number
     }
 
     private func holds(_ bytes: UnsafeRawBufferPointer, at offset: Int) -> Bool {

@@ -21,6 +21,14 @@ package final class FaultFileSystem: FileSystem, @unchecked Sendable {
 
     package func add(_ rule: FaultRule) { lock.withLock { rules.append((rule, 0)) } }
     package func removeRules() { lock.withLock { rules = [] } }
+
+    /// Runs `body` with one more rule. It must not add or remove rules.
+    package func withRule(_ rule: FaultRule, _ body: () throws(StorageError) -> Void) throws(StorageError) {
+        add(rule)
+        defer { lock.withLock { _ = rules.removeLast() } }
+        try body()
+    }
+
     package func setHook(_ hook: Hook?) { lock.withLock { self.hook = hook } }
 
     /// Number of calls so far.
@@ -32,7 +40,7 @@ package final class FaultFileSystem: FileSystem, @unchecked Sendable {
     /// Counts a call and answers the effect of the rules on it.
     func effect(on operation: FileOperation, _ path: String) -> FaultRule.Effect? {
         let (effect, number, hook): (FaultRule.Effect?, Int, Hook?) = lock.withLock {
-            callCount += 1
+            if operation.isNumbered { callCount += 1 }
             counts[operation, default: 0] += 1
             var effect: FaultRule.Effect?
             for index in rules.indices where rules[index].rule.matches(operation, path) {
@@ -43,14 +51,14 @@ package final class FaultFileSystem: FileSystem, @unchecked Sendable {
             if effect != nil { hitCount += 1 }
             return (effect, callCount, self.hook)
         }
-        hook?(operation, path, number)
+        if operation.isNumbered { hook?(operation, path, number) }
         return effect
     }
 
     /// For calls without data: true if the call is skipped.
     private func isDropped(_ operation: FileOperation, _ path: String) throws(StorageError) -> Bool {
         switch effect(on: operation, path) {
-        case nil, .flip: return false
+        case nil, .flip, .failWriteBack, .discardError: return false
         case .drop: return true
         case .fail(let number), .short(_, let number): throw .io(operation: operation.rawValue, path: path, errno: number)
         }
@@ -122,7 +130,7 @@ private final class FaultFile: File {
             let count = try base.read(into: buffer, at: offset)
             if count > 0 { buffer[byte % count] ^= mask }
             return count
-        case nil: return try base.read(into: buffer, at: offset)
+        case nil, .failWriteBack, .discardError: return try base.read(into: buffer, at: offset)
         }
     }
 
@@ -137,7 +145,21 @@ private final class FaultFile: File {
             var copy = Array(bytes)
             if !copy.isEmpty { copy[byte % copy.count] ^= mask }
             try copy.withUnsafeBytes { buffer in Result { () throws(StorageError) in try base.write(buffer, at: offset) } }.get()
-        case nil: try base.write(bytes, at: offset)
+        case .failWriteBack(let number):
+            try base.write(bytes, at: offset)
+            (base as! CrashFile).failWriteBack(errno: number)
+        case nil, .discardError: try base.write(bytes, at: offset)
+        }
+    }
+
+    func writeBack(_ range: Range<UInt64>) throws(StorageError) {
+        switch fileSystem.effect(on: .writeBack, path) {
+        case .discardError: try? base.writeBack(range)
+        case .fail(let number), .short(_, let number), .failWriteBack(let number):
+            (base as! CrashFile).failWriteBack(errno: number)
+            try base.writeBack(range)
+        case .drop: return
+        case nil, .flip: try base.writeBack(range)
         }
     }
 
@@ -166,6 +188,7 @@ private final class FaultFile: File {
         try zeros.withUnsafeBytes { bytes in
             Result { () throws(StorageError) in try base.write(bytes, at: range.lowerBound) }
         }.get()
+        try writeBack(range)
     }
 
     func byteCount() throws(StorageError) -> UInt64 { try base.byteCount() }
@@ -173,7 +196,7 @@ private final class FaultFile: File {
 
     private func isDropped(_ operation: FileOperation, _ name: String) throws(StorageError) -> Bool {
         switch fileSystem.effect(on: operation, path) {
-        case nil, .flip: return false
+        case nil, .flip, .failWriteBack, .discardError: return false
         case .drop: return true
         case .fail(let number), .short(_, let number): throw .io(operation: name, path: path, errno: number)
         }

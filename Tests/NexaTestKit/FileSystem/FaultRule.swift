@@ -1,6 +1,11 @@
 /// A kind of call to a file system or file.
 package enum FileOperation: String, Hashable, Sendable, CaseIterable {
     case open, read, write, sync, preallocate, rename, remove, link, createDirectory, list, syncDirectory, lock
+    case writeBack
+
+    /// Whether the call has a number and runs the hook. A crash before any other call leaves the
+    /// same disk as one before the next call.
+    var isNumbered: Bool { self != .writeBack }
 }
 
 /// Selects calls and defines their effect, for example "the third sync of a file that ends in `.wal` fails with EIO, once".
@@ -14,6 +19,11 @@ package struct FaultRule: Sendable {
         case drop
         /// Some bits of one byte are wrong, in the result of a read or in the data of a write.
         case flip(byte: Int, mask: UInt8)
+        /// A write to a `CrashFileSystem` succeeds, and then its write-back fails (see
+        /// `CrashNode.failWriteBack`).
+        case failWriteBack(errno: Int32)
+        /// A write-back is executed and its error is discarded.
+        case discardError
     }
 
     package var operation: FileOperation

@@ -87,7 +87,7 @@ package final class EncryptedStore: ObjectStore {
             piece.withUnsafeBytes { Self.seal($0, at: offset, of: byteCount, with: cipher, to: &output) }
             try output.withUnsafeBytes { bytes in Result { () throws(StorageError) in try target.write(bytes, at: written) } }
                 .get()
-            target.writeBack(written..<written + UInt64(output.count))
+            try target.writeBack(written..<written + UInt64(output.count))
             written += UInt64(output.count)
             output.removeAll(keepingCapacity: true)
         }

@@ -1,4 +1,3 @@
-import CSupport
 import Glibc
 import NexaDocumentModel
 import NexaStorage
@@ -31,6 +30,7 @@ package final class SpillFile {
 
     package let context: WorkContext
     private let file: any File
+    private let posixFile: PosixFile?
     private let isCached: Bool
     private var memory: MemoryReservation
     private var buffer: UnsafeMutableRawPointer?
@@ -39,6 +39,8 @@ package final class SpillFile {
     /// The offset in the file at which the buffer will be written.
     private var position: UInt64 = 0
     private var dirtyStart: UInt64 = 0
+    /// The write-back of the pages below this offset has succeeded.
+    private var writtenBackEnd: UInt64 = 0
     private var recordByteCountMax: Int = 0
     private(set) var runs: [Run] = []
 
@@ -57,6 +59,7 @@ package final class SpillFile {
             }
         }
         do throws(StorageError) { file = try opened.get() } catch { throw Self.failure(error) }
+        posixFile = file as? PosixFile
         self.context = context
         self.isCached = isCached
         memory = MemoryReservation(context, for: "A temporary file's buffer")
@@ -72,7 +75,8 @@ package final class SpillFile {
     }
 
     private func evict() {
-        if !isCached, let file = file as? PosixFile { _ = posix_fadvise(file.fileDescriptor, 0, 0, POSIX_FADV_DONTNEED) }
+        // A hint: if it fails, the pages stay cached.
+        if !isCached, let posixFile { _ = posix_fadvise(posixFile.fileDescriptor, 0, 0, POSIX_FADV_DONTNEED) }
     }
 
     private static func failure(_ error: StorageError) -> DocumentError {
@@ -128,8 +132,14 @@ package final class SpillFile {
         do throws(StorageError) { try file.write(bytes, at: position) } catch { throw Self.failure(error) }
         position += UInt64(bytes.count)
         guard position - dirtyStart >= UInt64(Self.dirtyByteCountMax) else { return }
-        if let file = file as? PosixFile { DiskWait.during { nexa_os_write_behind(file.fileDescriptor) } }
+        do throws(StorageError) {
+            if let posixFile { try DiskWait.during { () throws(StorageError) in try posixFile.writeBehind() } }
+        } catch {
+            throw Self.failure(error)
+        }
         evict()
+        // The page at `dirtyStart` has been written again. No page is larger than 64 KiB.
+        writtenBackEnd = dirtyStart & ~0xFFFF
         dirtyStart = position
     }
 
@@ -151,7 +161,13 @@ package final class SpillFile {
     /// Fills `target`.
     package func read(into target: UnsafeMutableRawBufferPointer, at offset: UInt64) throws(DocumentError) {
         let count: Int
-        do throws(StorageError) { count = try file.read(into: target, at: offset) } catch { throw Self.failure(error) }
+        do throws(StorageError) {
+            count = try file.read(into: target, at: offset)
+            // Records have no checksums, and a page that the disk has refused reads as zeros.
+            if offset + UInt64(count) > writtenBackEnd { try posixFile?.checkWriteBack() }
+        } catch {
+            throw Self.failure(error)
+        }
         guard count == target.count else { throw DocumentError(.storageFailed, "A temporary file is truncated") }
         evict()
     }

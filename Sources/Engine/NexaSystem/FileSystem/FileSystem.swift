@@ -104,17 +104,18 @@ package protocol File: ReadableFile {
     func readAhead(_ range: Range<UInt64>)
     /// Writes all bytes or throws; after an error any part of them may be there.
     func write(_ bytes: UnsafeRawBufferPointer, at offset: UInt64) throws(StorageError)
-    /// Returns when the disk has taken these bytes, which were written. Large writes do this piece by piece: if a `sync` at the
-    /// end handed over all of them at once, every commit would have to wait for that. This does not make the bytes durable, and
-    /// does not fail.
-    func writeBack(_ range: Range<UInt64>)
+    /// Returns when the disk has taken these bytes, which were written. Large writes do this piece
+    /// by piece: if a `sync` at the end handed over all of them at once, every commit would have to
+    /// wait for that. This does not make the bytes durable. An error counts as that of a `sync`:
+    /// Linux reports a failed write-back once, to whichever of the two calls comes first.
+    func writeBack(_ range: Range<UInt64>) throws(StorageError)
     /// Returns when everything written so far survives a power cut. After an error the file must not be trusted or synced again:
     /// the system may have dropped the bytes and forgotten the error.
     func sync() throws(StorageError)
     /// Makes the file at least this long: the disk has room for the new part, which reads as zeros. Not synced.
     func preallocate(_ byteCount: UInt64) throws(StorageError)
     /// Writes zeros to a part that reads as zeros already. Later writes there then change no metadata, and their `sync` is
-    /// cheaper.
+    /// cheaper. An error counts as that of a `sync`.
     func writeZeros(_ range: Range<UInt64>) throws(StorageError)
     /// Frees the end of a file that is longer than this. Not synced; a file system may also keep it.
     func truncate(to byteCount: UInt64) throws(StorageError)
@@ -124,7 +125,7 @@ extension File {
     package func readCached(into buffer: UnsafeMutableRawBufferPointer, at offset: UInt64) -> Bool { false }
     package func adviseRandomAccess() {}
     package func readAhead(_ range: Range<UInt64>) {}
-    package func writeBack(_ range: Range<UInt64>) {}
+    package func writeBack(_ range: Range<UInt64>) throws(StorageError) {}
     package func writeZeros(_ range: Range<UInt64>) throws(StorageError) {}
     package func truncate(to byteCount: UInt64) throws(StorageError) {}
 }

@@ -77,8 +77,19 @@ package final class PosixFile: File {
         }
     }
 
-    package func writeBack(_ range: Range<UInt64>) {
-        nexa_os_write_back(fileDescriptor, Int64(range.lowerBound), Int64(range.count))
+    package func writeBack(_ range: Range<UInt64>) throws(StorageError) {
+        try check(writeBack: nexa_os_write_back(try openDescriptor(), Int64(range.lowerBound), Int64(range.count)))
+    }
+
+    /// Waits for the write-back in progress, then starts that of the dirty pages.
+    package func writeBehind() throws(StorageError) { try check(writeBack: nexa_os_write_behind(try openDescriptor())) }
+
+    /// Throws if a write-back has failed. For a file that is never synced: call it after a read,
+    /// which returns old bytes for a page that was evicted without having been written.
+    package func checkWriteBack() throws(StorageError) { try check(writeBack: nexa_os_write_back_error(try openDescriptor())) }
+
+    private func check(writeBack status: Int32) throws(StorageError) {
+        guard status == 0 else { throw .io(operation: "sync_file_range", path: path, errno: status) }
     }
 
     /// `fdatasync`: also writes the metadata that is needed to find the bytes again, such as a new length. Never repeated on
@@ -102,7 +113,7 @@ package final class PosixFile: File {
         defer { zeros.deallocate() }
         zeros.initializeMemory(as: UInt8.self, repeating: 0)
         try write(UnsafeRawBufferPointer(zeros), at: range.lowerBound)
-        writeBack(range)
+        try writeBack(range)
     }
 
     package func truncate(to byteCount: UInt64) throws(StorageError) {

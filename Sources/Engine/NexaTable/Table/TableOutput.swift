@@ -127,7 +127,7 @@ final class TableOutput {
         let pending = Int(offset - written)
         guard pending > 0 else { return }
         try file.write(UnsafeRawBufferPointer(rebasing: buffer[..<pending]), at: written)
-        file.writeBack(written..<offset)
+        try file.writeBack(written..<offset)
         written = offset
         guard buffer.count > TableOutput.bufferByteCount else { return }
         buffer.deallocate()

@@ -41,6 +41,9 @@ package final class LogSegmentPreparer: @unchecked Sendable {
     private let smallSyncLead = Atomic(0)
     private let syncedByteCount = Atomic<UInt64>(0)
     private var ready: (id: UInt64, byteCount: UInt64, result: Result<any File, StorageError>)?
+    /// A prepared file whose write-back or sync has failed. It must be removed, not used: the error
+    /// is not reported again.
+    private var failedPath: String?
     private var isStopped = false
     private var thread: NexaThread?
 
@@ -96,7 +99,7 @@ package final class LogSegmentPreparer: @unchecked Sendable {
             // No further piece begins.
             ready = nil
             while isFilling { condition.wait() }
-            return result
+            return failedPath == nil ? result : nil
         }
         if case .success(let file) = prepared { return file }
         let byteCount = UInt64(min(options.segmentByteCount, options.starterByteCount))
@@ -182,6 +185,7 @@ package final class LogSegmentPreparer: @unchecked Sendable {
             if case .success(let file) = ready?.result { file.close() }
             ready = nil
         }
+        try? removeFailed()
     }
 
     private func run() {
@@ -238,10 +242,10 @@ package final class LogSegmentPreparer: @unchecked Sendable {
             let piece = offset..<min(offset + Self.pieceByteCount, end)
             let isWritten = (try? file.writeZeros(piece)) != nil
             condition.withLock {
+                if !isWritten { failedPath = file.path }
                 isFilling = false
                 condition.broadcast()
             }
-            // The error is left to the log, which meets it when it writes there.
             guard isWritten else { return }
             offset = piece.upperBound
         }
@@ -254,8 +258,10 @@ package final class LogSegmentPreparer: @unchecked Sendable {
 
     private func prepare(_ id: UInt64, byteCount: UInt64, isNew: inout Bool) throws(StorageError) -> any File {
         let path = Path.join(directory, LogFileName.segment(id))
+        try removeFailed()
         // A crash can leave a prepared file behind; it is as good as a new one.
-        if !fileSystem.exists(path), let spare = condition.withLock({ spares.popLast() }) {
+        let isLeftOver: Bool = fileSystem.exists(path)
+        if !isLeftOver, let spare = condition.withLock({ spares.popLast() }) {
             try fileSystem.rename(spare.path, to: path)
         }
         isNew = !fileSystem.exists(path)
@@ -266,10 +272,20 @@ package final class LogSegmentPreparer: @unchecked Sendable {
             try fileSystem.syncDirectory(directory)
         } catch {
             file.close()
-            // On a full disk the space that the file got is needed elsewhere, and what could not be synced cannot be trusted.
-            if isNew { try? fileSystem.remove(path) }
+            // Removed at once, because a full disk needs the space. A file that was left over stays:
+            // it may be a segment that another process has begun.
+            if !isLeftOver {
+                condition.withLock { failedPath = path }
+                try? removeFailed()
+            }
             throw error
         }
         return file
+    }
+
+    private func removeFailed() throws(StorageError) {
+        guard let path = condition.withLock({ failedPath }) else { return }
+        if fileSystem.exists(path) { try fileSystem.remove(path) }
+        condition.withLock { failedPath = nil }
     }
 }
