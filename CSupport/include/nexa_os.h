@@ -17,6 +17,10 @@ int nexa_os_accept(int fd);
  * not, or the file system does not support such reads. */
 bool nexa_os_read_cached(int fd, void *buffer, size_t byte_count, int64_t offset);
 
+/* The inode number of a file and its creation time in nanoseconds since 1970, which is 0 where none
+ * is reported. Returns 0 or an errno. */
+__attribute__((warn_unused_result)) int nexa_os_file_identity(const char *path, uint64_t *inode, uint64_t *birth);
+
 /* The next three return 0 or an errno, and do nothing where sync_file_range is unavailable. Each
  * consumes a write-back error of any part of the file: a later fdatasync succeeds although the
  * pages were not written. */

@@ -7,6 +7,7 @@ import NexaBackupService
 import NexaGateway
 import NexaServer
 import NexaSettings
+import NexaSystem
 import NexaTools
 
 struct Serve: AsyncParsableCommand {
@@ -39,6 +40,7 @@ struct Serve: AsyncParsableCommand {
         let logger = Logger(label: "nexadb") { _ in
             StderrLogHandler(threshold: configuration.logThreshold, format: configuration.logFormat)
         }
+        IOErrorLog.setHandler { activity, error in logger.error("\(activity) failed", metadata: ["reason": "\(error)"]) }
         let service = NodeService(
             configuration: configuration, logger: logger, openGateway: GatewayServer.open, startBackups: BackupService.start
         ) { node, gateway in

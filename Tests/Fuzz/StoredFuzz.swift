@@ -116,6 +116,6 @@ private func readEncrypted(_ mask: [UInt8]) throws {
 
 private func withFile(_ bytes: [UInt8], _ body: (any File) throws -> Void) throws {
     let file = try PosixFileSystem().open(writeScratchFile("file", bytes), .read)
-    defer { file.close() }
+    defer { file.closeOrLog() }
     try body(file)
 }

@@ -28,7 +28,8 @@ package final class DirectoryStore: ObjectStore {
         let names: [String]
         do throws(StorageError) {
             names = try fileSystem.list(folder.isEmpty ? location : location(of: folder))
-        } catch .io(_, _, ENOENT) where fileSystem.exists(location) {
+        } catch {
+            guard case .io(_, _, ENOENT) = error, try fileSystem.exists(location) else { throw error }
             return
         }
         for name in names where name != "lost+found" {
@@ -72,7 +73,7 @@ package final class DirectoryStore: ObjectStore {
             try write(bytes, to: part)
             try fileSystem.rename(part, to: path)
         } catch {
-            try? fileSystem.remove(part)
+            fileSystem.removeOrLog(part)
             throw error
         }
         try fileSystem.syncDirectory(Path.directory(of: path))
@@ -80,13 +81,14 @@ package final class DirectoryStore: ObjectStore {
 
     private func write(_ bytes: UnsafeRawBufferPointer, to path: String) throws(StorageError) {
         let file: any File = try fileSystem.open(path, .createNew)
-        defer { file.close() }
+        defer { file.closeOrLog() }
         for start in stride(from: 0, to: bytes.count, by: Self.pieceByteCount) {
             let end: Int = min(start + Self.pieceByteCount, bytes.count)
             try file.write(UnsafeRawBufferPointer(rebasing: bytes[start..<end]), at: UInt64(start))
             if end < bytes.count { try file.writeBack(UInt64(start)..<UInt64(end)) }
         }
         try file.sync()
+        try file.close()
     }
 
     package func put(_ key: String, moving path: String) throws(StorageError) {
@@ -99,7 +101,7 @@ package final class DirectoryStore: ObjectStore {
         var parent: String = location
         for name in key.split(separator: "/").dropLast() {
             let folder: String = Path.join(parent, String(name))
-            if !fileSystem.exists(folder) {
+            if try !fileSystem.exists(folder) {
                 try fileSystem.createDirectory(folder)
                 try fileSystem.syncDirectory(parent)
             }
@@ -124,14 +126,14 @@ package final class DirectoryStore: ObjectStore {
                 folders.insert(folder)
             }
         }
-        for folder in folders.sorted(by: >) where fileSystem.exists(folder) { try fileSystem.syncDirectory(folder) }
+        for folder in folders.sorted(by: >) where try fileSystem.exists(folder) { try fileSystem.syncDirectory(folder) }
     }
 
     package func lock() throws(StorageError) -> any FileLock { try fileSystem.lockFile(location(of: "LOCK")) }
 
     package func staging() throws(StorageError) -> Staging {
         let directory: String = location(of: "incoming")
-        if !fileSystem.exists(directory) { try fileSystem.createDirectory(directory) }
+        if try !fileSystem.exists(directory) { try fileSystem.createDirectory(directory) }
         return Staging(directory: directory, fileSystem: fileSystem)
     }
 

@@ -68,7 +68,7 @@ extension ObjectStore {
     /// The whole of an object that is known to be small.
     package func readAll(_ key: String, byteCountMax: Int) throws(StorageError) -> [UInt8] {
         let file: any ReadableFile = try open(key)
-        defer { file.close() }
+        defer { file.closeOrLog() }
         let byteCount: UInt64 = try file.byteCount()
         guard byteCount <= UInt64(byteCountMax) else {
             throw .tooLarge(what: location(of: key), byteCount: Int(clamping: byteCount), limit: byteCountMax)

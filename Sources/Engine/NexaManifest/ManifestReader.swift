@@ -23,7 +23,7 @@ package enum ManifestReader {
             return nil
         }
         let path = Path.join(directory, ManifestFileName.manifest(marker.manifestID))
-        guard fileSystem.exists(path) else { throw damage(path, 0, nil, "the marker refers to it, but it is missing") }
+        guard try fileSystem.exists(path) else { throw damage(path, 0, nil, "the marker refers to it, but it is missing") }
         return try read(path: path, marker: marker, fileSystem: fileSystem)
     }
 
@@ -53,7 +53,7 @@ package enum ManifestReader {
         path: String, marker: ManifestFileName.Marker, fileSystem: any FileSystem
     ) throws(StorageError) -> RecoveredManifest {
         let file = try fileSystem.open(path, .read)
-        defer { file.close() }
+        defer { file.closeOrLog() }
         let header = try readHeader(of: file, id: marker.manifestID)
         let byteCount = try file.byteCount()
         guard byteCount >= header.fileByteCount else {

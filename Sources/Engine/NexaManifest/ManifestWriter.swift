@@ -72,7 +72,7 @@ package final class ManifestWriter: @unchecked Sendable {
         self.options = options
     }
 
-    deinit { file?.close() }
+    deinit { file?.closeOrLog() }
 
     /// Makes the edit durable, then part of the state. After an error nothing can be appended until `restart`; whether the edit
     /// survives a crash is open then, so nothing that depends on the answer may be deleted.
@@ -114,7 +114,7 @@ package final class ManifestWriter: @unchecked Sendable {
     }
 
     package func close() {
-        file?.close()
+        file?.closeOrLog()
         file = nil
         failure = failure ?? .closed
     }
@@ -181,7 +181,7 @@ extension ManifestWriter {
         let snapshotByteCount = records.reduce(0) { $0 + $1.count }
         let path = Path.join(directory, ManifestFileName.manifest(next.manifestID))
 
-        file?.close()
+        file?.closeOrLog()
         let file = try fileSystem.open(path, .createNew)
         self.file = file
         capacity = UInt64(max(options.byteCountMin, LogFileHeader.blockByteCount + 2 * snapshotByteCount + 1024))

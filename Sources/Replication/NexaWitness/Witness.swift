@@ -72,14 +72,14 @@ package final class Witness: Sendable {
 
     private static func open(_ directory: String, _ fileSystem: any FileSystem) throws(StartError) -> WitnessRecords {
         try ProcessSetup.createDirectories(above: directory)
-        guard !fileSystem.exists(StoreLayout(directory: directory).logDirectory) else {
-            throw StartError("\(directory) has the data of a node: a witness needs a directory of its own (--data-dir)")
-        }
         do throws(StorageError) {
-            return try WitnessRecords(directory: directory, fileSystem: fileSystem)
+            if try !fileSystem.exists(StoreLayout(directory: directory).logDirectory) {
+                return try WitnessRecords(directory: directory, fileSystem: fileSystem)
+            }
         } catch {
             throw StartError("cannot use \(directory): \(error)")
         }
+        throw StartError("\(directory) has the data of a node: a witness needs a directory of its own (--data-dir)")
     }
 
     private static let plaintextRefusal: [UInt8] = {

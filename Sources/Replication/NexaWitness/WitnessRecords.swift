@@ -28,7 +28,7 @@ package final class WitnessRecords {
 
     /// Makes the directory if it is not there, and holds it until the process ends.
     package init(directory: String, fileSystem: any FileSystem) throws(StorageError) {
-        if !fileSystem.exists(directory) {
+        if try !fileSystem.exists(directory) {
             try fileSystem.createDirectory(directory)
             try fileSystem.syncDirectory(Path.directory(of: directory))
         }
@@ -86,7 +86,7 @@ package final class WitnessRecords {
 
     private func load(_ name: String) throws(StorageError) -> SharedValue? {
         let path = path(name)
-        guard fileSystem.exists(path) else { return nil }
+        guard try fileSystem.exists(path) else { return nil }
         let bytes = try fileSystem.readAll(path, byteCountMax: 1 << 20)
         guard let value = Self.decode(bytes) else {
             throw .corruption(

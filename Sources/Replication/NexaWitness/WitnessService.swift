@@ -58,7 +58,7 @@ final class WitnessService {
     /// What it keeps, as far as it can be read.
     var status: MessagePackValue {
         let rows = records.allNames.map { name in
-            let value = try? records.read(name)
+            let value = IOErrorLog.attempt("reading a record") { () throws(StorageError) in try records.read(name) } ?? nil
             return MessagePackValue.map([
                 .init("name", .string(name)), .init("version", .uint(value?.version ?? 0)),
                 .init("value", value.map { .string(String(decoding: $0.bytes, as: UTF8.self)) } ?? .null),

@@ -21,9 +21,11 @@ struct NodeRepository {
     }
 
     func requireSpace() throws(BackupError) {
-        guard !ObjectStores.isRemote(store.location),
-            (1..<Self.reservedByteCount).contains(PosixFileSystem().freeByteCount(store.location))
-        else { return }
+        guard !ObjectStores.isRemote(store.location) else { return }
+        let free: UInt64 = try BackupError.storing { () throws(StorageError) in
+            try PosixFileSystem().freeByteCount(store.location)
+        }
+        guard (1..<Self.reservedByteCount).contains(free) else { return }
         throw .refused("less than \(Self.reservedByteCount >> 20) MiB are free in \(store.location)")
     }
 }

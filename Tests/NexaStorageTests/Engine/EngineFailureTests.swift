@@ -8,6 +8,31 @@ import Synchronization
 import Testing
 
 @Suite struct EngineFailureTests {
+    @Test(arguments: [FileOperation.writeBack, .sync, .close])
+    func aFailedFlushIsRepeatedWithANewFile(operation: FileOperation) throws {
+        let disk = CrashFileSystem()
+        let files = FaultFileSystem(disk)
+        let engine = try Engine.open(directory: "/db", fileSystem: files, options: smallOptions())
+        try engine.writeDurably { $0.put("a", "durable") }
+        files.add(FaultRule(operation, pathSuffix: ".sst", effect: .fail(errno: EIO)))
+        let error = #expect(throws: StorageError.self) { try engine.flush() }
+        guard case .io(_, let failedPath, EIO) = error else { throw try #require(error) }
+        try engine.flush()
+        #expect(try disk.list("/db/sst").count == 1 && !disk.exists(failedPath))
+        let crashed = disk.crashClone(keepUnsynced: 0, seed: 1)
+        #expect(try Engine.open(directory: "/db", fileSystem: crashed, options: smallOptions()).text("a") == "durable")
+    }
+
+    @Test func aFileThatCannotBeRemovedIsCounted() throws {
+        let disk = CrashFileSystem()
+        try Engine.open(directory: "/db", fileSystem: disk, options: smallOptions()).close()
+        try disk.setContents(StoreLayout(directory: "/db").tablePath(99), [1])
+        let files = FaultFileSystem(disk, rules: [FaultRule(.remove, pathSuffix: ".sst", effect: .fail(errno: EIO))])
+        let before = IOErrorLog.count
+        try Engine.open(directory: "/db", fileSystem: files, options: smallOptions()).close()
+        #expect(files.faultCount == 1 && IOErrorLog.count > before)
+    }
+
     @Test func aFailedSyncRefusesWritesAndWhatTheNextStartShowsIsNeverLost() throws {
         let disk = CrashFileSystem()
         let files = FaultFileSystem(disk)

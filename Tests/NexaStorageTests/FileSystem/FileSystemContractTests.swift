@@ -58,7 +58,7 @@ import Testing
             #expect(try read(file, 10, at: 5001) == [2, 3])
             #expect(try read(file, 10, at: 6000) == [])
             try file.sync()
-            file.close()
+            try file.close()
             #expect(failure { try file.byteCount() } == .closed)
             #expect(try fileSystem.byteCount(of: path) == 5003)
             #expect(try fileSystem.readAll(path).count == 5003)
@@ -72,13 +72,13 @@ import Testing
             let bytes = [UInt8](repeating: 7, count: 3 << 20)
             try write(file, bytes, at: 0)
             try file.writeBack(0..<3 << 20)
-            file.close()
+            try file.close()
             try fileSystem.link(path, to: other)
             try fileSystem.removeLarge(path)
-            #expect(!fileSystem.exists(path))
+            #expect(try !fileSystem.exists(path))
             #expect(try fileSystem.readAll(other) == bytes)
             try fileSystem.removeLarge(other)
-            #expect(!fileSystem.exists(other))
+            #expect(try !fileSystem.exists(other))
             #expect(errorNumber { try fileSystem.removeLarge(other) } == ENOENT)
         }
     }
@@ -119,7 +119,7 @@ import Testing
             #expect(try fileSystem.list(directory) == ["b", "c"])
             #expect(try fileSystem.readAll(b) == [1] && fileSystem.readAll(c) == [1])
             try fileSystem.remove(c)
-            #expect(!fileSystem.exists(c) && fileSystem.exists(b))
+            #expect(try !fileSystem.exists(c) && fileSystem.exists(b))
             #expect(errorNumber { try fileSystem.remove(c) } == ENOENT)
             try fileSystem.createDirectory(Path.join(directory, "d"))
             try fileSystem.createDirectory(Path.join(directory, "d"))
@@ -155,6 +155,39 @@ import Testing
             #expect(stat(Path.join(directory, "d"), &status) == 0 && status.st_mode & 0o777 == 0o700)
             symlink(path, Path.join(directory, "s"))
             #expect(errorNumber { _ = try fileSystem.open(Path.join(directory, "s"), .read) } == ELOOP)
+        }
+    }
+
+    @Test(arguments: Kind.allCases) func anIdentitySurvivesARenameButNotACopy(kind: Kind) throws {
+        try withDirectory(kind) { fileSystem, directory in
+            let (a, b, c) = (directory + "/a", directory + "/b", directory + "/c")
+            try fileSystem.writeNew(a, [1])
+            try fileSystem.writeNew(b, [1])
+            let identity = try fileSystem.identity(of: a)
+            try fileSystem.rename(a, to: c)
+            #expect(try fileSystem.identity(of: c) == identity && fileSystem.identity(of: b) != identity)
+            #expect(errorNumber { _ = try fileSystem.identity(of: a) } == ENOENT)
+        }
+    }
+
+    @Test func anErrorIsNotTakenForAnAbsentFileOrAnEmptyVolume() throws {
+        try withDirectory(.posix) { fileSystem, directory in
+            let loop = directory + "/loop"
+            try #require(symlink(loop, loop) == 0)
+            #expect(errorNumber { _ = try fileSystem.exists(loop) } == ELOOP)
+            #expect(errorNumber { _ = try fileSystem.freeByteCount(loop) } == ELOOP)
+            #expect(errorNumber { _ = try fileSystem.volumeByteCount(loop) } == ELOOP)
+        }
+    }
+
+    @Test func aTemporaryFileWithoutErrorsPassesItsChecks() throws {
+        try withDirectory(.posix) { fileSystem, directory in
+            let file = try #require(try fileSystem.open(directory + "/a", .createNew) as? PosixFile)
+            try write(file, [1, 2, 3], at: 0)
+            try file.writeBehind()
+            try file.checkWriteBack()
+            try file.close()
+            #expect(throws: StorageError.closed) { try file.checkWriteBack() }
         }
     }
 }

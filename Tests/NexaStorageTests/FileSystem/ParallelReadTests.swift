@@ -50,7 +50,7 @@ import Testing
         try disk.writeNew(path, bytes)
         defer { try? disk.remove(path) }
         let (file, closed) = (try disk.open(path, .read), try disk.open(path, .read))
-        closed.close()
+        try closed.close()
         file.adviseRandomAccess()
         let memory = UnsafeMutableRawBufferPointer.allocate(byteCount: 3000 * FileRead.batchCountMax, alignment: 16)
         defer { memory.deallocate() }

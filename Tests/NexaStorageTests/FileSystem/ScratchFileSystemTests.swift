@@ -30,7 +30,7 @@ struct ScratchFileSystemTests {
         try above.rename("/d/a", to: "/d/c")
         try above.remove("/d/b")
         #expect(try above.list("/d") == ["c"])
-        #expect(!above.exists("/d/a") && above.exists("/d/c"))
+        #expect(try !above.exists("/d/a") && above.exists("/d/c"))
         #expect(throws: StorageError.self) { try above.open("/d/b", .read) }
         try above.open("/d/b", .createNew).preallocate(1 << 40)
         #expect(try above.byteCount(of: "/d/b") == 1 << 40)

@@ -168,7 +168,7 @@ import Testing
         for name in try disk.list("/follower/wal") {
             let log = try disk.open(Path.join("/follower/wal", name), .readWrite)
             try [UInt8](repeating: 0xEE, count: 4096).withUnsafeBytes { try log.write($0, at: 0) }
-            log.close()
+            try log.close()
         }
         let follower = try Engine.open(directory: "/follower", fileSystem: disk, options: options(follows: true))
         #expect(follower.keptTail == nil)

@@ -27,7 +27,7 @@ struct TableFixture {
         into cache: BlockCache? = nil
     ) throws -> TableInfo {
         let file = try fileSystem.open(path, .createNew)
-        defer { file.close() }
+        defer { file.closeOrLog() }
         let writer = try TableWriter(file: file, path: path, fileNumber: 7, fileContext: context, options: options, cache: cache)
         for entry in model.entries { try writer.add(entry) }
         for tombstone in model.tombstones { try writer.addRangeTombstone(tombstone) }

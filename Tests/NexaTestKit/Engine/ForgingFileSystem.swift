@@ -45,6 +45,7 @@ package final class ForgingFileSystem: FileSystem, Sendable {
     package func createDirectory(_ path: String) throws(StorageError) { try base.createDirectory(path) }
     package func list(_ directory: String) throws(StorageError) -> [String] { try base.list(directory) }
     package func exists(_ path: String) -> Bool { base.exists(path) }
+    package func identity(of path: String) throws(StorageError) -> FileIdentity { try base.identity(of: path) }
     package func byteCount(of path: String) throws(StorageError) -> UInt64 { try base.byteCount(of: path) }
     package func syncDirectory(_ path: String) throws(StorageError) { try base.syncDirectory(path) }
     package func lockFile(_ path: String) throws(StorageError) -> any FileLock { try base.lockFile(path) }
@@ -83,5 +84,5 @@ private final class ForgingFile: File, @unchecked Sendable {
         if UInt64(bytes.count) < byteCount { bytes += [UInt8](repeating: 0, count: Int(byteCount) - bytes.count) }
     }
     func byteCount() throws(StorageError) -> UInt64 { try base.byteCount() }
-    func close() { base.close() }
+    func close() throws(StorageError) { try base.close() }
 }

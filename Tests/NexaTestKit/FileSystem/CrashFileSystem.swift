@@ -203,6 +203,11 @@ package final class CrashFileSystem: FileSystem, @unchecked Sendable {
         lock.withLock { node(path) != nil || path == "/" }
     }
 
+    package func identity(of path: String) throws(StorageError) -> FileIdentity {
+        try lock.withLock { () throws(StorageError) in FileIdentity(inode: try existing(path, "statx").inode, birthNanoseconds: 0)
+        }
+    }
+
     package func byteCount(of path: String) throws(StorageError) -> UInt64 {
         try lock.withLock { () throws(StorageError) in UInt64(try existing(path, "stat").byteCount) }
     }

@@ -1,10 +1,16 @@
+import Synchronization
+
 /// One file of a `CrashFileSystem`, under any number of names. It consists of the current pages, which clones share until they
 /// change, and the content on disk of each sector that differs. Guarded by the file system's lock.
 final class CrashNode {
     private static let pageByteCount = 4096
     private static let zeroPage = [UInt8](repeating: 0, count: pageByteCount)
 
+    private static let lastInode: Atomic<UInt64> = Atomic(0)
+
     let isDirectory: Bool
+    /// Unique among all disks, except that the clones of a disk share it.
+    let inode: UInt64
     private(set) var byteCount = 0
     private var pages: [[UInt8]] = []
     private var syncedByteCount = 0
@@ -17,11 +23,14 @@ final class CrashNode {
     /// For tests that add this defect: writing a sector's current content does not make it dirty.
     var ignoresRewrites = false
 
-    init(isDirectory: Bool) { self.isDirectory = isDirectory }
+    init(isDirectory: Bool, inode: UInt64 = lastInode.add(1, ordering: .relaxed).newValue) {
+        self.isDirectory = isDirectory
+        self.inode = inode
+    }
 
     /// A copy of the file for a machine that continues to run.
     func copy() -> CrashNode {
-        let result = CrashNode(isDirectory: isDirectory)
+        let result = CrashNode(isDirectory: isDirectory, inode: inode)
         result.byteCount = byteCount
         result.pages = pages
         result.syncedByteCount = syncedByteCount
@@ -34,7 +43,7 @@ final class CrashNode {
 
     /// The file after a crash. Its length is the old or the new one; bytes that were lost are zeros.
     func crashed(keepUnsynced: Double, _ generator: inout SeededGenerator) -> CrashNode {
-        let result = CrashNode(isDirectory: isDirectory)
+        let result = CrashNode(isDirectory: isDirectory, inode: inode)
         result.pages = pages
         result.ignoresRewrites = ignoresRewrites
         for (sector, bytes) in lostSectors { result.replaceSector(sector, bytes) }

@@ -103,9 +103,10 @@ package final class FaultFileSystem: FileSystem, @unchecked Sendable {
         return try base.lockFile(path)
     }
 
-    package func exists(_ path: String) -> Bool { base.exists(path) }
+    package func exists(_ path: String) throws(StorageError) -> Bool { try isDropped(.exists, path) ? false : base.exists(path) }
+    package func identity(of path: String) throws(StorageError) -> FileIdentity { try base.identity(of: path) }
     package func byteCount(of path: String) throws(StorageError) -> UInt64 { try base.byteCount(of: path) }
-    package func freeByteCount(_ directory: String) -> UInt64 { base.freeByteCount(directory) }
+    package func freeByteCount(_ directory: String) throws(StorageError) -> UInt64 { try base.freeByteCount(directory) }
 }
 
 /// An open file of a `FaultFileSystem`.
@@ -192,7 +193,11 @@ private final class FaultFile: File {
     }
 
     func byteCount() throws(StorageError) -> UInt64 { try base.byteCount() }
-    func close() { base.close() }
+
+    func close() throws(StorageError) {
+        try base.close()
+        _ = try isDropped(.close, "close")
+    }
 
     private func isDropped(_ operation: FileOperation, _ name: String) throws(StorageError) -> Bool {
         switch fileSystem.effect(on: operation, path) {

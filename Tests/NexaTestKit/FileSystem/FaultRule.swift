@@ -1,11 +1,11 @@
 /// A kind of call to a file system or file.
 package enum FileOperation: String, Hashable, Sendable, CaseIterable {
     case open, read, write, sync, preallocate, rename, remove, link, createDirectory, list, syncDirectory, lock
-    case writeBack
+    case writeBack, exists, close
 
     /// Whether the call has a number and runs the hook. A crash before any other call leaves the
     /// same disk as one before the next call.
-    var isNumbered: Bool { self != .writeBack }
+    var isNumbered: Bool { self != .writeBack && self != .exists && self != .close }
 }
 
 /// Selects calls and defines their effect, for example "the third sync of a file that ends in `.wal` fails with EIO, once".

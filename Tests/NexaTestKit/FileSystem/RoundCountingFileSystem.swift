@@ -27,9 +27,10 @@ package final class RoundCountingFileSystem: FileSystem {
     package func link(_ existing: String, to: String) throws(StorageError) { try base.link(existing, to: to) }
     package func createDirectory(_ path: String) throws(StorageError) { try base.createDirectory(path) }
     package func list(_ directory: String) throws(StorageError) -> [String] { try base.list(directory) }
-    package func exists(_ path: String) -> Bool { base.exists(path) }
+    package func exists(_ path: String) throws(StorageError) -> Bool { try base.exists(path) }
+    package func identity(of path: String) throws(StorageError) -> FileIdentity { try base.identity(of: path) }
     package func byteCount(of path: String) throws(StorageError) -> UInt64 { try base.byteCount(of: path) }
     package func syncDirectory(_ path: String) throws(StorageError) { try base.syncDirectory(path) }
     package func lockFile(_ path: String) throws(StorageError) -> any FileLock { try base.lockFile(path) }
-    package func freeByteCount(_ directory: String) -> UInt64 { base.freeByteCount(directory) }
+    package func freeByteCount(_ directory: String) throws(StorageError) -> UInt64 { try base.freeByteCount(directory) }
 }

@@ -49,7 +49,7 @@ import Testing
         try store.put("o/moved", moving: staging.directory + "/f")
         try store.put("o/put", content)
         lock.release()
-        #expect(staging.directory.hasPrefix(temporary) && !staging.fileSystem.exists(staging.directory))
+        #expect(try staging.directory.hasPrefix(temporary) && !staging.fileSystem.exists(staging.directory))
         #expect(try store.list("").map(\.key) == ["LOCK", "o/moved", "o/put"].filter { disk.exists("/r/" + $0) })
         #expect(try store.list("o").map(\.byteCount) == [UInt64(count), UInt64(count)])
         #expect(try disk.contents("/r/o/put").starts(with: "NXCRYPT\n".utf8))

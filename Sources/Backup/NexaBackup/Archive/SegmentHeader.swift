@@ -79,7 +79,7 @@ extension BackupRepository {
         let bytes: [UInt8]
         do throws(StorageError) {
             let file: any ReadableFile = try store.open(key)
-            defer { file.close() }
+            defer { file.closeOrLog() }
             bytes = try file.readBytes(SegmentHeader.byteCountMax, at: 0)
         } catch {
             throw BackupError(reading: error, store.location(of: key))

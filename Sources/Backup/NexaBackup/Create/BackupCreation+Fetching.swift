@@ -27,10 +27,11 @@ extension BackupCreation {
                 guard absent.remove(object) != nil else { continue }
                 let part = staging.path(object)
                 var offset: UInt64 = 0
-                if staging.fileSystem.exists(part) {
+                if try staging.fileSystem.exists(part) {
                     offset = try staging.fileSystem.byteCount(of: part)
+                    // The sync of a complete part may have failed, and a second one would not say so.
                     if offset >= file.byteCount {
-                        if try repository.adopt(object, from: staging) { continue }
+                        try staging.fileSystem.remove(part)
                         offset = 0
                     }
                 }
@@ -45,7 +46,9 @@ extension BackupCreation {
         progress.presentByteCount = progress.byteCount - min(progress.byteCount, missing + progress.fetchedByteCount)
         report(progress)
         let isRemote: Bool = ObjectStores.isRemote(repository.location)
-        let free: UInt64 = isRemote ? 0 : staging.fileSystem.freeByteCount(repository.location)
+        let free: UInt64 = try BackupError.storing { () throws(StorageError) in
+            try isRemote ? 0 : staging.fileSystem.freeByteCount(repository.location)
+        }
         guard free == 0 || free > missing else {
             throw .refused(
                 "\(missing >> 20) MiB are to come and \(free >> 20) MiB are free in \(repository.location): delete older backups, "

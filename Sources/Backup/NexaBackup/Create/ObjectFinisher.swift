@@ -103,12 +103,12 @@ final class ObjectFinisher: Sendable {
     private func perform(_ job: Job) -> Failure? {
         defer { job.part.close() }
         do throws(StorageError) {
-            try job.part.sync()
+            try job.part.finish()
             return try repository.admit(job.object, from: staging).map { .mismatch(job.object, reason: $0) }
         } catch {
             // After a failed sync the system may still show bytes that never reach the disk. The part is removed, so that the
             // next run does not take these bytes for fetched.
-            try? staging.fileSystem.remove(staging.path(job.object))
+            staging.fileSystem.removeOrLog(staging.path(job.object))
             return .storage(error)
         }
     }
@@ -120,7 +120,7 @@ final class PartFile {
     private(set) var byteCount: UInt64
 
     init(_ path: String, at offset: UInt64, _ fileSystem: any FileSystem) throws(StorageError) {
-        file = try fileSystem.open(path, fileSystem.exists(path) ? .readWrite : .createNew)
+        file = try fileSystem.open(path, try fileSystem.exists(path) ? .readWrite : .createNew)
         byteCount = offset
     }
 
@@ -129,6 +129,10 @@ final class PartFile {
         byteCount += UInt64(bytes.count)
     }
 
-    func sync() throws(StorageError) { try file.sync() }
-    func close() { file.close() }
+    func finish() throws(StorageError) {
+        try file.sync()
+        try file.close()
+    }
+
+    func close() { file.closeOrLog() }
 }

@@ -1,3 +1,4 @@
+import Glibc
 import NexaStorage
 import NexaSystem
 import NexaWAL
@@ -21,9 +22,19 @@ package struct LocalLog: Sendable {
     /// - Parameter path: a data directory, or a copy of its `wal`.
     package init(_ path: String, fileSystem: any FileSystem) throws(BackupError) {
         let inner: String = StoreLayout(directory: path).logDirectory
-        directory = fileSystem.exists(inner) ? inner : path
+        var names: [String] = []
+        var directory: String = path
+        do throws(StorageError) {
+            if try fileSystem.exists(inner) { directory = inner }
+            names = try fileSystem.list(directory)
+        } catch .io(_, _, ENOENT), .io(_, _, ENOTDIR), .io(_, _, EACCES) {
+            // Reported below.
+        } catch {
+            throw .storage(error)
+        }
+        self.directory = directory
         self.fileSystem = fileSystem
-        let ids: [UInt64] = ((try? fileSystem.list(directory)) ?? []).compactMap(LogFileName.segmentID).sorted()
+        let ids: [UInt64] = names.compactMap(LogFileName.segmentID).sorted()
         for id in ids { if let header = try header(id) { segments.append(Segment(id: id, header: header)) } }
         guard let newest = segments.last else { throw .missing("\(path) has no WAL files that this user can read") }
         (first, last) = (segments[0].header.firstLSN, newest.header.firstLSN - 1)
@@ -39,10 +50,10 @@ package struct LocalLog: Sendable {
 
     /// Nil for a file that is being prepared or recycled.
     private func header(_ id: UInt64) throws(BackupError) -> LogFileHeader? {
-        guard fileSystem.exists(path(id)) else { return nil }
-        return try BackupError.storing { () throws(StorageError) in
+        try BackupError.storing { () throws(StorageError) in
+            guard try fileSystem.exists(path(id)) else { return nil }
             let file: any File = try fileSystem.open(path(id), .read)
-            defer { file.close() }
+            defer { file.closeOrLog() }
             guard case .header(let header) = try LogFileHeader.read(from: file, kind: .segment, fileID: id) else { return nil }
             return header
         }
@@ -76,13 +87,13 @@ package struct LocalLog: Sendable {
     /// Returns the damage at which the file's records end, if there is any.
     private func scan(_ segment: Segment, _ visit: (ReplicatedRecord) throws(BackupError) -> Bool) throws(BackupError) -> String?
     {
-        guard fileSystem.exists(path(segment.id)) else { return nil }
+        guard try BackupError.storing({ () throws(StorageError) in try fileSystem.exists(path(segment.id)) }) else { return nil }
         let scanner: LogScanner = try BackupError.storing { () throws(StorageError) in
             let file: any File = try fileSystem.open(path(segment.id), .read)
             return LogScanner(
                 file: file, fileID: segment.id, from: UInt64(LogFileHeader.blockByteCount), limit: try file.byteCount())
         }
-        defer { scanner.file.close() }
+        defer { scanner.file.closeOrLog() }
         while scanner.offset < scanner.limit {
             let (decoded, bytes): (DecodedRecord, UnsafeRawBufferPointer) = try BackupError.storing {
                 () throws(StorageError) in try scanner.peek()

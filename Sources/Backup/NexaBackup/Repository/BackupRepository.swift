@@ -93,7 +93,7 @@ package struct BackupRepository: Sendable {
     func commit(_ manifest: BackupManifest, from staging: Staging) throws(StorageError) {
         try store.sync(manifest.objects.map(\.key))
         let temporary: String = Path.join(staging.directory, manifest.name.text + Self.suffix)
-        if staging.fileSystem.exists(temporary) { try staging.fileSystem.remove(temporary) }
+        if try staging.fileSystem.exists(temporary) { try staging.fileSystem.remove(temporary) }
         try staging.fileSystem.writeNew(temporary, manifest.encoded())
         try store.put(key(manifest.name), moving: temporary)
         try store.sync([key(manifest.name)])
@@ -131,19 +131,6 @@ package struct BackupRepository: Sendable {
         }
         try store.put(object.key, moving: part)
         return nil
-    }
-
-    /// Turns a part that an earlier run fetched completely into an object, or removes it.
-    func adopt(_ object: BackupObject, from staging: Staging) throws(StorageError) -> Bool {
-        let file: any File = try staging.fileSystem.open(staging.path(object), .readWrite)
-        defer { file.close() }
-        do throws(StorageError) {
-            try file.sync()
-        } catch {
-            try? staging.fileSystem.remove(staging.path(object))
-            throw error
-        }
-        return try admit(object, from: staging) == nil
     }
 }
 

@@ -42,6 +42,7 @@ final class StoreView: FileSystem {
     }
 
     func exists(_ path: String) -> Bool { keys[path] != nil }
+    func identity(of path: String) throws(StorageError) -> FileIdentity { throw Self.refuse(path) }
     func rename(_ from: String, to: String) throws(StorageError) { throw Self.refuse(from) }
     func remove(_ path: String) throws(StorageError) { throw Self.refuse(path) }
     func removeDirectory(_ path: String) throws(StorageError) { throw Self.refuse(path) }
@@ -68,7 +69,7 @@ private final class ObjectFile: File {
     }
 
     func byteCount() throws(StorageError) -> UInt64 { try object.byteCount() }
-    func close() { object.close() }
+    func close() throws(StorageError) { try object.close() }
     func write(_ bytes: UnsafeRawBufferPointer, at offset: UInt64) throws(StorageError) { throw StoreView.refuse(path) }
     func sync() throws(StorageError) { throw StoreView.refuse(path) }
     func preallocate(_ byteCount: UInt64) throws(StorageError) { throw StoreView.refuse(path) }

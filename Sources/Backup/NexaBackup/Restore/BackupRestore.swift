@@ -129,7 +129,7 @@ package struct BackupRestore {
             }
             try finish(engine, &outcome)
         } catch {
-            try? engine.close()
+            IOErrorLog.attempt("closing the store", engine.close)
             throw error
         }
         try BackupError.storing { () throws(StorageError) in try engine.close() }
@@ -159,20 +159,22 @@ package struct BackupRestore {
 
     /// Takes the directory's lock and writes RESTORING. The directory has to be empty, or left by a restore that was cut off.
     private func claim() throws(BackupError) -> any FileLock {
-        let isUnfinished = fileSystem.exists(layout.restoringPath)
-        if fileSystem.exists(layout.directory) && !isUnfinished {
+        let (exists, isUnfinished): (Bool, Bool) = try BackupError.storing { () throws(StorageError) in
+            (try fileSystem.exists(layout.directory), try fileSystem.exists(layout.restoringPath))
+        }
+        if exists && !isUnfinished {
             let names = try BackupError.storing { () throws(StorageError) in try fileSystem.list(layout.directory) }
             guard names.allSatisfy({ $0 == "lost+found" }) else {
                 throw .refused("\(layout.directory) is not empty: a backup is restored into a new or an empty directory")
             }
         }
-        if !fileSystem.exists(layout.directory) { try BackupError.making(layout.directory, fileSystem) }
+        if !exists { try BackupError.making(layout.directory, fileSystem) }
         return try BackupError.storing { () throws(StorageError) in
             if !isUnfinished { try fileSystem.writeNew(layout.restoringPath, Array("\(manifest.name)\n".utf8)) }
             try fileSystem.syncDirectory(layout.directory)
             let lock = try fileSystem.lockFile(layout.lockPath)
             // Another restore may have finished before this one got the lock.
-            guard fileSystem.exists(layout.restoringPath) else {
+            guard try fileSystem.exists(layout.restoringPath) else {
                 lock.release()
                 throw .writesRefused(reason: "\(layout.directory) was restored meanwhile")
             }
@@ -187,7 +189,7 @@ package struct BackupRestore {
     /// lost.
     private func clear() throws(StorageError) {
         let kept = [layout.restoringPath, layout.lockPath, layout.tableDirectory, layout.logDirectory]
-        for directory in [layout.tableDirectory, layout.logDirectory, layout.directory] where fileSystem.exists(directory) {
+        for directory in [layout.tableDirectory, layout.logDirectory, layout.directory] where try fileSystem.exists(directory) {
             for name in try fileSystem.list(directory) where name != "lost+found" {
                 let path = Path.join(directory, name)
                 if !kept.contains(path) { try fileSystem.remove(path) }

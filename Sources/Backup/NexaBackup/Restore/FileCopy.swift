@@ -56,9 +56,9 @@ final class FileCopy: Sendable {
 
     private func copy(_ key: String, to path: String) throws(StorageError) {
         let source: any ReadableFile = try store.open(key)
-        defer { source.close() }
+        defer { source.closeOrLog() }
         let target: any File = try fileSystem.open(path, .createNew)
-        defer { target.close() }
+        defer { target.closeOrLog() }
         let buffer: UnsafeMutableRawBufferPointer = .allocate(byteCount: Self.pieceByteCount, alignment: 16)
         defer { buffer.deallocate() }
         var offset: UInt64 = 0
@@ -69,5 +69,6 @@ final class FileCopy: Sendable {
             copiedByteCount.add(UInt64(count), ordering: .relaxed)
         }
         try target.sync()
+        try target.close()
     }
 }

@@ -65,7 +65,7 @@ final class EncryptedFile: ReadableFile, @unchecked Sendable {
 
     func close() {
         turn.withLock { (isClosed, chunks) = (true, []) }
-        stored.close()
+        stored.closeOrLog()
     }
 
     private func chunk(_ index: UInt64, readingThrough last: UInt64) throws(StorageError) -> [UInt8] {

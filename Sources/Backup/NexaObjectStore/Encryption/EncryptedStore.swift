@@ -44,7 +44,7 @@ package final class EncryptedStore: ObjectStore {
         do throws(StorageError) {
             return try EncryptedFile(stored, objectKey: key, key: self.key, location: location(of: key))
         } catch {
-            stored.close()
+            stored.closeOrLog()
             throw error
         }
     }
@@ -63,14 +63,14 @@ package final class EncryptedStore: ObjectStore {
         let sealed: String = Path.join(
             staging.directory, ownPrefix + Hex.string(.random(in: 0 ... .max)) + DirectoryStore.partSuffix)
         let source: any File = try outer.fileSystem.open(path, .read)
-        defer { source.close() }
+        defer { source.closeOrLog() }
         do throws(StorageError) {
             let target: any File = try staging.fileSystem.open(sealed, .createNew)
-            defer { target.close() }
+            defer { target.closeOrLog() }
             try seal(source, as: key, to: target)
             try inner.put(key, moving: sealed)
         } catch {
-            try? staging.fileSystem.remove(sealed)
+            staging.fileSystem.removeOrLog(sealed)
             throw error
         }
         try outer.fileSystem.remove(path)
@@ -92,6 +92,7 @@ package final class EncryptedStore: ObjectStore {
             output.removeAll(keepingCapacity: true)
         }
         try target.sync()
+        try target.close()
     }
 
     /// Appends the chunks of a piece that starts at the chunk boundary `offset`.

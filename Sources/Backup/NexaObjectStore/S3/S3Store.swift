@@ -55,7 +55,7 @@ final class S3Store: ObjectStore, @unchecked Sendable {
     func put(_ key: String, moving path: String) throws(StorageError) {
         let fileSystem = PosixFileSystem(allowsIOUring: false)
         let file: any File = try fileSystem.open(path, .read)
-        defer { file.close() }
+        defer { file.closeOrLog() }
         try S3Upload(client: client, key: key, fence: fence).send(file)
         try fileSystem.remove(path)
     }

@@ -46,9 +46,10 @@ final class OwnerFileSystem: FileSystem {
     func removeDirectory(_ path: String) throws(StorageError) { try base.removeDirectory(path) }
     func link(_ existing: String, to: String) throws(StorageError) { try base.link(existing, to: to) }
     func list(_ directory: String) throws(StorageError) -> [String] { try base.list(directory) }
-    func exists(_ path: String) -> Bool { base.exists(path) }
+    func exists(_ path: String) throws(StorageError) -> Bool { try base.exists(path) }
+    func identity(of path: String) throws(StorageError) -> FileIdentity { try base.identity(of: path) }
     func byteCount(of path: String) throws(StorageError) -> UInt64 { try base.byteCount(of: path) }
     func syncDirectory(_ path: String) throws(StorageError) { try base.syncDirectory(path) }
     func lockFile(_ path: String) throws(StorageError) -> any FileLock { try base.lockFile(path) }
-    func freeByteCount(_ directory: String) -> UInt64 { base.freeByteCount(directory) }
+    func freeByteCount(_ directory: String) throws(StorageError) -> UInt64 { try base.freeByteCount(directory) }
 }

@@ -52,7 +52,7 @@ package final class SpillFile {
         let (fileSystem, path) = (host.fileSystem, host.spillPath)
         let opened: Result<any File, StorageError> = Self.creation.withLock {
             Result { () throws(StorageError) -> any File in
-                if fileSystem.exists(path) { try fileSystem.remove(path) }
+                if try fileSystem.exists(path) { try fileSystem.remove(path) }
                 let file = try fileSystem.open(path, .createNew)
                 try fileSystem.remove(path)
                 return file
@@ -70,7 +70,7 @@ package final class SpillFile {
     deinit {
         buffer?.deallocate()
         // Frees the blocks of the unlinked file.
-        DiskWait.during(file.close)
+        DiskWait.during(file.closeOrLog)
         context.releaseTemporary(reservedByteCount)
     }
 

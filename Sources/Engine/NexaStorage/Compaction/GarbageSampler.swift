@@ -49,6 +49,7 @@ struct GarbageSampler {
                 index += 1
             }
             let share = Double(position - start) / Double(max(files[index].byteCount, 1))
+            // An unreadable table gives no reason to compact. Reads and the scrub report it.
             let found = (try? judge(tables[index], at: share)) ?? (isGarbage: false, needsFlush: false)
             samples.append(Sample(table: files[index], isGarbage: found.isGarbage, needsFlush: found.needsFlush))
         }

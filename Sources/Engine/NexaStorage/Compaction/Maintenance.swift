@@ -338,7 +338,7 @@ extension Engine {
 
 extension TableHandle {
     /// Its values are too large to gain from a dictionary, and LZ4 gained nothing: images,
-    /// ciphertext and the like.
+    /// ciphertext and the like. False for an unreadable table, whose compaction then reports the error.
     fileprivate var isIncompressible: Bool {
         guard file.byteCount >= file.entryCount * 8192, let info = try? reader(mayBlock: true).info else { return false }
         return file.byteCount >= info.rawValueByteCount

@@ -218,7 +218,7 @@ struct MergeJob {
         guard let (writer, file, number) = open else { return }
         for tombstone in clipped { try writer.addRangeTombstone(tombstone) }
         let info = try writer.finish()
-        file.close()
+        try file.close()
         (open, self.writer) = (nil, nil)
         outputs.append(TableFile(info, number: number, level: plan.outputLevel))
     }
@@ -237,9 +237,9 @@ struct MergeJob {
     }
 
     private mutating func abandon() {
-        open?.file.close()
+        open?.file.closeOrLog()
         (open, writer) = (nil, nil)
-        for path in paths { try? store.fileSystem.remove(path) }
+        for path in paths { store.fileSystem.removeOrLog(path) }
     }
 }
 
@@ -256,7 +256,8 @@ extension Unmanaged<TableWriter> {
 }
 
 extension TableHandle {
-    /// False: the table has no put and no deletion of a key with this hash. True where that is not known.
+    /// False: the table has no put and no deletion of a key with this hash. True where that is not known,
+    /// which is safe: whoever needs the table gets its error.
     fileprivate func mayHaveEntry(hash: UInt64, opens: Bool) -> Bool {
         if file.entryCount == 0 { return false }
         return (try? reader(mayBlock: opens))?.filter?.mayContain(hash) ?? true

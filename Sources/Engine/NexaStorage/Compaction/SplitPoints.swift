@@ -42,7 +42,7 @@ struct SplitPoints {
         return key
     }
 
-    /// Estimates; one seek for each prefix.
+    /// Estimates; one seek for each prefix. The iterator of a memtable does no I/O and never throws.
     private static func entryCounts(in table: MemTable) -> [(prefix: UInt32, count: Int)] {
         var counts: [(prefix: UInt32, count: Int)] = []
         let entries: InternalIterator = table.makeIterator()

@@ -293,11 +293,13 @@ final class BackgroundWorkers: Sendable {
     }
 
     private func runFlush(_ engine: Engine) {
-        run(flushBell, flushFailure) { () throws(StorageError) in
+        run("flush", flushBell, flushFailure) { () throws(StorageError) in
             if self.takesActive.exchange(false, ordering: .relaxed) { try engine.closeActiveMemTable() }
             try engine.closeRequestedMemTable()
-            // Before the flush, which may need the space. `releaseLog` reports what can fail here.
-            if engine.space.needsYield.exchange(false, ordering: .relaxed) { try? engine.enforceDiskBudget() }
+            // Before the flush, which may need the space, and runs even if this fails.
+            if engine.space.needsYield.exchange(false, ordering: .relaxed) {
+                IOErrorLog.attempt("freeing disk space") { () throws(StorageError) in try engine.enforceDiskBudget() }
+            }
             let didFlush = try engine.flushClosedMemTables()
             if didFlush { self.wakeCompaction() }
             try engine.releaseLog()
@@ -309,7 +311,7 @@ final class BackgroundWorkers: Sendable {
     private func runCompaction(_ engine: Engine) {
         NexaThread.lowerPriority(to: .maintenance)
         let maintenance = Maintenance(engine, now: MonotonicClock.nanoseconds())
-        run(compactionBell, compactionFailure, every: Maintenance.tickNanoseconds) { () throws(StorageError) in
+        run("compaction", compactionBell, compactionFailure, every: Maintenance.tickNanoseconds) { () throws(StorageError) in
             // First, because it pauses after a failure: the others may fail each time.
             let didMaintain: Bool = try maintenance.step(now: MonotonicClock.nanoseconds())
             if try engine.compactOnce() { return true }
@@ -327,7 +329,10 @@ final class BackgroundWorkers: Sendable {
     }
 
     /// Sleeps until called or until `period` is over, then works until `work` says that nothing is left.
-    private func run(_ bell: Bell, _ failure: LastFailure, every period: UInt64? = nil, _ work: () throws(StorageError) -> Bool) {
+    private func run(
+        _ activity: StaticString, _ bell: Bell, _ failure: LastFailure, every period: UInt64? = nil,
+        _ work: () throws(StorageError) -> Bool
+    ) {
         var hasFailed = false
         while true {
             // After a failure it tries again by itself: the disk may have room by then.
@@ -340,6 +345,8 @@ final class BackgroundWorkers: Sendable {
             } catch {
                 hasFailed = true
                 if !mustStop { failure.value = error }
+                // `failure` lasts only until a retry succeeds.
+                if case .io = error { IOErrorLog.report(activity, error) }
             }
         }
     }

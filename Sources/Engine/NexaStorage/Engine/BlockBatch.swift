@@ -83,6 +83,7 @@ package struct BlockBatch: ~Copyable {
         return level == 0 ? slots[...] : slots[TableBounds.firstIndex(in: slots, notBelow: key)...].prefix(1)
     }
 
+    /// An error ends the batch; the read that needs the table throws it.
     private mutating func open(_ handle: TableHandle) -> TableReader? {
         let table: TableReader? = try? handle.reader(mayBlock: true)
         if table == nil { isFull = true }

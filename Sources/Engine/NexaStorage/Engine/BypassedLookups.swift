@@ -47,6 +47,7 @@ final class BypassedLookups {
         var pin = BlockPin()
         var (end, foundCount) = (0, 0)
         store.fileSystem.readCached(reads) { number, isComplete in
+            // A lookup that fails here is repeated through the block cache, which throws the error.
             guard isComplete else { return }
             let (lookup, bytes) = (lookups[number], UnsafeRawBufferPointer(reads[number].buffer))
             let entry = lookup.table._withUnsafeGuaranteedRef {

@@ -31,7 +31,7 @@ package final class TableScrub {
         path = engine.layout.tablePath(number)
     }
 
-    deinit { file?.close() }
+    deinit { file?.closeOrLog() }
 
     /// Returns the bytes that it has read. At the end it returns nil, and records any damage in
     /// `Engine.damagedTables`.

@@ -18,6 +18,7 @@ extension Engine {
                 var remaining: Int = blockCount
                 for table in run {
                     guard compareBytes(table.file.smallestKey, end) < 0 else { return }
+                    // An unreadable table only makes the part larger; its scan throws the error.
                     guard compareBytes(lower, table.file.largestKey) <= 0, let index = try? table.reader(mayBlock: true).index
                     else { continue }
                     let ordinal: Int = index.ordinal(lower, .max) + remaining
@@ -54,6 +55,7 @@ extension Engine {
                 var remaining = blockCount
                 for table in run.reversed() {
                     guard !isBelow(table.file.largestKey, start) else { return }
+                    // An unreadable table only makes the part larger; its scan throws the error.
                     guard compareBytes(upper, table.file.smallestKey) > 0, let index = try? table.reader(mayBlock: true).index
                     else { continue }
                     let ordinal = index.ordinal(upper, .max) - remaining

@@ -103,9 +103,8 @@ extension Engine {
         }
         counters.flushCount.add(1, ordering: .relaxed)
         counters.flushByteCount.add(tables.reduce(0) { $0 + $1.file.byteCount }, ordering: .relaxed)
-        // The tables are in the view: what fails now must not keep their memtables from being released. `releaseLog` tries again
-        // and reports a failure.
-        try? retireSegments()
+        // The tables are in the view: what fails now must not keep their memtables from being released. `releaseLog` tries again.
+        IOErrorLog.attempt("retiring WAL segments") { () throws(StorageError) in try retireSegments() }
     }
 
     private func writeTables(

@@ -21,7 +21,7 @@ extension Engine {
         // A crash can remove a directory whose name is not durable, with everything in it, and an earlier start may have crashed
         // before it synced that name. The parent directory of an older store may be one that this process must not open.
         for path in [layout.directory, layout.logDirectory, layout.tableDirectory] {
-            let isNew = !fileSystem.exists(path)
+            let isNew = try !fileSystem.exists(path)
             if isNew { try fileSystem.createDirectory(path) }
             do throws(StorageError) {
                 try fileSystem.syncDirectory(Path.directory(of: path))
@@ -31,7 +31,7 @@ extension Engine {
         }
         let lock = try fileSystem.lockFile(layout.lockPath)
         do {
-            let volume = options.reserveByteCount == nil ? 0 : fileSystem.volumeByteCount(directory)
+            let volume = options.reserveByteCount == nil ? 0 : try fileSystem.volumeByteCount(directory)
             let space = SpaceAccount(
                 layout, fileSystem: fileSystem, reserveByteCount: options.reserveByteCount, volumeByteCount: volume)
             let options = volume == 0 ? options : options.fitted(toVolumeOf: volume)
@@ -106,12 +106,14 @@ extension Engine {
     /// removal of what it made superfluous. Only after everything was found good; what cannot be removed stays.
     private func removeOrphans(obsoleteSegments: [UInt64]) {
         let live = Set(views.load().view.version.allTables.map(\.file.number))
-        for name in (try? fileSystem.list(layout.tableDirectory)) ?? [] {
-            guard let number = StoreLayout.tableNumber(name), !live.contains(number) else { continue }
-            try? fileSystem.remove(layout.tablePath(number))
+        IOErrorLog.attempt("removing orphaned files") { () throws(StorageError) in
+            for name in try fileSystem.list(layout.tableDirectory) {
+                guard let number = StoreLayout.tableNumber(name), !live.contains(number) else { continue }
+                fileSystem.removeOrLog(layout.tablePath(number))
+            }
+            if try fileSystem.exists(layout.spaceProbePath) { try fileSystem.remove(layout.spaceProbePath) }
         }
-        try? segments.retire(obsoleteSegments)
-        if fileSystem.exists(layout.spaceProbePath) { try? fileSystem.remove(layout.spaceProbePath) }
+        IOErrorLog.attempt("retiring WAL segments") { () throws(StorageError) in try segments.retire(obsoleteSegments) }
         removeCheckpoints()
     }
 }

@@ -30,6 +30,7 @@ struct RecoveryReporter {
         interval = UInt64(max(0, options.recoveryProgressMilliseconds)) * 1_000_000
         lastReport = start
         var byteCounts: [UInt64: UInt64] = [:]
+        // Only for the percentage: recovery reads the same files next, and throws their errors.
         if report != nil {
             for name in (try? fileSystem.list(layout.logDirectory)) ?? [] {
                 guard let id = LogFileName.segmentID(name), id >= walLow else { continue }

@@ -43,7 +43,7 @@ final class StoreOpener {
         if let uuid = state.storeUUID { tableOptions.storeUUID = uuid }
         let store = TableStore(
             layout: layout, fileSystem: fileSystem, cache: cache, options: tableOptions,
-            nextNumber: Self.firstFreeNumber(atLeast: state.nextFile, layout: layout, fileSystem: fileSystem))
+            nextNumber: try Self.firstFreeNumber(atLeast: state.nextFile, layout: layout, fileSystem: fileSystem))
         tableStore = store
         let handles = state.files.values.map { (level: $0.level, table: TableHandle($0, store: store)) }
         version = Version.empty.applying(added: handles, removed: [])
@@ -75,8 +75,10 @@ final class StoreOpener {
     }
 
     /// Replay may write tables before the orphans of a crash are removed, so it numbers them behind those, too.
-    private static func firstFreeNumber(atLeast number: UInt64, layout: StoreLayout, fileSystem: any FileSystem) -> UInt64 {
-        let names = (try? fileSystem.list(layout.tableDirectory)) ?? []
+    private static func firstFreeNumber(atLeast number: UInt64, layout: StoreLayout, fileSystem: any FileSystem)
+        throws(StorageError) -> UInt64
+    {
+        let names: [String] = try fileSystem.list(layout.tableDirectory)
         return names.compactMap(StoreLayout.tableNumber).reduce(number) { max($0, $1 &+ 1) }
     }
 
@@ -131,7 +133,7 @@ final class StoreOpener {
     private func checkPresence(of table: TableFile) throws(StorageError) {
         let path = layout.tablePath(table.number)
         let reason: String
-        if !fileSystem.exists(path) {
+        if try !fileSystem.exists(path) {
             reason = "the manifest lists this table, but it is missing"
         } else if try fileSystem.byteCount(of: path) != table.byteCount {
             reason = "table size mismatch: the manifest expects \(table.byteCount) bytes"

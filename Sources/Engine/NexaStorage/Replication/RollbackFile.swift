@@ -98,7 +98,7 @@ package struct RollbackFile: Equatable, Sendable {
 
     /// Paths of the rollback files of a store, oldest first: by the numbers in their names.
     package static func paths(in layout: StoreLayout, fileSystem: any FileSystem) throws(StorageError) -> [String] {
-        guard fileSystem.exists(layout.rollbackDirectory) else { return [] }
+        guard try fileSystem.exists(layout.rollbackDirectory) else { return [] }
         func numbers(_ name: String) -> [UInt64] { name.dropLast(suffix.count).split(separator: "-").map { UInt64($0) ?? 0 } }
         return try fileSystem.list(layout.rollbackDirectory).filter { $0.hasSuffix(suffix) }
             .sorted { numbers($0).lexicographicallyPrecedes(numbers($1)) }
@@ -112,7 +112,7 @@ package struct RollbackFile: Equatable, Sendable {
         visit: (ReplicatedRecord, UnsafeRawBufferPointer) -> Void = { _, _ in }
     ) throws(StorageError) -> RollbackFile {
         let file = try fileSystem.open(path, .read)
-        defer { file.close() }
+        defer { file.closeOrLog() }
         let header = try readHeader(of: file)
         _ = try header.readTrailer(of: file)
         let reader = RollbackReader(file: file, header: header)
@@ -123,7 +123,7 @@ package struct RollbackFile: Equatable, Sendable {
     /// The collections of the store at the time of the rollback; nil if the file has no trailer.
     package static func collections(_ path: String, fileSystem: any FileSystem) throws(StorageError) -> CollectionEntries? {
         let file: any File = try fileSystem.open(path, .read)
-        defer { file.close() }
+        defer { file.closeOrLog() }
         return try readHeader(of: file).readTrailer(of: file)
     }
 
@@ -240,11 +240,11 @@ final class RollbackWriter {
         try fileSystem.createDirectory(layout.rollbackDirectory)
         try fileSystem.syncDirectory(layout.directory)
         path = Path.join(layout.rollbackDirectory, "cut.tmp")
-        if fileSystem.exists(path) { try fileSystem.remove(path) }
+        if try fileSystem.exists(path) { try fileSystem.remove(path) }
         file = try fileSystem.open(path, .createNew)
     }
 
-    deinit { file.close() }
+    deinit { file.closeOrLog() }
 
     func append(_ record: UnsafeRawBufferPointer) throws(StorageError) {
         buffer += record
@@ -268,6 +268,7 @@ final class RollbackWriter {
             Result { () throws(StorageError) in try file.write(bytes, at: 0) }
         }.get()
         try file.sync()
+        try file.close()
         let final = Path.join(layout.rollbackDirectory, header.name)
         try fileSystem.rename(path, to: final)
         try fileSystem.syncDirectory(layout.rollbackDirectory)
@@ -276,8 +277,8 @@ final class RollbackWriter {
 
     /// Closes the file and removes it.
     func abandon() {
-        file.close()
-        try? fileSystem.remove(path)
+        file.closeOrLog()
+        fileSystem.removeOrLog(path)
     }
 
     private func write() throws(StorageError) {

@@ -22,7 +22,7 @@ package final class Checkpoint: Sendable {
         file index: Int, at offset: UInt64, into buffer: UnsafeMutableRawBufferPointer
     ) throws(StorageError) -> (byteCount: Int, checksum: UInt64) {
         let file = try fileSystem.open(layout.path(ofFile: manifest.files[index].name), .read)
-        defer { file.close() }
+        defer { file.closeOrLog() }
         let count = try file.read(into: buffer, at: offset)
         return (count, nexa_xxh3(buffer.baseAddress, count, 0))
     }
@@ -34,7 +34,7 @@ package final class Checkpoint: Sendable {
 
     static func remove(_ layout: StoreLayout, fileSystem: any FileSystem) throws(StorageError) {
         // The marker is removed first: what a crash leaves is then not taken for a store.
-        for directory in [layout.directory, layout.tableDirectory, layout.logDirectory] where fileSystem.exists(directory) {
+        for directory in [layout.directory, layout.tableDirectory, layout.logDirectory] where try fileSystem.exists(directory) {
             let names = try fileSystem.list(directory)
             for name in names.filter({ ManifestFileName.marker($0) != nil })
                 + names.filter({ ManifestFileName.marker($0) == nil })
@@ -42,7 +42,7 @@ package final class Checkpoint: Sendable {
                 try fileSystem.remove(Path.join(directory, name))
             }
         }
-        for directory in [layout.tableDirectory, layout.logDirectory, layout.directory] where fileSystem.exists(directory) {
+        for directory in [layout.tableDirectory, layout.logDirectory, layout.directory] where try fileSystem.exists(directory) {
             try fileSystem.removeDirectory(directory)
         }
     }
@@ -59,7 +59,7 @@ extension Engine {
             let manifest = try checkpoint(into: copy.directory)
             return Checkpoint(manifest: manifest, layout: copy, fileSystem: fileSystem)
         } catch {
-            try? Checkpoint.remove(copy, fileSystem: fileSystem)
+            IOErrorLog.attempt("removing a checkpoint") { () throws(StorageError) in try Checkpoint.remove(copy, fileSystem: fileSystem) }
             throw error
         }
     }
@@ -75,16 +75,22 @@ extension Engine {
     /// Removes the files of a snapshot whose transfer was abandoned. None may be in progress.
     package func discardIncomingSnapshot() {
         let incoming = StoreLayout(directory: layout.incomingDirectory)
-        guard !fileSystem.exists(Path.join(incoming.directory, SnapshotSwap.readyName)) else { return }
-        try? Checkpoint.remove(incoming, fileSystem: fileSystem)
+        IOErrorLog.attempt("removing an incomplete snapshot") { () throws(StorageError) in
+            guard try !fileSystem.exists(Path.join(incoming.directory, SnapshotSwap.readyName)) else { return }
+            try Checkpoint.remove(incoming, fileSystem: fileSystem)
+        }
     }
 
     /// Checkpoints that an earlier run left behind. What cannot be removed stays.
     func removeCheckpoints() {
-        guard fileSystem.exists(layout.checkpointsDirectory) else { return }
-        for name in (try? fileSystem.list(layout.checkpointsDirectory)) ?? [] {
-            try? Checkpoint.remove(
-                StoreLayout(directory: Path.join(layout.checkpointsDirectory, name)), fileSystem: fileSystem)
+        let directory: String = layout.checkpointsDirectory
+        let names: [String]? = IOErrorLog.attempt("removing a checkpoint") { () throws(StorageError) in
+            try fileSystem.exists(directory) ? fileSystem.list(directory) : []
+        }
+        for name in names ?? [] {
+            IOErrorLog.attempt("removing a checkpoint") { () throws(StorageError) in
+                try Checkpoint.remove(StoreLayout(directory: Path.join(directory, name)), fileSystem: fileSystem)
+            }
         }
     }
 }

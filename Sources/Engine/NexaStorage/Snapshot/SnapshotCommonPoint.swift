@@ -10,14 +10,14 @@ package enum SnapshotCommonPoint {
     /// Call it before `SnapshotInstaller.finish`, which syncs the directory.
     package static func write(_ lsn: LSN, directory: String, fileSystem: any FileSystem) throws(StorageError) {
         let path: String = Path.join(StoreLayout(directory: directory).incomingDirectory, name)
-        if fileSystem.exists(path) { try fileSystem.remove(path) }
+        if try fileSystem.exists(path) { try fileSystem.remove(path) }
         try fileSystem.writeNew(path, withUnsafeBytes(of: lsn.littleEndian) { Array($0) })
     }
 
     /// Nil if the snapshot was fetched by a version that did not write the file.
     static func read(_ layout: StoreLayout, fileSystem: any FileSystem) throws(StorageError) -> LSN? {
         let path: String = Path.join(layout.incomingDirectory, name)
-        guard fileSystem.exists(path) else { return nil }
+        guard try fileSystem.exists(path) else { return nil }
         let bytes: [UInt8] = try fileSystem.readAll(path)
         return bytes.count == 8 ? bytes.withUnsafeBytes { LSN(littleEndian: $0.loadUnaligned(as: LSN.self)) } : nil
     }

@@ -76,7 +76,7 @@ package final class SnapshotInstaller {
         isWhole = Array(repeating: false, count: manifest.files.count)
     }
 
-    deinit { current?.file.close() }
+    deinit { IOErrorLog.attempt("closing a file") { () throws(StorageError) in try closePart(syncs: false) } }
 
     // MARK: - Fetching
 
@@ -130,7 +130,7 @@ package final class SnapshotInstaller {
             try checkWhole()
             for directory in [layout.tableDirectory, layout.directory] { try fileSystem.syncDirectory(directory) }
             let ready = Path.join(layout.directory, SnapshotSwap.readyName)
-            if !fileSystem.exists(ready) { try fileSystem.open(ready, .createNew).close() }
+            if try !fileSystem.exists(ready) { try fileSystem.open(ready, .createNew).close() }
             try fileSystem.syncDirectory(layout.directory)
         } catch {
             throw .storage(error)
@@ -141,12 +141,26 @@ package final class SnapshotInstaller {
 
     private func part(_ index: Int) throws(StorageError) -> any File {
         if let current, current.index == index { return current.file }
-        current?.file.close()
-        current = nil
+        try closePart(syncs: false)
         let path = partPath(index)
-        let file = try fileSystem.open(path, fileSystem.exists(path) ? .readWrite : .createNew)
+        let file = try fileSystem.open(path, try fileSystem.exists(path) ? .readWrite : .createNew)
         current = (index, file)
         return file
+    }
+
+    /// A part whose sync or close fails is removed: the page cache may show bytes that the disk
+    /// lacks, and a second sync would succeed.
+    private func closePart(syncs: Bool) throws(StorageError) {
+        guard let (index, file) = current.take() else { return }
+        do throws(StorageError) {
+            if syncs { try file.sync() }
+            try file.close()
+        } catch {
+            file.closeOrLog()
+            fileSystem.removeOrLog(partPath(index))
+            (received[index], requested[index]) = (0, 0)
+            throw error
+        }
     }
 
     private func path(_ index: Int) -> String { layout.path(ofFile: manifest.files[index].name) }
@@ -154,10 +168,7 @@ package final class SnapshotInstaller {
 
     private func complete(_ index: Int) throws(Problem) {
         do {
-            let file = try part(index)
-            try file.sync()
-            file.close()
-            current = nil
+            try closePart(syncs: true)
             if let reason = try mismatch(index, at: partPath(index)) {
                 try fileSystem.remove(partPath(index))
                 received[index] = 0
@@ -220,11 +231,11 @@ extension SnapshotInstaller {
         }
         // An earlier copy may be ready and not swapped in yet: it must not be taken for whole while its files change.
         let ready = Path.join(layout.directory, SnapshotSwap.readyName)
-        if fileSystem.exists(ready) {
+        if try fileSystem.exists(ready) {
             try fileSystem.remove(ready)
             try fileSystem.syncDirectory(layout.directory)
         }
-        let before = fileSystem.exists(manifestPath) ? try fileSystem.readAll(manifestPath) : []
+        let before = try fileSystem.exists(manifestPath) ? fileSystem.readAll(manifestPath) : []
         let old = before.withUnsafeBytes { CheckpointManifest($0) }
         if old == manifest { return }
         let kept = Set(manifest.files.map { $0 }).intersection(old?.files ?? []).filter { $0.tableNumber != nil }
@@ -245,13 +256,13 @@ extension SnapshotInstaller {
     /// disk; parts are checked when they are whole.
     private func takeStock() throws(StorageError) {
         for (index, file) in manifest.files.enumerated() {
-            if fileSystem.exists(path(index)) {
+            if try fileSystem.exists(path(index)) {
                 if try fileSystem.byteCount(of: path(index)) == file.byteCount {
                     (received[index], isWhole[index]) = (file.byteCount, true)
                 } else {
                     try fileSystem.remove(path(index))
                 }
-            } else if fileSystem.exists(partPath(index)) {
+            } else if try fileSystem.exists(partPath(index)) {
                 let byteCount = try fileSystem.byteCount(of: partPath(index))
                 if byteCount < file.byteCount {
                     received[index] = byteCount
@@ -272,7 +283,7 @@ extension SnapshotInstaller {
             guard let number = file.tableNumber, !engine.damagedTables.contains(where: { $0.number == number }),
                 engine.scrub(table: number, isDirect: true) == nil, engine.tableNumbers.contains(number)
             else { continue }
-            if fileSystem.exists(partPath(index)) { try fileSystem.remove(partPath(index)) }
+            if try fileSystem.exists(partPath(index)) { try fileSystem.remove(partPath(index)) }
             try fileSystem.link(engine.layout.path(ofFile: file.name), to: path(index))
             linkedByteCount += file.byteCount
             (received[index], requested[index], isWhole[index]) = (file.byteCount, file.byteCount, true)

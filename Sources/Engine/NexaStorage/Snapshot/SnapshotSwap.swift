@@ -23,9 +23,9 @@ enum SnapshotSwap {
         let incoming = StoreLayout(directory: layout.incomingDirectory)
         let ready = Path.join(incoming.directory, readyName)
         let cleared = Path.join(incoming.directory, clearedName)
-        guard fileSystem.exists(ready) || fileSystem.exists(cleared) else { return nil }
+        guard try fileSystem.exists(ready) || fileSystem.exists(cleared) else { return nil }
         var kept: String?
-        if fileSystem.exists(ready) {
+        if try fileSystem.exists(ready) {
             // READY may be seen before it is durable: nothing may be removed until it is.
             try fileSystem.syncDirectory(incoming.directory)
             let checkpoint = try checkWhole(incoming, fileSystem)
@@ -59,7 +59,7 @@ enum SnapshotSwap {
         }
         for file in manifest.files {
             let path = incoming.path(ofFile: file.name)
-            guard fileSystem.exists(path), try fileSystem.byteCount(of: path) == file.byteCount else {
+            guard try fileSystem.exists(path), try fileSystem.byteCount(of: path) == file.byteCount else {
                 throw damage(path, incoming, "the replacement store lacks this file")
             }
         }
@@ -111,6 +111,6 @@ enum SnapshotSwap {
         _ name: String, _ from: String, _ to: String, _ fileSystem: any FileSystem
     ) throws(StorageError) {
         let target = Path.join(to, name)
-        if !fileSystem.exists(target) { try fileSystem.link(Path.join(from, name), to: target) }
+        if try !fileSystem.exists(target) { try fileSystem.link(Path.join(from, name), to: target) }
     }
 }

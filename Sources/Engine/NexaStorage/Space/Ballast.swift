@@ -28,16 +28,25 @@ final class Ballast: Sendable {
     func resize(to byteCount: UInt64) {
         released.withLock { released in
             if let released, released.isClaimed, Self.isRecent(released.at) { return }
-            guard let file = try? fileSystem.open(path, fileSystem.exists(path) ? .readWrite : .createNew) else { return }
-            defer { file.close() }
-            try? file.truncate(to: byteCount)
-            try? file.preallocate(byteCount)
-            size.store((try? file.byteCount()) ?? 0, ordering: .relaxed)
+            do throws(StorageError) {
+                let file: any File = try fileSystem.open(path, fileSystem.exists(path) ? .readWrite : .createNew)
+                defer { file.closeOrLog() }
+                try file.truncate(to: byteCount)
+                try file.preallocate(byteCount)
+            } catch {
+                if !error.isOutOfSpace { IOErrorLog.report("resizing the ballast", error) }
+            }
+            adopt()
         }
     }
 
-    /// Takes over the file of an earlier run.
-    func adopt() { size.store((try? fileSystem.byteCount(of: path)) ?? 0, ordering: .relaxed) }
+    /// Takes over the file as it is, also that of an earlier run.
+    func adopt() {
+        let byteCount: UInt64? = IOErrorLog.attempt("resizing the ballast") { () throws(StorageError) in
+            try fileSystem.exists(path) ? fileSystem.byteCount(of: path) : 0
+        }
+        size.store(byteCount ?? 0, ordering: .relaxed)
+    }
 
     private static func isRecent(_ time: UInt64) -> Bool { MonotonicClock.nanoseconds() - time < pauseNanoseconds }
 
@@ -45,7 +54,8 @@ final class Ballast: Sendable {
     @discardableResult
     func release() -> Bool {
         released.withLock { released in
-            guard byteCount > 0, (try? fileSystem.remove(path)) != nil else {
+            func remove() throws(StorageError) { try fileSystem.remove(path) }
+            guard byteCount > 0, IOErrorLog.attempt("removing a file", remove) != nil else {
                 return released.map { Self.isRecent($0.at) } ?? false
             }
             size.store(0, ordering: .relaxed)

@@ -131,16 +131,17 @@ extension Engine {
     package func canAllocate(_ byteCount: UInt64) -> Bool {
         let missing = byteCount - min(byteCount, space.ballast.byteCount)
         guard missing > 0 else { return true }
-        guard fileSystem.freeByteCount(layout.directory) >= missing else { return false }
         let path = layout.spaceProbePath
-        try? fileSystem.remove(path)
-        defer { try? fileSystem.remove(path) }
         do throws(StorageError) {
+            guard try fileSystem.freeByteCount(layout.directory) >= missing else { return false }
+            fileSystem.removeOrLog(path)
+            defer { fileSystem.removeOrLog(path) }
             let file = try fileSystem.open(path, .createNew)
-            defer { file.close() }
+            defer { file.closeOrLog() }
             try file.preallocate(missing)
             return true
         } catch {
+            if !error.isOutOfSpace { IOErrorLog.report("measuring disk space", error) }
             return false
         }
     }

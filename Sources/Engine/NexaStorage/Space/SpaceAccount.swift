@@ -56,8 +56,11 @@ final class SpaceAccount: Sendable {
         guard let budget else { return .max }
         // A ballast that changes meanwhile is counted twice rather than not at all.
         let before = ballast.byteCount
-        let free = fileSystem.freeByteCount(directory)
-        let isKnown = free > 0 || fileSystem.volumeByteCount(directory) > 0
+        let (free, isKnown): (UInt64, Bool) =
+            IOErrorLog.attempt("measuring disk space") { () throws(StorageError) in
+                let free: UInt64 = try fileSystem.freeByteCount(directory)
+                return (free, free > 0 ? true : try fileSystem.volumeByteCount(directory) > 0)
+            } ?? (0, false)
         let (sum, overflows) = free.addingReportingOverflow(max(before, ballast.byteCount))
         let available = isKnown && !overflows ? sum : .max
         let isLow = budget.isLow(available: available, wasLow: isLow || afterRefusal)

@@ -171,7 +171,7 @@ final class TableStore: Sendable {
         }
         for table in tables {
             table.reader?.dropCachedBlocks()
-            try? fileSystem.removeLarge(layout.tablePath(table.file.number))
+            fileSystem.removeOrLog(layout.tablePath(table.file.number), isLarge: true)
             obsoleteByteCount.subtract(table.file.byteCount, ordering: .relaxed)
         }
     }

@@ -46,7 +46,9 @@ final class DirectFile: ReadableFile {
                 let number = errno
                 // Some file systems accept the flag and refuse the read, or need a larger alignment.
                 guard number == EINVAL else { throw .io(operation: "pread", path: file.path, errno: number) }
-                _ = fcntl(file.fileDescriptor, F_SETFL, 0)
+                guard fcntl(file.fileDescriptor, F_SETFL, 0) == 0 else {
+                    throw .io(operation: "fcntl", path: file.path, errno: errno)
+                }
                 return try file.read(into: buffer, at: offset)
             }
             done += count
@@ -58,5 +60,5 @@ final class DirectFile: ReadableFile {
 
     func byteCount() throws(StorageError) -> UInt64 { try file.byteCount() }
 
-    func close() { file.close() }
+    func close() throws(StorageError) { try file.close() }
 }

@@ -23,7 +23,8 @@ package struct FileRead: @unchecked Sendable {
         self.offset = offset
     }
 
-    /// Reads synchronously, and returns whether the buffer was filled.
+    /// Reads synchronously, and returns whether the buffer was filled. If not, the caller repeats the
+    /// read with `File.read`, which throws the cause.
     func execute() -> Bool { (try? file.read(into: buffer, at: offset)) == buffer.count }
 
     /// `FileSystem.readCached` with one call each. Gives up at the first read that needs the disk.
@@ -43,11 +44,26 @@ package enum ReadMethod: String, Sendable {
     case sequential
 }
 
+/// Tells a file from a copy of it. A rename within the file system does not change it.
+package struct FileIdentity: Hashable, Sendable {
+    package var inode: UInt64
+    /// The creation time since 1970; 0 where the file system or the kernel reports none.
+    package var birthNanoseconds: UInt64
+
+    package init(inode: UInt64, birthNanoseconds: UInt64) {
+        self.inode = inode
+        self.birthNanoseconds = birthNanoseconds
+    }
+}
+
 /// The only way from the engine to a disk. Three implementations: `PosixFileSystem`, and in NexaTestKit `CrashFileSystem` (in
 /// memory, forgets what was not synced) and `FaultFileSystem` (fails by rule).
 ///
 /// What survives a power cut, and the engine relies on nothing more: bytes of a file after its `sync`, and names in a directory
 /// after its `syncDirectory`. A new file needs both. All calls are safe from any thread.
+///
+/// Every operation can fail. Batched and cached reads report that as an unfilled buffer, and the
+/// caller then gets the cause from `File.read`; so does the read that follows a failed hint.
 package protocol FileSystem: AnyObject, Sendable {
     func open(_ path: String, _ mode: OpenMode) throws(StorageError) -> any File
     /// Opens a file whose reads bypass the page cache, where the file system supports that.
@@ -63,7 +79,9 @@ package protocol FileSystem: AnyObject, Sendable {
     func createDirectory(_ path: String) throws(StorageError)
     /// The names in a directory, sorted, without `.` and `..`.
     func list(_ directory: String) throws(StorageError) -> [String]
-    func exists(_ path: String) -> Bool
+    /// False only if the path is known to be absent; throws if that cannot be determined.
+    func exists(_ path: String) throws(StorageError) -> Bool
+    func identity(of path: String) throws(StorageError) -> FileIdentity
     /// As `remove`, for a file of many mebibytes: the disk is given its blocks back piece by piece, so that commits do not have
     /// to wait for all of them. A file that has other names is kept whole under those.
     func removeLarge(_ path: String) throws(StorageError)
@@ -72,10 +90,10 @@ package protocol FileSystem: AnyObject, Sendable {
     func syncDirectory(_ path: String) throws(StorageError)
     /// Holds the path, which is created if needed, until the lock is released or the process ends.
     func lockFile(_ path: String) throws(StorageError) -> any FileLock
-    /// Bytes that this process may still write there; 0 when unknown.
-    func freeByteCount(_ directory: String) -> UInt64
-    /// The size of the volume that holds the directory; 0 when unknown.
-    func volumeByteCount(_ directory: String) -> UInt64
+    /// Bytes that this process may still write there; 0 if the file system reports no sizes.
+    func freeByteCount(_ directory: String) throws(StorageError) -> UInt64
+    /// The size of the volume that holds the directory; 0 if the file system reports no sizes.
+    func volumeByteCount(_ directory: String) throws(StorageError) -> UInt64
     /// Executes reads of its own files in any order, and returns when none is in flight. Calls
     /// `completion` on this thread once for each, with its place and whether its buffer was filled.
     func read(_ reads: [FileRead], completion: (Int, Bool) -> Void)
@@ -89,8 +107,9 @@ package protocol ReadableFile: AnyObject, Sendable {
     /// Fills the buffer from `offset` and answers how many bytes it got: short only at the end of the file.
     func read(into buffer: UnsafeMutableRawBufferPointer, at offset: UInt64) throws(StorageError) -> Int
     func byteCount() throws(StorageError) -> UInt64
-    /// Closes the file; later calls throw `closed`. Unsynced bytes stay unsynced.
-    func close()
+    /// Closes the file, also if it throws; other calls then throw `closed`, and this one does nothing.
+    /// Unsynced bytes stay unsynced. An error counts as that of a `sync`, as NFS reports it here.
+    func close() throws(StorageError)
 }
 
 /// An open file. Reads and writes name their offset, so one file can be shared by many threads.
@@ -131,13 +150,14 @@ extension File {
 }
 
 package protocol FileLock: AnyObject, Sendable {
+    /// Closes the lock's descriptor, which releases the lock whatever `close` returns.
     func release()
 }
 
 extension FileSystem {
     package func openDirect(_ path: String) throws(StorageError) -> any ReadableFile { try open(path, .read) }
     package func removeLarge(_ path: String) throws(StorageError) { try remove(path) }
-    package func volumeByteCount(_ directory: String) -> UInt64 { 0 }
+    package func volumeByteCount(_ directory: String) throws(StorageError) -> UInt64 { 0 }
     package var readMethod: ReadMethod { .sequential }
 
     package func read(_ reads: [FileRead], completion: (Int, Bool) -> Void) {
@@ -151,7 +171,7 @@ extension FileSystem {
     /// The whole of a file that is known to be small.
     package func readAll(_ path: String, byteCountMax: Int = 1 << 30) throws(StorageError) -> [UInt8] {
         let file = try open(path, .read)
-        defer { file.close() }
+        defer { file.closeOrLog() }
         let byteCount = try file.byteCount()
         guard byteCount <= UInt64(byteCountMax) else {
             throw .tooLarge(what: path, byteCount: Int(clamping: byteCount), limit: byteCountMax)
@@ -167,16 +187,17 @@ extension FileSystem {
     /// Creates a file with this content, durable except for its name: `syncDirectory` follows.
     package func writeNew(_ path: String, _ bytes: [UInt8]) throws(StorageError) {
         let file = try open(path, .createNew)
-        defer { file.close() }
+        defer { file.closeOrLog() }
         try bytes.withUnsafeBytes { buffer in Result { () throws(StorageError) in try file.write(buffer, at: 0) } }.get()
         try file.sync()
+        try file.close()
     }
 
     /// Gives a file this content, durably: after a crash it is the old or the new one, whole. Bytes whose sync failed never get
     /// the name, so what is read under it is on disk.
     package func replace(_ path: String, with bytes: [UInt8]) throws(StorageError) {
         let temporary = path + ".new"
-        if exists(temporary) { try remove(temporary) }
+        if try exists(temporary) { try remove(temporary) }
         try writeNew(temporary, bytes)
         try rename(temporary, to: path)
         try syncDirectory(Path.directory(of: path))

@@ -13,7 +13,7 @@ package final class PosixFile: File {
         self.path = path
     }
 
-    deinit { close() }
+    deinit { closeOrLog() }
 
     /// The descriptor, for calls that the protocol does not cover (readahead hints). -1 when closed.
     package var fileDescriptor: Int32 { descriptor.load(ordering: .relaxed) }
@@ -51,6 +51,7 @@ package final class PosixFile: File {
         return nexa_os_read_cached(number, buffer.baseAddress, buffer.count, Int64(offset))
     }
 
+    /// If this or `readAhead` fails, reads are only slower.
     package func adviseRandomAccess() {
         _ = posix_fadvise(fileDescriptor, 0, 0, POSIX_FADV_RANDOM)
         isRandomAccess.store(true, ordering: .relaxed)
@@ -130,8 +131,10 @@ package final class PosixFile: File {
         return UInt64(status.st_size)
     }
 
-    package func close() {
+    /// Linux frees the descriptor whatever the result, so the call is never repeated.
+    package func close() throws(StorageError) {
         let number = descriptor.exchange(-1, ordering: .acquiringAndReleasing)
-        if number >= 0 { _ = Glibc.close(number) }
+        guard number >= 0, Glibc.close(number) != 0, errno != EINTR else { return }
+        throw .io(operation: "close", path: path, errno: errno)
     }
 }

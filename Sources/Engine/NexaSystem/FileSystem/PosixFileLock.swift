@@ -2,7 +2,8 @@ import Glibc
 import Synchronization
 
 /// An exclusive `flock` on a file that holds the owner's process id, so that the next process can name the owner. The system
-/// drops the lock when the process ends, however it ends; the file stays.
+/// drops the lock when the process ends, however it ends; the file stays. The id only
+/// improves a message, so an error of `close`, which can only concern it, is ignored.
 final class PosixFileLock: FileLock {
     private let descriptor: Atomic<Int32>
 

@@ -1,3 +1,4 @@
+import CSupport
 import Glibc
 
 /// The real disk. Files are created 0600 and directories 0700: a store holds other people's data. Symbolic links are not followed
@@ -44,7 +45,8 @@ package final class PosixFileSystem: FileSystem {
     }
 
     /// With the mount option `discard`, freeing blocks takes the disk a millisecond a mebibyte, and it syncs nothing meanwhile.
-    /// So a large file is shortened piece by piece.
+    /// So a large file is shortened piece by piece. If that fails, `unlink` frees the rest, and only
+    /// its result matters.
     package func removeLarge(_ path: String) throws(StorageError) {
         let descriptor = retryingInterrupts { Glibc.open(path, O_WRONLY | O_CLOEXEC | O_NOFOLLOW) }
         guard descriptor >= 0 else { return try remove(path) }
@@ -90,8 +92,18 @@ package final class PosixFileSystem: FileSystem {
         return names.sorted()
     }
 
-    package func exists(_ path: String) -> Bool {
-        Glibc.access(path, F_OK) == 0
+    package func exists(_ path: String) throws(StorageError) -> Bool {
+        if retryingInterrupts({ Glibc.access(path, F_OK) }) == 0 { return true }
+        let number: Int32 = errno
+        guard number == ENOENT || number == ENOTDIR else { throw .io(operation: "access", path: path, errno: number) }
+        return false
+    }
+
+    package func identity(of path: String) throws(StorageError) -> FileIdentity {
+        var (inode, birth): (UInt64, UInt64) = (0, 0)
+        let status: Int32 = nexa_os_file_identity(path, &inode, &birth)
+        guard status == 0 else { throw .io(operation: "statx", path: path, errno: status) }
+        return FileIdentity(inode: inode, birthNanoseconds: birth)
     }
 
     package func byteCount(of path: String) throws(StorageError) -> UInt64 {
@@ -103,6 +115,7 @@ package final class PosixFileSystem: FileSystem {
     package func syncDirectory(_ path: String) throws(StorageError) {
         let descriptor = retryingInterrupts { Glibc.open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC) }
         guard descriptor >= 0 else { throw .io(operation: "open", path: path, errno: errno) }
+        // Nothing is written through this descriptor, so `close` has no error to add to that of `fsync`.
         defer { _ = Glibc.close(descriptor) }
         try check(Glibc.fsync(descriptor), "fsync", path)
     }
@@ -117,19 +130,27 @@ package final class PosixFileSystem: FileSystem {
         do throws(StorageError) {
             return try PosixFileLock(path: path)
         } catch .io(_, _, EROFS), .io(_, _, EACCES) {
-            return exists(path) ? try PosixFileLock(path: path, isWritable: false) : nil
+            return try exists(path) ? PosixFileLock(path: path, isWritable: false) : nil
         }
     }
 
-    package func freeByteCount(_ directory: String) -> UInt64 {
-        var status = statvfs()
-        guard statvfs(directory, &status) == 0 else { return 0 }
+    package func freeByteCount(_ directory: String) throws(StorageError) -> UInt64 {
+        let status: statvfs = try volumeStatus(directory)
         return Self.byteCount(ofBlocks: status.f_bavail, status)
     }
 
-    package func volumeByteCount(_ directory: String) -> UInt64 {
+    package func volumeByteCount(_ directory: String) throws(StorageError) -> UInt64 {
+        let status: statvfs = try volumeStatus(directory)
+        return Self.byteCount(ofBlocks: status.f_blocks, status)
+    }
+
+    /// All zeros where the file system does not support the call.
+    private func volumeStatus(_ directory: String) throws(StorageError) -> statvfs {
         var status = statvfs()
-        return statvfs(directory, &status) == 0 ? Self.byteCount(ofBlocks: status.f_blocks, status) : 0
+        let result: Int32 = retryingInterrupts { statvfs(directory, &status) }
+        if result != 0, errno == ENOSYS || errno == EOPNOTSUPP { return statvfs() }
+        try check(result, "statvfs", directory)
+        return status
     }
 
     /// Saturates: some network file systems report the largest block count.

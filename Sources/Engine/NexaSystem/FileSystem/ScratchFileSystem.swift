@@ -31,7 +31,7 @@ package final class ScratchFileSystem: FileSystem {
             set(path, file)
             return file
         case .createNew:
-            guard !exists(path) else { throw .io(operation: "create", path: path, errno: 17) }
+            guard try !exists(path) else { throw .io(operation: "create", path: path, errno: 17) }
             let file = ScratchFile(path, over: nil)
             set(path, file)
             return file
@@ -44,7 +44,7 @@ package final class ScratchFileSystem: FileSystem {
     }
 
     package func remove(_ path: String) throws(StorageError) {
-        guard exists(path) else { throw .io(operation: "remove", path: path, errno: 2) }
+        guard try exists(path) else { throw .io(operation: "remove", path: path, errno: 2) }
         set(path, nil)
     }
 
@@ -55,7 +55,7 @@ package final class ScratchFileSystem: FileSystem {
     package func createDirectory(_ path: String) throws(StorageError) {}
 
     package func list(_ directory: String) throws(StorageError) -> [String] {
-        var names = Set(below.exists(directory) ? try below.list(directory) : [])
+        var names = Set(try below.exists(directory) ? below.list(directory) : [])
         lock.withLock {
             for (path, file) in entries where Path.directory(of: path) == directory {
                 if file == nil { names.remove(Path.name(of: path)) } else { names.insert(Path.name(of: path)) }
@@ -64,10 +64,13 @@ package final class ScratchFileSystem: FileSystem {
         return names.sorted()
     }
 
-    package func exists(_ path: String) -> Bool {
+    package func exists(_ path: String) throws(StorageError) -> Bool {
         if let entry = lock.withLock({ entries[path] }) { return entry != nil }
-        return below.exists(path)
+        return try below.exists(path)
     }
+
+    /// That of the file below: a file that exists only in memory has none.
+    package func identity(of path: String) throws(StorageError) -> FileIdentity { try below.identity(of: path) }
 
     package func byteCount(of path: String) throws(StorageError) -> UInt64 { try find(path).byteCount() }
 

@@ -20,7 +20,7 @@ extension TableReader {
             file.adviseRandomAccess()
             return TableReader(opening, file: file, metadata: try opening.metadata(), cache: cache, damaged: damaged)
         } catch {
-            file.close()
+            file.closeOrLog()
             throw error
         }
     }

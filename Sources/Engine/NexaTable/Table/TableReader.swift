@@ -61,7 +61,7 @@ package final class TableReader: Sendable {
         blockByteCount = LoadedBlock.byteCount(rawByteCount: Int(min(rawByteCount, UInt64(NEXA_BLOCK_BYTE_COUNT_MAX))))
     }
 
-    deinit { file.close() }
+    deinit { file.closeOrLog() }
 
     /// Bytes held in memory as long as the reader lives: index, filter, dictionaries, range
     /// tombstones and what goes with an open file. A shared dictionary counts for each table.

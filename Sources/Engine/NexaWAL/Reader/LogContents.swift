@@ -39,7 +39,7 @@ struct LogContents {
             }
             let path = Path.join(directory, name)
             let file = try fileSystem.open(path, .read)
-            defer { file.close() }
+            defer { file.closeOrLog() }
             switch try LogFileHeader.read(from: file, kind: .segment, fileID: id) {
             case .header(let header):
                 guard header.storeUUID == storeUUID else {

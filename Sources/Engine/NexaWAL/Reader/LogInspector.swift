@@ -43,7 +43,7 @@ package enum LogInspector {
             throw .unsupportedFormat(file: path, reason: "the name is neither that of a log segment nor that of a manifest")
         }
         let file = try fileSystem.open(path, .read)
-        defer { file.close() }
+        defer { file.closeOrLog() }
         var inspection = Inspection(visit: visit)
         switch try LogFileHeader.read(from: file, kind: kind, fileID: fileID) {
         case .header(let header): inspection.take(header, byteCount: try file.byteCount())

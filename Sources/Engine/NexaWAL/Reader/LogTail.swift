@@ -34,7 +34,7 @@ package final class LogTail {
         nextLSN = lsn
     }
 
-    deinit { current?.scanner.file.close() }
+    deinit { current?.scanner.file.closeOrLog() }
 
     /// Passes the records up to `durable` to `visit`, in order, until their stored bytes reach `byteCountMax`: at least one if
     /// there is one.
@@ -111,7 +111,7 @@ package final class LogTail {
     private func scannerAtNext() throws(StorageError) -> LogScanner? {
         guard let segment = segments.segment(holding: nextLSN), segment.end.map({ nextLSN <= $0.lsn }) ?? true else { return nil }
         if let current, current.segment.id == segment.id { return current.scanner }
-        current?.scanner.file.close()
+        current?.scanner.file.closeOrLog()
         current = nil
         let file: any File
         do throws(StorageError) {

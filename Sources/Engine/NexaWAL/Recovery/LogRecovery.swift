@@ -224,7 +224,7 @@ extension LogRecovery {
             throw damage(segment.id, 0, "its header says that it follows LSN \(header.previous.lsn) of another history")
         }
         let file = try fileSystem.open(Path.join(directory, LogFileName.segment(segment.id)), .read)
-        defer { file.close() }
+        defer { file.closeOrLog() }
         let limit = min(segment.byteCount, next?.header.previous.offset ?? segment.byteCount)
         let scanner = LogScanner(file: file, fileID: segment.id, from: UInt64(LogFileHeader.blockByteCount), limit: limit)
         let startChain = end.chain

@@ -17,7 +17,7 @@ package enum LogTailRewrite {
     ) throws(StorageError) {
         guard start < end else { return }
         let file = try fileSystem.open(path, .readWrite)
-        defer { file.close() }
+        defer { file.closeOrLog() }
         if start < UInt64(LogFileHeader.blockByteCount) { try rewriteHeader(of: file, fileID: fileID) }
         try rewriteRecords(of: file, fileID: fileID, from: max(start, UInt64(LogFileHeader.blockByteCount)), to: end)
         try file.sync()

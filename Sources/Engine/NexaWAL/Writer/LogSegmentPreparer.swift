@@ -118,7 +118,7 @@ package final class LogSegmentPreparer: @unchecked Sendable {
 
     /// Takes over a file that the log does not need any more.
     func offer(_ path: String) throws(StorageError) {
-        guard fileSystem.exists(path) else { return }
+        guard try fileSystem.exists(path) else { return }
         let byteCount: UInt64 = try fileSystem.byteCount(of: path)
         let isKept: Bool = condition.withLock {
             if spares.contains(where: { $0.path == path }) { return true }
@@ -143,7 +143,7 @@ package final class LogSegmentPreparer: @unchecked Sendable {
             spares = Array(spares.filter { fits($0.byteCount, target) }.prefix(target.spareCount))
             return all.filter { path in !spares.contains { $0.path == path } }
         }
-        for path in paths { try? fileSystem.removeLarge(path) }
+        for path in paths { fileSystem.removeOrLog(path, isLarge: true) }
         return !paths.isEmpty
     }
 
@@ -161,9 +161,9 @@ package final class LogSegmentPreparer: @unchecked Sendable {
             return file
         }
         guard let prepared else { return false }
-        prepared.close()
+        prepared.closeOrLog()
         // What is left after a failure is a shorter prepared file, which is used again.
-        try? fileSystem.removeLarge(prepared.path)
+        fileSystem.removeOrLog(prepared.path, isLarge: true)
         condition.withLock {
             isBusy = false
             condition.broadcast()
@@ -182,10 +182,10 @@ package final class LogSegmentPreparer: @unchecked Sendable {
         }
         thread?.join()
         condition.withLock {
-            if case .success(let file) = ready?.result { file.close() }
+            if case .success(let file) = ready?.result { file.closeOrLog() }
             ready = nil
         }
-        try? removeFailed()
+        IOErrorLog.attempt("removing a file", removeFailed)
     }
 
     private func run() {
@@ -201,7 +201,9 @@ package final class LogSegmentPreparer: @unchecked Sendable {
             let result = Result { () throws(StorageError) in
                 try prepare(id, byteCount: byteCount, isNew: &isNew)
             }
-            let fileByteCount: UInt64 = (try? result.get().byteCount()) ?? 0
+            // After an error `take` prepares the file again.
+            let fileByteCount: UInt64 =
+                IOErrorLog.attempt("preparing a WAL segment") { () throws(StorageError) in try result.get().byteCount() } ?? 0
             condition.withLock {
                 ready = (id, fileByteCount, result)
                 isBusy = false
@@ -240,7 +242,8 @@ package final class LogSegmentPreparer: @unchecked Sendable {
             }
             guard goesOn else { return }
             let piece = offset..<min(offset + Self.pieceByteCount, end)
-            let isWritten = (try? file.writeZeros(piece)) != nil
+            let isWritten =
+                IOErrorLog.attempt("preparing a WAL segment") { () throws(StorageError) in try file.writeZeros(piece) } != nil
             condition.withLock {
                 if !isWritten { failedPath = file.path }
                 isFilling = false
@@ -260,23 +263,23 @@ package final class LogSegmentPreparer: @unchecked Sendable {
         let path = Path.join(directory, LogFileName.segment(id))
         try removeFailed()
         // A crash can leave a prepared file behind; it is as good as a new one.
-        let isLeftOver: Bool = fileSystem.exists(path)
+        let isLeftOver: Bool = try fileSystem.exists(path)
         if !isLeftOver, let spare = condition.withLock({ spares.popLast() }) {
             try fileSystem.rename(spare.path, to: path)
         }
-        isNew = !fileSystem.exists(path)
+        isNew = try !fileSystem.exists(path)
         let file = try fileSystem.open(path, isNew ? .createNew : .readWrite)
         do {
             try file.preallocate(byteCount)
             try file.sync()
             try fileSystem.syncDirectory(directory)
         } catch {
-            file.close()
+            file.closeOrLog()
             // Removed at once, because a full disk needs the space. A file that was left over stays:
             // it may be a segment that another process has begun.
             if !isLeftOver {
                 condition.withLock { failedPath = path }
-                try? removeFailed()
+                IOErrorLog.attempt("removing a file", removeFailed)
             }
             throw error
         }
@@ -285,7 +288,7 @@ package final class LogSegmentPreparer: @unchecked Sendable {
 
     private func removeFailed() throws(StorageError) {
         guard let path = condition.withLock({ failedPath }) else { return }
-        if fileSystem.exists(path) { try fileSystem.remove(path) }
+        if try fileSystem.exists(path) { try fileSystem.remove(path) }
         condition.withLock { failedPath = nil }
     }
 }

@@ -124,7 +124,7 @@ package final class LogSegments: @unchecked Sendable {
     package func truncateBehindEnd(_ id: UInt64) throws(StorageError) {
         guard let segment = segment(id: id), let end = segment.end?.offset else { return }
         let file: any File = try fileSystem.open(path(of: id), .readWrite)
-        defer { file.close() }
+        defer { file.closeOrLog() }
         var byteCount: UInt64 = segment.byteCount
         while byteCount > end {
             byteCount -= min(byteCount - end, 1 << 20)

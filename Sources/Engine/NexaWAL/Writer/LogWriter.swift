@@ -49,7 +49,7 @@ package final class LogWriter: @unchecked Sendable {
             segments.restartMarks(at: end)
             try writer.begin(segmentID, isLinked: isLinked)
         } catch {
-            file.close()
+            file.closeOrLog()
             throw error
         }
         return writer
@@ -65,7 +65,7 @@ package final class LogWriter: @unchecked Sendable {
     }
 
     deinit {
-        file.close()
+        file.closeOrLog()
         scratch.deallocate()
     }
 
@@ -121,7 +121,10 @@ package final class LogWriter: @unchecked Sendable {
         try checkUsable()
         precondition(syncedLSN == end.lsn, "the log is synced")
         let id: UInt64 = end.segmentID
-        guard let next = try? segments.preparer.take(id + 1) else { return nil }
+        let next: (any File)? = IOErrorLog.attempt("preparing a WAL segment") { () throws(StorageError) in
+            try segments.preparer.take(id + 1)
+        }
+        guard let next else { return nil }
         try rotate(for: 0, prepared: next)
         segments.noteDurable(end)
         return id
@@ -154,7 +157,7 @@ package final class LogWriter: @unchecked Sendable {
     package func close() throws(StorageError) {
         defer {
             segments.preparer.stop()
-            file.close()
+            file.closeOrLog()
             if failure == nil { failure = .closed }
         }
         try sync()
@@ -212,12 +215,12 @@ extension LogWriter {
                 try syncCounted(file)
                 syncedLSN = end.lsn
                 try finish(nextFileByteCount: nextByteCount)
-                file.close()
+                file.closeOrLog()
                 file = next
                 capacity = nextByteCount
                 try begin(end.segmentID + 1, isLinked: true)
             } catch {
-                next.close()
+                next.closeOrLog()
                 throw error
             }
         }

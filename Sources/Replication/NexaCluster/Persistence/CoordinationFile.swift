@@ -31,7 +31,7 @@ package enum CoordinationFile {
     /// The state kept in `directory`; nil when there is none.
     package static func load(directory: String, fileSystem: any FileSystem) throws(StorageError) -> HardState? {
         let path = Path.join(directory, name)
-        guard fileSystem.exists(path) else { return nil }
+        guard try fileSystem.exists(path) else { return nil }
         let bytes = try fileSystem.readAll(path, byteCountMax: 4096)
         guard let state = bytes.withUnsafeBytes({ decode($0) }) else {
             throw .corruption(

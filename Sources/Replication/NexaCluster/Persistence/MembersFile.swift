@@ -16,7 +16,7 @@ package enum MembersFile {
     /// The members kept in `directory`; nil when they are what the setting says.
     package static func load(directory: String, fileSystem: any FileSystem) throws(StorageError) -> ClusterConfiguration? {
         let path = Path.join(directory, name)
-        guard fileSystem.exists(path) else { return nil }
+        guard try fileSystem.exists(path) else { return nil }
         let bytes = try fileSystem.readAll(path, byteCountMax: byteCountMax)
         guard let notice = bytes.withUnsafeBytes({ decode($0) }) else {
             throw .corruption(

@@ -19,7 +19,7 @@ package enum SlotFile {
     /// The slots kept in `directory`; none when there is no file.
     package static func load(directory: String, fileSystem: any FileSystem) throws(StorageError) -> [KeptSlot] {
         let path = Path.join(directory, name)
-        guard fileSystem.exists(path) else { return [] }
+        guard try fileSystem.exists(path) else { return [] }
         let bytes = try fileSystem.readAll(path, byteCountMax: byteCountMax)
         guard let slots = bytes.withUnsafeBytes({ decode($0) }) else {
             throw .corruption(

@@ -91,7 +91,7 @@ package final class HeldCheckpoints: Sendable {
     }
 
     private func remove(_ held: Held) {
-        try? held.checkpoint.remove()
+        IOErrorLog.attempt("removing a checkpoint", held.checkpoint.remove)
         if held.purpose == .follower { engine.dropRetention(RetentionNames.checkpoint(held.id)) }
     }
 

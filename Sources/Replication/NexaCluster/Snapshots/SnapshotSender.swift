@@ -111,7 +111,8 @@ final class SnapshotSender {
     private func readNextChunk(for connection: ReplicationConnection) {
         guard !connection.isClosed, let request = connection.chunks.next() else { return }
         worker.run(returningTo: eventLoop) { [checkpoints] in
-            try? checkpoints.read(request)
+            // The peer is told that the checkpoint is gone, and requests a new one.
+            IOErrorLog.attempt("reading a checkpoint") { () throws(StorageError) in try checkpoints.read(request) } ?? nil
         } completion: { [self] chunk in
             send(chunk, for: request, to: connection)
         }

@@ -47,11 +47,12 @@ package final class Scrubber: Job, @unchecked Sendable {
         byteRate = configuration.scrubByteRate.value
         intervalNanoseconds = UInt64(min(configuration.scrubInterval.milliseconds, 1 << 40)) * 1_000_000
         path = Path.join(configuration.dataDirectory, Self.fileName)
+        // The file only saves time: without it the first pass finds the damage again.
         guard let bytes = try? store.engine.fileSystem.readAll(path, byteCountMax: 1 << 20) else { return }
         for name in String(decoding: bytes, as: UTF8.self).split(separator: "\n") {
             if let number = StoreLayout.tableNumber(String(name)) { store.engine.scrub(table: number, isDirect: true) }
         }
-        if store.engine.damagedTables.isEmpty { try? store.engine.fileSystem.remove(path) }
+        if store.engine.damagedTables.isEmpty { store.engine.fileSystem.removeOrLog(path) }
     }
 
     /// Number of tables that were found damaged since the store was opened.
@@ -99,7 +100,9 @@ package final class Scrubber: Job, @unchecked Sendable {
         guard !new.isEmpty else { return }
         let names = engine.damagedTables.map { StoreLayout.tableName($0.number) + "\n" }.joined()
         // Without the file, the first pass after a start finds the damage again.
-        try? engine.fileSystem.replace(path, with: Array(names.utf8))
+        IOErrorLog.attempt("recording damaged tables") { () throws(StorageError) in
+            try engine.fileSystem.replace(path, with: Array(names.utf8))
+        }
         for number in new {
             // A read sees one block. The message is to name the collections of all damaged blocks.
             engine.scrub(table: number, isDirect: false) { _ in !isStopping.load(ordering: .relaxed) }

@@ -144,6 +144,7 @@ extension NodeContext {
         text.gauge("nexadb_engine_visible_lsn", "Last LSN visible to readers.", Int(clamping: metrics.visibleLSN))
         text.gauge("nexadb_engine_pressure", "Write backpressure, 0 to 1.", metrics.pressure)
         text.gauge("nexadb_engine_writes_refused", "1 while writes are refused.", metrics.refusal == nil ? 0 : 1)
+        text.counter("nexadb_io_errors_total", "I/O errors of flushes, compactions and cleanup.", IOErrorLog.count)
         text.counter("nexadb_engine_batches_total", "Batches committed.", metrics.batchCount)
         text.counter("nexadb_engine_operations_total", "Operations committed.", metrics.operationCount)
         text.counter("nexadb_engine_batch_bytes_total", "Payload bytes committed.", metrics.batchByteCount)

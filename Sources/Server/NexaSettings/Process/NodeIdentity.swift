@@ -18,9 +18,9 @@ package struct NodeIdentity: Sendable, Equatable {
     /// The id kept in `directory`; drawn and written when there is none or it cannot be read.
     package static func load(directory: String, fileSystem: any FileSystem) throws(StorageError) -> NodeIdentity {
         let path = "\(directory)/\(fileName)"
-        if fileSystem.exists(path) {
+        if try fileSystem.exists(path) {
             let file = try fileSystem.open(path, .read)
-            defer { file.close() }
+            defer { file.closeOrLog() }
             var bytes = [UInt8](repeating: 0, count: 16)
             var span = bytes.mutableSpan
             let count = try span.withUnsafeMutableBytes { target throws(StorageError) in try file.read(into: target, at: 0) }

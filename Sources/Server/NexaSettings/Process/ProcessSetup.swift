@@ -62,7 +62,11 @@ package enum ProcessSetup {
     /// Refuses a directory into which a backup was only half restored: what is there of it is no store.
     package static func checkRestored(_ directory: String, _ fileSystem: any FileSystem) throws(StartError) {
         let path = StoreLayout(directory: directory).restoringPath
-        guard fileSystem.exists(path) else { return }
+        do throws(StorageError) {
+            guard try fileSystem.exists(path) else { return }
+        } catch {
+            throw StartError(error.description)
+        }
         throw StartError("the restore of a backup into \(directory) was interrupted: restore it again (\(path))")
     }
 

@@ -90,7 +90,7 @@ package struct EngineBenchmark {
     static func removeStore(_ directory: String) throws {
         let files = PosixFileSystem()
         let layout = StoreLayout(directory: directory)
-        for path in [layout.logDirectory, layout.tableDirectory, directory] where files.exists(path) {
+        for path in [layout.logDirectory, layout.tableDirectory, directory] where try files.exists(path) {
             for name in try files.list(path) where name != "wal" && name != "sst" { try files.remove(Path.join(path, name)) }
         }
     }

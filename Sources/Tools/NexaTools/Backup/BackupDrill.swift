@@ -108,7 +108,7 @@ struct BackupDrill: ParsableCommand {
     private func hashes(_ directory: String, _ signals: StopSignals) throws(StorageError) -> [ContentWalk.Part] {
         let engine: Engine = try Engine.open(
             directory: directory, fileSystem: PosixFileSystem(), options: .documents(memoryByteCount: 64 << 20))
-        defer { try? engine.close() }
+        defer { IOErrorLog.attempt("closing the store", engine.close) }
         let walk = ContentWalk(engine, .builtIn(engine), at: engine.makeSnapshot())
         var parts: [ContentWalk.Part] = []
         while !walk.isDone {

@@ -66,7 +66,7 @@ struct OnlineRestore: ParsableArguments {
         let engine: Engine = try BackupError.storing { () throws(StorageError) in
             try Engine.open(directory: scratch, fileSystem: PosixFileSystem(), options: .documents(memoryByteCount: 64 << 20))
         }
-        defer { try? engine.close() }
+        defer { IOErrorLog.attempt("closing the store", engine.close) }
         let (line, start): (ProgressLine, ContinuousClock.Instant) = (ProgressLine(isWanted: showsProgress), .now)
         defer { line.clear() }
         do throws(BackupError) {

@@ -4,6 +4,7 @@ import ArgumentParser
 import Glibc
 import Logging
 import NexaSettings
+import NexaSystem
 import NexaTLS
 import NexaWitness
 
@@ -48,6 +49,7 @@ struct WitnessCommand: AsyncParsableCommand {
         for number in [SIGTERM, SIGINT] { signal(number) { _ in _exit(0) } }
         let format = LogFormat(rawValue: logFormat) ?? .text
         let logger = Logger(label: "nexadb") { _ in StderrLogHandler(threshold: .info, format: format) }
+        IOErrorLog.setHandler { activity, error in logger.error("\(activity) failed", metadata: ["reason": "\(error)"]) }
         do {
             let witness = try await Witness.start(configuration, logger: logger)
             Console.say(

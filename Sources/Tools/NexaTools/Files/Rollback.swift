@@ -71,12 +71,12 @@ struct RollbackFiles {
             Console.complain(error.description)
             throw ToolExit.usage
         }
-        guard fileSystem.exists(directory) else {
+        guard try fileSystem.exists(directory) else {
             Console.complain("there is no directory \(directory)")
             throw ToolExit.usage
         }
         let layout = StoreLayout(directory: directory)
-        guard [layout.logDirectory, layout.tableDirectory, layout.rollbackDirectory].contains(where: fileSystem.exists) else {
+        guard try [layout.logDirectory, layout.tableDirectory, layout.rollbackDirectory].contains(where: fileSystem.exists) else {
             Console.complain("\(directory) is not the data directory of a node")
             throw ToolExit.usage
         }

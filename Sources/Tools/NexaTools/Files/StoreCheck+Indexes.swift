@@ -11,7 +11,7 @@ extension StoreCheck {
             let options = EngineOptions.documents()
             let engine = try Engine.open(
                 directory: layout.directory, fileSystem: ScratchFileSystem(over: fileSystem), options: options)
-            defer { try? engine.close() }
+            defer { IOErrorLog.attempt("closing the store", engine.close) }
             let store = try DocumentStore(engine: engine, accessMethods: .builtIn(engine))
             let view = store.catalog.view
             var count = 0
