@@ -79,6 +79,14 @@ package struct CollectionCopy {
 
     private func stagingName(of name: String) -> String { Self.stagingPrefix + Self.digest(name) + tag }
 
+    /// Other names with the prefix are those of users' collections.
+    private static func isStaging(_ name: String) -> Bool {
+        let digests: [Substring] = name.dropFirst(stagingPrefix.count).split(separator: "_", omittingEmptySubsequences: false)
+        return name.hasPrefix(stagingPrefix) && digests.count == 2 && digests.allSatisfy { Hex.value($0) != nil }
+    }
+
+    private func isOwnStaging(_ name: String) -> Bool { Self.isStaging(name) && name.hasSuffix(tag) }
+
     private func exists(_ selection: Selection) -> BackupError {
         .conflict("\(selection) exists: choose a new name, or pass --missing-only to add the documents that it lacks")
     }
@@ -91,9 +99,9 @@ package struct CollectionCopy {
             return []
         }
         // An interrupted copy of a database may have renamed some of its collections.
-        let isResumed: Bool = names.contains { $0.hasPrefix(Self.stagingPrefix) && $0.hasSuffix(tag) }
+        let isResumed: Bool = names.contains(where: isOwnStaging)
         let isTaken: Bool =
-            target.collection.map(names.contains) ?? (!isResumed && names.contains { !$0.hasPrefix(Self.stagingPrefix) })
+            target.collection.map(names.contains) ?? (!isResumed && names.contains { !Self.isStaging($0) })
         guard addsMissing || !isTaken else { throw exists(target) }
         return Set(names)
     }
@@ -103,14 +111,19 @@ package struct CollectionCopy {
         let store: DocumentStore = try BackupError.inDocuments { () throws(DocumentError) in
             try DocumentStore(engine: engine, accessMethods: .builtIn(engine))
         }
-        let collections: [Collection] = try source.collections(in: store.catalog.view)
-            .filter { source.collection != nil || !$0.name.hasPrefix(Self.stagingPrefix) }
+        let selected: [Collection] = try source.collections(in: store.catalog.view)
+        let collections: [Collection] = selected.filter { source.collection != nil || !Self.isStaging($0.name) }
+        for other in selected where source.collection == nil && Self.isStaging(other.name) {
+            outcome.notes.append("\(other.name) is left out: a restore was filling it; --collection restores it")
+        }
         let existing: Set<String> = try existingCollections()
         do throws(BackupError) {
             if existing.isEmpty { _ = try request(.createDatabase, nil) }
         } catch .node(let error) where error.code == "CONFLICT" {}
         let ownPrefix: String = Self.stagingPrefix + (target.collection.map(Self.digest) ?? "")
-        for name in existing where name.hasPrefix(ownPrefix) && !name.hasSuffix(tag) { _ = try request(.dropCollection, name) }
+        for name in existing where Self.isStaging(name) && name.hasPrefix(ownPrefix) && !name.hasSuffix(tag) {
+            _ = try request(.dropCollection, name)
+        }
 
         let names: [String] = collections.map { target.collection ?? $0.name }
         // All staging collections are created first. So one that is gone while another is left was
@@ -244,7 +257,7 @@ package struct CollectionCopy {
         for error in errors {
             if error["code"] == "DUPLICATE", error["index_name"] == nil {
                 // In a staging collection it is from an earlier run.
-                if name.hasPrefix(Self.stagingPrefix) { outcome.documentCount += 1 } else { outcome.presentCount += 1 }
+                if isOwnStaging(name) { outcome.documentCount += 1 } else { outcome.presentCount += 1 }
                 continue
             }
             // Other errors are not the document's fault.

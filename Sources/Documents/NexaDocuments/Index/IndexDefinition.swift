@@ -32,10 +32,10 @@ package struct IndexDefinition: Sendable {
         let filter = try CompiledFilter.compile(filter, limits: .storedFilter).matchesEverything ? nil : Array(filter)
         if let filter, let value = filter.withUnsafeBytes({ try? MessagePackValue(decoding: $0) }) { try Self.checkTimes(value) }
         if isUnique, keys.contains(where: \.isSpherical) { throw Self.refusal("unique", "A 2dsphere index cannot be 'unique'") }
-        if let name { try Self.check(name) }
+        let name: String = try Self.name(name, derivedFrom: Self.name(of: keys))
         if let expireAfter { try Self.check(expireAfter: expireAfter, keys, collation) }
         self.init(
-            name: name ?? Self.name(of: keys), keys: keys, isUnique: isUnique, isSparse: isSparse, filter: filter,
+            name: name, keys: keys, isUnique: isUnique, isSparse: isSparse, filter: filter,
             expireAfter: expireAfter, collation: collation,
             hasTypes: mayHaveTypes && collation.isBinary && !keys.contains(where: \.isSpherical))
     }
@@ -119,13 +119,19 @@ package struct IndexDefinition: Sendable {
         return keys
     }
 
-    package static func check(_ name: String) throws(DocumentError) {
+    /// The name of an index: `name`, or the start of `derived`, which is made from its fields. A field
+    /// can give that a control character, and a cut within a character up to two more bytes. It is
+    /// still accepted as `name`, so that every index can be created from its own definition.
+    package static func name(_ name: String?, derivedFrom derived: String) throws(DocumentError) -> String {
+        let standard = String(decoding: derived.utf8.prefix(nameByteCountMax), as: UTF8.self)
+        guard let name, !name.utf8.elementsEqual(standard.utf8) else { return standard }
         let isValid =
             (1...nameByteCountMax).contains(name.utf8.count) && name != noIndexName && !name.utf8.contains { $0 < 0x20 }
         guard isValid else {
             throw refusal(
                 "name", "An index name must be 1 to \(nameByteCountMax) bytes, without control characters, and not 'none'")
         }
+        return name
     }
 
     /// It has entries only for documents with a point, and serves only geospatial conditions.
@@ -135,15 +141,11 @@ package struct IndexDefinition: Sendable {
     package static let noIndexName = "none"
 
     private static func name(of keys: [SortSpec.Key]) -> String {
-        let name = keys.map {
+        keys.map {
             String(decoding: $0.path.text, as: UTF8.self) + ($0.isSpherical ? "_2dsphere" : $0.isDescending ? "_-1" : "_1")
         }
         .joined(separator: "_")
-        return cut(name)
     }
-
-    /// A name that was made from those of fields.
-    package static func cut(_ name: String) -> String { String(decoding: name.utf8.prefix(nameByteCountMax), as: UTF8.self) }
 
     private static func refusal(_ field: StaticString, _ message: String) -> DocumentError {
         DocumentError(.badRequest, message, details: [.init("field", .string("\(field)"))])

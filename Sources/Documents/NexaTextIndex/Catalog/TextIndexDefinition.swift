@@ -10,8 +10,7 @@ package struct TextIndexDefinition: Sendable, Equatable {
 
     /// The default name is MongoDB's: `title_text_body_text`.
     package init(schema: TextSchema, name: String? = nil) throws(DocumentError) {
-        if let name { try IndexDefinition.check(name) }
-        self.name = name ?? IndexDefinition.cut(schema.fields.map { $0.path + "_text" }.joined(separator: "_"))
+        self.name = try IndexDefinition.name(name, derivedFrom: schema.fields.map { $0.path + "_text" }.joined(separator: "_"))
         self.schema = schema
     }
 

@@ -42,13 +42,12 @@ package struct VectorIndexDefinition: Sendable {
     package init(
         path: FieldPath, name: String? = nil, dimensions: Int, metric: VectorMetric = .cosine, precision: VectorPrecision? = nil
     ) throws(DocumentError) {
-        if let name { try IndexDefinition.check(name) }
+        self.name = try IndexDefinition.name(name, derivedFrom: String(decoding: path.text, as: UTF8.self) + "_vector")
         guard (1...VectorField.dimensionsMax).contains(dimensions) else {
             throw DocumentError(
                 .badRequest, "'dimensions' of a vector index must be 1 to \(VectorField.dimensionsMax)",
                 details: [.init("field", .string("dimensions"))])
         }
-        self.name = name ?? IndexDefinition.cut(String(decoding: path.text, as: UTF8.self) + "_vector")
         self.path = path
         self.dimensions = dimensions
         self.metric = metric
