@@ -181,6 +181,25 @@ final class StoreSource: CheckpointSource {
         #expect(try damage(disk).isEmpty)
     }
 
+    @Test func aPartWhoseSyncFailedIsNotSyncedAgain() throws {
+        let (source, disk) = (StoreSource(try engine()), CrashFileSystem())
+        let files = FaultFileSystem(
+            disk,
+            rules: [
+                FaultRule(.write, pathSuffix: ".sst.part", effect: .failWriteBack(errno: 5)),
+                FaultRule(.remove, pathSuffix: ".sst.part", effect: .fail(errno: 5)),
+            ])
+        #expect(throws: BackupError.self) { try create("b", source, files) }
+        #expect(files.faultCount == 2)
+        _ = try create("b", source, disk)
+        #expect(try damage(disk.crashClone(keepUnsynced: 0, seed: 1)).isEmpty)
+    }
+
+    @Test func onlyTheNameOfAScheduledBackupExpires() {
+        #expect(BackupName(scheduledAt: 1_800_000_000).isScheduled)
+        #expect(BackupName("auto-before-upgrade-Z")?.isScheduled == false)
+    }
+
     @Test func aFullDiskIsAnErrorAndTheNextRunGoesOn() throws {
         let source = StoreSource(try engine())
         for operation in [FileOperation.write, .sync, .rename, .syncDirectory] {

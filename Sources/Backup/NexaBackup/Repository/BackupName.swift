@@ -30,7 +30,7 @@ package struct BackupName: Hashable, Comparable, Sendable, CustomStringConvertib
     package init(scheduledAt seconds: Int64) { text = "auto-" + BackupName(at: seconds).text }
 
     /// Only such backups are removed by a node's retention.
-    package var isScheduled: Bool { text.hasPrefix("auto-") && text.utf8.count == 21 && text.hasSuffix("Z") }
+    package var isScheduled: Bool { String(text.map { $0.isNumber ? "0" : $0 }) == "auto-00000000T000000Z" }
 
     package var description: String { text }
 

@@ -22,11 +22,15 @@ struct BackupObject: Hashable, Sendable {
     var name: String { "\(Hex.string(digest))-\(byteCount)\(isTable ? ".sst" : "")" }
     var key: String { "objects/\(Hex.string(digest).prefix(2))/\(name)" }
 
-    /// Whether `key` is in a folder of objects. Other keys are never removed.
+    /// Whether `key` is that of an object. Other keys are never removed.
     static func isKey(_ key: String) -> Bool {
         let parts: [Substring] = key.split(separator: "/")
         return parts.count == 3 && parts[0] == "objects" && parts[1].utf8.count == 2 && UInt8(parts[1], radix: 16) != nil
+            && isName(parts[2])
     }
+
+    /// Whether `name` begins like that of an object, as the name of its part does.
+    static func isName(_ name: Substring) -> Bool { Hex.value(name.prefix(16)) != nil && name.dropFirst(16).hasPrefix("-") }
 
     /// How the file at `path` differs from this object; nil if it does not. Reads the whole file.
     /// - Parameter isCopy: the original has been checked, so checksums are enough.

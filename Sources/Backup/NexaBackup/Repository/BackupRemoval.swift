@@ -78,7 +78,8 @@ package enum BackupRemoval {
         try BackupError.storing { () throws(StorageError) in
             try store.remove(garbage.map(\.key))
             let staging: Staging = try store.staging()
-            for name in try staging.fileSystem.list(staging.directory) {
+            for name in try staging.fileSystem.list(staging.directory)
+            where BackupObject.isName(name[...]) || name == BackupRepository.manifestPartName {
                 try staging.fileSystem.remove(Path.join(staging.directory, name))
             }
         }

@@ -55,8 +55,7 @@ extension BackupRepository {
         }
     }
 
-    /// Whether the directory has only what an interrupted creation leaves. Later commands empty
-    /// `incoming`, so it must not have other files.
+    /// Whether the directory has only what an interrupted creation leaves.
     private static func isUnused(_ directory: String, _ fileSystem: any FileSystem) throws(StorageError) -> Bool {
         func isPart(_ name: String) -> Bool { name.hasSuffix(DirectoryStore.partSuffix) }
         let names: [String] = try fileSystem.list(directory)

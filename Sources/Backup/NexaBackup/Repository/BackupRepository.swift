@@ -17,6 +17,8 @@ import NexaSystem
 package struct BackupRepository: Sendable {
     static let markerName: String = "NEXADB-BACKUPS"
     static let marker: String = "nexadb backups, form 1\n"
+    /// The manifest in the staging directory, which only the holder of the lock writes.
+    static let manifestPartName: String = "manifest.json" + DirectoryStore.partSuffix
     private static let suffix: String = ".json"
 
     package let store: any ObjectStore
@@ -92,7 +94,7 @@ package struct BackupRepository: Sendable {
     /// Makes the backup exist, once its objects are durable.
     func commit(_ manifest: BackupManifest, from staging: Staging) throws(StorageError) {
         try store.sync(manifest.objects.map(\.key))
-        let temporary: String = Path.join(staging.directory, manifest.name.text + Self.suffix)
+        let temporary: String = Path.join(staging.directory, Self.manifestPartName)
         if try staging.fileSystem.exists(temporary) { try staging.fileSystem.remove(temporary) }
         try staging.fileSystem.writeNew(temporary, manifest.encoded())
         try store.put(key(manifest.name), moving: temporary)

@@ -47,6 +47,8 @@ package struct BackupRestore {
 
     /// Bounds the memtables of the replay.
     private static let memoryByteCount: Int = 256 << 20
+    /// What the engine and `Options.join` create besides the files of the store.
+    private static let otherFileNames: Set<String> = ["ballast", "room.tmp", "spill.tmp", "coordination", "coordination.new"]
 
     private let repository: BackupRepository
     private let manifest: BackupManifest
@@ -185,15 +187,20 @@ package struct BackupRestore {
         }
     }
 
-    /// Removes everything that an interrupted restore left. That restore began with an empty directory, so nothing else is
-    /// lost.
+    /// Removes what an interrupted restore left. Removes nothing if the directory has gained other files.
     private func clear() throws(StorageError) {
-        let kept = [layout.restoringPath, layout.lockPath, layout.tableDirectory, layout.logDirectory]
+        let kept: [String] = [layout.restoringPath, layout.lockPath, layout.tableDirectory, layout.logDirectory]
+        var paths: [String] = []
         for directory in [layout.tableDirectory, layout.logDirectory, layout.directory] where try fileSystem.exists(directory) {
             for name in try fileSystem.list(directory) where name != "lost+found" {
-                let path = Path.join(directory, name)
-                if !kept.contains(path) { try fileSystem.remove(path) }
+                let path: String = Path.join(directory, name)
+                if kept.contains(path) { continue }
+                guard StoreLayout.isStoreFile(name) || Self.otherFileNames.contains(name) else {
+                    throw .writesRefused(reason: "\(path) is not from the interrupted restore: move it elsewhere")
+                }
+                paths.append(path)
             }
         }
+        for path in paths { try fileSystem.remove(path) }
     }
 }

@@ -38,20 +38,20 @@ package final class Checkpoint: Sendable {
             let names = try fileSystem.list(directory)
             for name in names.filter({ ManifestFileName.marker($0) != nil })
                 + names.filter({ ManifestFileName.marker($0) == nil })
-            where name != "sst" && name != "wal" {
+            where SnapshotSwap.isOwnFile(name) {
                 try fileSystem.remove(Path.join(directory, name))
             }
         }
         for directory in [layout.tableDirectory, layout.logDirectory, layout.directory] where try fileSystem.exists(directory) {
-            try fileSystem.removeDirectory(directory)
+            if try fileSystem.list(directory).isEmpty { try fileSystem.removeDirectory(directory) }
         }
     }
 }
 
 extension Engine {
-    /// Makes a checkpoint that followers can fetch, under a name of letters and digits that no other checkpoint has. First set
-    /// the retention floor for the follower that will go on from there: at `durableLSN`, which the checkpoint's point is not
-    /// below.
+    /// Makes a checkpoint that followers can fetch, under a name that no other checkpoint has: a number, or `s` and a number.
+    /// First set the retention floor for the follower that will go on from there: at `durableLSN`, which the checkpoint's
+    /// point is not below.
     package func makeCheckpoint(named name: String) throws(StorageError) -> Checkpoint {
         try fileSystem.createDirectory(layout.checkpointsDirectory)
         let copy = StoreLayout(directory: Path.join(layout.checkpointsDirectory, name))
@@ -59,7 +59,9 @@ extension Engine {
             let manifest = try checkpoint(into: copy.directory)
             return Checkpoint(manifest: manifest, layout: copy, fileSystem: fileSystem)
         } catch {
-            IOErrorLog.attempt("removing a checkpoint") { () throws(StorageError) in try Checkpoint.remove(copy, fileSystem: fileSystem) }
+            IOErrorLog.attempt("removing a checkpoint") { () throws(StorageError) in
+                try Checkpoint.remove(copy, fileSystem: fileSystem)
+            }
             throw error
         }
     }
@@ -87,7 +89,7 @@ extension Engine {
         let names: [String]? = IOErrorLog.attempt("removing a checkpoint") { () throws(StorageError) in
             try fileSystem.exists(directory) ? fileSystem.list(directory) : []
         }
-        for name in names ?? [] {
+        for name in names ?? [] where UInt64(name.dropFirst(name.hasPrefix("s") ? 1 : 0)) != nil {
             IOErrorLog.attempt("removing a checkpoint") { () throws(StorageError) in
                 try Checkpoint.remove(StoreLayout(directory: Path.join(directory, name)), fileSystem: fileSystem)
             }

@@ -5,7 +5,7 @@
 import NexaSystem
 
 package enum SnapshotCommonPoint {
-    private static let name: String = "COMMON"
+    static let name: String = "COMMON"
 
     /// Call it before `SnapshotInstaller.finish`, which syncs the directory.
     package static func write(_ lsn: LSN, directory: String, fileSystem: any FileSystem) throws(StorageError) {

@@ -34,8 +34,6 @@ package final class SnapshotInstaller {
         package var byteCount: Int
     }
 
-    private static let partSuffix = ".part"
-
     package let manifest: CheckpointManifest
     /// Bytes of files that were taken from the own store, and of those that an earlier attempt had fetched.
     package private(set) var linkedByteCount: UInt64 = 0
@@ -164,7 +162,7 @@ package final class SnapshotInstaller {
     }
 
     private func path(_ index: Int) -> String { layout.path(ofFile: manifest.files[index].name) }
-    private func partPath(_ index: Int) -> String { path(index) + Self.partSuffix }
+    private func partPath(_ index: Int) -> String { path(index) + SnapshotSwap.partSuffix }
 
     private func complete(_ index: Int) throws(Problem) {
         do {
@@ -239,14 +237,14 @@ extension SnapshotInstaller {
         let old = before.withUnsafeBytes { CheckpointManifest($0) }
         if old == manifest { return }
         let kept = Set(manifest.files.map { $0 }).intersection(old?.files ?? []).filter { $0.tableNumber != nil }
-        let keptNames = Set(kept.flatMap { [$0.name, $0.name + Self.partSuffix] })
+        let keptNames = Set(kept.flatMap { [$0.name, $0.name + SnapshotSwap.partSuffix] })
         for directory in [layout.directory, layout.tableDirectory] {
-            for name in try fileSystem.list(directory) where name != "sst" && name != "wal" && !keptNames.contains(name) {
+            for name in try fileSystem.list(directory) where SnapshotSwap.isOwnFile(name) && !keptNames.contains(name) {
                 try fileSystem.remove(Path.join(directory, name))
             }
             try fileSystem.syncDirectory(directory)
         }
-        let temporary = manifestPath + Self.partSuffix
+        let temporary = manifestPath + SnapshotSwap.partSuffix
         try fileSystem.writeNew(temporary, manifest.encoded())
         try fileSystem.rename(temporary, to: manifestPath)
         try fileSystem.syncDirectory(layout.directory)

@@ -15,6 +15,13 @@ enum SnapshotSwap {
     static let readyName = "READY"
     static let clearedName = "CLEARED"
     static let manifestName = "CHECKPOINT"
+    static let partSuffix: String = ".part"
+
+    /// Whether a checkpoint or an installation creates files of this name.
+    static func isOwnFile(_ name: String) -> Bool {
+        let name: String = name.hasSuffix(partSuffix) ? String(name.dropLast(partSuffix.count)) : name
+        return StoreLayout.isStoreFile(name) || [readyName, clearedName, manifestName, SnapshotCommonPoint.name].contains(name)
+    }
 
     /// Finishes what an installation, or a swap that a crash broke off, has begun. Does nothing where there is nothing to do;
     /// files of an unfinished installation stay. Answers the path of the rollback file that keeps what the old store had alone;
@@ -23,9 +30,10 @@ enum SnapshotSwap {
         let incoming = StoreLayout(directory: layout.incomingDirectory)
         let ready = Path.join(incoming.directory, readyName)
         let cleared = Path.join(incoming.directory, clearedName)
-        guard try fileSystem.exists(ready) || fileSystem.exists(cleared) else { return nil }
+        let (isReady, isCleared): (Bool, Bool) = (try fileSystem.exists(ready), try fileSystem.exists(cleared))
+        guard isReady || isCleared else { return nil }
         var kept: String?
-        if try fileSystem.exists(ready) {
+        if isReady {
             // READY may be seen before it is durable: nothing may be removed until it is.
             try fileSystem.syncDirectory(incoming.directory)
             let checkpoint = try checkWhole(incoming, fileSystem)
@@ -36,10 +44,10 @@ enum SnapshotSwap {
         }
         try adopt(incoming, layout, fileSystem)
         // CLEARED is removed last: after a crash before that, everything above is done again.
-        for name in try fileSystem.list(incoming.directory) where !["sst", "wal", clearedName].contains(name) {
+        for name in try fileSystem.list(incoming.directory) where isOwnFile(name) && name != clearedName {
             try fileSystem.remove(Path.join(incoming.directory, name))
         }
-        for name in try fileSystem.list(incoming.tableDirectory) {
+        for name in try fileSystem.list(incoming.tableDirectory) where isOwnFile(name) {
             try fileSystem.remove(Path.join(incoming.tableDirectory, name))
         }
         try fileSystem.syncDirectory(incoming.tableDirectory)
@@ -82,7 +90,9 @@ enum SnapshotSwap {
             }
         }
         for directory in [layout.logDirectory, layout.tableDirectory] {
-            for name in try fileSystem.list(directory) { try fileSystem.remove(Path.join(directory, name)) }
+            for name in try fileSystem.list(directory) where StoreLayout.isStoreFile(name) {
+                try fileSystem.remove(Path.join(directory, name))
+            }
             try fileSystem.syncDirectory(directory)
         }
         try fileSystem.syncDirectory(layout.directory)

@@ -12,6 +12,7 @@
 //     DIR/RESTORING                 a backup is being copied into DIR: until this is gone DIR is no store (NexaBackup)
 
 import NexaSystem
+import NexaWAL
 
 /// Paths of one store.
 package struct StoreLayout: Sendable {
@@ -42,5 +43,13 @@ package struct StoreLayout: Sendable {
     /// The number of a table's file name; nil for other files.
     package static func tableNumber(_ name: String) -> UInt64? {
         name.hasSuffix(".sst") ? Hex.value(name.dropLast(4)) : nil
+    }
+
+    /// Whether `name` is that of a table, a WAL segment, a manifest or its marker. Whatever removes a
+    /// store goes by this: its directories can also hold a user's files, `lost+found`, and the records
+    /// that a salvage has set aside.
+    package static func isStoreFile(_ name: String) -> Bool {
+        tableNumber(name) != nil || LogFileName.segmentID(name) != nil || ManifestFileName.manifestID(name) != nil
+            || ManifestFileName.marker(name) != nil
     }
 }

@@ -61,6 +61,7 @@ package struct EngineBenchmark {
             guard let workload = Workload(rawValue: name) else { throw EngineBenchmarkError.unknownWorkload(name) }
             return workload
         }
+        try claim(configuration.directory)
         var engine: Engine?
         for workload in workloads {
             if workload == .fillseq || workload == .fillrandom || workload == .follow {
@@ -86,13 +87,33 @@ package struct EngineBenchmark {
         return options
     }
 
-    /// Removes the store of an earlier run, but no other files.
-    static func removeStore(_ directory: String) throws {
-        let files = PosixFileSystem()
-        let layout = StoreLayout(directory: directory)
-        for path in [layout.logDirectory, layout.tableDirectory, directory] where try files.exists(path) {
-            for name in try files.list(path) where name != "wal" && name != "sst" { try files.remove(Path.join(path, name)) }
+    /// Marks a directory whose store the benchmark has created.
+    private static let markerName: String = "BENCHMARK"
+
+    private static func storeFiles(_ directory: String) throws(StorageError) -> [String] {
+        let (files, layout): (PosixFileSystem, StoreLayout) = (PosixFileSystem(), StoreLayout(directory: directory))
+        var paths: [String] = []
+        for path in [directory, layout.logDirectory, layout.tableDirectory] where try files.exists(path) {
+            paths += try files.list(path).filter(StoreLayout.isStoreFile).map { Path.join(path, $0) }
         }
+        return paths
+    }
+
+    /// Returns whether the directory is the benchmark's, which it becomes if it has no store.
+    @discardableResult
+    private static func claim(_ directory: String) throws(StorageError) -> Bool {
+        let (files, marker): (PosixFileSystem, String) = (PosixFileSystem(), Path.join(directory, markerName))
+        if try files.exists(marker) { return true }
+        guard try storeFiles(directory).isEmpty else { return false }
+        try files.createDirectory(directory)
+        try files.writeNew(marker, [])
+        return true
+    }
+
+    /// Removes the store of an earlier run, but no other store and no other files.
+    static func removeStore(_ directory: String) throws {
+        guard try claim(directory) else { throw EngineBenchmarkError.foreignStore(directory) }
+        for path in try storeFiles(directory) { try PosixFileSystem().remove(path) }
     }
 
     let engine: Engine
@@ -120,6 +141,7 @@ package struct EngineBenchmark {
 enum EngineBenchmarkError: Error, CustomStringConvertible {
     case unknownWorkload(String)
     case notEmpty
+    case foreignStore(String)
     case diverged
 
     var description: String {
@@ -128,6 +150,8 @@ enum EngineBenchmarkError: Error, CustomStringConvertible {
             let known = EngineBenchmark.Workload.allCases.map(\.rawValue).joined(separator: ", ")
             return "there is no benchmark \(name); there are \(known)"
         case .notEmpty: return "following begins with an empty store"
+        case .foreignStore(let directory):
+            return "\(directory) holds a store that this benchmark did not create: name another directory, or remove it"
         case .diverged: return "the follower's log is not the leader's"
         }
     }

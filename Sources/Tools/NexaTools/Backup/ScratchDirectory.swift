@@ -3,41 +3,63 @@ import NexaBackup
 import NexaBlockingClient
 import NexaSystem
 
-/// A private directory for a restored store. Its process holds a lock on it, so the next one can
-/// recognize and remove those that a killed process has left.
+/// A private directory for a restored store:
+///
+///     nexadb-restore.XXXXXX/nexadb-restore.XXXXXX.scratch     an empty marker
+///     nexadb-restore.XXXXXX/data/                             the store
+///
+/// Its process holds a lock on it from before the marker exists, so the next one can recognize and
+/// remove those that a killed process has left. A user's directory has no marker of its own name,
+/// even if it is a renamed scratch directory.
 struct ScratchDirectory: ~Copyable {
     private static let prefix: String = "nexadb-restore."
 
-    let path: String
+    private let root: String
     private let descriptor: Int32
+
+    /// Does not exist yet.
+    var path: String { Self.data(in: root) }
 
     init(in parent: DirectoryPath?) throws(BackupError) {
         let parent: String = parent?.path ?? NodeOptions.environment("TMPDIR").flatMap { $0.isEmpty ? nil : $0 } ?? "/var/tmp"
+        // A directory that cannot be listed may still be writable; if not, `create` says why.
         for name in (try? PosixFileSystem().list(parent)) ?? [] where name.hasPrefix(Self.prefix) {
-            guard let abandoned = Self.lock(Path.join(parent, name)) else { continue }
-            FileTree.remove(Path.join(parent, name))
+            let other: String = Path.join(parent, name)
+            guard access(Self.marker(in: other), F_OK) == 0, let abandoned = Self.lock(other) else { continue }
+            Self.remove(other)
             close(abandoned)
         }
-        (path, descriptor) = try Self.create(in: parent)
+        (root, descriptor) = try Self.create(in: parent)
     }
 
     deinit {
-        FileTree.remove(path)
+        Self.remove(root)
         close(descriptor)
     }
 
+    private static func data(in root: String) -> String { Path.join(root, "data") }
+    private static func marker(in root: String) -> String { Path.join(root, Path.name(of: root) + ".scratch") }
+
+    /// The marker goes last, so that the next process finishes an interrupted removal.
+    private static func remove(_ root: String) {
+        if FileTree.remove(data(in: root)) { FileTree.remove(root) }
+    }
+
     private static func create(in parent: String) throws(BackupError) -> (String, Int32) {
-        // Another process may remove the directory before it is locked.
-        for _ in 0..<3 {
-            var template: [CChar] = Array(Path.join(parent, prefix + "XXXXXX").utf8CString)
-            guard mkdtemp(&template) != nil else { break }
-            let path = String(decoding: template.dropLast().map { UInt8(bitPattern: $0) }, as: UTF8.self)
-            if let descriptor = lock(path) { return (path, descriptor) }
-            let reason: Int32 = errno
-            rmdir(path)
-            errno = reason
+        var template: [CChar] = Array(Path.join(parent, prefix + "XXXXXX").utf8CString)
+        func failure(_ number: Int32) -> BackupError {
+            .refused("no scratch directory can be created in \(parent): \(ClientError.text(of: number)); pass --scratch-dir")
         }
-        throw .refused("no scratch directory can be created in \(parent): \(ClientError.text(of: errno)); pass --scratch-dir")
+        guard mkdtemp(&template) != nil else { throw failure(errno) }
+        let root = String(decoding: template.dropLast().map { UInt8(bitPattern: $0) }, as: UTF8.self)
+        let descriptor: Int32? = lock(root)
+        if let descriptor, case let file = creat(marker(in: root), 0o600), file >= 0, close(file) == 0 {
+            return (root, descriptor)
+        }
+        let number: Int32 = errno
+        if let descriptor { close(descriptor) }
+        FileTree.remove(root)
+        throw failure(number)
     }
 
     /// Nil unless the path is a directory of this user that nobody has locked.

@@ -18,7 +18,7 @@ struct EngineBench: ParsableCommand {
 
     @Argument(help: "Workloads, separated by commas.") var workloads =
         "fillseq,fillrandom,overwrite,readrandom,readseq,seekrandom"
-    @Option(help: "Directory of the store; its contents are replaced.") var directory: String
+    @Option(help: "Directory of the store; that of an earlier run is replaced.") var directory: String
     @Option(help: "Keys.") var num = 1_000_000
     @Option(help: "Operations of a read workload; 0: as many as keys.") var reads = 0
     @Option(help: "Value size in bytes.") var valueSize = 100

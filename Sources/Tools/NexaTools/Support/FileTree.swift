@@ -1,20 +1,28 @@
 import Glibc
+import NexaSystem
 
 /// A directory with its whole content.
 enum FileTree {
-    /// Removes the directory. Files that cannot be removed stay. Symbolic links are removed, not followed.
-    static func remove(_ path: String) {
-        if let stream = opendir(path) {
-            while let entry = readdir(stream) {
-                let name = FileNames.name(of: entry)
-                guard name != ".", name != ".." else { continue }
-                let inner = path + "/" + name
-                guard unlink(inner) != 0 else { continue }
-                var status = stat()
-                if lstat(inner, &status) == 0, status.st_mode & S_IFMT == S_IFDIR { remove(inner) }
+    /// Removes the directory, if it exists, and returns whether it is gone. What cannot be removed
+    /// stays, with a warning. Symbolic links are removed, not followed.
+    @discardableResult
+    static func remove(_ path: String) -> Bool {
+        let fileSystem = PosixFileSystem()
+        do throws(StorageError) {
+            var status = stat()
+            guard lstat(path, &status) == 0 else { throw .io(operation: "lstat", path: path, errno: errno) }
+            if status.st_mode & S_IFMT == S_IFDIR {
+                for name in try fileSystem.list(path) { remove(Path.join(path, name)) }
+                try fileSystem.removeDirectory(path)
+            } else {
+                try fileSystem.remove(path)
             }
-            closedir(stream)
+        } catch .io(_, _, ENOENT) {
+            return true
+        } catch {
+            IOErrorLog.report("removing a file", error)
+            return false
         }
-        rmdir(path)
+        return true
     }
 }
