@@ -131,7 +131,7 @@ import Testing
             try fileSystem.removeDirectory(Path.join(directory, "d"))
             #expect(try fileSystem.list(directory) == ["b"] && !fileSystem.exists(Path.join(directory, "d")))
             try fileSystem.syncDirectory(directory)
-            #expect(fileSystem.freeByteCount(directory) > 0)
+            #expect(try fileSystem.freeByteCount(directory) > 0)
         }
     }
 

@@ -90,6 +90,31 @@ import Testing
         try leader.close()
     }
 
+    @Test(arguments: [FileOperation.sync, .close])
+    func aPartThatTheDiskRefusedIsFetchedAgain(operation: FileOperation) throws {
+        let leader = try leader()
+        let checkpoint = try leader.makeCheckpoint(named: "1")
+        let disk = CrashFileSystem()
+        let files = FaultFileSystem(
+            try withRoot(disk), rules: [FaultRule(operation, pathSuffix: ".sst.part", effect: .fail(errno: 5))])
+        var installer = try SnapshotInstaller.begin(directory: "/follower", fileSystem: files, manifest: checkpoint.manifest)
+        #expect(throws: SnapshotInstaller.Problem.self) { try fetch(checkpoint, installer) }
+        #expect(try disk.list("/follower/incoming/sst").isEmpty)
+        installer = try SnapshotInstaller.begin(directory: "/follower", fileSystem: files, manifest: checkpoint.manifest)
+        #expect(try fetch(checkpoint, installer))
+        try installer.finish()
+        // A snapshot that cannot be seen must not be taken for absent.
+        let crashed = FaultFileSystem(
+            disk.crashClone(keepUnsynced: 0, seed: 1), rules: [FaultRule(.exists, pathSuffix: "READY", effect: .fail(errno: 5))])
+        #expect(throws: StorageError.self) {
+            try Engine.open(directory: "/follower", fileSystem: crashed, options: options(follows: true))
+        }
+        let follower = try Engine.open(directory: "/follower", fileSystem: crashed, options: options(follows: true))
+        try expectSame(follower, leader)
+        try follower.close()
+        try leader.close()
+    }
+
     @Test func aBrokenTransferGoesOnWhereItWas() throws {
         let leader = try leader()
         let checkpoint = try leader.makeCheckpoint(named: "1")

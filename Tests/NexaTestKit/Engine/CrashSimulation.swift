@@ -148,16 +148,15 @@ package struct CrashSimulation {
     /// The disk refuses the pages of a table. The flush or compaction may fail, and must succeed
     /// when it is repeated; the next crash shows whether a table with lost pages is in use.
     private mutating func failTableWriteBack(_ engine: Engine, _ files: FaultFileSystem) throws {
-        let rule = FaultRule(.write, pathSuffix: ".sst", nth: 1 + generator.below(3), effect: .failWriteBack(errno: 5))
-        func work() throws(StorageError) {
+        files.add(FaultRule(.write, pathSuffix: ".sst", nth: 1 + generator.below(3), effect: .failWriteBack(errno: 5)))
+        defer { files.removeLastRule() }
+        do {
             try engine.flush()
             _ = try engine.stepCompaction()
-        }
-        do throws(StorageError) {
-            try files.withRule(rule, work)
-        } catch .io(_, _, 5) {
+        } catch StorageError.io(_, _, 5) {
             report.writeBackErrorCount += 1
-            try work()
+            try engine.flush()
+            _ = try engine.stepCompaction()
         }
     }
 

@@ -21,14 +21,7 @@ package final class FaultFileSystem: FileSystem, @unchecked Sendable {
 
     package func add(_ rule: FaultRule) { lock.withLock { rules.append((rule, 0)) } }
     package func removeRules() { lock.withLock { rules = [] } }
-
-    /// Runs `body` with one more rule. It must not add or remove rules.
-    package func withRule(_ rule: FaultRule, _ body: () throws(StorageError) -> Void) throws(StorageError) {
-        add(rule)
-        defer { lock.withLock { _ = rules.removeLast() } }
-        try body()
-    }
-
+    package func removeLastRule() { lock.withLock { _ = rules.removeLast() } }
     package func setHook(_ hook: Hook?) { lock.withLock { self.hook = hook } }
 
     /// Number of calls so far.
