@@ -26,5 +26,5 @@ struct Draft {
         try LockedFile.syncName(target)
     }
 
-    func discard() { unlink(path) }
+    func discard() { PosixFileSystem().removeOrLog(path) }
 }

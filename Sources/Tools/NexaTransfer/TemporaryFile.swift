@@ -1,3 +1,4 @@
+import CSupport
 import Glibc
 import NexaSystem
 
@@ -14,7 +15,7 @@ final class TemporaryFile {
         var path = Array("\(directory)/nexadb.XXXXXX".utf8CString)
         descriptor = mkstemp(&path)
         guard descriptor >= 0 else { throw failure("create") }
-        unlink(path)
+        guard unlink(path) == 0 else { throw failure("remove") }
     }
 
     deinit { if descriptor >= 0 { close(descriptor) } }
@@ -33,6 +34,17 @@ final class TemporaryFile {
     /// Fills `room` with bytes that were appended before.
     func read(at offset: Int, into room: UnsafeMutableRawBufferPointer) throws(TransferError) {
         guard pread(descriptor, room.baseAddress, room.count, off_t(offset)) == room.count else { throw failure("read") }
+        // A page that the disk has refused reads as zeros once it is evicted.
+        try check(writeBack: nexa_os_write_back_error(descriptor))
+    }
+
+    /// Waits until the disk has taken all bytes. For a reader that uses `descriptor` instead of `read`.
+    func writeBack() throws(TransferError) { try check(writeBack: nexa_os_write_back(descriptor, 0, 0)) }
+
+    private func check(writeBack status: Int32) throws(TransferError) {
+        guard status != 0 else { return }
+        errno = status
+        throw failure("write")
     }
 
     private func failure(_ verb: String) -> TransferError {

@@ -50,8 +50,8 @@ final class SnapshotDownload: Sendable {
             if let commonLSN { try SnapshotCommonPoint.write(commonLSN, directory: directory, fileSystem: fileSystem) }
             self.installer = installer
             return advance(requestCountMax: SnapshotGet.outstandingMax)
-        } catch SnapshotInstaller.Problem.storage(let error) where error.isOutOfSpace {
-            return .lacksSpace("\(error)")
+        } catch SnapshotInstaller.Problem.storage(let error) {
+            return Self.progress(after: error)
         } catch {
             return .failed("\(error)")
         }
@@ -63,11 +63,16 @@ final class SnapshotDownload: Sendable {
                 try installer?.write(file: header.file, at: header.offset, bytes, checksum: header.checksum)
             }
             return advance(requestCountMax: 1)
-        } catch SnapshotInstaller.Problem.storage(let error) where error.isOutOfSpace {
-            return .lacksSpace("\(error)")
+        } catch SnapshotInstaller.Problem.storage(let error) {
+            return Self.progress(after: error)
         } catch {
             return .failed("\(error)")
         }
+    }
+
+    private static func progress(after error: StorageError) -> Progress {
+        IOErrorLog.report("receiving a snapshot", error)
+        return error.isOutOfSpace ? .lacksSpace("\(error)") : .failed("\(error)")
     }
 
     /// Releases the installer. The received chunks stay on disk.

@@ -41,6 +41,7 @@ struct RollbackExport: ParsableCommand {
     }
 
     func run() throws {
+        defer { Console.sync() }
         if raw { return try printOperations() }
         guard let collection else { return try printWrites() }
         try printCollection(CollectionName(database: database ?? "default", collection: collection))

@@ -1,3 +1,4 @@
+import Glibc
 import NexaStorage
 import NexaSystem
 import NexaTable
@@ -48,10 +49,50 @@ struct StoreCheck {
         return manifest.state
     }
 
-    /// Checks the tables that are not in the manifest; without a manifest, all tables.
+    /// A missing directory is empty: the engine reports the files that it lacks.
+    private func list(_ directory: String, _ report: inout StoreCheckReport) -> [String] {
+        do throws(StorageError) {
+            return try fileSystem.exists(directory) ? fileSystem.list(directory) : []
+        } catch {
+            if !report.damage.contains(error.description) { report.damage.append(error.description) }
+            return []
+        }
+    }
+
+    /// The checksums were verified through the page cache, which keeps the pages of a failed write.
+    /// Direct reads leave those pages alone, as they may be the only intact copy.
+    private func compareWithDisk(_ path: String) -> String? {
+        func problem(_ reason: String) -> String {
+            "\(path) is damaged on disk (\(reason)), but intact in the page cache. Before the machine restarts, copy the "
+                + "file, sync the copy and rename it over the original."
+        }
+        let pieceByteCount: Int = 1 << 20
+        do throws(StorageError) {
+            let (cached, direct): (any File, any ReadableFile) = (
+                try fileSystem.open(path, .read), try fileSystem.openDirect(path)
+            )
+            defer { cached.closeOrLog() }
+            defer { direct.closeOrLog() }
+            let memory: UnsafeMutableRawPointer = .allocate(byteCount: 2 * pieceByteCount, alignment: 16)
+            defer { memory.deallocate() }
+            for offset in stride(from: 0, to: try cached.byteCount(), by: pieceByteCount) {
+                let count: Int = try cached.read(into: .init(start: memory, count: pieceByteCount), at: offset)
+                guard try direct.read(into: .init(start: memory + pieceByteCount, count: count), at: offset) == count,
+                    memcmp(memory, memory + pieceByteCount, count) == 0
+                else {
+                    return problem("it differs within 1 MiB after offset \(offset)")
+                }
+            }
+            return nil
+        } catch {
+            return problem(error.description)
+        }
+    }
+
+    /// Checks the tables that are not in the manifest, and compares the others with the disk. Without
+    /// a manifest, checks all tables.
     private func inspectTables(_ state: ManifestState?, _ report: inout StoreCheckReport) {
-        let names = (try? fileSystem.list(layout.tableDirectory)) ?? []
-        for name in names.sorted() {
+        for name in list(layout.tableDirectory, &report) {
             guard let number = StoreLayout.tableNumber(name) else {
                 report.remarks.append("\(Path.join(layout.tableDirectory, name)): not a file of the store")
                 continue
@@ -59,6 +100,8 @@ struct StoreCheck {
             if let state {
                 if state.files[number] == nil {
                     report.remarks.append("\(layout.tablePath(number)): no manifest names it; the node removes it when it starts")
+                } else if let problem = compareWithDisk(layout.tablePath(number)) {
+                    if !report.damage.contains(where: { $0.contains(name) }) { report.damage.append(problem) }
                 }
             } else if let problem = check(tableAt: layout.tablePath(number)) {
                 report.damage.append(problem)
@@ -80,7 +123,7 @@ struct StoreCheck {
     /// Reads every segment from start to end. Whether an incomplete record at the end of a file is damage, only recovery can
     /// decide. A damaged record that is followed by complete ones is reported here if recovery stopped earlier.
     private func inspectLog(_ report: inout StoreCheckReport) {
-        let names = ((try? fileSystem.list(layout.logDirectory)) ?? []).filter { LogFileName.segmentID($0) != nil }.sorted()
+        let names = list(layout.logDirectory, &report).filter { LogFileName.segmentID($0) != nil }
         report.segmentCount = names.count
         guard !report.damage.isEmpty else { return }
         for name in names {

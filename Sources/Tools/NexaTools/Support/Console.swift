@@ -2,6 +2,7 @@ import ArgumentParser
 import CTerminal
 import Glibc
 import NexaShell
+import NexaTransfer
 
 /// Prints messages on stderr and results on stdout. On a terminal, control characters are made visible, because the text can
 /// come from anywhere and could otherwise control the terminal.
@@ -16,7 +17,15 @@ package enum Console {
     /// fails, the process ends, because otherwise results would be missing without notice.
     package static func say(_ message: String, end: String = "\n") {
         let text = isOutputTerminal ? TerminalText.visible(message, keepsLineEnds: true) : message
-        guard let number = Descriptor.write(text + end, to: 1) else { return }
+        if let number = Descriptor.write(text + end, to: 1) { failOutput(number) }
+    }
+
+    /// Makes stdout durable if it is a file. If that fails, the process ends as in `say`.
+    static func sync() {
+        if !ExportFile.syncStream(1) { failOutput(errno) }
+    }
+
+    private static func failOutput(_ number: Int32) -> Never {
         complain("cannot write the output: \(String(cString: strerror(number)))")
         exit(ToolExit.failed.rawValue)
     }

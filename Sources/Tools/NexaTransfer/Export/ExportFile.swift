@@ -3,7 +3,7 @@ import NexaSystem
 import NexaWire
 
 /// The output of an export. A regular file is written under a new name and gets its own name when it is complete and on disk.
-/// Standard output, pipes and devices receive the data directly.
+/// Standard output, pipes and devices receive the data directly, and are synced if a file is behind them.
 package final class ExportFile {
     private static let blockByteCount = 256 << 10
     private static let linkCountMax = 40
@@ -42,6 +42,7 @@ package final class ExportFile {
         }
     }
 
+    /// The file is synced or abandoned, so `close` has no error to add.
     deinit { close(descriptor) }
 
     /// The descriptor that a name such as /dev/stdout stands for. A file behind it was opened by the
@@ -89,9 +90,14 @@ package final class ExportFile {
     /// Completes the file.
     func finish() throws(TransferError) {
         try flush(isLast: true)
-        guard let draft else { return }
-        guard fsync(descriptor) == 0 else { throw failure }
-        try draft.publish()
+        guard draft == nil ? Self.syncStream(descriptor) : fsync(descriptor) == 0 else { throw failure }
+        try draft?.publish()
+    }
+
+    /// Syncs output that may be a file. Pipes, sockets and terminals need no sync and refuse it. On
+    /// false, `errno` has the cause.
+    package static func syncStream(_ descriptor: Int32) -> Bool {
+        fsync(descriptor) == 0 || errno == EINVAL || errno == ENOTSUP
     }
 
     /// Whether a reader has seen nothing: neither bytes nor, of a named pipe, their end.
@@ -111,6 +117,7 @@ package final class ExportFile {
         guard stat(target, &earlier) == 0 else { return try Draft.make(of: target, ending: "partial", mode: 0o644) }
         let draft = try Draft.make(of: target, ending: "partial", mode: 0o600)
         // Only the superuser can change the owner of a file; for other users the file becomes their own.
+        // If the mode cannot be set, the file stays private.
         fchown(draft.descriptor, earlier.st_uid, earlier.st_gid)
         fchmod(draft.descriptor, earlier.st_mode & 0o777)
         return draft

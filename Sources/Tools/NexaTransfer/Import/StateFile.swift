@@ -25,7 +25,7 @@ final class StateFile {
     }
 
     deinit {
-        if isEmpty { unlink(path) }
+        if isEmpty { PosixFileSystem().removeOrLog(path) }
         close(descriptor)
     }
 
@@ -97,7 +97,7 @@ final class StateFile {
 
     /// Removes the file after a complete import.
     func remove() {
-        unlink(path)
+        PosixFileSystem().removeOrLog(path)
         isEmpty = false
     }
 }

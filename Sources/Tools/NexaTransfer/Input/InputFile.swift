@@ -123,6 +123,7 @@ final class InputFile: ByteSource {
             guard goesOn() else { throw .interrupted }
             try readPipe(into: beginning, wanted: Self.copyByteCount, while: goesOn)
         } while !beginning.isEmpty
+        try copy.writeBack()
         guard dup2(copy.descriptor, descriptor) >= 0 else { throw .system("cannot copy \(name): \(describeErrno(errno))") }
         isFile = true
     }
