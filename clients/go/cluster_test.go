@@ -64,6 +64,19 @@ func TestCluster(t *testing.T) {
 		equal(t, served, "7 from "+c.settle(t))
 	})
 
+	t.Run("a client that only reads leaves a deposed leader", func(t *testing.T) {
+		client := open(t, uri(t))
+		try(client.Status(ctx))(t)
+		launch(t, "switchover", c...)
+		// Counting reads instead of time spares a slow machine. The idle refresh would take 500.
+		for reads := 0; try(client.Status(ctx))(t)["role_in_cluster"] != "leader"; reads++ {
+			if reads == 200 {
+				t.Fatal("reads still go to the deposed leader")
+			}
+			time.Sleep(refreshInterval / 500)
+		}
+	})
+
 	t.Run("counters and a change stream are exact through failovers", func(t *testing.T) {
 		failovers := 5
 		if isSoak {

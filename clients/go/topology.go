@@ -15,6 +15,9 @@ const (
 	// pollInterval replaces it for the list of a cluster with one member: if that one fails before
 	// the client has heard of a second, no address leads to the new leader.
 	pollInterval = 500 * time.Millisecond
+	// roleInterval replaces it for the leader while the client is in use, because a deposed leader
+	// still serves reads.
+	roleInterval = time.Second
 	// preferenceWait is how long a read waits for nodes that it may prefer and that are untried.
 	preferenceWait = time.Second
 	// growthLoad is the number of requests on each connection at which the pool grows.
@@ -46,6 +49,7 @@ type topology struct {
 	mu      sync.Mutex
 	nodes   []*node
 	members []string
+	isInUse bool           // an operation has looked for a node since the leader's role was polled
 	conns   map[*conn]bool // all open connections; true for those to close once they are idle
 	changed chan struct{}  // closed and replaced when a probe ends
 
@@ -100,6 +104,7 @@ func (t *topology) acquire(ctx context.Context, deadline time.Time, preference R
 	var started time.Time
 	for {
 		t.mu.Lock()
+		t.isInUse = true
 		n := t.choose(preference)
 		if n != nil && (preference == Primary || !t.awaitsFirstProbe()) {
 			c := leastLoaded(n.pool(t.config.PoolSize))
@@ -367,13 +372,14 @@ func (t *topology) resample(c *conn) {
 	})
 }
 
-// pollMembers adds the members and read replicas that a node lists. A failure only delays their
-// discovery.
+// pollMembers adds the members and read replicas that a node lists, and notices a deposed leader. A
+// failure only delays their discovery.
 func (t *topology) pollMembers(c *conn) {
 	type entry struct {
 		Address string `nexadb:"address"`
 	}
 	var status struct {
+		Role        string `nexadb:"role_in_cluster"`
 		Replication struct {
 			Members  []entry `nexadb:"members"`
 			Replicas []entry `nexadb:"replicas"`
@@ -386,6 +392,10 @@ func (t *topology) pollMembers(c *conn) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	if n := c.node; contains(n.conns, c) && n.isReady && n.info.leads() && status.Role != "" && status.Role != "leader" {
+		n.fail(newError(ErrNotLeader, "the node is no longer the leader"), time.Now())
+		return
+	}
 	if c.node.isReplica && !c.info.leads() || t.identity.mismatch(c.node.address, c.info) != nil {
 		return
 	}
@@ -516,6 +526,12 @@ func (t *topology) monitor() {
 				n.polledAt = now
 				t.spawn(func() { t.pollMembers(c) })
 			}
+		}
+		if n := leaderOf(t.nodes); t.isInUse && n != nil && !n.info.isSingle() &&
+			now.Sub(n.polledAt) > roleInterval-tickInterval/2 {
+			c := n.conns[0]
+			t.isInUse, n.polledAt = false, now
+			t.spawn(func() { t.pollMembers(c) })
 		}
 		conns := t.openConns()
 		t.mu.Unlock()
