@@ -148,6 +148,9 @@ class Attempt {
 
   isRetried(error) {
     if (error.code === 'TOKEN_LOST') return this.#followsRead;
+    // An unparsable write aborts all transactions of its connection. The one that sent it has
+    // failed with BAD_PAYLOAD before.
+    if (error.code === 'TRANSACTION_ABORTED') return error.details?.cause === 'BAD_PAYLOAD';
     // A new connection logs in again. If that fails, the attempt has no connection.
     return RETRIED.has(error.code) || (error.code === 'UNAUTHENTICATED' && this.connection !== null);
   }

@@ -95,10 +95,14 @@ class BulkWriter {
   /** Adds any operation of BATCH_WRITE. @returns {Promise<void>} resolves when there is room for another */
   add(operation) {
     if (this.#closed) throw new ClosedError('The bulk writer is closed');
-    this.#encoder.reset();
     const checked = toOperation(operation, this.#options.ignoreUndefined);
-    this.#encoder.writeValue(checked, 2);
-    const bytes = this.#encoder.copy();
+    // The encoder is taken, because a getter or `toJSON` may add another item.
+    const encoder = this.#encoder ?? new Encoder(4096);
+    this.#encoder = null;
+    encoder.reset();
+    encoder.writeValue(checked, 2);
+    const bytes = encoder.copy();
+    this.#encoder = encoder;
     if (this.#batchBytes + bytes.length > this.#options.batchBytes) this.#dispatch();
     this.#batch.push({ number: this.#next++, bytes, hasGuard: checked.filters !== undefined });
     this.#batchBytes += bytes.length;

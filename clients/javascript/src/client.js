@@ -141,7 +141,9 @@ class NexaClient extends EventEmitter {
   /** Makes this client's reads include the writes up to a position, for example from another client. */
   set position(position) {
     if (position === null) return;
-    if (!Array.isArray(position) || !position.every(Number.isSafeInteger)) {
+    if (
+      !Array.isArray(position) || position.length !== 2 || ![...position].every((part) => Number.isSafeInteger(part) && part >= 0)
+    ) {
       throw new ValidationError('A position must be [epoch, lsn]');
     }
     this.#open().advance(position[0], position[1], null);
@@ -318,8 +320,12 @@ class NexaClient extends EventEmitter {
     checkOptions(options, noOptions, TRANSACTION_OPTIONS);
     if (options.signal !== undefined && options.signal !== null) checkSignal(options.signal);
     const commit = (number, isWrite) => {
-      this.#writer.start().value('txn', number);
-      return this.#finishWrite(new Operation(Type.COMMIT, 'commit', undefined, isWrite), options);
+      const writer = this.#writer.start();
+      try {
+        return this.#finishWrite(writer.value('txn', number), new Operation(Type.COMMIT, 'commit', undefined, isWrite), options);
+      } finally {
+        writer.isBusy = false;
+      }
     };
     const run = (attempt) => body(new Transaction(new NexaClient(attempt, this), attempt));
     return await runTransaction(this.#open(), options, commit, run);
@@ -404,7 +410,7 @@ class NexaClient extends EventEmitter {
       ...answer,
       operations: answer.operations.map((entry) => ({ ...entry, node: operation.host.address })),
     });
-    return await this.#open().run(operation);
+    return await this.#runOnNode(operation);
   }
 
   /** Kills an entry of `listOperations` on its node. Resolves to false if the operation has already ended. */
@@ -416,7 +422,7 @@ class NexaClient extends EventEmitter {
     const fill = (writer) => writer.operation(entry.id);
     const operation = this.#nodeOperation('killOperation', Type.KILL_OPERATION, entry.node, options, fill);
     operation.result = (answer) => answer.killed === true;
-    return await this.#open().run(operation);
+    return await this.#runOnNode(operation);
   }
 
   /**
@@ -428,7 +434,7 @@ class NexaClient extends EventEmitter {
     const fill = (writer) => writer.limit(options.limit);
     const operation = this.#nodeOperation('slowQueries', Type.SLOW_QUERIES, options.node, options, fill);
     operation.result = (answer) => ({ ...answer, node: operation.host.address });
-    return await this.#open().run(operation);
+    return await this.#runOnNode(operation);
   }
 
   /** The request counters of one node, by default the leader: `collections`, `uptime_seconds` and `node`. */
@@ -436,7 +442,7 @@ class NexaClient extends EventEmitter {
     checkOptions(options, nodeOptions, ['node']);
     const operation = this.#nodeOperation('collectionLoad', Type.COLLECTION_LOAD, options.node, options, () => {});
     operation.result = (answer) => ({ ...answer, node: operation.host.address });
-    return await this.#open().run(operation);
+    return await this.#runOnNode(operation);
   }
 
   /**
@@ -448,7 +454,7 @@ class NexaClient extends EventEmitter {
     const fill = (writer) => writer.operation(options.operation);
     const operation = this.#nodeOperation('compact', Type.COMPACT, options.node, options, fill, options.collection);
     operation.result = (answer) => ({ ...answer, node: operation.host.address });
-    return await this.#open().run(operation);
+    return await this.#runOnNode(operation);
   }
 
   // Indexes
@@ -627,15 +633,33 @@ class NexaClient extends EventEmitter {
 
   #readOperation(name, type, collection, options, fill) {
     const writer = this.#writer.start((options.ignoreUndefined ?? this.options.ignoreUndefined) === true);
-    this.#writeNames(writer, type, collection, options);
-    fill(writer.builder(type));
-    if (this.#attempt !== null) return this.#statement(new Operation(type, name, collection, false), options);
-    const concern = options.readConcern ?? this.options.readConcern;
-    if (concern !== undefined && !STRICT.has(type)) writer.text('read_concern', concern);
-    const operation = new Operation(type, name, collection, false);
-    operation.readPreference = options.readPreference ?? this.options.readPreference;
-    operation.maxStalenessMS = (options.maxStalenessSeconds ?? this.options.maxStalenessSeconds) * 1000;
-    return this.#finish(operation, options);
+    try {
+      this.#writeNames(writer, type, collection, options);
+      fill(writer.builder(type));
+      const operation = new Operation(type, name, collection, false);
+      if (this.#attempt !== null) return this.#statement(writer, operation, options);
+      const concern = options.readConcern ?? this.options.readConcern;
+      if (concern !== undefined && !STRICT.has(type)) writer.text('read_concern', concern);
+      operation.readPreference = options.readPreference ?? this.options.readPreference;
+      operation.maxStalenessMS = (options.maxStalenessSeconds ?? this.options.maxStalenessSeconds) * 1000;
+      return this.#finish(writer, operation, options);
+    } finally {
+      writer.isBusy = false;
+    }
+  }
+
+  /** Runs a `nodeOperation`. A deposed leader would serve it, so its role is confirmed first. */
+  async #runOnNode(operation) {
+    const dispatcher = this.#open();
+    if (operation.node === null && dispatcher.topology.primary?.role === 'leader') {
+      const { signal, timeoutMS } = operation;
+      const startedAt = performance.now();
+      const status = this.#nodeOperation(operation.name, Type.STATUS, undefined, { signal, timeoutMS }, () => {});
+      const { role_in_cluster: role = 'leader', replication } = await dispatcher.run(status);
+      if (role !== 'leader') status.host.deposed(replication?.leader || null);
+      if (timeoutMS > 0) operation.timeoutMS = Math.max(1, Math.ceil(startedAt + timeoutMS - performance.now()));
+    }
+    return await dispatcher.run(operation);
   }
 
   #nodeOperation(name, type, node, options, fill, collection) {
@@ -652,37 +676,39 @@ class NexaClient extends EventEmitter {
       checkOptions(options, writeOptions, more);
       this.#writeNames(writer, type, collection, options);
       fill(writer.builder(type), operation);
-      if (this.#attempt !== null) this.#statement(operation, options);
-      else this.#finishWrite(operation, options);
+      if (this.#attempt !== null) this.#statement(writer, operation, options);
+      else this.#finishWrite(writer, operation, options);
     } catch (error) {
       return Promise.reject(error);
+    } finally {
+      writer.isBusy = false;
     }
     operation.result = result;
     operation.absent = absent;
     return this.#open().run(operation);
   }
 
-  #finishWrite(operation, options) {
+  #finishWrite(writer, operation, options) {
     const { durability = this.options.durability, w = this.options.w, wtimeoutMS = this.options.wtimeoutMS } = options;
-    this.#writer.value('durability', durability).value('w', w ?? undefined);
-    if (wtimeoutMS > 0) this.#writer.value('wtimeout_ms', wtimeoutMS);
-    return this.#finish(operation, options);
+    writer.value('durability', durability).value('w', w ?? undefined);
+    if (wtimeoutMS > 0) writer.value('wtimeout_ms', wtimeoutMS);
+    return this.#finish(writer, operation, options);
   }
 
   /** Finishes a request of a transaction, which takes none of the client's read and write options. */
-  #statement(operation, options) {
+  #statement(writer, operation, options) {
     checkStatement(options);
-    this.#writer.value('txn', this.#attempt.number);
-    return this.#finish(operation, options);
+    writer.value('txn', this.#attempt.number);
+    return this.#finish(writer, operation, options);
   }
 
-  #finish(operation, options) {
-    operation.hasCollation = this.#writer.hasCollation;
+  #finish(writer, operation, options) {
+    operation.hasCollation = writer.hasCollation;
     const { signal, timeoutMS } = options;
     if (signal !== undefined && signal !== null) operation.signal = checkSignal(signal);
     operation.timeoutMS = timeoutMS === undefined || timeoutMS === null ? this.options.timeoutMS : checkTimeout(timeoutMS);
     operation.traceparent = traceparentOf(options.traceparent, this.options.openTelemetry);
-    this.#writer.finish(operation);
+    writer.finish(operation);
     return operation;
   }
 
@@ -720,7 +746,7 @@ function toDocument(document) {
 }
 
 function checkSignal(signal) {
-  if (typeof signal.addEventListener === 'function') return signal;
+  if (typeof signal.addEventListener === 'function' && typeof signal.removeEventListener === 'function') return signal;
   throw new ValidationError('signal must be an AbortSignal: pass the signal of an AbortController, not the controller', {
     details: { field: 'signal' },
   });

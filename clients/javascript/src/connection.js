@@ -20,6 +20,7 @@ const { decompress } = require('./wire/lz4');
 const { Type, Flag, ANSWER_FLAGS, MAX_FRAME_BYTES } = require('./wire/protocol');
 const { ConnectionError, ProtocolError, TooLargeError, NexaError, errorFromAnswer } = require('./errors');
 const { formatHost } = require('./address');
+const { lookup } = require('./resolver');
 const { connectChannel } = require('./diagnostics');
 
 /** Replaces a cancelled request and drops its response. */
@@ -112,7 +113,7 @@ class Connection {
       try {
         // `localhost` is ::1 and 127.0.0.1, and a node may listen on only one of them. Without this option, Node 18 tries only
         // the first.
-        const target = { ...this.target, autoSelectFamily: true };
+        const target = { ...this.target, autoSelectFamily: true, lookup };
         this.socket = this.settings.tls
           ? tls.connect({ ...this.settings.tls, ...target, ...serverName(this.settings, this.target) })
           : net.connect(target);
@@ -265,7 +266,12 @@ class Connection {
    */
   send(receiver, type, flags, write) {
     const id = this.freeID();
-    write(this.outbox.begin(type, flags, id), receiver);
+    try {
+      write(this.outbox.begin(type, flags, id), receiver);
+    } catch (error) {
+      this.outbox.discard();
+      throw error;
+    }
     const count = this.outbox.end(this.hasLZ4, this.maxFrame);
     if (count > this.maxFrame) {
       throw new TooLargeError(`The request has ${count} bytes; ${this.address} accepts at most ${this.maxFrame}`, {

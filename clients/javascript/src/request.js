@@ -17,6 +17,7 @@ const SLAB_BYTES = 32 << 10;
 class RequestWriter {
   constructor() {
     this.encoder = new Encoder(1024);
+    this.isBusy = false;
     this.count = 0;
     this.hasCollation = false;
     this.ignoreUndefined = false;
@@ -30,7 +31,13 @@ class RequestWriter {
     return this.builders[type] ??= new BUILDERS[type](this);
   }
 
+  /**
+   * Returns the writer for a new request, whose `isBusy` the caller has to reset. It is another one
+   * if a getter or `toJSON` makes a request while this one is encoding.
+   */
   start(ignoreUndefined = false) {
+    if (this.isBusy) return new RequestWriter().start(ignoreUndefined);
+    this.isBusy = true;
     this.ignoreUndefined = ignoreUndefined;
     this.encoder.reset();
     this.count = 0;

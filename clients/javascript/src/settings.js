@@ -5,6 +5,7 @@
 const { readFileSync } = require('node:fs');
 const net = require('node:net');
 const { readHost } = require('./address');
+const { encode } = require('./msgpack');
 const { DEFAULT_PORT } = require('./wire/protocol');
 const { ConfigurationError } = require('./errors');
 const { unknownOption } = require('./options');
@@ -53,6 +54,12 @@ function greetingOf(options, database, { username, password, apiKey }) {
   if (apiKey !== null && apiKey !== undefined) greeting.api_key = String(apiKey);
   if (username !== null && username !== undefined) {
     Object.assign(greeting, { username: String(username), password: String(password ?? '') });
+  }
+  try {
+    // In the handler of a socket, the error would end the process.
+    encode(greeting);
+  } catch (cause) {
+    throw new ConfigurationError(`The login cannot be sent: ${cause.message}`, { cause });
   }
   return greeting;
 }

@@ -49,6 +49,20 @@ describe('a cluster', () => {
     assert.equal(await other.count('own'), 200);
   });
 
+  it('has a client that only reads leave a deposed leader', async () => {
+    const [busy, idle] = [client({ heartbeatMS: 3_600_000 }), client({ heartbeatMS: 3_600_000 })];
+    const roleOf = async (db) => (await db.status()).role_in_cluster;
+    assert.deepEqual([await roleOf(busy), await roleOf(idle)], ['leader', 'leader']);
+    await cluster.switchover();
+    const leader = await cluster.settle();
+    assert.equal((await idle.slowQueries()).node, leader.address);
+    const deadline = Date.now() + 20_000;
+    while (await roleOf(busy) !== 'leader') {
+      assert.ok(Date.now() < deadline, 'reads still go to the deposed leader');
+      await sleep(10);
+    }
+  });
+
   it('is read where the preference says', async () => {
     const ids = async (readPreference) => {
       // The latency window is wide, because the latency of a node depends on other programs on the machine.

@@ -246,6 +246,12 @@ class Host {
     }
   }
 
+  /** Like `ask`, on one connection. */
+  askRole(silenceMS) {
+    const connection = this.pick();
+    if (connection?.isOpen && !this.asked.has(connection)) this.askOn(connection, silenceMS);
+  }
+
   askOn(connection, silenceMS) {
     const inFlight = this.inFlight - this.asked.size;
     this.asked.add(connection);

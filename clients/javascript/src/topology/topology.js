@@ -39,6 +39,9 @@ class Topology {
     this.hosts = new Map();
     this.tracked = new Set();
     this.isWanted = false;
+    /** Whether an operation has looked for a node since the leader was last asked for its role. */
+    this.isInUse = false;
+    this.watchCount = 0;
     this.isStarted = false;
     this.isStopped = false;
     this.heartbeat = null;
@@ -75,6 +78,11 @@ class Topology {
   watch() {
     // If the only member of a cluster fails before the client has heard of a second, no address leads to the new leader.
     if (this.settings.discover && this.primary?.role === 'leader' && this.primary.memberCount < 2) this.primary.ask(SILENCE_MS);
+    // A deposed leader still serves reads, so its role is polled every second while it matters.
+    if (++this.watchCount % 2 === 0 && this.isInUse) {
+      this.isInUse = false;
+      if (this.primary?.role === 'leader') this.primary.askRole(SILENCE_MS);
+    }
     if (this.hosts.size < 2) return;
     for (const host of [...this.hosts.values()]) {
       const looks = host.countSilence();
@@ -176,6 +184,7 @@ class Topology {
 
   /** The node for an operation, or null. */
   choose(operation) {
+    this.isInUse = true;
     if (!operation.node && (operation.isWrite || operation.needsPrimary || operation.readPreference === 'primary')) {
       return this.primary;
     }

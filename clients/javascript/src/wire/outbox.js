@@ -84,6 +84,11 @@ class Outbox {
     return count;
   }
 
+  /** Removes the frame that was started. */
+  discard() {
+    this.encoder.position = this.start;
+  }
+
   compress(from) {
     const encoder = this.encoder;
     const raw = encoder.position - from;

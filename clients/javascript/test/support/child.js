@@ -10,11 +10,11 @@ const home = path.resolve(__dirname, '../..');
 const LIMIT_MS = 20_000;
 
 /** Runs the text of a program. Returns its output, or fails with its exit status. */
-function program(source, { isModule = false } = {}) {
+function program(source, { isModule = false, env = {} } = {}) {
   const entry = JSON.stringify(path.join(home, isModule ? 'src/index.mjs' : 'src/index.js'));
   const text = source.replaceAll("'nexaclient'", entry);
   return new Promise((resolve, reject) => {
-    const options = { timeout: LIMIT_MS, killSignal: 'SIGKILL' };
+    const options = { timeout: LIMIT_MS, killSignal: 'SIGKILL', env: { ...process.env, ...env } };
     execFile(
       process.execPath,
       [`--input-type=${isModule ? 'module' : 'commonjs'}`, '--eval', text],
