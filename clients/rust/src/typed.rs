@@ -104,8 +104,17 @@ impl Uuid {
     }
 }
 
+/// Distinguishes the ObjectIds of forked processes, which inherit the random value and the counter.
+static PID: AtomicU32 = AtomicU32::new(0);
+
+/// Called for each new client, which a forked process needs. Asking per id would cost a system call.
+pub(crate) fn note_process() {
+    PID.store(std::process::id(), Ordering::Relaxed);
+}
+
 impl ObjectId {
     /// Returns a new ObjectId: the current second, a random value of this process and a counter.
+    /// A forked process gets its own value when it creates a client.
     pub fn generate() -> Self {
         static PROCESS: LazyLock<([u8; 5], AtomicU32)> =
             LazyLock::new(|| (random(), u32::from_be_bytes(random()).into()));
@@ -113,6 +122,8 @@ impl ObjectId {
         let mut bytes = [0; 12];
         bytes[..4].copy_from_slice(&seconds.to_be_bytes());
         bytes[4..9].copy_from_slice(&PROCESS.0);
+        let pid = PID.load(Ordering::Relaxed).to_be_bytes();
+        bytes[5..9].iter_mut().zip(pid).for_each(|(byte, part)| *byte ^= part);
         bytes[9..].copy_from_slice(&PROCESS.1.fetch_add(1, Ordering::Relaxed).to_be_bytes()[1..]);
         Self(bytes)
     }

@@ -34,6 +34,8 @@ const READS_MAX: usize = 1_000_000;
 #[must_use = "a pipeline is not sent until it is executed"]
 pub struct Pipeline<T> {
     call: Call<()>,
+    /// The error of the first invalid key.
+    error: Option<Error>,
     document: PhantomData<fn() -> T>,
 }
 
@@ -42,7 +44,7 @@ impl<T: DeserializeOwned> Collection<T> {
     pub fn pipeline(&self) -> Pipeline<T> {
         let call =
             self.call(RequestType::Read, Reply::ignore).with_mode(Mode::Pipeline(Keys::default()));
-        Pipeline { call, document: PhantomData }
+        Pipeline { call, error: None, document: PhantomData }
     }
 }
 
@@ -51,7 +53,7 @@ impl<T> Pipeline<T> {
     pub fn get(&mut self, key: impl Serialize) -> &mut Self {
         if let Mode::Pipeline(keys) = &mut self.call.command.mode {
             if let Err(why) = codec::encode(&mut keys.bytes, &key, 0) {
-                self.call.command.fields.fail(Error::invalid(format_args!("invalid key: {why}")));
+                self.error.get_or_insert(Error::invalid(format_args!("invalid key: {why}")));
             }
             keys.ends.push(keys.bytes.len());
         }
@@ -60,6 +62,7 @@ impl<T> Pipeline<T> {
 
     /// Removes the reads, and keeps the options and the allocated memory.
     pub fn clear(&mut self) {
+        self.error = None;
         if let Mode::Pipeline(keys) = &mut self.call.command.mode {
             keys.bytes.clear();
             keys.ends.clear();
@@ -78,6 +81,7 @@ impl<T> Pipeline<T> {
 
     /// Sends the reads, at most a million, and waits for all responses. Fails if any read fails.
     pub async fn execute(&self) -> Result<Responses<T>> {
+        self.error.clone().map_or(Ok(()), Err)?;
         let Call { scope, command, .. } = &self.call;
         let count = if let Mode::Pipeline(keys) = &command.mode { keys.ends.len() } else { 0 };
         let frames = match count {

@@ -41,6 +41,7 @@ impl Executor {
         options.warnings().iter().for_each(|warning| log::warn!("{warning}"));
         let mut client_id = [0; 16];
         getrandom::getrandom(&mut client_id).map_err(Error::configuration)?;
+        crate::typed::note_process();
         let queue = Semaphore::new(options.max_queue.min(Semaphore::MAX_PERMITS));
         let (cluster, session) = (Cluster::start(options)?, Mutex::default());
         Ok(Self { cluster, session, queue, client_id, counter: AtomicU64::new(1) })

@@ -1,7 +1,8 @@
 //! Keeps the topology current and selects nodes ("Failover" in `clients/conformance/README.md`).
 //!
 //! Each node has a monitor task that connects and polls STATUS: rarely while all is well, and every
-//! 100 ms while an operation waits for a node. One more task watches for silent connections.
+//! 100 ms while an operation waits for a node. One more task watches for silent connections, and
+//! has the leader polled while the client is in use.
 
 use std::pin::pin;
 use std::sync::{Arc, Mutex, Weak};
@@ -23,6 +24,8 @@ const PROBE_INTERVAL_MIN: Duration = Duration::from_millis(100);
 const POLL_INTERVAL: Duration = Duration::from_secs(10);
 /// If the only known member fails before the client has heard of a second, it finds no leader.
 const POLL_INTERVAL_ALONE: Duration = Duration::from_millis(500);
+/// For the leader while the client is in use, because a deposed leader still serves reads.
+const POLL_INTERVAL_IN_USE: Duration = Duration::from_secs(1);
 const RECONNECT_INTERVAL: Duration = Duration::from_secs(1);
 const TICK: Duration = Duration::from_millis(250);
 /// Ticks of silence after which the other nodes are asked for the leader, a replaced leader is
@@ -85,6 +88,7 @@ impl Cluster {
     pub async fn select(&self, preference: ReadPreference, deadline: Deadline) -> Result<Route> {
         {
             let mut topology = lock(&self.topology);
+            topology.is_in_use = true;
             topology.uses_replicas |= preference != ReadPreference::Primary;
             if let Some(route) = topology.choose(preference, self.options.local_threshold) {
                 return Ok(route);
@@ -398,6 +402,12 @@ impl Cluster {
         while timeout(TICK, self.closed()).await.is_err() {
             let mut topology = lock(&self.topology);
             self.update_replicas(&mut topology);
+            let is_due = |at: Instant| at.elapsed() > POLL_INTERVAL_IN_USE - TICK / 2;
+            let leader = topology.leader().filter(|node| node.probed_at.is_some_and(is_due));
+            if let Some(node) = leader.filter(|_| topology.is_in_use) {
+                node.wake.notify_one();
+                topology.is_in_use = false;
+            }
             let newest_epoch = topology.leader().and_then(Node::leading_epoch);
             for node in &topology.nodes {
                 let is_replaced =

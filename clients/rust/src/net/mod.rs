@@ -4,6 +4,7 @@ pub mod cluster;
 pub mod connection;
 pub mod identity;
 mod outbox;
+mod resolver;
 pub mod socket;
 pub mod stream_queue;
 pub mod time;

@@ -8,6 +8,7 @@ use bytes::BytesMut;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpStream;
 
+use super::resolver::Resolver;
 use super::time::Deadline;
 use crate::wire::fields::Fields;
 use crate::wire::frame::{Frame, Framing};
@@ -103,6 +104,7 @@ pub async fn fill(io: &mut (impl AsyncRead + Unpin), input: &mut BytesMut) -> Re
 /// What all connections of a client are opened with.
 pub struct Connector {
     login: Fields,
+    resolver: Resolver,
     timeout: Duration,
     wants_lz4: bool,
     #[cfg(feature = "tls")]
@@ -132,6 +134,7 @@ impl Connector {
         login.check().map_err(Error::configuration)?;
         Ok(Self {
             login,
+            resolver: Resolver::default(),
             timeout: options.connect_timeout,
             wants_lz4: options.compress,
             #[cfg(feature = "tls")]
@@ -152,7 +155,8 @@ impl Connector {
     }
 
     async fn open(&self, address: &Address) -> Result<Box<dyn Io>> {
-        let tcp = TcpStream::connect((address.host.as_str(), address.port)).await.map_err(lost)?;
+        let addresses = self.resolver.resolve(address).await?;
+        let tcp = TcpStream::connect(&addresses[..]).await.map_err(lost)?;
         tcp.set_nodelay(true).map_err(lost)?;
         #[cfg(feature = "tls")]
         if let Some(tls) = &self.tls {

@@ -137,6 +137,8 @@ pub struct Topology {
     /// The latest list of read replicas. They are in `nodes` only once a read may use them.
     pub replicas: Vec<Address>,
     pub uses_replicas: bool,
+    /// Whether an operation has looked for a node since the leader's role was polled.
+    pub is_in_use: bool,
     pub is_closed: bool,
 }
 

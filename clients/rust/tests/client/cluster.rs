@@ -57,6 +57,22 @@ async fn a_read_only_transaction_leaves_a_former_leader() {
     assert_eq!(reader.status().await.unwrap()["role_in_cluster"], "leader".into());
 }
 
+#[tokio::test]
+async fn a_client_that_only_reads_leaves_a_deposed_leader() {
+    let nodes = NODES.lock().await;
+    launch("settle", &nodes);
+    let reader = client(&nodes, "localThresholdMS=60000");
+    reader.status().await.unwrap();
+    launch("switchover", &nodes);
+    // Counting reads instead of time spares a slow machine. The idle poll would take 500.
+    let mut reads = 0;
+    while reader.status().await.unwrap()["role_in_cluster"] != "leader".into() {
+        reads += 1;
+        assert!(reads < 200, "reads still go to the deposed leader");
+        tokio::time::sleep(std::time::Duration::from_millis(20)).await;
+    }
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn counters_and_a_change_stream_are_exact_through_five_failovers() {
     let nodes = NODES.lock().await;

@@ -9,6 +9,7 @@ mod collation;
 mod documents;
 mod faults;
 mod hostile;
+mod isolation;
 mod keys;
 mod round_trip;
 mod scripted;
