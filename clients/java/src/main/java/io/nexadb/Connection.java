@@ -40,7 +40,7 @@ final class Connection {
     final CompletableFuture<Connection> ready = new CompletableFuture<>();
     /** Completes with the reason when the connection is closed. */
     final CompletableFuture<NexaException> closed = new CompletableFuture<>();
-    /** Completes when the reader has ended, so that no response is delivered any more. */
+    /** Completes when no response is delivered any more. */
     final CompletableFuture<Void> drained = new CompletableFuture<>();
     final StreamQueue streamQueue = new StreamQueue();
     /** The time since which a response is due and nothing has arrived; 0 if none is due. */
@@ -294,7 +294,10 @@ final class Connection {
         } catch (IOException e) {
             reason.addSuppressed(e);
         }
-        ready.completeExceptionally(reason);
+        if (ready.completeExceptionally(reason)) {
+            // The reader will deliver nothing, but may hang in a name lookup for much longer.
+            drained.complete(null);
+        }
         closed.complete(reason);
         streamQueue.signal();
         for (Exchange<?> exchange : unfinished) {

@@ -124,8 +124,12 @@ final class Encoder {
             throw new PathException("the request is nested deeper than " + DEPTH_MAX + " levels");
         }
         if (value instanceof Map<?, ?> map) {
-            packer.packMapHeader(map.size());
-            writeEntries(map, depth);
+            int size = map.size();
+            packer.packMapHeader(size);
+            // A payload that the node cannot parse would abort all transactions of the connection.
+            if (writeEntries(map, depth) != size) {
+                throw new PathException("the map changed while it was read");
+            }
         } else if (value instanceof Record object) {
             writeContainer(Mapper.components(object), depth);
         } else if (value instanceof Collection<?> || value.getClass().isArray()) {
@@ -144,7 +148,9 @@ final class Encoder {
         }
     }
 
-    private void writeEntries(Map<?, ?> map, int depth) throws IOException {
+    /** Returns the number of entries. */
+    private int writeEntries(Map<?, ?> map, int depth) throws IOException {
+        int count = 0;
         for (Map.Entry<?, ?> entry : map.entrySet()) {
             if (!(entry.getKey() instanceof String)) {
                 throw new PathException("the field name " + entry.getKey() + " is not a string");
@@ -155,6 +161,8 @@ final class Encoder {
             } catch (PathException e) {
                 throw e.under(entry.getKey());
             }
+            count++;
         }
+        return count;
     }
 }

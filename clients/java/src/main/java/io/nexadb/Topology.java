@@ -39,6 +39,8 @@ final class Topology {
     private static final long REFRESH_MILLIS = 10_000;
     /** The poll interval while only one member is known, whose failure would hide the others. */
     private static final long POLL_MILLIS = 500;
+    /** The poll interval while the client is in use, because a deposed leader still serves reads. */
+    private static final long ROLE_MILLIS = 1000;
     /** How long reads wait for the first contact with a node that they may prefer. */
     private static final long FIRST_CONTACT_MILLIS = 1000;
     /** The silence after which a PING is sent, and how long its response may take. */
@@ -67,6 +69,9 @@ final class Topology {
     private Set<Address> members = Set.of();
     private Set<Address> replicas = Set.of();
     private long pollAt;
+    private long polledAt;
+    /** Whether an operation has looked for a node since the last poll. */
+    private volatile boolean isInUse;
     /** Until this time all nodes are kept connected, because reads may use any. */
     private long tracksAllUntil;
     /** Lets operations on the leader bypass the lock. */
@@ -92,6 +97,9 @@ final class Topology {
 
     /** Returns a connection that is usable now, or null. */
     Connection ready(ReadPreference preference) {
+        if (!isInUse) {
+            isInUse = true;
+        }
         Node node = preference == ReadPreference.PRIMARY ? leader : choose(preference);
         return node == null ? null : node.leastLoaded(poolSize);
     }
@@ -361,7 +369,9 @@ final class Topology {
 
     /** Asks for the members. The callback is asynchronous because the caller holds the lock. */
     private void poll(Connection connection) {
-        pollAt = Scheduler.now() + (members.size() > 1 ? REFRESH_MILLIS : POLL_MILLIS);
+        isInUse = false;
+        polledAt = Scheduler.now();
+        pollAt = polledAt + (members.size() > 1 ? REFRESH_MILLIS : POLL_MILLIS);
         if (!connection.node.info.isStandalone()) {
             Exchange<Frame> status = Exchange.single(Frame.request(RequestType.STATUS, 0, new byte[0]));
             Scheduler.limit(status, Scheduler.deadline(REFRESH_MILLIS), () -> connection.abandon(status));
@@ -425,7 +435,7 @@ final class Topology {
                 check(node, poolSize);
             }
         }
-        if (now >= pollAt && any != null) {
+        if (any != null && (now >= pollAt || isInUse && now - polledAt >= ROLE_MILLIS)) {
             poll(any);
         } else if (now >= pollAt && !members.isEmpty()) {
             pollAt = now + POLL_MILLIS;

@@ -2,6 +2,7 @@ package io.nexadb;
 
 import static io.nexadb.TestNode.launch;
 import static org.junit.Assert.assertEquals;
+import static org.junit.Assert.assertTrue;
 
 import io.nexadb.options.CreateIndexOptions;
 import io.nexadb.options.ReadConcern;
@@ -84,6 +85,22 @@ public class ClusterTest {
         c.insert(Document.of("t", "word"));
         assertEquals(1, followers.withReadConcern(ReadConcern.LINEARIZABLE).collection(c.name())
                 .textSearch("word", new TextSearchOptions()).size());
+    }
+
+    @Test
+    public void aClientThatOnlyReadsLeavesADeposedLeader() throws Exception {
+        try (NexaClient reader = NexaClient.create("nexadb://" + leader + "?serverSelectionTimeoutMS=120000")) {
+            reader.database().ping();
+            // The early polls of a new client may reveal the first switchover, but not the second.
+            for (int round = 0; round < 2; round++) {
+                launch("switchover", nodes.toArray());
+                // Counting reads instead of time spares a slow machine. The idle poll would take 500.
+                for (int reads = 0; !"leader".equals(reader.database().status().get("role_in_cluster")); reads++) {
+                    assertTrue("reads still go to the deposed leader", reads < 200);
+                    Thread.sleep(20);
+                }
+            }
+        }
     }
 
     @Test
