@@ -43,6 +43,24 @@ import Testing
         }
     }
 
+    @Test func aClientThatOnlyReadsLeavesADeposedLeader() async throws {
+        try await Self.withCluster { leader, follower in
+            var configuration = ClientConfiguration(hosts: [HostAddress(host: "127.0.0.1", port: leader.port)])
+            configuration.heartbeat = .seconds(3600)
+            configuration.localThreshold = .seconds(60)
+            let (busy, idle) = (try NexaClient(configuration: configuration), try NexaClient(configuration: configuration))
+            defer { for client in [busy, idle] { client.close() } }
+            for client in [busy, idle] { try await client.ping() }
+            try #require(try await NodeProcess.tool("switchover", "127.0.0.1:\(leader.port)", "--to", "n2") == 0)
+            #expect(try await idle.slowQueries().node.port == follower.port)
+            let deadline = ContinuousClock.now + .seconds(30)
+            while try await busy.status()["role_in_cluster"] != "leader" {
+                try #require(ContinuousClock.now < deadline, "reads still go to the deposed leader")
+                try await Task.sleep(for: .milliseconds(20))
+            }
+        }
+    }
+
     @Test func aReadOnlyTransactionLeavesAFormerLeader() async throws {
         try await Self.withCluster { leader, follower in
             // With `w=1` COMMIT needs no quorum.

@@ -93,7 +93,7 @@ extension NexaClient {
             if let node {
                 try await topology.acquire(node: node, deadline: deadline)
             } else {
-                try await topology.acquire(.read(.primary), deadline: deadline)
+                try await topology.acquireConfirmedLeader(deadline: deadline)
             }
         var (request, attempt): (Request, Attempt) = (request, Attempt())
         request.traceparent = telemetry.traceparent(of: nil)

@@ -27,6 +27,7 @@ struct ConnectionOpener: Sendable {
             handler.fail(NexaError(.connection, "\(host) did not accept the connection within \(configuration.connectTimeout)"))
         }
         ClientBootstrap(group: loop)
+            .resolver(NameResolver(host, on: loop))
             .connectTimeout(limit)
             .channelOption(.socketOption(.so_keepalive), value: 1)
             .channelOption(.tcpOption(.tcp_nodelay), value: 1)

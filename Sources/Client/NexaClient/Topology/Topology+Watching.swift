@@ -14,6 +14,10 @@ extension Topology {
     /// heard of a second, no address leads to the new leader.
     private static let pollInterval = TimeAmount.milliseconds(500)
 
+    /// The polling interval for the leader while the client is in use, because a deposed leader
+    /// still serves reads.
+    private static let roleInterval: TimeAmount = .seconds(1)
+
     private static let replicaCountMax = 64
 
     func scheduleHeartbeat(after previous: NIODeadline = .now()) {
@@ -25,6 +29,26 @@ extension Topology {
             updateReplicas()
             scheduleHeartbeat(after: isDue ? .now() : previous)
         }
+    }
+
+    func scheduleRolePoll() {
+        group.any().scheduleTask(in: Self.roleInterval) { [weak self] in
+            guard let self, !state.withLockedValue(\.isClosed) else { return }
+            let leaders: [Connection] = state.withLockedValue { state in
+                defer { state.isInUse = false }
+                return state.isInUse ? state.nodes.filter { $0.role == .primary }.compactMap(\.connections.first) : []
+            }
+            for leader in leaders where leader.hello.isInCluster { Task { [weak self] in await self?.check(leader) } }
+            scheduleRolePoll()
+        }
+    }
+
+    /// A connection to the leader, for a request that a deposed leader would serve too.
+    func acquireConfirmedLeader(deadline: UInt64) async throws(NexaError) -> Connection {
+        let connection: Connection = try await acquire(.read(.primary), deadline: deadline)
+        guard connection.hello.isInCluster else { return connection }
+        await check(connection, deadline: .uptimeNanoseconds(min(deadline, UInt64(Int64.max))))
+        return try await acquire(.read(.primary), deadline: deadline)
     }
 
     /// Asks every node for its role, unless that was done less than 75 ms ago.
@@ -50,8 +74,8 @@ extension Topology {
         }
     }
 
-    func check(_ connection: Connection) async {
-        let limit = NIODeadline.now() + .seconds(2)
+    func check(_ connection: Connection, deadline: NIODeadline = .distantFuture) async {
+        let limit = min(deadline, NIODeadline.now() + .seconds(2))
         let began = NIODeadline.now()
         let pong = await connection.send(.ping(), Attempt(), StandingFields(), deadline: limit.uptimeNanoseconds)
         guard case .reply = pong else { return }

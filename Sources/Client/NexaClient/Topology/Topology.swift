@@ -46,6 +46,8 @@ package final class Topology: Sendable {
         /// The latest list of read replicas. They are in `nodes` only once a read may use them.
         var replicas: [HostAddress] = []
         var usesReplicas = false
+        /// Whether an operation has looked for a node since the leader's role was polled.
+        var isInUse: Bool = false
         /// Connections that are not in `nodes` any more, until they close.
         var retired: [Connection] = []
     }
@@ -83,6 +85,7 @@ package final class Topology: Sendable {
     @inline(__always)
     package func choose(_ need: Need) -> Connection? {
         state.withLockedValue { state in
+            state.isInUse = true
             if need.acceptsFollower { state.usesReplicas = true }
             // The usual case, handled without allocating a list: one known node with one connection.
             if state.nodes.count == 1, state.nodes[0].role == .primary, need.acceptsPrimary,
@@ -252,6 +255,7 @@ package final class Topology: Sendable {
         guard isFirst else { return }
         for host in configuration.hosts { connect(host) }
         scheduleHeartbeat()
+        scheduleRolePoll()
     }
 
     /// Opens the connections to a node that are missing from its pool.

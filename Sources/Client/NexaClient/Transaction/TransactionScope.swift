@@ -170,6 +170,9 @@ final class TransactionScope: Sendable {
             case .connection, .transactionConflict, .transactionLost, .notLeader, .overloaded: true
             case .staleRead: error.code != "TOKEN_LOST" || state.withLockedValue { $0.followsRead }
             case .authentication: client.configuration.hasCredentials
+            // An unparsable write aborts all transactions of its connection. The one that sent it
+            // has failed with BAD_PAYLOAD before.
+            case .transactionAborted: error.details?["cause"]?.stringValue == "BAD_PAYLOAD"
             default: error.code == "SHUTTING_DOWN"
             }
         if isRetryable || beginError != nil { fail(error, isRetryable: isRetryable) }
