@@ -188,14 +188,14 @@ def test_an_unreachable_node_is_forgotten_only_when_it_is_not_a_member():
     assert HOSTS[1] not in made.servers
 
 
-def test_two_addresses_of_one_node_are_one_node():
+def test_a_second_address_of_a_node_is_kept_and_the_configured_one_preferred():
     made = topology("leader")
     made.discovered(("localhost", 1))
     other = made.servers["localhost", 1]
     made.greeted(other, info("leader", node_id="a"), 11.0)
-    assert list(made.servers) == [HOSTS[0]]
-    made.discovered(("localhost", 1))
-    assert list(made.servers) == [HOSTS[0]]
+    assert made.choose("primary") is made.servers[HOSTS[0]]
+    made.lost(made.servers[HOSTS[0]], OSError())
+    assert made.choose("primary") is other
 
 
 def test_what_is_said_when_nobody_serves_names_everyone():
@@ -498,7 +498,7 @@ def test_replicas_are_connected_only_for_follower_reads_and_are_not_waited_for()
     assert made.to_refresh(10.0) == []
     made.wants("secondary")
     assert [address(each) for each in made.to_refresh(10.0)] == ["r"]
-    assert not made.is_preferred_missing("secondary")
+    assert not made.is_preferred_missing("secondary", 10.0)
     assert made.to_look_at(10.0, True) == []
     assert made.learned(follower, {"replication": {"replicas": []}}, 10.0) == []
     assert [address(each) for each in made.learned(leader, {"replication": {"replicas": []}}, 10.0)] == ["r"]

@@ -11,18 +11,37 @@ import traceback
 
 import pytest
 import uvloop
-from faces import FLAVOURS, coming_true
+from faces import FLAVOURS, client, coming_true
 
 from nexadb import AsyncNexaClient, ClosedError, ConfigurationError, NexaClient, NexaError, errors
+from nexadb._core import process
 from nexadb._core.batching import BulkResult
+from nexadb.events import ConnectionEvent
 
 FORKS = pytest.mark.filterwarnings("ignore:.*fork.*:DeprecationWarning")
 
 
-def in_child(work) -> str:
+def fork_without_hook():
+    """Like a fork in C, as in uWSGI. A real one could inherit the GIL from pytest's other threads."""
+    marker, process._marker = process._marker, [1]
+    child = os.fork()
+    process._marker = marker
+    return child
+
+
+@pytest.fixture(params=["hook", "no hook", "no hook or MADV_WIPEONFORK"])
+def fork(request, monkeypatch):
+    if "MADV_WIPEONFORK" in request.param:
+        marker = process._PidMarker()
+        marker[0] = 1
+        monkeypatch.setattr(process, "_marker", marker)
+    return os.fork if request.param == "hook" else fork_without_hook
+
+
+def in_child(work, fork=os.fork) -> str:
     """The output of a forked process: the text that `work` returns, or its error."""
     reading, writing = os.pipe()
-    child = os.fork()
+    child = fork()
     if child == 0:
         try:
             text = work()
@@ -99,6 +118,15 @@ def test_a_cursor_and_a_writer_of_an_event_loop_that_has_ended(node, name):
         await db.disconnect()
 
     asyncio.run(go_on(*asyncio.run(begin())))
+
+
+def test_a_client_connects_when_no_thread_can_be_started(node, monkeypatch):
+    def refuse(thread):
+        raise RuntimeError("can't create new thread at interpreter shutdown")
+
+    monkeypatch.setattr(threading.Thread, "start", refuse)
+    with NexaClient(host="localhost", port=node.port) as db:
+        assert db.get("c", "missing") is None
 
 
 def test_two_event_loops_at_once_are_refused(node, name):
@@ -196,7 +224,61 @@ def test_a_child_of_an_event_loop_has_connections_of_its_own(node, name):
 
 
 @FORKS
-def test_what_a_child_inherits_is_the_parents(node, name):
+@pytest.mark.parametrize("flavour", FLAVOURS)
+@pytest.mark.parametrize("is_connected", [False, True])
+@LEFT
+def test_each_child_has_its_own_operation_ids_and_connections(node, name, fork, flavour, is_connected):
+    db = client(flavour, host="127.0.0.1", port=node.port, timeout_ms=10_000)
+
+    def increment():
+        return str(asyncio.run(db.update(name, "k", {"$inc": {"n": 1}}, upsert=True))["n"])
+
+    if is_connected:
+        asyncio.run(db.ping())
+    assert [in_child(increment, fork), in_child(increment, fork), increment()] == ["1", "2", "3"]
+    asyncio.run(db.disconnect())
+
+
+@FORKS
+@pytest.mark.parametrize("first", ["db", "cursor", "changes"])
+def test_a_child_closes_nothing_of_its_parent(node, name, fork, first):
+    events = []
+    with NexaClient(host="127.0.0.1", port=node.port, timeout_ms=10_000) as db, db.collection(name).watch() as changes:
+        db.batch_write(name, [{"n": n} for n in range(20)])
+        db.add_listener(events.append)
+        cursor = db.find(name, batch_size=1)
+        cursor.next()
+        inherited = {"db": db, "cursor": cursor, "changes": changes}
+        assert in_child(lambda: repr(inherited[first].close()), fork) == "None"
+        assert len(cursor.to_list()) == 19
+        db.create(name, {"n": 20})
+        assert [next(changes).document["n"] for _ in range(21)] == list(range(21))
+        assert not [each for each in events if isinstance(each, ConnectionEvent)]
+
+
+@FORKS
+def test_a_child_neither_commits_nor_aborts_the_transaction_of_its_parent(node, name, fork):
+    parent, statuses = os.getpid(), []
+
+    def increment(tx):
+        tx.update(name, "k", {"$inc": {"n": 1}}, upsert=True)
+        if os.getpid() == parent and (child := fork()):
+            statuses.append(os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]))
+
+    with NexaClient(host="127.0.0.1", port=node.port, timeout_ms=10_000) as db:
+        is_refused = False
+        try:
+            db.transaction(increment)
+        except ClosedError as error:
+            is_refused = "parent process" in str(error)
+        finally:
+            if os.getpid() != parent:
+                os._exit(0 if is_refused else 1)
+        assert (statuses, db.get(name, "k")["n"]) == ([0], 1)
+
+
+@FORKS
+def test_what_a_child_inherits_is_the_parents(node, name, fork):
     with NexaClient(host="127.0.0.1", port=node.port, timeout_ms=10_000) as db, db.collection(name).bulk_writer(batch_ms=60_000) as writer:
         db.batch_write(name, [{"_id": f"{n:04}"} for n in range(1000)])
         cursor = db.find(name, sort="_id", batch_size=10)
@@ -212,7 +294,7 @@ def test_what_a_child_inherits_is_the_parents(node, name):
             db.disconnect()
             return "done"
 
-        assert in_child(child) == "done"
+        assert in_child(child, fork) == "done"
         assert len(cursor.to_list()) == 999
         assert writer.flush().ids == ["new"]
 

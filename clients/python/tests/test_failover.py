@@ -14,8 +14,10 @@ from write_load import Load
 
 from nexadb import AsyncNexaClient, AuthenticationError, NexaClient, WriteConcernError
 from nexadb._async import connection as async_connection
+from nexadb._core import topology
 from nexadb._core.messages import ERROR, Request
 from nexadb._sync import connection as sync_connection
+from nexadb.events import CommandEvent
 
 
 async def until(condition, what):
@@ -247,3 +249,43 @@ def test_a_read_replica_is_discovered_and_dropped(make_cluster, tmp_path):
             await until(lambda: len(known(first)) == len(known(second)) == 1, "the replica to be dropped")
 
     asyncio.run(main())
+
+
+def test_a_client_that_only_reads_leaves_a_deposed_leader(make_cluster, monkeypatch):
+    monkeypatch.setattr(topology, "REFRESH_SECONDS", 3600.0)
+    cluster = make_cluster()
+
+    async def run(flavour):
+        asked = []
+        async with client(flavour, f"nexadb://{cluster[0].address}") as db, client(flavour, f"nexadb://{cluster[0].address}") as idle:
+            db.add_listener(lambda event: asked.append(event.address) if isinstance(event, CommandEvent) else None)
+            for each in (db, idle):
+                await each.get("c", "k")
+            await until(lambda: not idle._engine.topology.is_in_use, "a poll")
+            await asyncio.to_thread(cluster.switchover)
+            leader = cluster.wait_leader()
+            assert (await idle.slow_queries())["node"] == leader.address
+            deadline = time.monotonic() + 20
+            while asked[-1][1] != leader.port:
+                assert time.monotonic() < deadline, "reads still go to the deposed leader"
+                await db.get("c", "k")
+
+    for flavour in FLAVOURS:
+        asyncio.run(run(flavour))
+
+
+@pytest.mark.parametrize("flavour", FLAVOURS)
+def test_nodes_with_copies_of_one_id_are_distinct(flavour):
+    def others(send, kind, request_id):
+        send(answer(request_id, {}))
+
+    with (
+        Scripted(None, others, node_id="copied", role_in_cluster="leader") as leader,
+        Scripted(None, others, node_id="copied", role_in_cluster="follower", leader=f"127.0.0.1:{leader.port}") as follower,
+    ):
+
+        async def run():
+            async with client(flavour, f"nexadb://127.0.0.1:{follower.port}") as db:
+                assert await db.get("c", "k") == {"_id": "first"}
+
+        asyncio.run(run())

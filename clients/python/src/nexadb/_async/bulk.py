@@ -14,6 +14,7 @@ from .._core.calls import array_header
 from .._core.codec import encode
 from .._core.conditions import packed_conditions
 from .._core.engine import clock
+from .._core.process import detect_fork
 from ..errors import BulkWriteError, ClosedError
 from ..types import Filter, Key, Update
 from .beside import Beside, Lock
@@ -59,7 +60,7 @@ class AsyncBulkWriter(Generic[T]):
         self._lock = Lock()
         self._beside = Beside()
         self._is_watched = False
-        self._process = runner.engine.process
+        self._process = detect_fork()
         self._failure: Exception | None = None
 
     @property
@@ -91,8 +92,7 @@ class AsyncBulkWriter(Generic[T]):
         self._check_process()
         async with self._lock:
             self._raise_failure()
-            if len(self._batcher):
-                await self._send(self._batcher.close())
+            await self._send_rest()
             if len(self.result.errors) > self._told_errors:
                 self._told_errors = len(self.result.errors)
                 self._raise()
@@ -106,7 +106,8 @@ class AsyncBulkWriter(Generic[T]):
             if error is None:
                 await self.flush()
         finally:
-            self._beside.stop()
+            if self._process == detect_fork():
+                self._beside.stop()
 
     def _guarded(self, item: bytes, filters: Filter | None, if_match: int | None) -> bytes:
         """Adds conditions to an encoded operation. It is a small map, so its first byte counts its entries."""
@@ -122,8 +123,7 @@ class AsyncBulkWriter(Generic[T]):
         async with self._lock:
             self._raise_failure()
             if is_document != self._holds_documents:
-                if len(self._batcher):
-                    await self._send(self._batcher.close())
+                await self._send_rest()
                 self._holds_documents = is_document
             try:
                 batch = self._batcher.add(item, clock())
@@ -133,8 +133,17 @@ class AsyncBulkWriter(Generic[T]):
                 self._end(error)
                 raise
             if not self._is_watched and len(self._batcher):
-                self._is_watched = True
                 self._beside.start(self._watch)
+                self._is_watched = True
+
+    async def _send_rest(self) -> None:
+        try:
+            if len(self._batcher):
+                await self._send(self._batcher.close())
+        except BaseException as error:
+            # An interrupt can arrive after the items have left the batcher and before `_send`.
+            self._end(error)
+            raise
 
     async def _watch(self) -> None:
         """Sends each batch that has waited long enough, until no items are left."""
@@ -164,7 +173,7 @@ class AsyncBulkWriter(Generic[T]):
 
     def _check_process(self) -> None:
         """A child process must not send the copied items, and the copied lock may never be released."""
-        if self._process != self._runner.engine.process:
+        if self._process != detect_fork():
             raise ClosedError("this bulk writer belongs to the parent process: create another one in this process")
 
     def _raise_failure(self) -> None:

@@ -11,12 +11,15 @@ import builtins
 import socket
 import ssl
 from collections.abc import Callable
+from contextlib import suppress
 from typing import cast
 
 from .._core.calls import Call
 from .._core.engine import Engine, clock
 from .._core.keepalive import keep_alive
 from .._core.link import Link, Reply
+from .._core.process import detect_fork
+from .._core.resolver import Resolution, resolve
 from .._core.retry import Interrupted, Sent
 from .._core.stream import StreamState
 from .._core.tls import name_to_verify
@@ -108,6 +111,23 @@ class Sink:
 Entry = tuple["asyncio.Future[Reply] | Sink", float]
 
 
+async def _resolved(host: str) -> list[str]:
+    """Avoids the loop's executor: slow lookups would fill it, and `asyncio.run` waits for it."""
+    loop = asyncio.get_running_loop()
+    results: asyncio.Queue[Resolution] = asyncio.Queue()
+
+    def deliver(resolution: Resolution) -> None:
+        # The loop may have been closed during the lookup.
+        with suppress(RuntimeError):
+            loop.call_soon_threadsafe(results.put_nowait, resolution)
+
+    resolve(host, deliver)
+    resolution = await results.get()
+    if isinstance(resolution, Exception):
+        raise resolution
+    return resolution
+
+
 class Connection(asyncio.Protocol):
     def __init__(self, engine: Engine, server: Server, loop: asyncio.AbstractEventLoop):
         self.engine, self.server, self.loop = engine, server, loop
@@ -162,7 +182,15 @@ class Connection(asyncio.Protocol):
     async def _open(self, tls: ssl.SSLContext | None) -> None:
         host, port = self.server.address
         self._greeting = self.loop.create_future()
-        await self.loop.create_connection(lambda: self, host, port, ssl=tls, server_hostname=name_to_verify(host) if tls else None)
+        name = name_to_verify(host) if tls else None
+        addresses = await _resolved(host)
+        for number, address in enumerate(addresses, 1):
+            try:
+                await self.loop.create_connection(lambda: self, address, port, ssl=tls, server_hostname=name)
+                break
+            except OSError as error:
+                if number == len(addresses) or isinstance(error, ssl.SSLError):
+                    raise
         await self._greeting
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
@@ -207,6 +235,7 @@ class Connection(asyncio.Protocol):
             self.on_lost(self, error)
 
     def close(self, error: NexaError | None = None) -> None:
+        detect_fork()
         self._flush()
         if self._transport is not None:
             if error is not None:
@@ -223,6 +252,7 @@ class Connection(asyncio.Protocol):
     @property
     def is_here(self) -> bool:
         """Whether this connection belongs to the running event loop."""
+        detect_fork()
         return self._transport is not None and self.loop is asyncio.get_running_loop()
 
     def shut(self) -> None:
@@ -301,8 +331,9 @@ class Connection(asyncio.Protocol):
         if len(self.link.pending) == 1 and not self._is_busy:
             self._flush()
         else:
-            self._is_flush_due = True
+            # In this order, Ctrl-C cannot leave the flag set without a flush.
             self.loop.call_soon(self._flush)
+            self._is_flush_due = True
 
     def _flush(self) -> None:
         self._is_flush_due = False

@@ -67,11 +67,15 @@ class AsyncCursor(Generic[T]):
     async def to_list(self, limit: int | None = None) -> list[T]:
         """All remaining documents, or the next `limit` of them."""
         found: list[T] = []
-        while limit is None or len(found) < limit:
-            try:
+        try:
+            while limit is None or len(found) < limit:
                 found.append(await self.__anext__())
-            except StopAsyncIteration:
-                break
+        except StopAsyncIteration:
+            pass
+        except BaseException:
+            # A later call would silently skip the documents in `found`.
+            self._close(self._closed_message)
+            raise
         return found
 
     async def to_arrow(self, schema: Any = None) -> Any:

@@ -9,13 +9,14 @@ import weakref
 from collections.abc import Callable
 from contextlib import suppress
 from threading import get_ident
-from typing import Any
+from typing import Any, TypeVar
 
 from .._core import tls
 from .._core.calls import Call
 from .._core.engine import Engine, clock
 from .._core.link import ServerInfo
 from .._core.messages import Request
+from .._core.process import detect_fork
 from .._core.retry import after_unsuccessful_selection, closed
 from .._core.stream_queue import OVERFLOW_MAX, Place, StreamQueue
 from .._core.topology import GROW_AT, POLL_SECONDS, PREFERENCE_SECONDS, Server
@@ -24,6 +25,7 @@ from ..events import ConnectionEvent
 from ..options import text_of
 from .connection import Connection
 
+T = TypeVar("T")
 log = logging.getLogger("nexadb")
 
 
@@ -86,8 +88,7 @@ class Pool:
 
     def _grow_up_to(self, count: int, server: Server) -> None:
         if len(self._connections.get(server, ())) < count and server.may_grow and not self.is_closed:
-            server.is_connecting = True
-            self._spawn(self._grow(server))
+            self._spawn(self._grow(server), server)
 
     async def wait_for_stream(self, place: Place[asyncio.Event], server: Server, deadline: float) -> None:
         """Returns when a read that `server` refused should be sent again."""
@@ -113,7 +114,7 @@ class Pool:
             for server in self.topology.to_refresh(now):
                 self._look(server)
             connection = self.ready(call.preference)
-            waits_for_better = now - started < PREFERENCE_SECONDS and self.topology.is_preferred_missing(call.preference)
+            waits_for_better = now - started < PREFERENCE_SECONDS and self.topology.is_preferred_missing(call.preference, now)
             if connection is not None and not waits_for_better:
                 return connection
             for server in self.topology.to_look_at(now, connection is None):
@@ -143,7 +144,7 @@ class Pool:
         finally:
             self._waiting.discard(future)
 
-    def changed(self, change: Callable[[], float]) -> float:
+    def changed(self, change: Callable[[], T]) -> T:
         """Runs a function that changes the topology, and then wakes the waiting operations."""
         try:
             return change()
@@ -161,15 +162,24 @@ class Pool:
 
     # Nodes
 
-    def _spawn(self, work: Any) -> None:
+    def _spawn(self, work: Any, connecting: Server | None = None) -> None:
+        """`connecting` is the server that `work` connects to, and whose flag it resets."""
+
+        def finished(task: asyncio.Task[None]) -> None:
+            self._tasks.discard(task)
+            # A task that is cancelled before its first step runs none of its code.
+            if connecting is not None and task.cancelled():
+                connecting.is_connecting = False
+
+        if connecting is not None:
+            self.topology.connecting(connecting)
         task: asyncio.Task[None] = asyncio.ensure_future(work)
         self._tasks.add(task)
-        task.add_done_callback(self._tasks.discard)
+        task.add_done_callback(finished)
 
     def _look(self, server: Server) -> None:
         """Connects to a node to find out its role."""
-        self.topology.connecting(server)
-        self._spawn(self._ask(server))
+        self._spawn(self._ask(server), server)
 
     async def _ask(self, server: Server) -> None:
         try:
@@ -193,6 +203,7 @@ class Pool:
     @staticmethod
     def _poll(reference: weakref.ref[Pool]) -> None:
         """Keeps the member list up to date, also while the client is idle. Ends with the pool."""
+        detect_fork()
         pool = reference()
         if pool is None or pool.is_closed:
             return

@@ -13,6 +13,7 @@ from .._core.codec import decode
 from .._core.engine import Engine, clock
 from .._core.link import FLOOD_CHUNK_COUNT, Reply
 from .._core.messages import ERROR, SUCCESS
+from .._core.process import detect_fork
 from .._core.retry import NotSent, Sent, closed
 from .._core.stream import StreamState
 from .._core.stream_queue import Place, is_stream_limit
@@ -54,6 +55,7 @@ class Runner:
     @property
     def pool(self) -> Pool:
         """Created with the first operation in an event loop. If that loop has ended, a new pool is created."""
+        detect_fork()
         if self._is_closed:
             raise ClosedError("this client was closed")
         if self._pool is not None and not self._pool.is_here:
@@ -77,13 +79,19 @@ class Runner:
 
     async def leader(self) -> str:
         """The `host:port` of the leader, or of a node without a cluster."""
-        call = self.engine.call(requests.ping(), preference="primary")
+        call = self.engine.call(requests.status(), preference="primary")
         now = clock()
         call.deadline = self.engine.deadline(None, now)
         connection = await self.pool.select(call, now)
+        if not connection.link.is_alone:
+            # A deposed leader would serve the caller's request, so its role is confirmed first.
+            server, status = connection.server, self.engine.result(await self.run(call))
+            self.pool.changed(lambda: self.engine.topology.check_role(server, status, clock()))
+            connection = await self.pool.select(call, now)
         return text_of(connection.server.address)
 
     async def close(self) -> None:
+        detect_fork()
         if self._pool is not None and not self._pool.is_here:
             self._leave(self._pool)
         self._is_closed = True
@@ -100,12 +108,14 @@ class Runner:
         timeout_ms: int | None,
     ) -> Reply:
         """The response to READ for an encoded key. Reads without options use the fast path."""
+        detect_fork()
         engine, pool = self.engine, self._pool
         connection = None if pool is None else pool.current
         is_plain = not (options or database or preference or timeout_ms is not None or engine.listeners or current_traceparent())
         if pool is not None and connection is not None and is_plain and (engine.position is None or connection.link.is_alone):
             started = clock()
             deadline = started + engine.plain_seconds
+            engine.topology.is_in_use = True
             request_id = connection.link.next_id
             future = submit_read(connection, collection, key, engine.plain_options, started, deadline) if pool.runs_here() else None
             if future is not None:

@@ -29,6 +29,16 @@ _POSITION = struct.Struct(">BBQBQ")
 Position = tuple[int, int]
 
 
+def checked_position(value: Any) -> Position:
+    """A list is accepted, as a position that was passed through JSON."""
+    try:
+        epoch, lsn = value
+        _POSITION.pack(0, 0, epoch, 0, lsn)
+    except (TypeError, ValueError, struct.error):
+        raise invalid(f"a position must be a pair of unsigned integers, not {value!r}", "position") from None
+    return epoch, lsn
+
+
 class Begin:
     """The BEGIN of a transaction. The link sends it in front of the first statement, and stores its error."""
 
@@ -83,6 +93,11 @@ class Call:
     span: tuple[Any, Any] | None = None
 
     def __init__(self, kind: int, database: str | None, collection: str | None, values: tuple[bytes, ...] = ()):
+        # An error while sending would close the connection, so the names are checked here.
+        if collection is not None and not isinstance(collection, str):
+            raise invalid(f"the name of a collection must be a string, not {collection!r}", "collection")
+        if database is not None and not isinstance(database, str):
+            raise invalid(f"the name of a database must be a string, not {database!r}", "database")
         self.type = kind
         self.database = database
         self.collection = collection

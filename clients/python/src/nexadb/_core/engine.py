@@ -6,6 +6,7 @@ from __future__ import annotations
 
 import itertools
 import logging
+import math
 import os
 import random
 import threading
@@ -34,6 +35,7 @@ from .codec import decode
 from .link import Link, Reply
 from .messages import DUPLICATE, ERROR, NOT_FOUND, PONG, STRICT, SUCCESS, UNRETRYABLE_WRITES, WRITES, Request
 from .pace import Pace
+from .process import detect_fork, on_fork
 from .requests import Message
 from .topology import Server, Topology
 from .tracing import current_traceparent
@@ -59,6 +61,9 @@ _ATTEMPT_SECONDS = 0.02
 #: Shorter time limits need a more precise timer than the fast path for reads has.
 _PLAIN_MS_MIN = 1000
 
+#: Longer time limits count as none, because they overflow the timeout of a lock.
+_TIMEOUT_MS_MAX = threading.TIMEOUT_MAX * 1000
+
 _engines: weakref.WeakSet[Engine] = weakref.WeakSet()
 
 
@@ -67,12 +72,22 @@ def _after_fork() -> None:
         engine.after_fork()
 
 
-if hasattr(os, "register_at_fork"):
-    os.register_at_fork(after_in_child=_after_fork)
+on_fork(_after_fork)
+
+
+def _checked_timeout(timeout_ms: int) -> int:
+    """An error while sending would close the connection, so the value is checked before."""
+    try:
+        if not math.isnan(timeout_ms):
+            return timeout_ms if timeout_ms < _TIMEOUT_MS_MAX else 0
+    except TypeError:
+        pass
+    raise invalid(f"timeout_ms must be a number, not {timeout_ms!r}", "timeout_ms")
 
 
 class Engine:
     def __init__(self, options: ClientOptions):
+        detect_fork()
         self.options = options
         self.pace = Pace()
         #: Drops the objects that a child process must not share with its parent.
@@ -101,7 +116,6 @@ class Engine:
         """Resets the state that belongs to one process, above all the client id in the `op_id` of writes."""
         self._client_id = os.urandom(16)
         self._counter = itertools.count(1)
-        self.process = os.getpid()
         self.rng = random.Random()
         self.lock = threading.Lock()
         self.in_flight = 0
@@ -159,21 +173,23 @@ class Engine:
         return call
 
     def new_op_id(self) -> bytes:
+        detect_fork()
         return self._client_id + next(self._counter).to_bytes(8, "big")
 
     def deadline(self, timeout_ms: int | None, now: float) -> float:
-        budget = self.options.timeout_ms if timeout_ms is None else timeout_ms
+        budget = self.options.timeout_ms if timeout_ms is None else _checked_timeout(timeout_ms)
         return now + budget / 1000 if budget else _FOREVER
 
     def begin(self, call: Call, timeout_ms: int | None) -> float:
         """Adds a call to `in_flight` and starts its time limit. The caller has to remove it from `in_flight` in any case."""
+        detect_fork()
         if self.in_flight >= self.options.max_queue:
             raise QueueFullError(f"{self.in_flight} operations are already waiting (maxQueue)")
         self.in_flight += 1
-        call.is_counted = True
+        call.is_counted = self.topology.is_in_use = True
         now = clock()
         if call.attempts == 0:
-            budget = self.options.timeout_ms if timeout_ms is None else timeout_ms
+            budget = self.options.timeout_ms if timeout_ms is None else _checked_timeout(timeout_ms)
             call.deadline = now + budget / 1000 if budget else _FOREVER
         if self.listeners or current_traceparent() is not None:
             self._trace(call)

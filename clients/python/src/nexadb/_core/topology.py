@@ -4,6 +4,8 @@ A node is `ready` after its response to CONNECT. After each failed connection, t
 that leads with the newest epoch. Other reads use the nodes within `localThresholdMS` of the fastest: two of them are chosen at
 random, and the one with fewer requests in flight is used. No node is chosen until the seeds
 have been compared, and a node outside the pinned cluster is never ready.
+
+Two addresses of one node remain two servers: either may lead to another node later.
 """
 
 from __future__ import annotations
@@ -33,6 +35,8 @@ REFRESH_SECONDS = 10.0
 #: The polling interval while the cluster has one member: if that one fails before the client has
 #: heard of a second, no address leads to the new leader. Larger clusters use `REFRESH_SECONDS`.
 POLL_SECONDS = 0.5
+#: While the client is in use, every second tick polls, because a deposed leader still serves reads.
+_IN_USE_SECONDS = 1.5 * POLL_SECONDS
 #: The interval for asking the other nodes whether one of them leads, while the leader sends nothing with requests in flight.
 SILENT_SECONDS = 0.5
 #: If another node leads, the old leader has this many seconds to answer a PING before the connection is closed.
@@ -63,7 +67,9 @@ class Server:
     failures: int = 0
     retry_at: float = 0.0
     looked_at: float = 0.0
-    last_error: str = "not tried yet"
+    #: When a read first waited for it to respond; 0 if none has.
+    awaited_at: float = 0.0
+    last_error: str = "no response yet"
 
     def log_level(self, error: BaseException) -> int:
         """Warns once per reason, because connecting is repeated many times per second, and only about configured nodes."""
@@ -96,10 +102,11 @@ class Topology:
         self.identity = ClusterIdentity(options.hosts, pinned)
         self.servers: dict[Address, Server] = {address: Server(address) for address in options.hosts}
         self._rng = rng or random.Random()
-        self._aliases: set[Address] = set()
         #: The latest member list. These nodes are kept, however long they are unreachable.
         self._members: set[Address] = set()
         self._polled_at = -REFRESH_SECONDS
+        #: Whether an operation has started since the last poll.
+        self.is_in_use = False
         #: The latest list of read replicas. They are in `servers` only once a read may use them.
         self._replicas: list[Address] = []
         self._uses_replicas = False
@@ -133,7 +140,6 @@ class Topology:
         self._reject_if_foreign(server, now)
         if not server.is_ready:
             return
-        self._drop_aliases(server)
         leader = parse_address(info.leader) if info.leader else None
         if leader is not None and not server.leads:
             self.discovered(leader)
@@ -166,7 +172,7 @@ class Topology:
 
     def lost(self, server: Server, error: BaseException) -> None:
         """A connection was lost. The next attempt can be made at once."""
-        server.is_ready = False
+        server.is_ready = server.is_shared = False
         server.last_error = _reason(error)
         server.retry_at = 0.0
 
@@ -184,8 +190,6 @@ class Topology:
     def discovered(self, address: Address) -> None:
         """Adds a node that another node named."""
         known = self.servers.get(address)
-        if address in self._aliases:
-            return
         if known is None:
             self.servers[address] = Server(address, is_seed=False)
             return
@@ -200,15 +204,13 @@ class Topology:
         """
         if (server.is_replica and not server.leads) or (server.info is not None and self.identity.mismatch(server.address, server.info)):
             return []
-        fields = map_of(status)
-        replication = map_of(fields.get("replication"))
+        replication = map_of(map_of(status).get("replication"))
         members = _addresses(replication.get("members"))
         self._members, self._polled_at = set(members) or self._members, now
         for address in members:
             if address not in self.servers or self.servers[address].is_replica:
                 self.discovered(address)
-        if server.leads and str(fields.get("role_in_cluster", "leader")) not in LEADING:
-            self.refused(server, None, now)
+        self.check_role(server, status, now)
         if not server.leads and self.choose("primary") is not None:
             return []
         self._replicas = _addresses(replication.get("replicas"))[:_REPLICAS_MAX]
@@ -218,6 +220,11 @@ class Topology:
             del self.servers[each.address]
         return gone
 
+    def check_role(self, server: Server, status: object, now: float) -> None:
+        """Stops using a node as the leader if its STATUS response shows that it was deposed."""
+        if server.leads and str(map_of(status).get("role_in_cluster", "leader")) not in LEADING:
+            self.refused(server, None, now)
+
     def wants(self, preference: str) -> None:
         """Notes the preference of an operation that is looking for a node."""
         if preference != "primary" and not self._uses_replicas:
@@ -226,24 +233,12 @@ class Topology:
 
     def _add_replicas(self) -> None:
         for address in self._replicas if self._uses_replicas else ():
-            if address not in self.servers and address not in self._aliases:
+            if address not in self.servers:
                 self.servers[address] = Server(address, is_seed=False, is_replica=True)
 
     def poll_soon(self) -> None:
         """A response suggests that the leader is about to change."""
         self._polled_at = -REFRESH_SECONDS
-
-    def _drop_aliases(self, server: Server) -> None:
-        """If two addresses lead to the same node, keeps the configured one."""
-        if server.info is None or not server.info.node_id:
-            return
-        for other in list(self.servers.values()):
-            if other is not server and other.info is not None and other.info.node_id == server.info.node_id:
-                dropped = server if other.is_seed and not server.is_seed else other
-                if not dropped.is_seed:
-                    dropped.is_ready = False
-                    self._aliases.add(dropped.address)
-                    self.servers.pop(dropped.address, None)
 
     # Decisions
 
@@ -313,9 +308,9 @@ class Topology:
 
         A refused login is not repeated in the background, because nodes count failed logins.
         """
-        if len(self._members) > 1 and now - self._polled_at < REFRESH_SECONDS:
+        if len(self._members) > 1 and now - self._polled_at < (_IN_USE_SECONDS if self.is_in_use else REFRESH_SECONDS):
             return []
-        self._polled_at = now
+        self._polled_at, self.is_in_use = now, False
         ready = self.choose("primaryPreferred")
         return [ready] if ready is not None else [each for each in self.to_look_at(now, False) if not each.is_login_refused]
 
@@ -344,11 +339,17 @@ class Topology:
     def is_any_ready(self) -> bool:
         return any(each.is_ready for each in self.servers.values())
 
-    def is_preferred_missing(self, preference: str) -> bool:
-        """Whether a better node may be found when more nodes are known."""
+    def is_preferred_missing(self, preference: str, now: float) -> bool:
+        """Whether a node that has not responded yet may be a better one.
+
+        All reads together wait `PREFERENCE_SECONDS` for a node, however long it takes to connect.
+        """
         if preference == "primary" or ":" in preference or len(self.servers) < 2:
             return False
-        return any(each.failures == 0 and not each.is_ready and each.info is None and not each.is_replica for each in self.servers.values())
+        untried = [each for each in self.servers.values() if each.failures == 0 and each.info is None and not each.is_replica]
+        for each in untried:
+            each.awaited_at = each.awaited_at or now
+        return any(now - each.awaited_at < PREFERENCE_SECONDS for each in untried)
 
     def explain(self, preference: str, seconds: float) -> ServerSelectionError:
         hosts = {text_of(s.address): s.last_error or f"ready as {s.info.role if s.info else '?'}" for s in self.servers.values()}

@@ -112,6 +112,10 @@ class TransactionState:
             return isinstance(error, (Sent, NotSent)) and not isinstance(error.__cause__, ProtocolError)
         if error.code == "TOKEN_LOST":
             return self.route.follows_read
+        if error.code == "TRANSACTION_ABORTED":
+            # An unparsable write aborts all transactions of its connection. The one that sent it
+            # has failed with BAD_PAYLOAD before.
+            return error.details.get("cause") == "BAD_PAYLOAD"
         return error.code in _RETRIED or (error.code == "UNAUTHENTICATED" and self.engine.options.has_credentials)
 
     def pause_after(self, error: NexaError) -> float:

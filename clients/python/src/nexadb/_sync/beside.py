@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import atexit
-import os
 import threading
 import weakref
 from collections.abc import Callable
+
+from .._core.process import detect_fork, on_fork
+from .._core.threads import start_thread
 
 Lock = threading.Lock
 #: How long the end of the process waits for each thread.
@@ -17,13 +19,13 @@ _active: weakref.WeakSet[Beside] = weakref.WeakSet()
 
 @atexit.register
 def _end_all() -> None:
+    detect_fork()
     for each in list(_active):
         each.end()
 
 
-if hasattr(os, "register_at_fork"):
-    # The threads do not exist in a child process.
-    os.register_at_fork(after_in_child=_active.clear)
+# The threads do not exist in a child process.
+on_fork(_active.clear)
 
 
 class Beside:
@@ -39,8 +41,9 @@ class Beside:
     def start(self, work: Callable[[], None]) -> None:
         self._is_stopped = False
         self._wake.clear()
-        self._thread = threading.Thread(target=work, name="nexadb-bulk", daemon=True)
-        self._thread.start()
+        self._thread = start_thread("nexadb-bulk", work)
+        if self._thread is None:
+            raise RuntimeError("cannot start the thread of a bulk writer")
         _active.add(self)
 
     def pause(self, seconds: float) -> bool:

@@ -85,8 +85,9 @@ class Channel:
         """Shuts down both directions, which wakes the threads that wait for this socket. Closing it would not wake them."""
         try:
             self.socket.shutdown(socket.SHUT_RDWR)
-        except OSError:
-            pass
+        except OSError as error:
+            if is_foreign(error):
+                raise
 
     def close(self) -> None:
         self.shut()

@@ -12,7 +12,7 @@ from .._core.arguments import (
     client_options,
     documents_of,
 )
-from .._core.calls import Position
+from .._core.calls import Position, checked_position
 from .._core.engine import Engine
 from .._core.transaction import TransactionState
 from .._core.typed import Shape
@@ -73,7 +73,7 @@ class NexaClient(Documents, Administration):
 
     @position.setter
     def position(self, value: Position | None) -> None:
-        self._engine.position = self._engine.required = value
+        self._engine.position = self._engine.required = None if value is None else checked_position(value)
 
     # Transactions
 

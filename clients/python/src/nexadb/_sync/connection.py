@@ -10,6 +10,7 @@ frame was processed. Then the connection is closed, and its requests are repeate
 
 from __future__ import annotations
 
+import queue
 import socket
 import ssl
 import threading
@@ -18,12 +19,14 @@ from collections.abc import Callable
 from .._core.calls import Call
 from .._core.engine import Engine, clock
 from .._core.link import Link, Reply
+from .._core.process import detect_fork
+from .._core.resolver import Resolution, resolve
 from .._core.retry import Interrupted, NotSent, Sent
 from .._core.stream import StreamState
 from .._core.tls import TlsStream
 from .._core.topology import REPLACED_SECONDS, Server
 from ..errors import ClosedError, ConnectionError, NexaError, TimeoutError
-from ..options import text_of
+from ..options import Address, text_of
 from .channel import TICK_SECONDS, Channel, is_foreign
 
 PROBE_SECONDS, LOST_SECONDS = 2.0, 8.0
@@ -71,12 +74,14 @@ class Sink(Waiter):
 
     def has_arrived(self) -> bool:
         """Whether `next` returns without waiting, after reading what the socket has."""
+        detect_fork()
         if not self.is_ready:
             self.connection.read_available()
         return self.is_ready
 
     def close(self) -> None:
         """Cancels the stream."""
+        detect_fork()
         if not self.state.is_complete and self.error is None:
             self.connection.give_up(self)
 
@@ -92,6 +97,30 @@ def _lost(error: NexaError) -> Sent:
     return lost
 
 
+def _connected(address: Address, deadline: float) -> socket.socket:
+    """Resolves a name and connects to the first of its addresses that accepts."""
+
+    def remaining() -> float | None:
+        return None if deadline == _NEVER else max(0.001, deadline - clock())
+
+    results: queue.SimpleQueue[Resolution] = queue.SimpleQueue()
+    resolve(address[0], results.put)
+    try:
+        resolution = results.get(timeout=remaining())
+    except queue.Empty:
+        raise ConnectionError(f"cannot connect to {text_of(address)}: the name lookup timed out") from None
+    failure = resolution if isinstance(resolution, Exception) else None
+    for host in () if isinstance(resolution, Exception) else resolution:
+        try:
+            return socket.create_connection((host, address[1]), remaining())
+        except OSError as error:
+            # The socket's own timeout has no errno either.
+            if is_foreign(error) and clock() < deadline:
+                raise
+            failure = error
+    raise ConnectionError(f"cannot connect to {text_of(address)}: {failure}") from failure
+
+
 class Connection:
     def __init__(self, engine: Engine, server: Server, channel: Channel, tls: TlsStream | None):
         self.engine, self.server = engine, server
@@ -101,7 +130,7 @@ class Connection:
         #: Called when the node sends nothing while requests are in flight. Returns whether another node is now the leader.
         self.on_silence: Callable[[Connection], bool] = lambda connection: False
         self.is_usable = True
-        self._is_retiring = False
+        self.is_retiring = self._has_ended = False
         self._channel, self._tls = channel, tls
         self._unsent = b""
         self._send_lock, self._lock = threading.Lock(), threading.Lock()
@@ -117,27 +146,20 @@ class Connection:
         """Connects and sends CONNECT, within `connectTimeoutMS`."""
         seconds = engine.options.connect_timeout_ms / 1000 or None
         deadline = clock() + seconds if seconds else _NEVER
+        line = _connected(server.address, deadline)
         try:
-            channel = Channel(socket.create_connection(server.address, seconds))
-        except (OSError, UnicodeError) as error:
-            raise ConnectionError(f"cannot connect to {text_of(server.address)}: {error}") from error
-        try:
+            channel = Channel(line)
             tls = TlsStream(context, server.address[0]) if context is not None else None
             connection = Connection(engine, server, channel, tls)
             if tls is not None:
                 connection._shake_hands(tls, deadline)
             connection._greet(deadline)
-        except Expired:
-            channel.close()
-            raise ConnectionError(f"{text_of(server.address)} did not respond within {seconds} s") from None
-        except NexaError:
-            channel.close()
-            raise
-        except OSError as error:
-            channel.close()
-            raise ConnectionError(f"cannot connect to {text_of(server.address)}: {error}") from error
-        except BaseException:
-            channel.close()
+        except BaseException as error:
+            line.close()
+            if isinstance(error, Expired):
+                raise ConnectionError(f"{text_of(server.address)} did not respond within {seconds} s") from None
+            if isinstance(error, OSError) and not isinstance(error, NexaError) and not is_foreign(error):
+                raise ConnectionError(f"cannot connect to {text_of(server.address)}: {error}") from error
             raise
         return connection
 
@@ -176,38 +198,43 @@ class Connection:
         """In a child process, closes only the descriptor. Replaces the locks, which threads of the parent may hold."""
         self._send_lock, self._lock = threading.Lock(), threading.Lock()
         self._is_reading, self._sleepers = False, {}
-        self.is_usable = False
+        self.is_usable, self._has_ended = False, True
         for waiter in self.link.waiters():
             waiter.fail(_lost(ConnectionError("the connection belongs to the parent process")))
+        self.link.pending.clear()
         self._channel.socket.close()
 
     def retire(self) -> None:
         """Closes the connection when no requests are in flight."""
         with self._lock:
-            self._is_retiring = True
+            self.is_retiring = True
             is_busy = bool(self.link.waiters())
         if not is_busy:
             self.close()
 
     def _end(self, error: NexaError) -> None:
-        """Ends the connection and passes the error to all waiting threads."""
+        """Ends the connection and passes the error to all waiting threads.
+
+        If it is interrupted, the next call completes it.
+        """
+        detect_fork()
+        if self._has_ended:
+            return
         with self._lock:
-            was_usable, self.is_usable = self.is_usable, False
-            if not was_usable:
-                return
+            self.is_usable = False
             # An interrupted thread may have removed a waiter from the link without passing on its response.
             for waiter in {*self.link.waiters(), *self._sleepers}:
                 if not waiter.is_ready or isinstance(waiter, Sink):
                     waiter.fail(_lost(error))
             self.link.pending.clear()
-            for waiter in self._sleepers:
-                if waiter.wake is not None:
-                    waiter.wake.release()
-            self._sleepers.clear()
+            for waiter in list(self._sleepers):
+                self._wake(waiter)
         self._channel.shut()
         with self._send_lock:
             self._channel.close()
-        self.on_lost(self, error)
+            had_ended, self._has_ended = self._has_ended, True
+        if not had_ended:
+            self.on_lost(self, error)
 
     # Requests
 
@@ -258,6 +285,7 @@ class Connection:
             raise
 
     def next(self, sink: Sink, deadline: float) -> Reply:
+        detect_fork()
         if clock() >= deadline:
             raise Expired("timed out waiting for the end of a stream")
         try:
@@ -285,6 +313,7 @@ class Connection:
             self._send_quietly(frame)
 
     def abort(self, transaction: int) -> None:
+        detect_fork()
         with self._lock:
             frame = self.link.abort(transaction) if self.is_usable else b""
         if frame:
@@ -355,7 +384,8 @@ class Connection:
     def _send_quietly(self, frame: bytes) -> None:
         """Sends a frame without a waiter. If that fails, the waiting threads get the error."""
         try:
-            self._send(frame, clock() + PROBE_SECONDS)
+            if self.is_usable:
+                self._send(frame, clock() + PROBE_SECONDS)
         except Expired:
             pass
         except ConnectionError as error:
@@ -471,7 +501,7 @@ class Connection:
                         waiter.fail(_lost(error))
         finally:
             self._hand_over()
-        if self._is_retiring:
+        if self.is_retiring:
             self.retire()
 
     def _hand_over(self) -> None:
@@ -534,12 +564,17 @@ class Connection:
             self._probed_at = now
             with self._lock:
                 frame = self.link.ping()
-            if not self._unsent and self._send_lock.acquire(blocking=False):
-                try:
+            acquired: list[bool] = []
+            try:
+                # One call into C acquires and records, so no signal handler runs in between.
+                acquired.extend(map(self._send_lock.acquire, [False]))
+                if acquired[0] and not self._unsent:
                     self._send_locked(frame, now + 0.1)
-                except (OSError, NexaError):
-                    pass
-                finally:
+            except (OSError, NexaError) as error:
+                if isinstance(error, OSError) and is_foreign(error):
+                    raise
+            finally:
+                if acquired == [True]:
                     self._send_lock.release()
             return
         # Only after an unanswered PING: an idle change stream is silent, too.

@@ -68,11 +68,15 @@ class Cursor(Generic[T]):
     def to_list(self, limit: int | None = None) -> list[T]:
         """All remaining documents, or the next `limit` of them."""
         found: list[T] = []
-        while limit is None or len(found) < limit:
-            try:
+        try:
+            while limit is None or len(found) < limit:
                 found.append(self.__next__())
-            except StopIteration:
-                break
+        except StopIteration:
+            pass
+        except BaseException:
+            # A later call would silently skip the documents in `found`.
+            self._close(self._closed_message)
+            raise
         return found
 
     def to_arrow(self, schema: Any = None) -> Any:

@@ -1,8 +1,12 @@
 """The connections of a `NexaClient`, and the state of their nodes. Can be used by several threads.
 
-One lock protects the pool and the topology. It is never held while sending or waiting for a node. With a single node, the
-calling thread opens the connection. With several nodes, each is tried in a separate thread, which ends afterwards. A client of a
-cluster also has one daemon thread that polls the member list.
+One lock protects the pool and the topology. It is never held while sending or waiting for a node.
+Each connection is opened in a separate thread, which ends afterwards, so that a slow node or name
+delays no call beyond its time limit. A client of a cluster also has one daemon thread that polls
+the member list.
+
+A signal handler can raise anywhere in a calling thread, so each change that such a thread makes is
+either atomic or repaired by the next call.
 """
 
 from __future__ import annotations
@@ -13,6 +17,7 @@ import threading
 import time
 import weakref
 from collections.abc import Callable
+from typing import TypeVar
 
 from .._core import tls
 from .._core.calls import Call
@@ -21,12 +26,14 @@ from .._core.link import ServerInfo
 from .._core.messages import Request
 from .._core.retry import Interrupted, after_unsuccessful_selection, closed
 from .._core.stream_queue import OVERFLOW_MAX, Place, StreamQueue
+from .._core.threads import start_thread
 from .._core.topology import GROW_AT, POLL_SECONDS, PREFERENCE_SECONDS, Server
-from ..errors import AuthenticationError, ClosedError, NexaError
+from ..errors import AuthenticationError, ClosedError, ConnectionError, NexaError
 from ..events import ConnectionEvent
 from ..options import text_of
 from .connection import Connection
 
+T = TypeVar("T")
 log = logging.getLogger("nexadb")
 
 
@@ -55,6 +62,7 @@ class Pool:
         if current is not None and preference == "primary" and current.is_usable:
             return current
         with self._lock:
+            self._drop_closed()
             server = self.topology.choose(preference)
             usable = self._connections.get(server) if server is not None else None
             if server is None or not usable:
@@ -66,6 +74,14 @@ class Pool:
             if preference == "primary" and pool_size == 1:
                 self.current = connection
             return connection
+
+    def _drop_closed(self) -> None:
+        """Removes connections whose closing thread has not got to it, or was interrupted."""
+        for server, connections in list(self._connections.items()):
+            if not all(each.is_usable for each in connections):
+                connections[:] = [each for each in connections if each.is_usable]
+                if not connections:
+                    self.topology.lost(server, ConnectionError("the connection was closed"))
 
     def least_loaded(self, beside: Connection) -> Connection:
         """A connection to the same node, which may be an overflow connection."""
@@ -81,8 +97,7 @@ class Pool:
     def _grow_up_to(self, count: int, server: Server) -> None:
         """The caller holds the lock."""
         if len(self._connections.get(server, ())) < count and server.may_grow and not self.is_closed:
-            server.is_connecting = True
-            self._spawn(self._grow, server)
+            self._connect(self._grow, server)
 
     def wait_for_stream(self, place: Place[threading.Event], server: Server, deadline: float) -> None:
         """Returns when a read that `server` refused should be sent again."""
@@ -99,21 +114,17 @@ class Pool:
         seconds = self.engine.options.server_selection_timeout_ms / 1000
         limit = min(call.deadline, clock() + seconds)
         while True:
-            mine: list[Server] = []
-            try:
-                connection = self._chosen(call, started, limit, mine)
-                if connection is not None:
-                    return connection
-                for server in mine:
-                    self._look(server)
-            except BaseException:
-                # A signal handler can raise before `_look` starts, which would otherwise reset this.
-                for server in mine:
-                    server.is_connecting = False
-                raise
+            chosen = self._chosen(call, started, limit)
+            if isinstance(chosen, Connection):
+                return chosen
+            if chosen is not None:
+                self._look(chosen)
 
-    def _chosen(self, call: Call, started: float, limit: float, mine: list[Server]) -> Connection | None:
-        """The connection to use, or None if the caller has to connect to the nodes in `mine` and try again."""
+    def _chosen(self, call: Call, started: float, limit: float) -> Connection | Server | None:
+        """The connection to use, or None to try again.
+
+        If no thread can be started, as in an exit handler, returns a node to connect to instead.
+        """
         with self._lock:
             if self.is_closed:
                 raise closed(call)
@@ -121,26 +132,20 @@ class Pool:
             self.topology.settle(now)
             self.topology.wants(call.preference)
             for server in self.topology.to_refresh(now):
-                server.is_connecting = True
-                self._spawn(self._look, server)
+                self._connect(self._look, server)
             connection = self.ready(call.preference)
-            waits_for_better = now - started < PREFERENCE_SECONDS and self.topology.is_preferred_missing(call.preference)
+            waits_for_better = now - started < PREFERENCE_SECONDS and self.topology.is_preferred_missing(call.preference, now)
             if connection is not None and not waits_for_better:
                 return connection
-            to_look_at = self.topology.to_look_at(now, connection is None)
             if self._refusal is not None and self._refusal[0] >= started and not self.topology.is_any_ready():
                 raise after_unsuccessful_selection(call, self._refusal[1])
             if now >= limit:
                 raise after_unsuccessful_selection(call, self.topology.explain(call.preference, now - started))
-            if len(self.topology.servers) == 1 and to_look_at:
-                mine += to_look_at
-            for server in to_look_at:
-                server.is_connecting = True
-                if not mine:
-                    self._spawn(self._look, server)
-            if not mine:
-                pause = min(limit - now, max(0.005, self.topology.next_attempt(now)))
-                self._wait(min(pause, PREFERENCE_SECONDS) if waits_for_better else pause)
+            for server in sorted(self.topology.to_look_at(now, connection is None), key=lambda each: (each.is_ready, each.failures)):
+                if not self._connect(self._look, server):
+                    return server
+            pause = min(limit - now, max(0.005, self.topology.next_attempt(now)))
+            self._wait(min(pause, PREFERENCE_SECONDS) if waits_for_better else pause)
         return None
 
     def _wait(self, seconds: float) -> None:
@@ -154,13 +159,16 @@ class Pool:
             self._lock.acquire()
             raise
 
-    def _spawn(self, work: Callable[[Server], None], server: Server) -> None:
+    def _connect(self, work: Callable[[Server], None], server: Server) -> bool:
+        """Starts a thread that connects to a node, if possible. The caller holds the lock."""
+        is_started = False
         try:
-            threading.Thread(target=work, args=(server,), name="nexadb-look", daemon=True).start()
-        except BaseException:
-            # The thread, which would have reset this, was not started.
-            server.is_connecting = False
-            raise
+            server.is_connecting = True
+            is_started = start_thread("nexadb-look", work, server) is not None
+        finally:
+            # Otherwise the thread resets it.
+            server.is_connecting = is_started
+        return is_started
 
     # Nodes
 
@@ -171,9 +179,9 @@ class Pool:
         except NexaError as error:
             self._refused(server, error)
             return
-        finally:
-            with self._lock:
-                server.is_connecting = False
+        except BaseException:
+            server.is_connecting = False
+            raise
         with self._lock:
             self.topology.greeted(server, info, clock())
             is_dropped = self.topology.servers.get(server.address) is not server
@@ -182,11 +190,9 @@ class Pool:
         for connection in unused:
             connection.retire()
         if not is_dropped and info.role != "single":
-            self._spawn(self._members, server)
             with self._lock:
-                if not self._is_polling:
-                    threading.Thread(target=Pool._poll, args=(weakref.ref(self),), name="nexadb-poll", daemon=True).start()
-                    self._is_polling = True
+                self._is_polling = self._is_polling or start_thread("nexadb-poll", Pool._poll, weakref.ref(self)) is not None
+            self._members(server)
 
     @staticmethod
     def _poll(reference: weakref.ref[Pool]) -> None:
@@ -200,8 +206,7 @@ class Pool:
                 due = pool.topology.to_poll(clock())
                 lost = [each for each in due if not each.is_ready]
                 for server in lost:
-                    server.is_connecting = True
-                    pool._spawn(pool._look, server)
+                    pool._connect(pool._look, server)
             if due and not lost:
                 pool._members(due[0])
             # A client that was dropped without `close` can be collected while this thread sleeps.
@@ -267,6 +272,7 @@ class Pool:
         assert info is not None
         replaced: list[Connection] = []
         with self._lock:
+            self._drop_closed()
             usable = self._connections.setdefault(server, [])
             is_kept = is_further or not usable
             known = usable[0].link.info if usable else None
@@ -324,14 +330,13 @@ class Pool:
         server = connection.server
         with self._lock:
             left = self._connections.get(server, [])
-            was_known = connection in left
-            if was_known:
+            if connection in left:
                 left.remove(connection)
             if not left:
                 self._connections.pop(server, None)
                 self.topology.lost(server, error)
             self._notify()
-        if was_known and not self.is_closed:
+        if not connection.is_retiring and not self.is_closed:
             log.log(
                 logging.INFO if isinstance(error, Interrupted) else logging.WARNING,
                 "lost the connection to %s: %s",
@@ -344,11 +349,10 @@ class Pool:
         """Asks the other nodes who leads, while this one sends nothing. Returns whether one of them is now the leader."""
         with self._lock:
             for server in self.topology.to_ask_instead(connection.server, clock()):
-                server.is_connecting = True
-                self._spawn(self._look, server)
+                self._connect(self._look, server)
             return self.topology.is_replaced(connection.server)
 
-    def changed(self, change: Callable[[], float]) -> float:
+    def changed(self, change: Callable[[], T]) -> T:
         """Runs a function that changes the topology while holding the lock, and then wakes the waiting operations."""
         with self._lock:
             try:
@@ -362,7 +366,7 @@ class Pool:
 
     def forget(self) -> None:
         """Closes the descriptors of this process only. Takes no locks, because they may never be released."""
-        self.is_closed = True
+        self.is_closed, self.current = True, None
         for connection in list(self._made):
             connection.forget()
 

@@ -14,6 +14,7 @@ from .._core.codec import decode
 from .._core.engine import Engine, clock
 from .._core.link import FLOOD_CHUNK_COUNT, Reply
 from .._core.messages import ERROR, SUCCESS
+from .._core.process import detect_fork
 from .._core.retry import NotSent, Sent, closed
 from .._core.stream import StreamState
 from .._core.stream_queue import Place, is_stream_limit
@@ -66,6 +67,7 @@ class Runner:
     @property
     def pool(self) -> Pool:
         """Created with the first operation."""
+        detect_fork()
         if self._is_closed:
             raise ClosedError("this client was closed")
         if self._pool is None:
@@ -84,13 +86,19 @@ class Runner:
 
     def leader(self) -> str:
         """The `host:port` of the leader, or of a node without a cluster."""
-        call = self.engine.call(requests.ping(), preference="primary")
+        call = self.engine.call(requests.status(), preference="primary")
         now = clock()
         call.deadline = self.engine.deadline(None, now)
         connection = self.pool.select(call, now)
+        if not connection.link.is_alone:
+            # A deposed leader would serve the caller's request, so its role is confirmed first.
+            server, status = connection.server, self.engine.result(self.run(call))
+            self.pool.changed(lambda: self.engine.topology.check_role(server, status, clock()))
+            connection = self.pool.select(call, now)
         return text_of(connection.server.address)
 
     def close(self) -> None:
+        detect_fork()
         with self.engine.lock:
             self._is_closed = True
         if self._pool is not None:
@@ -106,6 +114,7 @@ class Runner:
         timeout_ms: int | None,
     ) -> Reply:
         """The response to READ for an encoded key. Uses the fast path if there are no options and no other threads."""
+        detect_fork()
         engine, pool = self.engine, self._pool
         connection = None if pool is None else pool.current
         is_plain = not (
@@ -114,6 +123,7 @@ class Runner:
         if connection is not None and is_plain and engine.plain_options and (engine.position is None or connection.link.is_alone):
             started, error = clock(), None
             deadline = started + engine.plain_seconds
+            engine.topology.is_in_use = True
             engine.in_flight += 1
             try:
                 reply = read_alone(connection, collection, key, engine.plain_options, started, deadline)

@@ -14,6 +14,7 @@ from .._core.calls import Call
 from .._core.engine import clock
 from .._core.link import FLOOD_CHUNK_COUNT, Reply
 from .._core.messages import WRITES, Request
+from .._core.process import detect_fork
 from .._core.retry import NotSent, backoff
 from .._core.stream_queue import is_stream_limit
 from .._core.transaction import Attempt, TransactionState, aborted, is_unknown, public, reject_coroutine, unsupported
@@ -90,6 +91,7 @@ class AttemptRunner(Runner):
         self._running: list[Call] = []
         self._cursors: list[Callable[[str], None]] = []
         self._has_ended = self._is_settled = False
+        self._process = detect_fork()
 
     # Statements
 
@@ -128,7 +130,13 @@ class AttemptRunner(Runner):
         with self._statement(call):
             return super().documents(call, timeout_ms)
 
+    def check_process(self) -> None:
+        """A child process must neither commit nor retry: the parent may commit, too."""
+        if self._process != detect_fork():
+            raise ClosedError("this transaction belongs to the parent process")
+
     def _check_open(self) -> None:
+        self.check_process()
         if self._has_ended:
             raise ClosedError("this transaction has ended")
 
@@ -179,17 +187,13 @@ class AttemptRunner(Runner):
                 pool.log_in_again(connection, error)
             elif is_stream_limit(error):
                 pool.overflow(connection.server)
-
-            def observe() -> float:
-                self.engine.observe(self._state.route, connection.server, error, clock())
-                return 0.0
-
-            pool.changed(observe)
+            pool.changed(lambda: self.engine.observe(self._state.route, connection.server, error, clock()))
         raise error
 
     # The end
 
     def commit(self) -> None:
+        self.check_process()
         self._end()
         is_running = bool(self._running)
         self.attempt.check()
@@ -264,6 +268,7 @@ def run_transaction(client: Runner, state: TransactionState, function: Callable[
             failure = runner.attempt.failure
             if not (isinstance(failure, NexaError) and state.is_retried(failure)):
                 raise
+            runner.check_process()
         finally:
             runner.release()
         time.sleep(state.pause_after(failure))

@@ -1,0 +1,19 @@
+"""Starts the background threads of the clients."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable
+
+
+def start_thread(name: str, work: Callable[..., None], *arguments: object) -> threading.Thread | None:
+    """Starts a daemon thread. Returns None if the process is at its limit or is exiting."""
+    thread = threading.Thread(target=work, args=arguments, name=name, daemon=True)
+    try:
+        thread.start()
+    except RuntimeError as error:
+        if "new thread" in str(error):
+            return None
+        # If a signal handler raises in `Event.wait`, its lock may be released twice.
+        raise error.__context__ or error from None
+    return thread
