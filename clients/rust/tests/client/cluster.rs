@@ -63,13 +63,16 @@ async fn a_client_that_only_reads_leaves_a_deposed_leader() {
     launch("settle", &nodes);
     let reader = client(&nodes, "localThresholdMS=60000");
     reader.status().await.unwrap();
-    launch("switchover", &nodes);
-    // Counting reads instead of time spares a slow machine. The idle poll would take 500.
-    let mut reads = 0;
-    while reader.status().await.unwrap()["role_in_cluster"] != "leader".into() {
-        reads += 1;
-        assert!(reads < 200, "reads still go to the deposed leader");
-        tokio::time::sleep(std::time::Duration::from_millis(20)).await;
+    // The first probes of a new client may reveal an early switchover, but not the third.
+    for _ in 0..3 {
+        launch("switchover", &nodes);
+        // Counting reads instead of time spares a slow machine. The idle poll would take 500.
+        let mut reads = 0;
+        while reader.status().await.unwrap()["role_in_cluster"] != "leader".into() {
+            reads += 1;
+            assert!(reads < 200, "reads still go to the deposed leader");
+            tokio::time::sleep(std::time::Duration::from_millis(20)).await;
+        }
     }
 }
 
