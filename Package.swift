@@ -137,7 +137,8 @@ let c: [Target] = [
 let wire = folder(
     "Protocol",
     module("NexaWire", ["CSupport"], exclude: ["Table"]),
-    module("NexaTLS", ["COpenSSL", nio("NIOConcurrencyHelpers"), nio("NIOCore"), nio("NIOPosix")]))
+    module("NexaResolver", [nio("NIOConcurrencyHelpers"), nio("NIOCore"), nio("NIOPosix")], unoptimised),
+    module("NexaTLS", ["COpenSSL", "NexaResolver"]))
 
 let engine = folder(
     "Engine",
@@ -159,7 +160,7 @@ let publicClient = folder(
     module(
         "NexaClient",
         [
-            "NexaClientConfiguration", "NexaWire", logging, nio("NIOConcurrencyHelpers"), nio("NIOPosix"),
+            "NexaClientConfiguration", "NexaResolver", "NexaWire", logging,
             .product(name: "Metrics", package: "swift-metrics"),
             .product(name: "Tracing", package: "swift-distributed-tracing"),
             .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),

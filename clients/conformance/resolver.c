@@ -1,8 +1,8 @@
-// A resolver for the clients' tests, loaded with LD_PRELOAD. It answers for names that end in
+// A resolver for tests, loaded with LD_PRELOAD. It answers for names that end in
 // ".test", so no query leaves the machine.
 //
-// The file $NEXA_TEST_NAMES/NAME holds the numeric address of NAME. While it is missing, a lookup
-// hangs. Each lookup first appends a byte to NAME.lookups.
+// The file $NEXA_TEST_NAMES/NAME holds the numeric address of NAME, or "-" for a failure of the name
+// server. While it is missing, a lookup hangs. Each lookup first appends a byte to NAME.lookups.
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <limits.h>
@@ -29,6 +29,7 @@ int getaddrinfo(const char *name, const char *service, const struct addrinfo *hi
         if (!(file = open_entry(name, "", "r"))) continue;
         int count = fscanf(file, "%63s", address);
         fclose(file);
+        if (count == 1 && address[0] == '-') return EAI_AGAIN;
         if (count == 1) return next(address, service, hints, found);
     }
 }

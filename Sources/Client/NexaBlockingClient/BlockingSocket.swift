@@ -1,4 +1,6 @@
 import Glibc
+import NIOCore
+import NexaResolver
 import NexaTLS
 
 /// A TCP stream with blocking calls that have time limits.
@@ -36,28 +38,25 @@ package final class BlockingSocket {
 
     /// Connects to the first address of the host that accepts, with small packets sent at once (TCP_NODELAY).
     package static func connect(to endpoint: Endpoint, timeout: Duration) throws(ClientError) -> BlockingSocket {
-        var hints = addrinfo()
-        hints.ai_socktype = Int32(SOCK_STREAM.rawValue)
-        var list: UnsafeMutablePointer<addrinfo>?
-        let status = getaddrinfo(endpoint.host, String(endpoint.port), &hints, &list)
-        guard status == 0 else {
-            throw .cannotConnect(endpoint, reason: String(cString: gai_strerror(status)))
+        let addresses: [SocketAddress]
+        do throws(LookupFailure) {
+            addresses = try HostResolver.shared.addresses(of: endpoint.host, port: Int(endpoint.port))
+        } catch {
+            throw .cannotConnect(endpoint, reason: error.description)
         }
-        defer { freeaddrinfo(list) }
         let deadline = ContinuousClock.now + timeout
         var reason = "no address"
-        let addresses = Array(sequence(first: list!) { $0.pointee.ai_next })
         for (place, address) in addresses.enumerated() {
             // An address that does not answer leaves time for those behind it.
             let share = (deadline - ContinuousClock.now) / (addresses.count - place)
             let descriptor = socket(
-                address.pointee.ai_family, address.pointee.ai_socktype | Int32(SOCK_CLOEXEC.rawValue | SOCK_NONBLOCK.rawValue), 0)
+                address.protocol.rawValue, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue | SOCK_NONBLOCK.rawValue), 0)
             guard descriptor >= 0 else {
                 reason = ClientError.text(of: errno)
                 continue
             }
             let candidate = BlockingSocket(descriptor: descriptor, endpoint: endpoint)
-            if let failure = candidate.finishConnecting(address.pointee, deadline: ContinuousClock.now + share) {
+            if let failure = candidate.finishConnecting(address, deadline: ContinuousClock.now + share) {
                 reason = failure
             } else {
                 var yes: Int32 = 1
@@ -69,9 +68,9 @@ package final class BlockingSocket {
     }
 
     /// Waits until the socket is connected. Nil on success, otherwise the reason of the failure.
-    private func finishConnecting(_ address: addrinfo, deadline: ContinuousClock.Instant) -> String? {
-        if Glibc.connect(descriptor, address.ai_addr, address.ai_addrlen) == 0 { return nil }
-        guard errno == EINPROGRESS else { return ClientError.text(of: errno) }
+    private func finishConnecting(_ address: SocketAddress, deadline: ContinuousClock.Instant) -> String? {
+        let number = address.withSockAddr { Glibc.connect(descriptor, $0, socklen_t($1)) == 0 ? 0 : errno }
+        guard number == EINPROGRESS else { return number == 0 ? nil : ClientError.text(of: number) }
         guard wait(for: POLLOUT, until: deadline) == .ready else { return "no response within the time limit" }
         var failure: Int32 = 0
         var length = socklen_t(MemoryLayout<Int32>.size)

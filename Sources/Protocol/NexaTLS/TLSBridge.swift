@@ -2,6 +2,7 @@
 
 import NIOCore
 import NIOPosix
+import NexaResolver
 
 package enum TLSBridge {
     /// Connects, completes the TLS handshake and answers a descriptor for the decrypted data; the caller owns it. Blocks for at
@@ -11,7 +12,7 @@ package enum TLSBridge {
         let limit = TimeAmount(timeout)
         let greeting = loop.makePromise(of: NIOBSDSocket.Handle.self)
         do {
-            let channel = try ClientBootstrap(group: loop)
+            let channel = try ClientBootstrap.resolving(on: loop)
                 .connectTimeout(limit)
                 .channelOption(.autoRead, value: false)
                 .channelOption(.tcpOption(.tcp_nodelay), value: 1)

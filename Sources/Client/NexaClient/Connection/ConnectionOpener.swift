@@ -1,5 +1,6 @@
 import NIOCore
 import NIOPosix
+import NexaResolver
 import NexaWire
 
 /// Opens connections: connects the socket, sets up TLS if configured, and exchanges CONNECT. One time limit covers all of it.
@@ -26,8 +27,7 @@ struct ConnectionOpener: Sendable {
         let timeout = loop.scheduleTask(in: limit) {
             handler.fail(NexaError(.connection, "\(host) did not accept the connection within \(configuration.connectTimeout)"))
         }
-        ClientBootstrap(group: loop)
-            .resolver(NameResolver(host, on: loop))
+        ClientBootstrap.resolving(on: loop)
             .connectTimeout(limit)
             .channelOption(.socketOption(.so_keepalive), value: 1)
             .channelOption(.tcpOption(.tcp_nodelay), value: 1)

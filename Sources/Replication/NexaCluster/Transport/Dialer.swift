@@ -6,6 +6,7 @@ import Logging
 import NIOCore
 import NIOPosix
 import NexaReplication
+import NexaResolver
 import NexaSettings
 import NexaTLS
 
@@ -42,7 +43,7 @@ final class Dialer {
         guard let (host, port) = ClusterMember.hostAndPort(address) else { return connection.failedToOpen() }
         let eventLoop = environment.eventLoop
         let (dialer, handler) = (NIOLoopBound(self, eventLoop: eventLoop), NIOLoopBound(connection, eventLoop: eventLoop))
-        ClientBootstrap(group: eventLoop)
+        ClientBootstrap.resolving(on: eventLoop)
             .connectTimeout(.seconds(3))
             .channelOption(.tcpOption(.tcp_nodelay), value: 1)
             .channelOption(

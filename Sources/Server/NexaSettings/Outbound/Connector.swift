@@ -1,5 +1,6 @@
 import NIOCore
 import NIOPosix
+import NexaResolver
 import NexaTLS
 
 /// Why a request to another service has no response. Callers word it for their own messages.
@@ -35,7 +36,7 @@ package struct Connector: Sendable {
     package func connect(_ addHandlers: @escaping @Sendable (ChannelPipeline.SynchronousOperations) throws -> Void)
         -> EventLoopFuture<any Channel>
     {
-        ClientBootstrap(group: eventLoop)
+        ClientBootstrap.resolving(on: eventLoop)
             .connectTimeout(timeouts.connect)
             .channelOption(.tcpOption(.tcp_nodelay), value: 1)
             .channelInitializer { channel in
