@@ -38,6 +38,7 @@ public func fuzzRecord(_ data: UnsafePointer<UInt8>, _ count: Int) -> CInt {
     case "m":
         roundTrip(sealed("NXMEMBR\n", input.packed), MembersFile.decode, MembersFile.encode)
         roundTrip(input.packed, { try? StoredTopology(decoding: $0) }, { $0.value.encoded() })
+        roundTrip(input.packed, { try? DirectoryOwner(decoding: $0) }, { $0.value.encoded() })
     case "l":
         guard let record = LeadershipRecord(text: input.text) else { break }
         let cluster = ClusterConfiguration(members: [Member(name: "a", address: "a:1")])

@@ -300,10 +300,33 @@ import Testing
         #expect(bench.effects.stops == [.committedTruncation])
     }
 
+    @Test func keepsCommittedRecordsWhereChainsDiffer() {
+        var bench = diverged(committed: 15)
+        bench.tell(.chainRead(.truncate(Self.session), lsn: 20, chain: 1))
+        #expect(bench.node.status().problems == [.diverged] && bench.node.vote.standing == .newcomer)
+        #expect(bench.node.resyncRefusal?.contains("diverged") == true)
+    }
+
+    @Test(arguments: [LSN(0), 5]) func installsNoSnapshotOverCommittedRecordsWithAnotherChain(committed: LSN) {
+        let history = EpochHistory([.init(epoch: 1, firstLSN: 1)])!
+        var bench = greeted(
+            DurableState(
+                clusterID: Bench.cluster, vote: Vote(epoch: 1, leader: Self.leader), history: history, end: 10, chain: 5,
+                commitHint: committed))
+        let order = Welcome(
+            decision: .snapshot, reason: "chain", clusterID: Bench.cluster, node: Self.leader, epoch: 1, leader: Self.leader,
+            history: history, end: 100)
+        let effects = bench.tell(.upstream(Self.session, .welcome(order)))
+        #expect(effects.contains { if case .installSnapshot = $0 { true } else { false } } == (committed == 0))
+    }
+
     @Test func asksForASnapshotWhereChainsDiffer() {
         var bench = diverged(committed: 0)
         #expect(
             bench.tell(.chainRead(.truncate(Self.session), lsn: 20, chain: 1)).alarms == [.chainMismatch(Self.leader, lsn: 20)])
+        bench.tell(.tick)
+        #expect(bench.node.vote.standing == .newcomer)
+        bench.tell(.votePersisted(bench.node.vote))
         bench.tell(.tick, after: 10_000_000)
         let next = SessionID(ReplicaNode.ownSessionBit | 2)
         let hello = bench.tell(.upstreamConnected(next)).messages

@@ -30,6 +30,18 @@ import Testing
         #expect(try welcomeByFollower(&bench).isEmpty)
     }
 
+    @Test(arguments: ["a:1", "b:1"]) func aRelayedReplicaReturnsWhenTheLeadersPortResponds(configured: String) throws {
+        var bench = Bench("replica", of: ["a", "b"], follow: configured)
+        if configured == "a:1" {
+            #expect(try fail(&bench) + welcomeByFollower(&bench) + fail(&bench) == ["b:1", "a:1", "b:1"])
+        }
+        #expect(try welcomeByFollower(&bench).isEmpty)
+        bench.tell(.votePersisted(Vote(epoch: 1, leader: NodeID(name: "a"))))
+        let probes = bench.tell(.tick).count { if case .sendPeer(NodeID(name: "a"), _) = $0 { true } else { false } }
+        #expect(bench.node.isStreaming && probes == (configured == "a:1" ? 1 : 0))
+        #expect(dialedAddresses(bench.tell(.peerConnected(NodeID(name: "a")))) == (configured == "a:1" ? ["a:1"] : []))
+    }
+
     @Test func aReplicaStaysBehindItsConfiguredFollower() throws {
         var bench = Bench("replica", of: ["a", "b"], follow: "b:1")
         #expect(try welcomeByFollower(&bench).isEmpty)

@@ -78,3 +78,12 @@ def test_what_cannot_be_a_member_is_refused_with_the_cause(three):
     assert "is not a member" in refused("remove", leader, "--name", "n9")
     assert "does not follow this node yet" in refused("add", leader, "--name", "n9", "--address", "127.0.0.1:1", "--timeout", "0.5")
     assert "is not a member" in refused("remove", follower, "--name", "n9")
+
+
+def test_a_former_leader_drops_the_slots_of_nodes_that_follow_its_successor(three, newcomer):
+    def slots() -> set[str]:
+        return {line.split()[0] for line in tool_ok("cluster", "slots", three[0].address).stdout.splitlines()[1:]}
+    three.wait_followers(newcomer)
+    assert slots() == {"n2", "n3", "n4"}
+    tool_ok("switchover", three[0].address, "--to", "n2")
+    three.wait(lambda: slots() <= {peer["name"] for peer in three[0].replication()["followers"]}, "dropped slots", every=0.2)

@@ -45,8 +45,8 @@ class ClusterNode(Node):
         return self.status().get("replication") or {}
 
     def votes(self) -> bool:
-        """A node that started with an empty disk votes once it has caught up: CoordinationFile.swift."""
-        return (self.data / "coordination").read_bytes()[31] >> 6 != 1
+        """Whether it is neither a newcomer nor suspended: CoordinationFile.swift."""
+        return (self.data / "coordination").read_bytes()[31] >> 6 in (0, 2)
 
     def resyncs(self, kind: str) -> int:
         """How many streams began so (`partial`, `truncate`, `snapshot`), for whatever reason."""

@@ -22,7 +22,11 @@ package enum LogSalvage {
     package static let lostSuffix = ".lost"
 
     /// Nil when the log opens and there is nothing to give up. The caller holds the store's lock.
-    package static func run(layout: StoreLayout, fileSystem: any FileSystem) throws(StorageError) -> Report? {
+    /// `willDiscard` is called before anything changes.
+    package static func run(
+        layout: StoreLayout, fileSystem: any FileSystem,
+        willDiscard: () throws(StorageError) -> Void = { () throws(StorageError) in }
+    ) throws(StorageError) -> Report? {
         guard let manifest = try ManifestReader.read(directory: layout.directory, fileSystem: fileSystem),
             let storeUUID = manifest.state.storeUUID
         else { return nil }
@@ -40,6 +44,7 @@ package enum LogSalvage {
         let readable = try LogRecovery.readablePrefix(
             directory: layout.logDirectory, fileSystem: fileSystem, storeUUID: storeUUID, evidence: evidence)
         let plan = try Plan(readable, evidence, layout, fileSystem)
+        try willDiscard()
         for name in plan.lost {
             try fileSystem.rename(
                 Path.join(layout.logDirectory, name), to: Path.join(layout.logDirectory, name + lostSuffix))

@@ -49,6 +49,7 @@ final class AdminRequests {
     /// A request that arrives during a promotion shares its outcome.
     func promote(isForced: Bool, for connection: ReplicationConnection) {
         if replica.node.role == .leader, replicationState.leads {
+            if isForced { replica.handle(.promote(.acceptLoss)) }
             return connection.sendSuccess(promotionResponse(epoch: replica.node.vote.epoch))
         }
         if replica.node.configuration.members.count == 1, replica.node.leader != nil, !isForced {

@@ -77,7 +77,7 @@ final class Verifier {
         }
         verification.hasStarted = true
         let epoch = replica.node.log.history.position(at: verification.lsn).epoch
-        let chain = verification.lsn == 0 ? nil : (try? engine.chain(at: verification.lsn)) ?? nil
+        let chain = verification.lsn == 0 ? nil : engine.readableChain(at: verification.lsn)
         send(VerifyReply(.pinned, lsn: verification.lsn, epoch: epoch, chain: chain), verification)
         runSlice(SerialWalk(walk: ContentWalk(engine, accessMethods, at: snapshot)), verification)
     }

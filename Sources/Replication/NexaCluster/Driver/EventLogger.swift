@@ -23,7 +23,12 @@ struct EventLogger {
     func log(_ alarm: Alarm) {
         counters.alarmed()
         if case .logFailed = alarm { return logger.critical("replication stopped", metadata: ["alarm": "\(alarm)"]) }
-        logger.error("replication alarm", metadata: ["alarm": "\(alarm)"])
+        var text = "\(alarm)"
+        if case .duplicateNode(let name, let connected, let refused) = alarm {
+            text = "two live nodes are named \(name): the one that advertises \(connected) is connected, and another that "
+            text += "advertises \(refused) is refused"
+        }
+        logger.error("replication alarm", metadata: ["alarm": "\(text)"])
     }
 
     func log(_ note: NodeNote) {
@@ -47,9 +52,9 @@ struct EventLogger {
             logger.warning(
                 "leader lost: starting an election",
                 metadata: ["leader": "\(leader.map(name) ?? "none")", "silence": "\(silence / 1_000) ms"])
-        case .newMembers(let members):
-            let names = members.members.map { "\($0.name)=\($0.address)" }.joined(separator: ",")
-            logger.notice("members", metadata: ["members": "\(names)"])
+        case .newMembers(let members): logger.notice("members", metadata: ["members": "\(members.text)"])
+        case .suspended(let cause): logger.warning("\(cause.text)")
+        case .readmitted: logger.notice("readmitted: the suspension has ended")
         case .joinsExistingCluster(let peer):
             logger.notice("the members already form a cluster: joining it", metadata: ["through": "\(name(of: peer))"])
         case .yielding(let peer, let reason):
@@ -80,6 +85,8 @@ struct EventLogger {
         case .busy: "it is busy with another change of its role or log; try again"
         case .notMember: "it is not a member"
         case .newcomer: "it started with an empty disk and has not caught up with a leader yet"
+        case .notUnanimous(let peers):
+            "with a suspended member an election needs all votes, and lacks that of \(peers.map(name).joined(separator: ", "))"
         case .outvoted(let votedEpoch): "a peer has voted for another node in epoch \(votedEpoch)"
         case .founderStays(let peer):
             "\(name(of: peer)) bootstrapped the cluster, and too few others have caught up: promote that node"

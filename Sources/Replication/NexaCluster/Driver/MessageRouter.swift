@@ -51,6 +51,7 @@ final class MessageRouter: ReplicationConnectionDelegate {
     // MARK: - Connection life cycle
 
     func handshakeSucceeded(_ connection: ReplicationConnection) {
+        if connection.side == .peer, let peer = connection.peer { replica.handle(.peerConnected(peer)) }
         guard connection.side == .upstream else { return }
         dialer.upstreamConnected()
         replica.handle(.upstreamConnected(connection.session))

@@ -66,7 +66,8 @@ final class ReplicationDriver: ReplicaDelegate {
         peers = PeerConnections(replica, dialer: dialer)
         eventLogger = EventLogger(replica, environment, connections: connections)
         publisher = StatusPublisher(replica, environment, wakeRequestLoops: wakeRequestLoops)
-        hardState = HardStateStore(replica, environment, state, worker: walWorker, connections: connections)
+        hardState = HardStateStore(
+            replica, environment, state, worker: walWorker, backgroundWorker: snapshotWorker, connections: connections)
         slots = SlotStore(replica, environment, stored: state.slots, worker: walWorker)
         verifier = Verifier(replica, environment, worker: snapshotWorker)
         applier = WALApplier(
@@ -103,6 +104,7 @@ final class ReplicationDriver: ReplicaDelegate {
         guard !replica.isStopped else { return }
         replica.handle(.stop)
         slots.persistAtShutdown()
+        hardState.persistCommitPoint()
         replica.stop()
         readIndexWaiters.failAll()
         verifier.cancelAll()
@@ -220,8 +222,7 @@ final class ReplicationDriver: ReplicaDelegate {
         case .retain(let lsn): retention.retainForSlots(from: lsn)
         case .show(let lsn): publisher.makeVisible(upTo: lsn)
         case .readChain(let question, let lsn):
-            let chain = try? environment.engine.chain(at: lsn)
-            replica.handle(.chainRead(question, lsn: lsn, chain: chain ?? nil))
+            replica.handle(.chainRead(question, lsn: lsn, chain: environment.engine.readableChain(at: lsn)))
 
         case .connectUpstream(let session, let address): dialer.connectUpstream(session, to: address, delegate: router)
         case .send(let session, let message): connections[session]?.send(message)
@@ -231,7 +232,9 @@ final class ReplicationDriver: ReplicaDelegate {
 
         case .gate(let state): admission.apply(state)
         case .flow(let verdict): admission.applyFlowControl(verdict)
-        case .committed(let lsn): publisher.publishCommitted(lsn)
+        case .committed(let lsn):
+            hardState.persistCommitPointIfDue()
+            publisher.publishCommitted(lsn)
         case .completeReadIndex(let id, let outcome): readIndexWaiters.complete(id, outcome)
 
         case .promoted: environment.counters.promoted(succeeded: true)
@@ -262,5 +265,12 @@ final class ReplicationDriver: ReplicaDelegate {
                 eventLoop.execute { replica.value.handle(.coordination(event)) }
             }
         }
+    }
+}
+
+extension Engine {
+    /// As `chain(at:)`. A log that cannot be read counts as one that does not reach back so far.
+    func readableChain(at lsn: LSN) -> UInt64? {
+        IOErrorLog.attempt("reading the log") { () throws(StorageError) in try chain(at: lsn) } ?? nil
     }
 }

@@ -4,6 +4,7 @@ import Logging
 import NexaReplication
 import NexaSettings
 import NexaStorage
+import NexaSystem
 
 struct StartupState {
     private let configuration: ServerConfiguration
@@ -34,6 +35,7 @@ struct StartupState {
         // The last leader campaigns again, whatever `follow` says. If another node leads by now, the
         // members redirect it.
         if stored?.vote.leader == setup.id { setup.follow = nil }
+        setup.incarnation = .random(in: 1 ... .max)
         setup.hasCoordinator = configuration.coordination != nil
         setup.wantsSnapshot = configuration.startsWithSnapshot
         if configuration.replicationCompression != .off { setup.features = [ReplicationFeature.lz4] }
@@ -57,11 +59,6 @@ struct StartupState {
         // With an external coordinator or an explicit commit quorum, the setting defines the members.
         let isStatic = setup.hasCoordinator || configuration.commitQuorum > 0
         let members = isStatic ? nil : try MembersFile.load(directory: environment.directory, fileSystem: environment.fileSystem)
-        if let members, Set(members.members) != Set(setup.configuration.members) {
-            let names = members.members.map { "\($0.name)=\($0.address)" }.joined(separator: ",")
-            environment.logger.notice(
-                "membership was changed at run time: the members setting is ignored", metadata: ["members": "\(names)"])
-        }
         let slots = storedSlots()
         var state = DurableState(
             clusterID: stored?.clusterID ?? .none, vote: vote, history: history,
@@ -71,6 +68,17 @@ struct StartupState {
         state.slots = slots
         state.configuration = members
         state.topology = TopologyFile.load(directory: environment.directory, fileSystem: environment.fileSystem)
+        try checkOwner(setup, &state, stored)
+        if let members = state.configuration, Set(members.members) != Set(setup.configuration.members) {
+            environment.logger.notice(
+                "membership was changed at run time: the members setting is ignored", metadata: ["members": "\(members.text)"])
+        }
+        // The log may have been replaced since the file was written.
+        if let point = try CommitPointFile.load(directory: environment.directory, fileSystem: environment.fileSystem),
+            point.lsn <= state.end, history.position(at: point.lsn) == point
+        {
+            state.commitHint = max(state.commitHint, point.lsn)
+        }
         // The cluster ID of a founder that never led is tentative: `follow` overrules it.
         if vote.standing == .founder, point.lsn == 0, setup.follow != nil { state.clusterID = .none }
         if state.clusterID == .none, setup.follow == nil {
@@ -82,6 +90,41 @@ struct StartupState {
             try CoordinationFile.store(founded, directory: environment.directory, fileSystem: environment.fileSystem)
         }
         return state
+    }
+
+    /// Carries out the `StartDecision`. The owner is written last: after a crash before that, the next
+    /// start decides the same.
+    private func checkOwner(_ setup: NodeSetup, _ state: inout DurableState, _ stored: HardState?) throws {
+        let (directory, fileSystem) = (environment.directory, environment.fileSystem)
+        let owner = try OwnerFile.load(directory: directory, fileSystem: fileSystem)
+        let decision = StartDecision(setup, state, owner: owner)
+        guard decision.abandonedMembers.isEmpty else {
+            throw ClusterDirectory(directory, fileSystem: fileSystem).refusal(abandoning: decision.abandonedMembers)
+        }
+        if let cause = decision.suspension, var suspended = stored {
+            environment.logger.warning("\(cause.text)")
+            (state.vote.standing, suspended.vote.standing) = (.suspended, .suspended)
+            try environment.engine.usingReserve {
+                try CoordinationFile.store(suspended, directory: directory, fileSystem: fileSystem)
+            }
+        }
+        if let members = decision.readdressed {
+            environment.logger.notice("the members setting has new addresses", metadata: ["members": "\(members.text)"])
+            state.configuration = members
+            let notice = MembersNotice(clusterID: state.clusterID, sender: setup.id, configuration: members)
+            try environment.engine.usingReserve { try MembersFile.store(notice, directory: directory, fileSystem: fileSystem) }
+        }
+        let isCurrent = owner.map { $0.record == DirectoryOwner(setup, file: $0.file) } ?? false
+        if isCurrent && configuration.isRestart { return }
+        do throws(StorageError) {
+            try environment.engine.usingReserve { () throws(StorageError) in
+                try OwnerFile.store(setup, directory: directory, fileSystem: fileSystem)
+            }
+        } catch {
+            // A full node has to start. An outdated owner only suspends it once more.
+            guard error.isOutOfSpace else { throw error }
+            environment.logger.warning("the directory's owner cannot be written", metadata: ["error": "\(error)"])
+        }
     }
 
     /// Returns the slots of the last run, with the WAL bytes that each retains now.

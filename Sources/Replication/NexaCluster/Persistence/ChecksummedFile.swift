@@ -1,6 +1,6 @@
-// The framing of the files `members` and `topology`. Each is replaced as a whole.
+// The framing of the files `members`, `topology`, `owner` and `commit-point`.
 //
-//      0  8  magic          8  MessagePack          n  8  XXH3-64 of all before, little-endian
+//      0  8  magic          8  payload              n  8  XXH3-64 of all before, little-endian
 
 import CSupport
 import NexaWire

@@ -2,7 +2,7 @@
 // commit point. A promise is sent only after it is on disk here: if one were forgotten, two leaders could commit.
 //
 //      0  8  magic "NXCOORD\n"
-//      8 16  cluster id (big-endian)          24  8  promised epoch; standing (0 member, 1 newcomer, 2 founder) in its two highest bits
+//      8 16  cluster id (big-endian)          24  8  promised epoch; `Standing` in its two highest bits
 //     32  8  promised leader, 0 when none     40  8  committed LSN, a hint that may lag
 //     48  8  XXH3-64 of bytes 0..<48          integers but the first are little-endian
 //

@@ -12,11 +12,14 @@ import NexaSystem
 
 final class HardStateStore {
     private static let commitHintInterval: Microseconds = 5_000_000
+    private static let commitPointInterval: Microseconds = 20_000
     private static let probeInterval: Microseconds = 1_000_000
 
     private let replica: Replica
     private let environment: ReplicationEnvironment
     private let worker: WALWorker
+    /// Writes the commit point, which must not make the WAL worker wait for a sync.
+    private let backgroundWorker: WALWorker
     private let connections: ConnectionTable
     private var clusterID: ClusterID
     private var vote: Vote
@@ -25,14 +28,17 @@ final class HardStateStore {
     /// The start times of the votes and probes in flight, which complete in order.
     private var awaited: [Microseconds] = []
     private var isWritingHint = false
+    private var commitPoint: (lsn: LSN, writtenAt: Microseconds) = (0, 0)
+    private var isWritingCommitPoint = false
 
     init(
         _ replica: Replica, _ environment: ReplicationEnvironment, _ state: DurableState, worker: WALWorker,
-        connections: ConnectionTable
+        backgroundWorker: WALWorker, connections: ConnectionTable
     ) {
         self.replica = replica
         self.environment = environment
         self.worker = worker
+        self.backgroundWorker = backgroundWorker
         self.connections = connections
         clusterID = state.clusterID
         vote = state.vote
@@ -97,8 +103,31 @@ final class HardStateStore {
 
     /// Records up to the stored commit point are never truncated. It may lag but is never ahead.
     func persistCommitHintIfDue() {
+        persistCommitPointIfDue()
         guard replica.node.log.committed > commitHint.lsn else { return }
         persistCommitHint(interval: Self.commitHintInterval, isProbe: false)
+    }
+
+    /// Called for every commit, so that one after a pause is written at once, and by the timer.
+    func persistCommitPointIfDue() {
+        if !isWritingCommitPoint, Replica.now() - commitPoint.writtenAt >= Self.commitPointInterval { persistCommitPoint() }
+    }
+
+    /// A node without other voters commits whatever it writes, so its commit point says nothing.
+    func persistCommitPoint() {
+        let lsn = replica.node.log.commitHint
+        guard lsn > commitPoint.lsn else { return }
+        commitPoint = (lsn, Replica.now())
+        guard replica.node.clusterMembers.count > 1 else { return }
+        isWritingCommitPoint = true
+        let position = replica.node.log.history.position(at: lsn)
+        backgroundWorker.run(returningTo: environment.eventLoop) { [environment] () -> Void in
+            IOErrorLog.attempt("writing the commit point") { () throws(StorageError) in
+                try CommitPointFile.store(position, directory: environment.directory, fileSystem: environment.fileSystem)
+            }
+        } completion: { [self] in
+            isWritingCommitPoint = false
+        }
     }
 
     /// Gives a leader's disk something to do. A follower's worker may itself be waiting for room.
@@ -111,7 +140,10 @@ final class HardStateStore {
         commitHint = (replica.node.log.committed, Replica.now())
         if isProbe { awaited.append(Replica.now()) } else { isWritingHint = true }
         worker.run(returningTo: environment.eventLoop) { [environment, state] () -> Void in
-            try? CoordinationFile.store(state, directory: environment.directory, fileSystem: environment.fileSystem)
+            // After a failure the file has the same vote and an older commit point.
+            IOErrorLog.attempt("syncing the commit point") { () throws(StorageError) in
+                try CoordinationFile.store(state, directory: environment.directory, fileSystem: environment.fileSystem)
+            }
         } completion: { [self] in
             if isProbe { awaited.removeFirst() } else { isWritingHint = false }
         }

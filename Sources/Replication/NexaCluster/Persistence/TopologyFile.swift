@@ -1,5 +1,5 @@
-// A `StoredTopology` in a `ChecksummedFile` with the magic "NXTOPOL\n". Safety does not depend on it:
-// a damaged file counts as absent, and is written again when the node next follows or leads.
+// A `StoredTopology` in a `ChecksummedFile` with the magic "NXTOPOL\n". A damaged file counts as
+// absent, and is written again when the node next follows or leads.
 
 import NexaReplication
 import NexaSystem
@@ -10,7 +10,10 @@ package enum TopologyFile {
     private static let file = ChecksummedFile(magic: "NXTOPOL\n")
 
     package static func load(directory: String, fileSystem: any FileSystem) -> StoredTopology? {
-        let bytes = try? fileSystem.readAll(Path.join(directory, name), byteCountMax: 64 << 10)
+        let path = Path.join(directory, name)
+        let bytes = IOErrorLog.attempt("reading the topology") { () throws(StorageError) in
+            try fileSystem.exists(path) ? try fileSystem.readAll(path, byteCountMax: 64 << 10) : []
+        }
         return bytes?.withUnsafeBytes { file.payload(of: $0).flatMap { try? StoredTopology(decoding: $0) } }
     }
 

@@ -88,6 +88,13 @@ package struct ClusterConfiguration: Hashable, Sendable {
     package func member(_ id: NodeID) -> Member? { members.first { $0.id == id } }
     package func isVoter(_ id: NodeID) -> Bool { members.contains { $0.id == id && $0.isVoter } }
 
+    /// The same configuration with another address for `id`, if that is a member.
+    package func readdressing(_ id: NodeID, to address: String) -> ClusterConfiguration {
+        var changed = self
+        if let index = members.firstIndex(where: { $0.id == id }) { changed.members[index].address = address }
+        return changed
+    }
+
     /// The smallest epoch above `floor` that belongs to `node`. Epochs are assigned to the members
     /// round robin, like ballot numbers in Paxos, so two candidates never split the votes of one
     /// epoch.

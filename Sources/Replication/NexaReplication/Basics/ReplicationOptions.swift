@@ -51,7 +51,7 @@ package struct ReplicationOptions: Sendable {
     package var slotByteCountMax: UInt64 = 10 << 30
     /// A slot whose follower was away for longer than this is given up.
     package var slotAgeMax: Microseconds = 24 * 3_600_000_000
-    /// A node that does not lead any more forgets the slots of members after this time: they follow the new leader.
+    /// A former leader drops the slot of a member that has not been heard of for this long.
     package var formerSlotAgeMax: Microseconds = 600_000_000
     /// How long a temporary slot outlasts its connection: enough for a restart.
     package var temporarySlotAgeMax: Microseconds = 60_000_000

@@ -3,8 +3,8 @@
 
 /// Rules that a planted bug leaves out.
 package struct SafetyRules: OptionSet, Sendable {
-    package let rawValue: UInt32
-    package init(rawValue: UInt32) { self.rawValue = rawValue }
+    package let rawValue: UInt64
+    package init(rawValue: UInt64) { self.rawValue = rawValue }
 
     /// A follower acknowledges what is on its disk, not what it was sent.
     package static let acknowledgesOnlyDurable = SafetyRules(rawValue: 1)
@@ -67,6 +67,21 @@ package struct SafetyRules: OptionSet, Sendable {
     package static let replicasFindLeader = SafetyRules(rawValue: 1 << 29)
     /// The wall clock is clamped to what the other voters allow.
     package static let boundsClock = SafetyRules(rawValue: 1 << 30)
+
+    /// A directory that knows other members does not start as a cluster of one.
+    package static let refusesToLeadAlone = SafetyRules(rawValue: 1 << 31)
+    /// A member is suspended if its directory was copied, renamed, moved, repaired or reverted.
+    package static let suspendsCopies = SafetyRules(rawValue: 1 << 32)
+    package static let suspendsRenamed = SafetyRules(rawValue: 1 << 33)
+    package static let suspendsMoved = SafetyRules(rawValue: 1 << 34)
+    package static let suspendsRepaired = SafetyRules(rawValue: 1 << 35)
+    package static let suspendsReverted = SafetyRules(rawValue: 1 << 36)
+    /// A starting member asks the other voters what it had before it votes.
+    package static let surveysAtStart = SafetyRules(rawValue: 1 << 37)
+    /// Catching up does not readmit a voter until the others have responded at its address.
+    package static let confirmsReadmission = SafetyRules(rawValue: 1 << 38)
+    /// An address that was edited in the `members` setting replaces the stored one.
+    package static let adoptsEditedAddresses = SafetyRules(rawValue: 1 << 39)
 
     package static let all = SafetyRules(rawValue: .max)
 }

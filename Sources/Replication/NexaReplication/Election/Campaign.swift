@@ -18,7 +18,7 @@ struct Campaign: Sendable {
 
     let cause: Cause
     let force: PromotionForce
-    /// The standing that the node will have as leader.
+    /// The standing that is persisted with the node's own vote.
     let standing: Standing
     let deadline: Microseconds
     var retry: RetryTimer
@@ -29,13 +29,14 @@ struct Campaign: Sendable {
     private(set) var record: LeadershipRecord?
     /// Peers that granted their vote. Only the voters among them count.
     private(set) var votes: [NodeID] = []
+    private(set) var provisionalVotes = ProvisionalVotes()
     /// The founder of the cluster, if it rejected the request.
     var rejectingFounder: NodeID?
 
     init(cause: Cause, force: PromotionForce, standing: Standing, deadline: Microseconds, retry: RetryTimer) {
         self.cause = cause
         self.force = force
-        self.standing = standing == .founder ? .founder : .member
+        self.standing = standing == .newcomer ? .member : standing
         self.deadline = deadline
         self.retry = retry
     }
@@ -53,10 +54,10 @@ struct Campaign: Sendable {
         retry = RetryTimer(dueAt: now)
     }
 
-    /// A newcomer's vote counts only for the founder: its empty disk may have replaced one that had
-    /// acknowledged records or voted in another epoch.
+    /// A provisional vote counts in full only for the founder: its disk may have replaced one that
+    /// had acknowledged records or voted in another epoch.
     mutating func countVote(_ response: VoteResponse) {
-        guard !response.isNewcomer || standing == .founder, !votes.contains(response.node) else { return }
-        votes.append(response.node)
+        guard !response.isNewcomer || standing == .founder else { return provisionalVotes.add(response) }
+        if !votes.contains(response.node) { votes.append(response.node) }
     }
 }

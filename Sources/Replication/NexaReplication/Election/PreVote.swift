@@ -14,6 +14,7 @@ struct PreVote: Sendable {
 
     /// Peers that hear no leader either. Only the voters among them count.
     private(set) var supporters: [NodeID] = []
+    var provisionalVotes = ProvisionalVotes()
     var record = Record.unread
     var retry: RetryTimer
     /// After this the responses are too old.
@@ -27,13 +28,11 @@ struct PreVote: Sendable {
         deadline = now + timeout
     }
 
-    /// Returns false for a duplicate.
-    @discardableResult
-    mutating func addSupporter(_ node: NodeID) -> Bool {
-        guard !supporters.contains(node) else { return false }
-        supporters.append(node)
-        return true
+    mutating func addSupporter(_ node: NodeID) {
+        if !supporters.contains(node) { supporters.append(node) }
     }
+
+    func isSupported(by node: NodeID) -> Bool { supporters.contains(node) || provisionalVotes.voters.contains(node) }
 
     mutating func endGrace(at now: Microseconds) { graceEnd = now }
 }

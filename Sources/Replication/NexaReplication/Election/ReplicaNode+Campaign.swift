@@ -3,7 +3,8 @@
 //
 // Unlike in Raft, a candidate that learns of a voter with a longer log abandons its campaign and
 // names that voter, so that an operator knows whom to promote. A newcomer (`Standing`) campaigns
-// only when it is forced to, or as the target of a leadership transfer.
+// only when it is forced to, or as the target of a leadership transfer. A suspended member needs
+// all votes (`ProvisionalVotes`).
 
 import NexaSystem
 
@@ -82,13 +83,14 @@ extension ReplicaNode {
             return
         }
         let quorum = quorum(cause: campaign.cause, force: campaign.force, record: campaign.record)
-        let votes = campaign.votes + [setup.id]
         let isExpired = now >= campaign.deadline
-        if quorum.isReached(by: votes) || (isExpired && campaign.force == .acceptLoss) {
+        if isElected(by: campaign.votes, campaign.provisionalVotes, quorum: quorum)
+            || (isExpired && campaign.force == .acceptLoss)
+        {
             return becomeLeader(campaign, into: &effects)
         }
         if isExpired {
-            let noQuorum = PromotionFailure.noQuorum(votes: quorum.count(of: votes), needed: quorum.needed)
+            let noQuorum = shortfall(of: campaign.votes, campaign.provisionalVotes, quorum: quorum)
             return abandonCampaign(campaign.rejectingFounder.map { .founderStays($0) } ?? noQuorum, into: &effects)
         }
         var campaign = campaign
@@ -102,6 +104,8 @@ extension ReplicaNode {
     }
 
     func broadcast(_ request: VoteRequest, except responded: [NodeID], into effects: inout [NodeEffect]) {
+        var request = request
+        request.incarnation = setup.incarnation
         for member in configuration.members where member.id != setup.id && !responded.contains(member.id) {
             effects.append(.sendPeer(member.id, .voteRequest(request)))
         }

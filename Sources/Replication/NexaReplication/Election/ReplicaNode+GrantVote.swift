@@ -13,18 +13,18 @@ extension ReplicaNode {
         sawEpoch(request.epoch)
         sendNewerMembers(to: peer, than: request.members, into: &effects)
         if request.isPreVote {
-            sendVoteResponse(to: peer, epoch: request.epoch, isGranted: false, isPreVote: true, into: &effects)
+            respond(to: request, isGranted: false, into: &effects)
             return observePreVote(request, into: &effects)
         }
-        // The end of the log or the vote is about to change. The candidate will retry.
-        guard !following.isChangingLog, pendingVote == nil else { return }
+        // The end of the log, the vote or the standing may be about to change. The candidate will retry.
+        guard !following.isChangingLog, pendingVote == nil, !isSurveying else { return }
         guard request.epoch > vote.epoch else {
             let isRepeated = request.epoch == vote.epoch && vote.leader == peer
-            return sendVoteResponse(to: peer, epoch: request.epoch, isGranted: isRepeated, into: &effects)
+            return respond(to: request, isGranted: isRepeated, into: &effects)
         }
         guard canVote(for: request) else {
             promptElectionIfAhead(of: request)
-            return sendVoteResponse(to: peer, epoch: request.epoch, isGranted: false, into: &effects)
+            return respond(to: request, isGranted: false, into: &effects)
         }
         grantVote(request, into: &effects)
     }
@@ -58,19 +58,28 @@ extension ReplicaNode {
         if following.resumeAt != nil { following.resumeAt = now + retryDelay }
         _ = persist(
             Vote(epoch: request.epoch, leader: request.candidate, standing: standingUnderAnother),
-            for: .response(request.candidate), into: &effects)
+            for: .response(request), into: &effects)
     }
 
-    func sendVoteResponse(
-        to peer: NodeID, epoch: Epoch, isGranted: Bool, isPreVote: Bool = false, into effects: inout [NodeEffect]
-    ) {
+    private func respond(to request: VoteRequest, isGranted: Bool, into effects: inout [NodeEffect]) {
+        var response = voteResponse(to: request.candidate, epoch: request.epoch)
+        response.isGranted = isGranted
+        response.isPreVote = request.isPreVote
+        response.incarnation = request.incarnation
+        effects.append(.sendPeer(request.candidate, .voteResponse(response)))
+    }
+
+    /// A response that grants nothing.
+    func voteResponse(to peer: NodeID, epoch: Epoch) -> VoteResponse {
         let active = activeLeader
         var response = VoteResponse(
-            node: setup.id, epoch: epoch, isGranted: isGranted, isPreVote: isPreVote, votedEpoch: vote.epoch,
+            node: setup.id, epoch: epoch, isGranted: false, votedEpoch: vote.epoch,
             last: log.durablePosition, committed: log.committed, leader: active?.node, leaderEpoch: active?.epoch ?? 0,
-            isNewcomer: vote.standing == .newcomer)
+            isNewcomer: vote.standing.isProvisional)
+        response.isSuspended = vote.standing == .suspended
+        response.observed = observedPosition(of: peer)
         response.report = ownReport
-        effects.append(.sendPeer(peer, .voteResponse(response)))
+        return response
     }
 
     // MARK: - Comparing logs
@@ -121,8 +130,8 @@ extension ReplicaNode {
         enum Purpose: Sendable {
             /// To adopt the epoch of the upstream's WELCOME.
             case welcome(SessionID)
-            /// To grant this candidate's request.
-            case response(NodeID)
+            /// To grant this request.
+            indirect case response(VoteRequest)
             case campaign
             /// The same vote with a new standing.
             case standing
@@ -137,6 +146,7 @@ extension ReplicaNode {
         guard pendingVote == nil else { return false }
         precondition(vote.epoch >= self.vote.epoch, "the epoch of the vote never decreases")
         pendingVote = PendingVote(vote: vote, purpose: purpose)
+        hasUnpersistedStanding = false
         effects.append(.persistVote(vote, clusterID))
         return true
     }
@@ -144,12 +154,14 @@ extension ReplicaNode {
     mutating func votePersisted(_ persisted: Vote, into effects: inout [NodeEffect]) {
         guard let pending = pendingVote, pending.vote == persisted else { return }
         pendingVote = nil
-        vote = persisted
+        vote = Vote(
+            epoch: persisted.epoch, leader: persisted.leader,
+            standing: hasUnpersistedStanding ? vote.standing : persisted.standing)
         sawEpoch(persisted.epoch)
         if log.verifiedEpoch < persisted.epoch { log.verifiedEpoch = 0 }
         switch pending.purpose {
         case .welcome(let session): adopted(session, into: &effects)
-        case .response(let peer): sendVoteResponse(to: peer, epoch: persisted.epoch, isGranted: true, into: &effects)
+        case .response(let request): respond(to: request, isGranted: true, into: &effects)
         case .campaign: ownVotePersisted(into: &effects)
         case .standing: sendAck(into: &effects)
         }

@@ -8,6 +8,8 @@
 // A pre-vote response grants nothing. It reports the peer's leader and log position, and the
 // requester decides. This file only avoids needless elections; safety rests on the real vote.
 
+import NexaSystem
+
 extension ReplicaNode {
     // MARK: - The election timeout
 
@@ -20,7 +22,7 @@ extension ReplicaNode {
 
     var mayCampaign: Bool {
         hasElections && role == .follower && configuration.isVoter(setup.id) && clusterID != .none
-            && vote.standing != .newcomer && pendingVote == nil && !following.isChangingLog && diskStall == nil
+            && vote.standing != .newcomer && pendingVote == nil && !following.isChangingLog && diskStall == nil && !isSurveying
     }
 
     /// When the pre-vote starts if the leader stays silent; later with a lower priority. With
@@ -59,8 +61,7 @@ extension ReplicaNode {
         let grace = setup.options.preVoteGrace
         let fresh = PreVote(now: now, grace: election.isLeaderDown ? 0 : grace, timeout: setup.options.preVoteTimeout + grace)
         var preVote = election.preVote ?? fresh
-        let peerCount = configuration.members.count { $0.id != setup.id }
-        if hasQuorum(preVote), preVote.supporters.count == peerCount || now >= preVote.graceEnd {
+        if isWon(preVote) {
             effects.append(.note(.preVoteWon(leader?.node, silence: now - min(now, election.leaderHeardAt))))
             election.restart(at: now)
             campaign(.electionTimeout, into: &effects)
@@ -95,7 +96,8 @@ extension ReplicaNode {
             if lacksCommits || !election.yieldedTo.contains(response.node) { election.yield(to: response.node, at: now) }
             return
         }
-        guard supportsPreVote(response), preVote.addSupporter(response.node) else { return }
+        guard !preVote.supporters.contains(response.node) else { return }
+        count(response, in: &preVote)
         election.preVote = preVote
         stepFollowerPreVote(into: &effects)
     }
@@ -116,9 +118,7 @@ extension ReplicaNode {
     /// Stores the round, unless it is decided.
     mutating func stepPreCandidate(_ preVote: PreVote, into effects: inout [NodeEffect]) {
         var preVote = preVote
-        if hasQuorum(preVote), preVote.supporters.count + 1 >= configuration.members.count || now >= preVote.graceEnd {
-            return becomeCandidate(.startup, force: .none, retry: preVote.retry, into: &effects)
-        }
+        if isWon(preVote) { return becomeCandidate(.startup, force: .none, retry: preVote.retry, into: &effects) }
         if now < preVote.deadline { requestPreVotes(&preVote, into: &effects) }
         state = .preCandidate(preVote)
         if now >= preVote.deadline { abandonCampaign(timeoutFailure(of: preVote), into: &effects) }
@@ -136,7 +136,7 @@ extension ReplicaNode {
             return abandonCampaign(.behind(response.node, response.last), into: &effects)
         }
         var preVote = preVote
-        if supportsPreVote(response) { preVote.addSupporter(response.node) }
+        count(response, in: &preVote)
         stepPreCandidate(preVote, into: &effects)
     }
 
@@ -144,7 +144,7 @@ extension ReplicaNode {
         if setup.hasCoordinator, case .unread = preVote.record { return .refusedByCoordinator("it does not respond") }
         let record: LeadershipRecord? = if case .present(let record) = preVote.record { record } else { nil }
         let quorum = quorum(cause: .startup, force: .none, record: record)
-        return .noQuorum(votes: quorum.count(of: preVote.supporters + [setup.id]), needed: quorum.needed)
+        return shortfall(of: preVote.supporters, preVote.provisionalVotes, quorum: quorum)
     }
 
     // MARK: - Requests and responses
@@ -158,14 +158,23 @@ extension ReplicaNode {
         broadcast(request, except: preVote.supporters, into: &effects)
     }
 
-    private func hasQuorum(_ preVote: PreVote) -> Bool {
-        quorum(for: preVote)?.isReached(by: preVote.supporters + [setup.id]) ?? false
+    /// A quorum agrees, and no member is left that could still report a leader.
+    private func isWon(_ preVote: PreVote) -> Bool {
+        guard let quorum = quorum(for: preVote), isElected(by: preVote.supporters, preVote.provisionalVotes, quorum: quorum)
+        else { return false }
+        return now >= preVote.graceEnd || configuration.members.allSatisfy { $0.id == setup.id || preVote.isSupported(by: $0.id) }
     }
 
     /// A response for an earlier epoch may date from before the present leader was elected.
     private func isCurrent(_ response: VoteResponse) -> Bool { response.epoch == vote.epoch }
 
-    private func supportsPreVote(_ response: VoteResponse) -> Bool { !response.isNewcomer || vote.standing == .founder }
+    private func count(_ response: VoteResponse, in preVote: inout PreVote) {
+        if !response.isNewcomer || vote.standing == .founder {
+            preVote.addSupporter(response.node)
+        } else if !isAhead(response.last) {
+            preVote.provisionalVotes.add(response)
+        }
+    }
 
     private func isBetterCandidate(_ response: VoteResponse) -> Bool {
         isAhead(response.last) && configuration.isVoter(response.node) && !response.isNewcomer
@@ -200,9 +209,10 @@ extension ReplicaNode {
     }
 
     /// A pre-vote request that only asks a peer whom it follows.
-    func probe(_ peer: NodeID, into effects: inout [NodeEffect]) {
-        let request = VoteRequest(
-            clusterID: clusterID, epoch: vote.epoch, candidate: setup.id, isPreVote: true, members: configuration.stamp)
+    func probe(_ peer: NodeID, epoch: Epoch? = nil, into effects: inout [NodeEffect]) {
+        var request = VoteRequest(
+            clusterID: clusterID, epoch: epoch ?? vote.epoch, candidate: setup.id, isPreVote: true, members: configuration.stamp)
+        request.incarnation = setup.incarnation
         effects.append(.sendPeer(peer, .voteRequest(request)))
     }
 

@@ -69,7 +69,7 @@ struct FollowerState: Sendable {
     /// The last epoch in which the external coordinator named the same leader as the upstream.
     var recordEpoch: Epoch = 0
     var recordPoll = RetryTimer()
-    /// Paces the search for a detour.
+    /// Paces the search for a detour, and a read replica's search for the way back.
     var peerProbe = RetryTimer()
     var lastAck: Microseconds = 0
     /// The `sentAt` of the last frame of this connection. One of another node's clock could confirm a linearizable read.
@@ -83,6 +83,11 @@ struct FollowerState: Sendable {
     var gossip = GossipLink(openedAt: 0)
     /// The next hello asks for a snapshot: chains differ.
     var wantsSnapshot = false
+    /// See `NodeProblem.diverged` and `NodeProblem.duplicateNode`. The next stream clears both.
+    var isDiverged = false
+    var duplicateAddress: String?
+    /// What the last leader that this node followed directly had on disk.
+    var leaderPosition: (node: NodeID, position: LogPosition)?
     var staleness = Staleness()
     /// Linearizable reads that wait for a read index from the leader.
     var reads = RelayedReads()

@@ -48,6 +48,9 @@ extension ReplicaNode {
         following.leaderSeenAt = max(following.leaderSeenAt, now - min(now, age))
         election.reset(at: now - min(now, age))
         following.theirClock = stamp.sentAt
+        if following.via.count == 1 {
+            following.leaderPosition = (following.via[0], LogPosition(epoch: stamp.epoch, lsn: stamp.end))
+        }
         let isNews = stamp.end > log.leaderDurable
         if isNews { show(upTo: stamp.end, into: &effects) }
         if stamp.echo > 0 { following.staleness.note(end: stamp.end, since: stamp.echo - min(stamp.echo, stamp.endAge)) }
@@ -108,7 +111,7 @@ extension ReplicaNode {
         following.acknowledged = isBacklogFull ? max(following.acknowledged, log.durable, durable) : log.end
         var ack = Ack(
             epoch: vote.epoch, written: following.acknowledged, durable: durable, applied: log.applied, sentAt: max(1, now),
-            echo: following.theirClock, downstream: relayedPositions, isNewcomer: vote.standing == .newcomer,
+            echo: following.theirClock, downstream: relayedPositions, isNewcomer: vote.standing.isProvisional,
             recordEpoch: following.recordEpoch)
         ack.synced = log.durable
         ack.isReceiving = exchange(&following.isReceiving, with: false)
@@ -129,6 +132,7 @@ extension ReplicaNode {
         leaveOrphanedUpstream(into: &effects)
         probePeersIfCutOff(into: &effects)
         probeLeaderIfOnDetour(into: &effects)
+        probeLeaderIfRelayed(into: &effects)
         stepRepair(into: &effects)
         verifyCoordinator(into: &effects)
         if now - following.lastAck >= setup.options.heartbeatInterval {

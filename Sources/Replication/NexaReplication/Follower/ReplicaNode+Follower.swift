@@ -78,6 +78,8 @@ extension ReplicaNode {
             via: [setup.id] + downstreamNodes,
             depth: 1 + (downstreams.map(\.depth).max() ?? 0),
             windowByteCount: setup.options.windowByteCount)
+        hello.incarnation = setup.incarnation
+        hello.isProvisional = vote.standing.isProvisional
         addRepair(to: &hello)
         effects.append(.send(session, .hello(hello)))
     }
@@ -110,7 +112,9 @@ extension ReplicaNode {
         case .committedTruncation:
             effects.append(
                 .alarm(.committedTruncationRefused(peer: leader?.node ?? setup.id, commonPoint: 0, committed: log.committed)))
-        case .chainMismatch where following.phase == .streaming: following.wantsSnapshot = true
+            following.isDiverged = true
+        case .chainMismatch where following.phase == .streaming, .aheadOfLeader: markLogAsForeign(into: &effects)
+        case .duplicateName: if let address = stop.duplicateAddress { yieldToDuplicate(at: address, into: &effects) }
         case .notLeader:
             if let address = stop.leaderAddress, stop.epoch >= vote.epoch, stop.leader != setup.id {
                 following.address = address
@@ -121,7 +125,8 @@ extension ReplicaNode {
         default: break
         }
         dropUpstream(.quiet, into: &effects)
-        following.retryAt = now + max(setup.options.reconnectDelay, min(stop.retryAfter, setup.options.deadAfter))
+        let delay = following.isDiverged ? .max : stop.retryAfter
+        following.retryAt = now + max(setup.options.reconnectDelay, min(delay, setup.options.deadAfter))
     }
 
     private mutating func handleWelcome(_ welcome: Welcome, _ session: SessionID, into effects: inout [NodeEffect]) {
@@ -158,8 +163,9 @@ extension ReplicaNode {
         clusterID = welcome.clusterID
         following.welcome = welcome
         following.phase = .adopting
+        suspendIfBehind(welcome.observed, into: &effects)
         let wanted = Vote(epoch: welcome.epoch, leader: welcome.leader, standing: standingUnderAnother)
-        if vote == wanted && !isNew { return adopted(session, into: &effects) }
+        if vote == wanted && !isNew && !hasUnpersistedStanding { return adopted(session, into: &effects) }
         if welcome.epoch > vote.epoch { closeDownstreams(ReplicationStop(.roleChanged), into: &effects) }
         guard persist(wanted, for: .welcome(session), into: &effects) else {
             return stop(.protocolError, "another vote is being persisted", into: &effects)
@@ -204,6 +210,10 @@ extension ReplicaNode {
         case .snapshot:
             let common = log.history.commonPoint(end: log.end, other: welcome.history, otherEnd: welcome.end)
             guard common >= log.committed else { return refuseTruncation(welcome, at: common, into: &effects) }
+            if welcome.reason == HelloDecision.SnapshotReason.chain.rawValue {
+                markLogAsForeign(into: &effects)
+                if following.isDiverged { return refuseTruncation(welcome, at: 0, into: &effects) }
+            }
             beginChange(.installing, into: &effects)
             effects.append(.installSnapshot(session, generation: log.generation + 1))
         }
@@ -211,13 +221,15 @@ extension ReplicaNode {
 
     private mutating func mismatch(_ welcome: Welcome, at lsn: LSN, into effects: inout [NodeEffect]) {
         effects.append(.alarm(.chainMismatch(welcome.node, lsn: lsn)))
-        following.wantsSnapshot = true
+        markLogAsForeign(into: &effects)
         stop(.chainMismatch, "chain checksum mismatch at LSN \(lsn)", into: &effects)
+        if following.isDiverged { following.retryAt = now + setup.options.deadAfter }
     }
 
     private mutating func refuseTruncation(_ welcome: Welcome, at lsn: LSN, into effects: inout [NodeEffect]) {
         effects.append(.alarm(.committedTruncationRefused(peer: welcome.node, commonPoint: lsn, committed: log.committed)))
         stop(.committedTruncation, "LSN \(log.committed) is committed, the common point is \(lsn)", into: &effects)
+        following.isDiverged = true
         following.retryAt = now + setup.options.deadAfter
     }
 
@@ -273,6 +285,8 @@ extension ReplicaNode {
         if following.via.count == 1 { following.directEpoch = following.epoch }
         following.isConfiguredCascade = isAtConfiguredUpstream
         following.isSearching = false
+        following.isDiverged = false
+        following.duplicateAddress = nil
         election.streamBegan(at: now)
         log.verifiedEpoch = following.epoch
         effects.append(

@@ -11,7 +11,7 @@ extension ReplicaNode {
 
     /// The read replicas in the directory, this node included, that were heard within `ageMax` and
     /// advertise an address that others can dial.
-    func readReplicas(ageMax: Microseconds = .max) -> [Member] {
+    func readReplicas(ageMax: Microseconds) -> [Member] {
         let members = clusterMembers.map(\.id)
         var nodes = directory.entries.filter { $0.age(at: now) <= ageMax }.map { ($0.report.name, $0.report.address) }
         if following.phase == .streaming { nodes.append((setup.name, setup.address)) }
@@ -42,6 +42,23 @@ extension ReplicaNode {
         following.directEpoch = welcome.epoch
         follow(welcome.leaderAddress, into: &effects)
         return true
+    }
+
+    /// A replica that has settled for a follower keeps trying the leader's port, on a separate
+    /// connection so that its stream continues.
+    mutating func probeLeaderIfRelayed(into effects: inout [NodeEffect]) {
+        guard isRelayedReplica, let leader, following.peerProbe.fire(at: now, interval: setup.options.deadAfter) else { return }
+        probe(leader.node, into: &effects)
+    }
+
+    mutating func returnToLeader(ifItIs peer: NodeID, into effects: inout [NodeEffect]) {
+        guard isRelayedReplica, let leader, leader.node == peer, following.address != leader.address else { return }
+        follow(leader.address, into: &effects)
+    }
+
+    private var isRelayedReplica: Bool {
+        role == .follower && following.phase == .streaming && following.via.count > 1 && isReadReplica
+            && !isAtConfiguredUpstream && !needsRepair && setup.rules.contains(.replicasFindLeader)
     }
 
     /// Before a connection: moves on to the next member if the last attempt at this address failed.

@@ -48,6 +48,9 @@ extension ReplicaNode {
     /// Why a resync cannot begin; nil if it can.
     package var resyncRefusal: String? {
         if role == .failed { return "its log has failed, or it is stopping" }
+        if following.isDiverged {
+            return "its log has diverged, and it keeps committed records that the leader may lack; see docs/operating/failover.md"
+        }
         guard role == .leader, !downstreams.contains(where: { $0.isElectable && configuration.isVoter($0.node) }) else {
             return nil
         }
@@ -83,7 +86,7 @@ extension ReplicaNode {
     mutating func addRepair(to hello: inout Hello) {
         let isPaused = now < repair.pausedUntil
         repair.dueAt = !needsRepair ? nil : isPaused ? repair.pausedUntil : now + backoff(repair.attemptCount)
-        guard needsRepair, hello.want == .stream, !isPaused else { return }
+        guard needsRepair, hello.want == .stream, !isPaused, !following.isDiverged else { return }
         hello.want = .snapshot
         hello.features.append(ReplicationFeature.repair)
     }

@@ -81,12 +81,15 @@ extension ReplicaNode {
         }
     }
 
+    /// A read replica that has not been heard of for this long is forgotten.
+    var replicaAgeMax: Microseconds { 12 * setup.options.deadAfter }
+
     /// Sends what is due, and forgets the read replicas that have been gone for long.
     mutating func tickGossip(into effects: inout [NodeEffect]) {
         for index in downstreams.indices where downstreams[index].gossip.timer.isDue(at: now) {
             sendTopology(index, into: &effects)
         }
-        let (members, now, ageMax) = (clusterMembers.map(\.id), now, 12 * setup.options.deadAfter)
+        let (members, now, ageMax) = (clusterMembers.map(\.id), now, replicaAgeMax)
         directory.removeAll { $0.age(at: now) > ageMax && !members.contains($0.id) }
         persistTopologyIfChanged(into: &effects)
     }

@@ -54,9 +54,13 @@ struct MembershipChange: Sendable {
 }
 
 extension ClusterConfiguration {
-    /// The same members with one more, or one less.
-    func changed(adding member: Member?, removing name: NodeID?) -> ClusterConfiguration {
-        ClusterConfiguration(members: members.filter { $0.id != name } + (member.map { [$0] } ?? []))
+    func applying(_ change: MemberChange) -> ClusterConfiguration {
+        let member = Member(name: change.name, address: change.address)
+        return switch change.action {
+        case .add: ClusterConfiguration(members: members + [member])
+        case .remove: ClusterConfiguration(members: members.filter { $0.id != member.id })
+        case .readdress: readdressing(member.id, to: member.address)
+        }
     }
 
     /// As proposed by the leader of `epoch`, and not yet stored by a quorum.

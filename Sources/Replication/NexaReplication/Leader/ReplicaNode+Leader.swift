@@ -25,6 +25,7 @@ extension ReplicaNode {
         // A read replica that was promoted by force must not draw the others away from their cluster.
         if isReadReplica { directory = NodeDirectory() }
         learnedMembers = []
+        for voter in campaign.votes { observedPositions[voter] = LogPosition(epoch: campaign.epoch, lsn: 0) }
         leader = LeaderHint(node: setup.id, address: setup.address, epoch: campaign.epoch)
         following.address = nil
         become(.leader(leading), into: &effects)
@@ -52,8 +53,9 @@ extension ReplicaNode {
     private func announce(_ leading: inout LeaderState, into effects: inout [NodeEffect]) {
         guard let firstLSN = leading.firstLSN, leading.announcement.fire(at: now, interval: setup.options.heartbeatInterval)
         else { return }
-        for node in configuration.members + (setup.rules.contains(.announcesToReplicas) ? readReplicas() : [])
-        where node.id != setup.id && !isConnected(node.id) {
+        // Older entries of the directory come from the disk, and may be the members of another cluster.
+        let replicas = setup.rules.contains(.announcesToReplicas) ? readReplicas(ageMax: replicaAgeMax) : []
+        for node in configuration.members + replicas where node.id != setup.id && !isConnected(node.id) {
             var promoted = Promoted(
                 clusterID: clusterID, epoch: vote.epoch, firstLSN: firstLSN, leader: setup.id, address: setup.address)
             promoted.member = configuration.member(node.id)?.id
@@ -177,6 +179,7 @@ extension ReplicaNode {
 
     /// Responds to every request that waits for this leader. The caller changes the role.
     mutating func endLeadership(_ leading: LeaderState, reason: String, into effects: inout [NodeEffect]) {
+        for voter in otherVoters { rememberPosition(of: voter.id) }
         for round in leading.reads.rounds { completeRead(round.requester, nil, reason, into: &effects) }
         if let transfer = leading.transfer {
             let progress = SwitchoverProgress(

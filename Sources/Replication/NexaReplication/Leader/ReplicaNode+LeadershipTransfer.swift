@@ -124,7 +124,9 @@ extension ReplicaNode {
         guard role == .follower, request.target == setup.id, request.epoch == vote.epoch, vote.leader == peer,
             let final = request.finalLSN, log.durable >= final
         else { return }
-        // This node has the leader's whole log, so it counts as a member even if it was a newcomer.
+        // With the leader's whole log, a newcomer that the others have confirmed counts as a member.
+        // The leader repeats its request.
+        guard !vote.standing.isProvisional || vote.standing == .newcomer && isConfirmed else { return }
         campaign(.requested, isTransferTarget: true, into: &effects)
     }
 }

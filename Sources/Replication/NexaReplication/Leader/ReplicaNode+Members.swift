@@ -25,8 +25,7 @@ extension ReplicaNode {
         _ request: MemberChange, _ leading: inout LeaderState, into effects: inout [NodeEffect]
     ) {
         if let refusal = refusal(of: request, leading) { return effects.append(.membersChanged(refusal)) }
-        let member = request.action == .add ? Member(name: request.name, address: request.address) : nil
-        let target = configuration.changed(adding: member, removing: request.action == .remove ? NodeID(name: request.name) : nil)
+        let target = configuration.applying(request)
         begin(target.unsettled(epoch: vote.epoch, version: configuration.version + 2), &leading, into: &effects)
     }
 
@@ -61,6 +60,14 @@ extension ReplicaNode {
         case .remove:
             if configuration.member(id) == nil { return refuse("\(request.name) is not a member") }
             if id == setup.id { return refuse("\(request.name) leads: hand the leadership over first") }
+        case .readdress:
+            if configuration.member(id) == nil { return refuse("\(request.name) is not a member") }
+            if request.address.isEmpty || !Member(name: request.name, address: request.address).isDialable {
+                return refuse("the others cannot reach the address '\(request.address)'")
+            }
+            if let other = configuration.members.first(where: { $0.id != id && $0.address == request.address }) {
+                return refuse("\(request.address) is the address of \(other.name)")
+            }
         }
         if let old = downstreams.first(where: { !$0.knowsMembers && configuration.member($0.node) != nil }) {
             return refuse("\(old.name) runs a version without membership changes: upgrade it first")
@@ -164,9 +171,12 @@ extension ReplicaNode {
     }
 
     /// The address of a member. A leader also reaches a removed one until the change is complete, and
-    /// the read replicas.
+    /// the read replicas. A node without the `members` setting has learned them from its upstream.
     package func address(of id: NodeID) -> String? {
-        guard case .leader(let leading) = state else { return configuration.member(id)?.address }
+        guard case .leader(let leading) = state else {
+            return (configuration.member(id) ?? learnedMembers.first { $0.id == id })?.address
+                ?? (leader?.node == id ? leader?.address : nil)
+        }
         return (configuration.member(id) ?? leading.membershipChange?.previous.member(id))?.address
             ?? directory[id]?.report.address
     }

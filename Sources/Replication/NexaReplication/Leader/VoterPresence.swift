@@ -38,7 +38,8 @@ struct VoterPresence: Sendable {
         if isStreaming { voters[index].isWrittenOff = false }
     }
 
-    /// Only for the planted bug without `SafetyRules.countsStoppedVoters`.
+    var hasWrittenOffVoter: Bool { voters.contains(where: \.isWrittenOff) }
+
     mutating func writeOff(_ node: NodeID) {
         guard let index = voters.firstIndex(where: { $0.node == node }) else { return }
         voters[index].isWrittenOff = true

@@ -63,7 +63,7 @@ package struct NodeStatus: Equatable, Sendable {
     package var unconnectedPeers: [Peer] = []
     /// A follower receives the log from its upstream.
     package var isStreaming: Bool = false
-    /// The node started with an empty disk and does not count for quorums until it has caught up.
+    /// The node does not count for quorums yet (`Standing.isProvisional`).
     package var isNewcomer: Bool = false
     package var isReadReplica = false
     /// The read replicas that are connected to the cluster.

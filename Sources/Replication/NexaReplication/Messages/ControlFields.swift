@@ -113,6 +113,10 @@ struct ControlFields {
         return LogPosition(epoch: epoch, lsn: lsn)
     }
 
+    func optionalPosition(_ name: String) throws(MessageError) -> LogPosition? {
+        optional(name) == nil ? nil : try position(name)
+    }
+
     func history(_ name: String) throws(MessageError) -> EpochHistory {
         let rows = try rows(name, width: 2, countMax: EpochHistory.entryCountMax)
         guard let history = EpochHistory(rows.map { EpochStart(epoch: $0[0], firstLSN: $0[1]) }) else { throw .badField(name) }
@@ -152,6 +156,7 @@ extension MessagePackValue {
     static func number(_ value: Int) -> MessagePackValue { .int(Int64(value)) }
     static let timeMax: Int64 = 1 << 59
     static func time(_ value: Int64) -> MessagePackValue { .int(min(max(value, 0), timeMax)) }
+    static func nonzero(_ value: UInt64) -> MessagePackValue? { value == 0 ? nil : .number(value) }
     static func node(_ id: NodeID) -> MessagePackValue { .number(id.rawValue) }
     static func position(_ value: LogPosition) -> MessagePackValue { .array([.number(value.epoch), .number(value.lsn)]) }
 

@@ -71,6 +71,10 @@ package struct Hello: Equatable, Sendable {
     /// The length of the longest chain that begins with this node.
     package var depth: Int
     package var windowByteCount: UInt64
+    /// See `NodeSetup.incarnation`.
+    package var incarnation: UInt64 = 0
+    /// See `Standing.isProvisional`.
+    package var isProvisional = false
 
     package init(
         clusterID: ClusterID, node: NodeID, name: String, address: String, formatMin: Int = 1, formatMax: Int = 1,
@@ -106,6 +110,7 @@ package struct Hello: Equatable, Sendable {
             ("committed", .number(committed)), ("slot", .string(slot)), ("want", .string(want.rawValue)),
             ("features", .array(features.map { .string($0) })), ("via", .array(via.map { .node($0) })),
             ("depth", .number(depth)), ("window", .number(windowByteCount)),
+            ("incarnation", MessagePackValue.nonzero(incarnation)), ("provisional", isProvisional ? .bool(true) : nil),
         ])
     }
 
@@ -133,6 +138,8 @@ package struct Hello: Equatable, Sendable {
         via = try fields.nodes("via", countMax: Ack.downstreamCountMax + 1)
         depth = max(1, try fields.int("depth", default: 1, max: 1 << 16))
         windowByteCount = try fields.uint("window", default: 0)
+        incarnation = try fields.uint("incarnation", default: 0)
+        isProvisional = try fields.flag("provisional")
         guard last.lsn < .max, durable <= last.lsn, committed <= last.lsn else { throw .badField("last") }
     }
 }
@@ -171,6 +178,10 @@ package struct Welcome: Equatable, Sendable {
     package var retryAfter: Microseconds
     package var features: [String]
     package var via: [NodeID]
+    /// What the upstream knows that the follower had: see `ReplicaNode+Survey`.
+    package var observed: LogPosition?
+    /// Catching up is not enough for a provisional voter: see `ReplicaNode+Standing`.
+    package var needsConfirmation = false
 
     package init(
         decision: Decision, reason: String = "", clusterID: ClusterID, node: NodeID, epoch: Epoch, leader: NodeID,
@@ -208,7 +219,8 @@ package struct Welcome: Equatable, Sendable {
             ("end", .number(end)),
             ("committed", .number(committed)), ("window", .number(windowByteCount)), ("heartbeat_us", .number(heartbeatInterval)),
             ("retry_after_us", .number(retryAfter)), ("features", .array(features.map { .string($0) })),
-            ("via", .array(via.map { .node($0) })),
+            ("via", .array(via.map { .node($0) })), ("observed", observed.map { .position($0) }),
+            ("confirm", needsConfirmation ? .bool(true) : nil),
         ])
     }
 
@@ -236,6 +248,8 @@ package struct Welcome: Equatable, Sendable {
             features.append(text)
         }
         via = try fields.nodes("via", countMax: ClusterConfiguration.memberCountMax * 4)
+        observed = try fields.optionalPosition("observed")
+        needsConfirmation = try fields.flag("confirm")
         guard decision != .stream || from > 0 else { throw .badField("from") }
     }
 }
@@ -303,6 +317,8 @@ package struct ReplicationStop: Equatable, Sendable {
     package var retryAfter: Microseconds
     package var leader: NodeID?
     package var leaderAddress: String?
+    /// With `duplicateName`: the address of the connected node, once that has proved to be alive.
+    package var duplicateAddress: String?
 
     package init(
         _ code: Code, _ message: String = "", epoch: Epoch = 0, retryAfter: Microseconds = 0, leader: NodeID? = nil,
@@ -320,7 +336,7 @@ package struct ReplicationStop: Equatable, Sendable {
         .fields([
             ("code", .string(code.rawValue)), ("message", .string(message)), ("epoch", .number(epoch)),
             ("retry_after_us", .number(retryAfter)), ("leader", leader.map { .node($0) }),
-            ("leader_address", leaderAddress.map { .string($0) }),
+            ("leader_address", leaderAddress.map { .string($0) }), ("duplicate", duplicateAddress.map { .string($0) }),
         ])
     }
 
@@ -332,5 +348,6 @@ package struct ReplicationStop: Equatable, Sendable {
         retryAfter = try fields.uint("retry_after_us", default: 0)
         leader = try fields.optionalNode("leader")
         leaderAddress = try fields.optionalText("leader_address")
+        duplicateAddress = try fields.optionalText("duplicate")
     }
 }

@@ -72,13 +72,13 @@ package struct MembersKept: Equatable, Sendable {
     }
 }
 
-/// 71 CHANGE_MEMBERS, administrator -> leader: one node more, or one less.
+/// 71 CHANGE_MEMBERS, administrator -> leader: adds or removes a node, or changes its address.
 package struct MemberChange: Equatable, Sendable {
-    package enum Action: String, Sendable { case add, remove }
+    package enum Action: String, Sendable { case add, remove, readdress }
 
     package var action: Action
     package var name: String
-    /// HOST:PORT of a node that is added.
+    /// HOST:PORT of a node that is added or has moved.
     package var address: String
 
     package init(_ action: Action, name: String, address: String = "") {

@@ -18,6 +18,8 @@ package struct VoteRequest: Equatable, Sendable {
     package var last: LogPosition?
     /// The candidate's configuration.
     package var members: ClusterConfiguration.Stamp
+    /// See `NodeSetup.incarnation`.
+    package var incarnation: UInt64 = 0
 
     package init(
         clusterID: ClusterID, epoch: Epoch, candidate: NodeID, isPreVote: Bool = false, isAutomatic: Bool = false,
@@ -38,6 +40,7 @@ package struct VoteRequest: Equatable, Sendable {
             ("dry", .bool(isPreVote)),
             ("election", .bool(isAutomatic)), ("last", last.map { .position($0) }),
             ("members_epoch", .number(members.epoch)), ("members_version", .number(members.version)),
+            ("incarnation", MessagePackValue.nonzero(incarnation)),
         ])
     }
 
@@ -47,9 +50,10 @@ package struct VoteRequest: Equatable, Sendable {
         candidate = try fields.node("candidate")
         isPreVote = try fields.flag("dry")
         isAutomatic = try fields.flag("election")
-        last = fields.optional("last") == nil ? nil : try fields.position("last")
+        last = try fields.optionalPosition("last")
         members = .init(
             epoch: try fields.uint("members_epoch", default: 0), version: try fields.uint("members_version", default: 1))
+        incarnation = try fields.uint("incarnation", default: 0)
         guard epoch < .tooHigh else { throw .badField("epoch") }
     }
 }
@@ -69,8 +73,13 @@ package struct VoteResponse: Equatable, Sendable {
     /// The leader that the peer hears right now.
     package var leader: NodeID?
     package var leaderEpoch: Epoch
-    /// See `Standing.newcomer`: the vote counts only for the founder.
+    /// The peer's standing is provisional: see `ProvisionalVotes`.
     package var isNewcomer: Bool
+    package var isSuspended = false
+    /// That of the request; 0 from an older version.
+    package var incarnation: UInt64 = 0
+    /// What the peer knows that the candidate had: see `ReplicaNode+Survey`.
+    package var observed: LogPosition?
     /// The peer's cluster, if that is not the candidate's: this is no vote then.
     package var otherCluster = ClusterID.none
     /// About the peer. A leader that has just started thus has other clocks than its own.
@@ -99,7 +108,9 @@ package struct VoteResponse: Equatable, Sendable {
             ("promised", .number(votedEpoch)), ("last", .position(last)), ("committed", .number(committed)),
             ("leader", leader.map { .node($0) }), ("leader_epoch", .number(leaderEpoch)),
             ("newcomer", .bool(isNewcomer)), ("other_cluster", otherCluster == .none ? nil : .cluster(otherCluster)),
-            ("report", report?.value),
+            ("report", report?.value), ("suspended", isSuspended ? .bool(true) : nil),
+            ("incarnation", MessagePackValue.nonzero(incarnation)),
+            ("observed", observed.map { .position($0) }),
         ])
     }
 
@@ -114,6 +125,9 @@ package struct VoteResponse: Equatable, Sendable {
         leader = try fields.optionalNode("leader")
         leaderEpoch = try fields.uint("leader_epoch", default: 0)
         isNewcomer = try fields.flag("newcomer")
+        isSuspended = try fields.flag("suspended")
+        incarnation = try fields.uint("incarnation", default: 0)
+        observed = try fields.optionalPosition("observed")
         if fields.optional("other_cluster") != nil { otherCluster = try fields.cluster("other_cluster") }
         if let value = fields.optional("report") { report = try NodeReport(ControlFields(value, in: "report")) }
         guard votedEpoch < .tooHigh else { throw .badField("promised") }

@@ -42,6 +42,8 @@ package enum PromotionFailure: Equatable, Sendable {
     case notMember
     /// The node started with an empty disk and has not caught up yet.
     case newcomer
+    /// Only a unanimous election could succeed, and these voters have not agreed.
+    case notUnanimous([NodeID])
     /// A peer has voted for another node in this epoch, which is not below the candidate's.
     case outvoted(epoch: Epoch)
     /// This peer founded the cluster, and too few others have caught up with it for another node to lead.
@@ -65,6 +67,8 @@ package enum Alarm: Equatable, Sendable {
     case chainMismatch(NodeID, lsn: LSN)
     case damagedRecord(String)
     case duplicateEpoch(Epoch)
+    /// Two live processes have this name, with these advertised addresses.
+    case duplicateNode(String, connected: String, refused: String)
     case slotLost(String, reason: String)
     case logFailed(String)
 }
@@ -159,4 +163,6 @@ package enum NodeNote: Equatable, Sendable {
     case yielding(to: NodeID?, reason: String)
     /// The leader at `address` counts this node as a member of another cluster.
     case fencedByOtherCluster(address: String)
+    case suspended(Suspension)
+    case readmitted
 }

@@ -112,6 +112,8 @@ package enum NodeEvent: Sendable {
     case shipGone(SessionID, oldest: LSN)
     /// A FENCE, FENCED, PROMOTED or SWITCHOVER from a peer. May come late, twice, or never.
     case peer(NodeID, ReplicationMessage)
+    /// A connection that `sendPeer` dialed has completed its handshake.
+    case peerConnected(NodeID)
 
     // MARK: Clients
     /// A linearizable read needs a read index. `visible` is what any reader of this node can have seen by now.

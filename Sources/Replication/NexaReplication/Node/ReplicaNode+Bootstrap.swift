@@ -27,6 +27,7 @@ extension ReplicaNode {
                 node: setup.id, epoch: request.epoch, isGranted: false, isPreVote: true, votedEpoch: 0,
                 last: log.durablePosition, committed: 0, leader: activeLeader?.node)
             response.otherCluster = clusterID
+            response.incarnation = request.incarnation
             effects.append(.sendPeer(peer, .voteResponse(response)))
         default: return false
         }
@@ -57,23 +58,7 @@ extension ReplicaNode {
         stepDown(to: hint, reason: "this node has the address of a member of another cluster", into: &effects)
     }
 
-    // MARK: - Standing
-
-    /// A newcomer becomes a member when it has caught up, and the founder when the others could
-    /// elect a leader without it.
-    mutating func updateStanding(into effects: inout [NodeEffect]) {
-        let isMember: Bool
-        switch vote.standing {
-        case .member: return
-        case .newcomer:
-            isMember =
-                role == .follower && following.phase == .streaming && log.verifiedEpoch == vote.epoch
-                && following.staleness.freshAt ?? 0 > startedAt
-        case .founder: isMember = !isIndispensableFounder
-        }
-        guard isMember, pendingVote == nil else { return }
-        _ = persist(Vote(epoch: vote.epoch, leader: vote.leader), for: .standing, into: &effects)
-    }
+    // MARK: - The founder
 
     /// The standing of this node once it has voted for another: it is no longer the founder.
     var standingUnderAnother: Standing { vote.standing == .founder ? .member : vote.standing }

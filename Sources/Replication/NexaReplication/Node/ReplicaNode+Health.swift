@@ -4,7 +4,9 @@ extension ReplicaNode {
     var problems: [NodeProblem] {
         [
             diskStall.map(NodeProblem.diskStalled), host.isPaused ? .replicationPaused : nil,
-            leaderSilence.map(NodeProblem.noLeader), clockSkew.map(NodeProblem.clockSkew),
+            following.isDiverged ? .diverged : nil, following.duplicateAddress.map(NodeProblem.duplicateNode),
+            awaitedVoters.map(NodeProblem.notAdmitted), leaderSilence.map(NodeProblem.noLeader),
+            clockSkew.map(NodeProblem.clockSkew),
         ].compactMap { $0 }
     }
 
@@ -19,7 +21,7 @@ extension ReplicaNode {
     /// It would otherwise report existing documents as missing.
     package var holdsClusterData: Bool {
         switch vote.standing {
-        case .member: true
+        case .member, .suspended: true
         case .newcomer: following.staleness.freshAt != nil
         case .founder: log.end > 0 || configuration.members.count == 1
         }

@@ -18,10 +18,15 @@ extension ReplicaNode {
     }
 
     private mutating func handleVoteResponse(_ response: VoteResponse, from peer: NodeID, into effects: inout [NodeEffect]) {
+        // It responds to an earlier process of this node, or to a duplicate.
+        guard response.incarnation == 0 || response.incarnation == setup.incarnation else { return }
         recordStanding(of: peer, isNewcomer: response.isNewcomer)
         guard isReachable(response.votedEpoch) else { return }
         sawEpoch(response.votedEpoch)
-        guard response.node == peer, let member = configuration.member(peer) else { return }
+        guard response.node == peer else { return }
+        recordInSurvey(response, into: &effects)
+        guard let member = configuration.member(peer), response.epoch != PeerSurvey.epoch || vote.epoch == PeerSurvey.epoch
+        else { return }
         if let report = response.report, report.name == member.name { record(report, transit: setup.options.campaignTimeout) }
         switch state {
         case .follower where response.isPreVote: followerHandlePreVoteResponse(response, into: &effects)
@@ -39,11 +44,17 @@ extension ReplicaNode {
         guard promoted.leader == peer, promoted.leader != setup.id, promoted.clusterID == clusterID || clusterID == .none,
             isReachable(promoted.epoch)
         else { return }
+        // A stranger that takes a member for its read replica leads a fork of this cluster.
+        if promoted.isForReadReplica, !isReadReplica, !clusterMembers.contains(where: { $0.id == peer }),
+            clusterMembers.count > 1
+        {
+            return
+        }
         sawEpoch(promoted.epoch)
         // This node voted in a higher epoch for a candidate that lost. It cannot follow the leader
         // until that one learns of the epoch and moves past it.
         guard promoted.epoch >= vote.epoch else {
-            if role == .follower { sendVoteResponse(to: peer, epoch: promoted.epoch, isGranted: false, into: &effects) }
+            if role == .follower { effects.append(.sendPeer(peer, .voteResponse(voteResponse(to: peer, epoch: promoted.epoch)))) }
             return
         }
         election.reset(at: now)

@@ -48,7 +48,7 @@ extension ReplicaNode {
         status.clockOffsets = Dictionary(clockOffsets) { first, _ in first }
         status.problems = problems
         status.isStreaming = isStreaming
-        status.isNewcomer = vote.standing == .newcomer
+        status.isNewcomer = vote.standing.isProvisional
         if role == .leader { status.unconnectedPeers = unconnectedPeers(slots: status.slots) }
         return status
     }

@@ -3,6 +3,7 @@
 extension ReplicaNode {
     mutating func tick(into effects: inout [NodeEffect]) {
         tickedAt = now
+        stepSurvey(into: &effects)
         updateStanding(into: &effects)
         switch state {
         case .follower:
@@ -21,6 +22,7 @@ extension ReplicaNode {
     /// event: under load events never stop, and timeouts still have to be checked.
     package var nextDeadline: Microseconds {
         var due = tickedAt + setup.options.heartbeatInterval
+        if let deadline = survey.deadline { due = min(due, deadline, survey.retry.dueAt) }
         switch state {
         case .follower:
             if following.phase == .idle && following.address != nil { due = min(due, following.retryAt) }

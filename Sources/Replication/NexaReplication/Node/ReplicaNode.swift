@@ -14,6 +14,7 @@
 //
 // `RoleState` has the roles and their transitions. Election/, Leader/ and Follower/ have their steps.
 // Serving/ feeds followers and Gossip/ spreads what nodes know of each other, in either role.
+// Identity/ decides whether a node's votes and acknowledgements count.
 
 import NexaSystem
 
@@ -26,6 +27,8 @@ package struct NodeSetup: Sendable {
     package var options: ReplicationOptions
     /// The address of the node to follow at start; nil for the node that is to lead.
     package var follow: String?
+    /// A random number that tells this process from others of the same name; 0 in releases before 1.1.
+    package var incarnation: UInt64 = 0
     /// The local data has to be replaced: the first hello asks for a snapshot.
     package var wantsSnapshot = false
     /// An external coordinator (a witness or etcd) stores the cluster's `LeadershipRecord`. The
@@ -84,6 +87,11 @@ package struct ReplicaNode: Sendable {
     var following = FollowerState()
     var election = ElectionTimer()
     var pendingVote: PendingVote?
+    /// The standing in `vote` has been lowered, and the disk does not have that yet.
+    var hasUnpersistedStanding = false
+    var survey = PeerSurvey()
+    /// See `observedPosition(of:)`.
+    var observedPositions: [NodeID: LogPosition] = [:]
     var highestEpochSeen: Epoch
     /// On the founder: the voters that have reported, since it started, that they are not newcomers.
     var knownMembers: [NodeID] = []
@@ -140,6 +148,7 @@ package struct ReplicaNode: Sendable {
         effects.append(.gate(.closed(leader: nil, address: nil, epoch: vote.epoch)))
         effects.append(.show(upTo: log.leaderDurable))
         updateRetention(into: &effects)
+        beginSurvey(into: &effects)
         if let address = setup.follow {
             following.address = address
             following.wantsSnapshot = setup.wantsSnapshot
@@ -194,10 +203,12 @@ package struct ReplicaNode: Sendable {
         case .shipped(let session, let last, let byteCount): shipped(session, last, byteCount, into: &effects)
         case .shipGone(let session, let oldest): shipGone(session, oldest, into: &effects)
         case .peer(let node, let message): fromPeer(node, message, into: &effects)
+        case .peerConnected(let node): returnToLeader(ifItIs: node, into: &effects)
 
         case .awaitReadIndex(let id, let visible, let deadline): readIndex(for: .local(id), visible, deadline, into: &effects)
         case .readIndex(let session, let message, let visible): relayReadIndex(session, message, visible, into: &effects)
 
+        case .promote(.acceptLoss) where role == .leader: writeOffAbsentVoters(into: &effects)
         case .promote(let force): campaign(.requested, force: force, into: &effects)
         case .switchover(let target, let timeout): transferLeadership(to: target, timeout: timeout, into: &effects)
         case .slotAdmin(let request): administer(request, into: &effects)

@@ -12,11 +12,17 @@ import NexaWAL
 package enum Standing: UInt8, Hashable, Sendable {
     /// It remembers what it acknowledged and how it voted.
     case member = 0
-    /// It started with an empty disk, which may have replaced one with ACKs and votes. It counts in
-    /// no election and no commit until it has everything that its leader had at some moment since.
+    /// It started with an empty disk, which may have replaced one with ACKs and votes, or its log is
+    /// not the cluster's. It counts in no quorum until it is admitted (`ReplicaNode+Standing`).
     case newcomer = 1
     /// It founded the cluster, and there are not enough members yet to elect another leader: newcomers may elect this one.
     case founder = 2
+    /// Its log is the cluster's, but may lack what the member has promised (`Suspension`). It counts
+    /// as a newcomer does, and can also win a unanimous election.
+    case suspended = 3
+
+    /// Whether the node is left out of quorums.
+    package var isProvisional: Bool { self == .newcomer || self == .suspended }
 }
 
 /// Raft's currentTerm and votedFor. The node accepts no leader of an epoch before `epoch`, and in

@@ -52,6 +52,10 @@ struct Downstream: Sendable {
     let isElectable: Bool
     /// It does not count for commits yet, or has not said so far that it does.
     var isNewcomer = true
+    /// Its hello said that it does not count for commits.
+    private let cameProvisional: Bool
+    let incarnation: UInt64
+    var rival: Rival?
     /// Its external coordinator names the leader of this epoch.
     var recordEpoch: Epoch = 0
     let knowsMembers: Bool
@@ -77,6 +81,8 @@ struct Downstream: Sendable {
         node = hello.node
         name = hello.name
         address = hello.address
+        cameProvisional = hello.isProvisional
+        incarnation = hello.incarnation
         knowsMembers = hello.features.contains(ReplicationFeature.members)
         takesUnsynced = hello.features.contains(ReplicationFeature.unsynced)
         depth = hello.depth
@@ -92,6 +98,9 @@ struct Downstream: Sendable {
         gossip = GossipLink(openedAt: now)
         report = NodeReport(name: hello.name, address: hello.address, features: hello.features)
     }
+
+    /// It is known not to count for commits.
+    var isProvisional: Bool { cameProvisional && isNewcomer }
 
     /// For how long it has been waiting for records.
     func idleTime(at now: Microseconds) -> Microseconds { now - (idleSince ?? now) }

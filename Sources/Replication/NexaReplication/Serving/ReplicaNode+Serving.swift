@@ -80,13 +80,10 @@ extension ReplicaNode {
         // The epochs of another cluster say nothing about this one.
         if hello.clusterID == clusterID || hello.last.lsn == 0 { sawEpoch(hello.votedEpoch) }
         if let former = downstreams.firstIndex(where: { $0.node == hello.node }) {
-            // The same node by a new connection, or another one of that name.
-            guard downstreams[former].address == hello.address || now - downstreams[former].lastHeard > setup.options.deadAfter
-            else {
-                return refuse(session, ReplicationStop(.duplicateName, "a node of this name is connected"), into: &effects)
-            }
+            if let stop = contest(former, by: hello, into: &effects) { return refuse(session, stop, into: &effects) }
             remove(former, .quiet, into: &effects)
         }
+        if configuration.isVoter(hello.node) { retractLostAcks(of: hello) }
         guard downstreams.count < room(for: hello.node, of: setup.options.downstreamCountMax) else {
             return refuse(session, ReplicationStop(.tooMany, "too many followers"), into: &effects)
         }
@@ -160,19 +157,17 @@ extension ReplicaNode {
         // The follower repeats the comparison of the logs, and must find the same common point.
         var history = log.history
         history.truncate(to: servedEnd)
-        effects.append(
-            .send(
-                downstream.session,
-                .welcome(
-                    Welcome(
-                        decision: decision, reason: reason, clusterID: clusterID, node: setup.id, epoch: servingEpoch,
-                        leader: leader?.node ?? setup.id, leaderAddress: leader?.address ?? setup.address, history: history,
-                        from: from,
-                        truncateTo: truncateTo, chain: chain, end: servedEnd, committed: log.committed,
-                        windowByteCount: downstream.windowByteCount, heartbeatInterval: setup.options.heartbeatInterval,
-                        retryAfter: setup.options.reconnectDelay,
-                        features: setup.features + ReplicationFeature.formats + (isDamaged ? [ReplicationFeature.damaged] : []),
-                        via: role == .leader ? [] : following.via))))
+        var welcome = Welcome(
+            decision: decision, reason: reason, clusterID: clusterID, node: setup.id, epoch: servingEpoch,
+            leader: leader?.node ?? setup.id, leaderAddress: leader?.address ?? setup.address, history: history, from: from,
+            truncateTo: truncateTo, chain: chain, end: servedEnd, committed: log.committed,
+            windowByteCount: downstream.windowByteCount, heartbeatInterval: setup.options.heartbeatInterval,
+            retryAfter: setup.options.reconnectDelay,
+            features: setup.features + ReplicationFeature.formats + (isDamaged ? [ReplicationFeature.damaged] : []),
+            via: role == .leader ? [] : following.via)
+        welcome.observed = observedPosition(of: downstream.node)
+        welcome.needsConfirmation = demandsConfirmation
+        effects.append(.send(downstream.session, .welcome(welcome)))
     }
 
     private mutating func receive(_ start: StreamStartAt, _ index: Int, into effects: inout [NodeEffect]) {

@@ -68,12 +68,19 @@ extension ReplicaNode {
         for lost in slots.enforce(endByteCount: marks.last.byteCount, options: setup.options, now: now) {
             effects.append(.alarm(.slotLost(lost.name, reason: lost.reason)))
         }
-        if role == .follower, following.phase == .streaming {
-            let configuration = configuration
-            slots.forget(awayFor: setup.options.formerSlotAgeMax, now: now) { $0.node.flatMap(configuration.member) != nil }
-        }
+        if role == .follower, following.phase == .streaming { dropSlotsOfFormerFollowers() }
         slots.forget(awayFor: setup.options.temporarySlotAgeMax, now: now, isElsewhere: \.isTemporary)
         updateRetention(into: &effects)
+    }
+
+    /// A node that gossips, although it left this one a while ago, has another upstream and a slot
+    /// there. An absent member is given more time, in case this node leads again.
+    private mutating func dropSlotsOfFormerFollowers() {
+        let (configuration, directory, now, recent) = (configuration, directory, now, setup.options.deadAfter)
+        slots.forget(awayFor: recent, now: now) {
+            $0.node.flatMap { directory[$0] }.map { $0.age(at: now) < recent / 2 } ?? false
+        }
+        slots.forget(awayFor: setup.options.formerSlotAgeMax, now: now) { $0.node.flatMap(configuration.member) != nil }
     }
 
     mutating func loseSlots(below lsn: LSN, into effects: inout [NodeEffect]) {

@@ -23,9 +23,14 @@ extension NodeContext {
 
     package var isStaleFollower: Bool { replication != nil && !replicationState.leads && !keepsUp }
 
-    /// A wrong clock is corrected, and so affects no read.
+    /// Neither a wrong clock, which is corrected, nor a vote that does not count affects a read.
     private var keepsUp: Bool {
-        replicationState.status?.problems.allSatisfy { if case .clockSkew = $0 { true } else { false } } ?? false
+        replicationState.status?.problems.allSatisfy { problem in
+            switch problem {
+            case .clockSkew, .notAdmitted: true
+            default: false
+            }
+        } ?? false
     }
 
     package func isLeader() -> Bool { replicationState.holdsLease }

@@ -3,7 +3,7 @@
 /// the others still have a quorum.
 ///
 ///     CONNECT {purpose: "replication", check: true, name, auth, username, password}
-///     SUCCESS {auth, username, replication_tls, can_log_in}, and the connection is closed
+///     SUCCESS {name, auth, username, replication_tls, can_log_in}, and the connection is closed
 ///
 /// A node of a release without the check responds as to any replication CONNECT. A member that does
 /// not respond in time counts for nothing.
@@ -16,6 +16,7 @@ import NexaCluster
 import NexaCommands
 import NexaDocuments
 import NexaReplication
+import NexaResolver
 import NexaSettings
 import NexaSystem
 import NexaTLS
@@ -78,6 +79,18 @@ struct MemberCheck: Sendable {
                 + "Follow the steps in docs/operating/security.md, or stop all members before starting any with the new settings")
     }
 
+    /// Throws if a node of this name responds at this member's address. Call it before listening.
+    /// Nothing else tells a clone of a member's volume and settings from the original.
+    func refuseDuplicate() async throws(StartError) {
+        guard members.count > 1, let member = members.first(where: { $0.name == own.name }),
+            (try? await ask(member).get())?.fields["name"]?.stringValue == own.name
+        else { return }
+        throw StartError(
+            "refusing to start, because a node named \(own.name) already runs at \(member.address).\n"
+                + "To add a replica, give this node its own node-name and a follow setting.\n"
+                + "To make a copy an independent node, run: nexadb cluster detach \(node.configuration.dataDirectory)")
+    }
+
     /// Checks again once the node listens, so that nodes that start together also learn each other's
     /// settings, and logs each conflict. With TLS the node checks its own certificate this way.
     func announce() {
@@ -96,6 +109,7 @@ struct MemberCheck: Sendable {
         let canLogIn: Bool = role.map { $0 == .replication || $0 == .admin } ?? (own?.hasCredentials(of: peer) == true)
         let mark = output.beginFrame(.success)
         MessagePackValue.map([
+            .init("name", own.map { .string($0.name) } ?? .null),
             .init("auth", .string(node.configuration.authentication.rawValue)),
             .init("username", own?.user.map { .string($0) } ?? .null),
             .init("replication_tls", .bool(node.configuration.replicationTLS)), .init("can_log_in", .bool(canLogIn)),
@@ -150,12 +164,18 @@ struct MemberCheck: Sendable {
 
     /// The future never fails.
     private func check(_ member: ClusterMember) -> EventLoopFuture<Verdict> {
-        guard let (host, port) = ClusterMember.hostAndPort(member.address) else { return eventLoop.makeSucceededFuture(.unknown) }
+        ask(member).map { verdict(.success($0), from: member) }.recover { verdict(.failure($0), from: member) }
+    }
+
+    private func ask(_ member: ClusterMember) -> EventLoopFuture<CheckResponse> {
+        guard let (host, port) = ClusterMember.hostAndPort(member.address) else {
+            return eventLoop.makeFailedFuture(ChannelError.unknownLocalAddress)
+        }
         let response: EventLoopPromise<CheckResponse> = eventLoop.makePromise()
         let timer: Scheduled<Void> = eventLoop.scheduleTask(in: Self.timeout) {}
         // Also completes when the event loop shuts down.
         timer.futureResult.whenComplete { _ in response.fail(ChannelError.connectTimeout(Self.timeout)) }
-        ClientBootstrap(group: eventLoop)
+        ClientBootstrap.resolving(on: eventLoop)
             .connectTimeout(Self.timeout)
             .channelInitializer { channel in
                 channel.eventLoop.makeCompletedFuture {
@@ -170,7 +190,7 @@ struct MemberCheck: Sendable {
                 case .failure(let error): response.fail(error)
                 }
             }
-        return response.futureResult.map { verdict(.success($0), from: member) }.recover { verdict(.failure($0), from: member) }
+        return response.futureResult
     }
 
     private var request: ByteBuffer {

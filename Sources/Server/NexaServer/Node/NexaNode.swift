@@ -82,7 +82,7 @@ package final class NexaNode: Sendable {
         } catch {
             context.tracer?.stop()
             context.authenticator.stop()
-            try? context.engine.close()
+            IOErrorLog.attempt("closing the store", context.engine.close)
             throw error
         }
         let cores = UsableCores.count
@@ -93,7 +93,11 @@ package final class NexaNode: Sendable {
         let (sockets, http) = (SocketLoops(), SocketLoops())
         do {
             let memberCheck: MemberCheck? = try MemberCheck(context, fileSystem: fileSystem, eventLoop: group.next())
-            if !configuration.isRestart { try await memberCheck?.refuseLockout() }
+            if !configuration.isRestart, let memberCheck {
+                async let isUnique: Void = memberCheck.refuseDuplicate()
+                try await memberCheck.refuseLockout()
+                try await isUnique
+            }
             try http.start("nexa-http", count: loopCount, stalls, allowsIOUring: false)
             try sockets.start("nexa-net", count: loopCount, stalls, allowsIOUring: configuration.diskReads == .auto)
             var ports: [LoopPort] = []
@@ -141,7 +145,7 @@ package final class NexaNode: Sendable {
             pools.stop()
             context.tracer?.stop()
             context.authenticator.stop()
-            try? context.engine.close()
+            IOErrorLog.attempt("closing the store", context.engine.close)
             sockets.stop()
             http.stop()
             try? await group.shutdownGracefully()
@@ -174,6 +178,9 @@ package final class NexaNode: Sendable {
         try ProcessSetup.createDirectories(above: configuration.dataDirectory)
         try DataFolder.check(configuration.dataDirectory)
         try ProcessSetup.checkRestored(configuration.dataDirectory, fileSystem)
+        if !configuration.replicates {
+            try ClusterDirectory(configuration.dataDirectory, fileSystem: fileSystem).checkStandaloneStart(logger)
+        }
         let engine = try Engine.open(directory: configuration.dataDirectory, fileSystem: fileSystem, options: options)
         do {
             // End-to-end tests start the ids of collections and indexes just below a byte carry.
@@ -188,6 +195,7 @@ package final class NexaNode: Sendable {
             // Only after the store was opened: its catalog has to cover all records, also those that are not shown yet.
             if configuration.replicates { engine.show(upTo: engine.witnessedLSN) }
             let identity = try NodeIdentity.load(directory: configuration.dataDirectory, fileSystem: fileSystem)
+                .named(configuration.nodeName)
             let milliseconds = (MonotonicClock.nanoseconds() &- start) / 1_000_000
             logger.info(
                 "data open",
@@ -214,7 +222,7 @@ package final class NexaNode: Sendable {
                 replication: replication, checkpoints: checkpoints, tls: tls,
                 tracer: try Tracer(configuration, identity: identity, logger: logger))
         } catch {
-            try? engine.close()
+            IOErrorLog.attempt("closing the store", engine.close)
             throw error
         }
     }

@@ -96,7 +96,7 @@ package struct NodeService: Sendable {
             try node.startBackups(startBackups)
             return (node, try await openGateway(node))
         } catch {
-            try? await node.stop()
+            do { try await node.stop() } catch { logger.error("the store was not closed", metadata: ["error": "\(error)"]) }
             throw error
         }
     }

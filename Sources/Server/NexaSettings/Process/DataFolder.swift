@@ -16,6 +16,7 @@ package enum DataFolder {
         let layout = StoreLayout(directory: directory)
         for folder in [layout.directory, layout.logDirectory, layout.tableDirectory] {
             try check(folder, R_OK | W_OK | X_OK, in: directory)
+            // A folder that cannot be listed is new, or fails the opening of the store with the cause.
             for name in (try? PosixFileSystem().list(folder)) ?? [] {
                 let path = Path.join(folder, name)
                 // Log segments are used again; everything else is read, and replaced as a whole.

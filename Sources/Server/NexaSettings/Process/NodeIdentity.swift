@@ -1,5 +1,6 @@
 /// The identity of a node: an id that is drawn once and kept beside the data, and the version of this build.
 
+import NexaReplication
 import NexaSystem
 
 package struct NodeIdentity: Sendable, Equatable {
@@ -13,7 +14,7 @@ package struct NodeIdentity: Sendable, Equatable {
     }
 
     package static let currentVersion = "1.0.0"
-    static let fileName = "node-id"
+    package static let fileName = "node-id"
 
     /// The id kept in `directory`; drawn and written when there is none or it cannot be read.
     package static func load(directory: String, fileSystem: any FileSystem) throws(StorageError) -> NodeIdentity {
@@ -30,6 +31,13 @@ package struct NodeIdentity: Sendable, Equatable {
         let id = String(repeating: "0", count: 16 - digits.count) + digits
         try fileSystem.replace(path, with: Array((id + "\n").utf8))
         return NodeIdentity(id: id)
+    }
+
+    /// The identity that a node of this name reports. Clients take equal ids for one node, and
+    /// followers that were seeded by copying share the stored id.
+    package func named(_ name: String?) -> NodeIdentity {
+        guard let name else { return self }
+        return NodeIdentity(id: Hex.string(NodeID(name: "\(id) \(name)").rawValue), version: version)
     }
 
     private static func isHexDigit(_ byte: UInt8) -> Bool {

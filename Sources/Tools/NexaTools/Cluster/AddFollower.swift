@@ -111,8 +111,10 @@ struct ClusterAddFollower: ParsableCommand {
             guard let file = fopen(write, "wx") else {
                 return try refuse("cannot write \(write): \(ClientError.text(of: errno)); it must not exist yet")
             }
-            fputs(text, file)
-            fclose(file)
+            let failure = fputs(text, file) >= 0 && fflush(file) == 0 && fsync(fileno(file)) == 0 ? 0 : errno
+            guard fclose(file) == 0, failure == 0 else {
+                return try refuse("cannot write \(write): \(ClientError.text(of: failure == 0 ? errno : failure))")
+            }
             Console.say("start it: nexadb serve --config \(write)")
         } else {
             let flags = settings.map { "--\($0.name) \($0.value)" }.joined(separator: " ")

@@ -60,6 +60,35 @@ struct ClusterRemove: ParsableCommand {
     }
 }
 
+/// `nexadb cluster readdress`: changes the address of a member in the running cluster.
+struct ClusterReaddress: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "readdress", abstract: "Change the address of a member.",
+        discussion: """
+            Run it before or after the member restarts at its new address. The cluster needs a leader and a majority. To move \
+            all members at once, stop them and edit the addresses in the setting `members` instead.
+
+            EXAMPLES
+              nexadb cluster readdress db1:6970 --name n3 --address db7:6970
+
+            EXIT CODES  0 changed, 1 refused, 5 timeout or no response.
+            """)
+
+    @Argument(help: "HOST:PORT of any node of the cluster.") var node: NodeAddress
+    @Option(help: "Name of the member.") var name: String
+    @Option(help: "HOST:PORT at which the other nodes and clients reach it from now on.") var address: NodeAddress
+    @Option(help: "Seconds to wait.") var timeout: Double = 60
+
+    func validate() throws { try validateSeconds(timeout, of: "--timeout") }
+
+    func run() throws {
+        let address = address.endpoint.description
+        try MemberRequest(node: node, action: "readdress", name: name, address: address, timeout: timeout).run()
+        Console.say("\(name) has the address \(address)")
+        Console.note("also change it in the members setting of every node, for a start with an empty data directory")
+    }
+}
+
 /// Sends CHANGE_MEMBERS to the leader, and repeats it as long as the leader responds that it can be repeated.
 private struct MemberRequest {
     let node: NodeAddress

@@ -8,7 +8,7 @@ struct Cluster: ParsableCommand {
         abstract: "Inspect a cluster and change its membership.",
         subcommands: [
             ClusterStatus.self, ClusterLag.self, ClusterSlots.self, ClusterVerify.self, ClusterAddFollower.self, ClusterAdd.self,
-            ClusterRemove.self,
+            ClusterRemove.self, ClusterReaddress.self, ClusterDetach.self,
         ])
 }
 

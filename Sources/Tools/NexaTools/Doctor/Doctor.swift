@@ -94,7 +94,8 @@ struct Doctor: ParsableCommand {
             .payload
         // Another node may have that port.
         let id = MachineFacts.text(settings.dataDirectory + "/node-id")?.filter { !$0.isWhitespace }
-        return status["node_id"]?.stringValue == id ? status["suggested_memory"]?.stringValue : nil
+        let reported = id.map { NodeIdentity(id: $0).named(settings.nodeName).id }
+        return status["node_id"]?.stringValue == reported ? status["suggested_memory"]?.stringValue : nil
     }
 
     /// The configured ports, without those that the system chooses.

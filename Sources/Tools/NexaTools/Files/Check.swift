@@ -1,4 +1,5 @@
 import ArgumentParser
+import NexaCluster
 import NexaShell
 import NexaStorage
 import NexaSystem
@@ -68,7 +69,9 @@ struct Check: ParsableCommand {
 
     private func salvage(_ check: StoreCheck) throws {
         do throws(StorageError) {
-            guard let report = try LogSalvage.run(layout: check.layout, fileSystem: check.fileSystem) else {
+            let suspendMember = ClusterDirectory(directory, fileSystem: check.fileSystem).suspendMember
+            guard let report = try LogSalvage.run(layout: check.layout, fileSystem: check.fileSystem, willDiscard: suspendMember)
+            else {
                 return Console.say("the log is intact: nothing was discarded")
             }
             Console.say("truncated the log after LSN \(report.keptLSN): \(report.problem)")

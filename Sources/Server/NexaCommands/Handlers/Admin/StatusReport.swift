@@ -19,7 +19,7 @@ extension DiskUsage {
     }
 }
 
-/// The figures of STATUS as a tree; built a few times a minute.
+/// The figures of STATUS as a tree; each active client asks its leader once a second.
 struct StatusReport {
     let node: NodeContext
     let engine: EngineMetrics
