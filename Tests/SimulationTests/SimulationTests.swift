@@ -41,7 +41,8 @@ import Testing
             promotions \(total.promotionCount), elected by a majority alone \(total.electedCount), watched while they served \(total.calmCount), switchovers \(total.switchoverCount), members changed \(total.memberChangeCount), cuts \(total.truncationCount), snapshots \
             \(total.snapshotCount) (\(total.repairCount) repairs), tokens of lost branches \(total.lostTokenCount), forced \(total.forcedCount) (\(total.burntCount) committed \
             records lost with their disks), clean stops \(total.cleanStopCount), coordination records rolled back \(total.rollbackCount), \
-            gray faults \(total.grayFaultCount), violations \(total.violations.count)
+            gray faults \(total.grayFaultCount), operator's mistakes \(total.mistakeCounts.values.reduce(0, +)), duplicates reported \
+            \(total.duplicateCount), violations \(total.violations.count)
             """)
         for violation in total.violations.prefix(1) {
             print(violation)
@@ -60,6 +61,9 @@ import Testing
             #expect(total.seedCount < 1_000 || total.forcedCount > 0 && total.burntCount > 0)
             #expect(total.cleanStopCount > total.seedCount / 50 && total.rollbackCount > total.seedCount / 50)
             #expect(total.repairCount > total.seedCount / 20 && total.grayFaultCount > total.seedCount / 20)
+            if total.seedCount >= 1_000 {
+                #expect(total.mistakeCounts.count == SimulatedMistake.allCases.count && total.duplicateCount > 0)
+            }
             #expect(total.truncationCount > 0 && total.snapshotCount > 0 && total.lostTokenCount > 0)
         }
     }

@@ -90,15 +90,19 @@ struct ClusterJudge {
     }
 
     /// A leader reports that everything up to `lsn` is committed. `deciders`: the machines of which `needed` must have the
-    /// record; nil: a quorum of all.
+    /// record; nil: a quorum of all. `replaced`: disks that have acknowledged records and were then tampered with.
     mutating func committed(
-        _ lsn: LSN, by epoch: Epoch, _ machines: [SimulatedMachine], leader node: Int, deciders: (machines: [Int], needed: Int)?
+        _ lsn: LSN, by epoch: Epoch, _ machines: [SimulatedMachine], leader node: Int, deciders: (machines: [Int], needed: Int)?,
+        replaced: [SimulatedDisk]
     ) {
         let log = machines[node].disk.log
         guard lsn <= LSN(log.count) else { return violate("n\(node) commits LSN \(lsn), which it does not have") }
         let chain = log[Int(lsn) - 1].chain
-        let asked = deciders?.machines.map { machines[$0] } ?? machines
-        let holders = asked.count { $0.disk.synced >= lsn && $0.disk.log[Int(lsn) - 1].chain == chain }
+        let asked = deciders?.machines.map { machines[$0] } ?? machines.filter { $0.replica == nil }
+        func holds(_ disk: SimulatedDisk) -> Bool { disk.synced >= lsn && disk.log[Int(lsn) - 1].chain == chain }
+        let holders = asked.count { machine in
+            holds(machine.disk) || replaced.contains { $0.owner?.name == machine.name && holds($0) }
+        }
         let needed = deciders?.needed ?? quorum
         if holders < needed {
             violate("n\(node) commits \(log[Int(lsn) - 1].epoch):\(lsn), which \(holders) disks have, not \(needed)")

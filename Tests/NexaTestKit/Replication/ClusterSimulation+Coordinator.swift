@@ -114,8 +114,7 @@ extension ClusterSimulation {
     /// operator is needed.
     var electorateByRecord: [Int] {
         guard let record = coordinator?.record else { return [] }
-        let voters = machines.indices.filter { record.voters.contains(machines[$0].id) }
-        let members = voters.filter { machines[$0].hasJoined }
+        let members = voters(in: record).filter { machines[$0].hasJoined }
         guard members.count >= needed(by: record) else { return [] }
         let former = members.filter { $0 == believedLeader }
         return Array((members.filter { $0 != believedLeader } + former).prefix(needed(by: record)))
@@ -130,10 +129,11 @@ extension ClusterSimulation {
         guard let record = coordinator.record, record.epoch == epoch, coordinator.rollback == nil else { return ([], 0) }
         // A repeated claim has begun the lost record again. Like no record, it lets only all voters together elect a leader.
         guard record.isSettled || coordinator.lostEpoch != epoch else { return ([], 0) }
-        return (
-            machines.indices.filter { record.voters.contains(machines[$0].id) },
-            configuration.commitQuorum(among: record.voters.count)
-        )
+        return (voters(in: record), configuration.commitQuorum(among: record.voters.count))
+    }
+
+    private func voters(in record: LeadershipRecord) -> [Int] {
+        machines.indices.filter { record.voters.contains(machines[$0].id) && $0 != spare }
     }
 
     private func names(_ nodes: [NodeID]) -> [String] { machines.filter { nodes.contains($0.id) }.map(\.name) }

@@ -44,10 +44,12 @@ extension ClusterSimulation {
     /// Connects only as many voters as an election needs, chosen from those that are members and running; without the former
     /// leader if that is possible.
     private func beginMajority() -> Bool {
-        let voters = machines.indices.filter { present.isVoter(machines[$0].id) }
+        let voters = machines.indices.filter { present.isVoter(machines[$0].id) && $0 != spare }
         let members = voters.filter { machines[$0].standing == .member && $0 != believedLeader }
         let isPossible = canElectByRecord() ?? (members.count >= present.electionQuorum)
-        guard disaster.stage == .none, isPossible, hasAgreedMembers else { return false }
+        // With a suspended voter, an election may need all of them.
+        let areTrusted = !voters.contains { machines[$0].isTampered || machines[$0].disk.vote.standing == .suspended }
+        guard disaster.stage == .none, isPossible, hasAgreedMembers, areTrusted else { return false }
         let chosen = coordinator == nil ? Array(members.prefix(present.electionQuorum)) : electorateByRecord
         healCoordinator()
         for index in machines.indices where !chosen.contains(index) { coordinator?.isCut[index] = true }

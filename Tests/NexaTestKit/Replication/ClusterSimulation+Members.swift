@@ -11,7 +11,9 @@ extension ClusterSimulation {
     /// Whether all voters have the newest list of members. During a change, or after an incomplete one, they would count
     /// different quorums.
     var hasAgreedMembers: Bool {
-        machines.allSatisfy { !present.isVoter($0.id) || ($0.disk.members ?? configuration).stamp == present.stamp }
+        machines.allSatisfy {
+            $0.replica != nil || !present.isVoter($0.id) || ($0.disk.members ?? configuration).stamp == present.stamp
+        }
     }
 
     func changeMembers() {
@@ -24,6 +26,6 @@ extension ClusterSimulation {
         // At least three voters have to remain.
         guard !isMember || machines[leader].core.configuration.voterCount > 3 else { return }
         note("the operator wants \(machine.name) \(isMember ? "out" : "in")")
-        deliver(.changeMembers(MemberChange(isMember ? .remove : .add, name: machine.name, address: machine.name)), to: leader)
+        deliver(.changeMembers(MemberChange(isMember ? .remove : .add, name: machine.name, address: machine.address)), to: leader)
     }
 }

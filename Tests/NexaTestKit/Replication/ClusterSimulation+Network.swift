@@ -100,6 +100,12 @@ extension ClusterSimulation {
         guard let target = machines.firstIndex(where: { $0.id == peer }), !isCut(index, target),
             machines[target].replica != .unreachable
         else { return }
+        if mistakes != nil, machines[index].core.address(of: peer) ?? machines[target].address != machines[target].address {
+            return
+        }
+        if machines[index].replica != nil, machines[target].isRunning, !isCut(target, index) {
+            schedule.add(.event(index, life: machines[index].life, .peerConnected(peer)), at: now + latency())
+        }
         if random.below(100) < lossPercent { return }
         schedule.add(.datagram(from: index, to: target, message), at: now + latency())
         // A duplicate, possibly much later.

@@ -36,7 +36,7 @@ extension ClusterSimulation {
         case .show(let lsn): machines[index].shownLimit = lsn
         case .readChain(let question, let lsn): queue(.chain(question, lsn), on: index)
         case .connectUpstream(let session, let address):
-            let target = machines.firstIndex { $0.name == address }
+            let target = machines.indices.first { machines[$0].address == address && $0 != spare }
             schedule.add(.connect(index, life: life, session, target: target), at: now + latency())
         case .send(let session, let message): send(.message(message), from: index, session)
         case .ship(let session, let order): ship(order, session, from: index)
@@ -49,9 +49,15 @@ extension ClusterSimulation {
             if machines[index].core.role == .leader {
                 let epoch = machines[index].core.vote.epoch
                 judge.committed(
-                    lsn, by: epoch, machines, leader: index, deciders: changesMembers ? ([], 0) : deciders(under: epoch))
+                    lsn, by: epoch, machines, leader: index, deciders: changesMembers ? ([], 0) : deciders(under: epoch),
+                    replaced: mistakes?.replacedDisks ?? [])
             } else {
                 judge.learnedCommitted(lsn, machines[index].disk, on: index)
+            }
+            if machines[index].isTampered, !isQuiet, machines[index].standing == .member,
+                machines[index].disk.synced >= judge.committedLSN
+            {
+                machines[index].isTampered = false
             }
         case .promoted:
             report.promotionCount += 1
@@ -65,8 +71,11 @@ extension ClusterSimulation {
         case .alarm(let alarm):
             switch alarm {
             case .slotLost, .logFailed: break
+            case .duplicateNode where spare.map { machines[$0].life > 0 } == true: report.duplicateCount += 1
             default: judge.violate("n\(index) raises an alarm: \(ClusterSimulation.brief(alarm))")
             }
+        case .note(.suspended) where mistakes == nil && disaster.stage == .none:
+            judge.violate("n\(index) is suspended, although nobody has touched it")
         case .flow, .switchoverProgress, .slots, .note: break
         }
     }

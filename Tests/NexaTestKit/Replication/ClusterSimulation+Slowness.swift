@@ -25,7 +25,7 @@ extension ClusterSimulation {
     func machine(of what: SimulatedHappening) -> Int? {
         switch what {
         case .tick(let index, _), .event(let index, _, _), .work(let index, _, _), .scrub(let index): index
-        case .corrupt, .ail: nil
+        case .corrupt, .ail, .mistake: nil
         case .datagram(_, let index, _): index
         case .connect(_, _, _, let target): target
         case .frame(let number, let toServer, _), .hangUp(let number, let toServer):

@@ -165,6 +165,7 @@ extension ClusterSimulation {
     func makeTrouble() {
         guard !isHealed, majority == nil else { return }
         schedule.add(.trouble, at: now + UInt64(random.below(200_000)))
+        guard !isQuiet else { return }
         let index = random.below(machines.count)
         switch random.below(isDuel ? 3 : 10) {
         case 0, 1:
@@ -211,6 +212,7 @@ extension ClusterSimulation {
         if isDuel && !isHealed { return duel() }
         if majority != nil && !isHealed { return schedule.add(.operate, at: now + 300_000) }
         schedule.add(.operate, at: now + (isHealed ? 300_000 : UInt64(random.below(isStorm ? 200_000 : 600_000))))
+        guard !isQuiet else { return }
         let open = machines.indices.filter { isOpen(machines[$0].gate) && machines[$0].role == .leader }
         if isHealed {
             let canElect = canElectByRecord() ?? (hasElections && memberCount >= present.electionQuorum)

@@ -6,6 +6,7 @@
 //     0 ----------- faults ----------- healAt ----------- converges within `patience`
 //
 // With elections, a majority is healed first (+Elections), and some runs end with gray failures (+GrayFailures).
+// In some the operator makes mistakes (+Mistakes).
 //
 // `ClusterJudge` checks every step. The same seed always gives the same run; a failing one is repeated with a trace.
 
@@ -41,6 +42,9 @@ package final class ClusterSimulation {
         /// Leaderships that an operator forced, and committed records that were lost with destroyed disks.
         package var forcedCount = 0
         package var burntCount = 0
+        package var mistakeCounts: [SimulatedMistake: Int] = [:]
+        /// Pairs of live nodes with one name that an upstream has reported.
+        package var duplicateCount = 0
         /// Broken invariants, each with its seed.
         package var violations: [String] = []
 
@@ -69,6 +73,8 @@ package final class ClusterSimulation {
             total.grayFaultCount += part.grayFaultCount
             total.forcedCount += part.forcedCount
             total.burntCount += part.burntCount
+            total.mistakeCounts.merge(part.mistakeCounts, uniquingKeysWith: +)
+            total.duplicateCount += part.duplicateCount
             total.violations += part.violations
         }
     }
@@ -120,6 +126,8 @@ package final class ClusterSimulation {
     /// The run has read replicas, stalled, slow and full disks, slow links and wrong clocks.
     let hasGrayFailures: Bool
     var gray: SimulatedGrayPhase?
+    /// Nil if the operator makes none.
+    var mistakes: SimulatedOperator?
     /// The phase checks a time bound that leaves no room for latency outliers.
     var hasTightBounds = false
     /// The witness or etcd; nil if there is none.
@@ -168,7 +176,7 @@ package final class ClusterSimulation {
         let isElective = !isDuel && configuration.isElective && fate.chance(0.6)
         var dice = SeededGenerator(seed: ~seed &* 5)
         if !isDuel && dice.chance(count == 2 ? 0.8 : 0.15) {
-            coordinator = SimulatedCoordinator(count: count, seed: dice.next())
+            coordinator = SimulatedCoordinator(count: count + 1, seed: dice.next())
         }
         hasElections = isElective || coordinator != nil
         hasSlowMachines = dice.chance(0.3)
@@ -194,8 +202,17 @@ package final class ClusterSimulation {
             machine.isOld = hasOldNodes && dice.chance(0.5)
             machines.append(machine)
         }
-        guard hasGrayFailures else { return }
-        for name in ["r0", "r1"].prefix(1 + fog.below(2)) {
+        var folly = SeededGenerator(seed: ~seed &* 31)
+        if configuration.voterCount > 2, !isDuel, !changesMembers, !hasCorruption, !hasOldNodes, !hasGrayFailures,
+            folly.chance(0.6)
+        {
+            // The membership may have been changed once, and then overrides the setting.
+            if coordinator == nil && folly.chance(0.3) { for machine in machines { machine.disk.members = configuration } }
+            mistakes = SimulatedOperator(random: folly)
+            machines.append(SimulatedMachine(name: "spare", id: NodeID(name: "spare"), disk: SimulatedDisk(clusterID: .none)))
+            machines[count].replica = .unreachable
+        }
+        for name in ["r0", "r1"].prefix(hasGrayFailures ? 1 + fog.below(2) : 0) {
             let machine = SimulatedMachine(name: name, id: NodeID(name: name), disk: SimulatedDisk(clusterID: .none))
             machine.replica = fog.chance(0.7) ? .reachable : .unreachable
             machine.knowsMembers = fog.chance(0.5)
@@ -203,6 +220,7 @@ package final class ClusterSimulation {
         }
         cut = Array(repeating: Array(repeating: false, count: machines.count), count: machines.count)
         disaster = SimulatedDisaster(count: machines.count)
+        if let spare { disaster.isHeld[spare] = true }
     }
 
     /// Runs one seed to its end.
@@ -221,7 +239,7 @@ package final class ClusterSimulation {
 
     private func play() {
         report.seedCount = 1
-        for index in machines.indices {
+        for index in machines.indices where index != spare {
             machines[index].clockOffset = UInt64(random.below(1_000_000))
             start(index, follow: index == 0 ? nil : upstreamOf(index))
         }
@@ -233,6 +251,7 @@ package final class ClusterSimulation {
         if hasSlowMachines { schedule.add(.slowDown, at: 400_000) }
         if hasGrayFailures { schedule.add(.ail, at: 300_000) }
         if changesMembers { schedule.add(.changeMembers, at: 300_000) }
+        if mistakes != nil { schedule.add(.mistake, at: 300_000) }
         // A separate generator, so that seeds without a disaster keep their runs.
         var fate = SeededGenerator(seed: ~seed)
         if !isDuel && fate.chance(0.1) { schedule.add(.disaster, at: 400_000 + UInt64(fate.below(2_000_000))) }
@@ -243,6 +262,7 @@ package final class ClusterSimulation {
                 unreachable = nil
                 for machine in machines { machine.ailments = SimulatedAilments() }
                 abandonRollback()
+                if majority == nil { undoMistakes() }
             }
             if !isHealed && now >= ClusterSimulation.healAt && !mustElect { heal() }
             report.stepCount += 1
@@ -275,9 +295,9 @@ package final class ClusterSimulation {
         if random.chance(0.2) {
             // A read replica that has never reached a member cannot know of the others.
             let other = random.below(machines.count { $0.replica == nil })
-            if other != index { return machines[other].name }
+            if other != index { return machines[other].address }
         }
-        return machines[believedLeader == index ? (index + 1) % machines.count { $0.replica == nil } : believedLeader].name
+        return machines[believedLeader == index ? (index + 1) % machines.count { $0.replica == nil } : believedLeader].address
     }
 
     private func happen(_ what: SimulatedHappening) {
@@ -307,14 +327,15 @@ package final class ClusterSimulation {
             execute(admitted)
         case .trouble: makeTrouble()
         case .operate: operate()
-        case .disaster: if !changesMembers && !hasCorruption && !hasGrayFailures { strike() }
+        case .disaster: if !changesMembers && !hasCorruption && !hasGrayFailures && mistakes == nil { strike() }
         case .changeMembers: changeMembers()
+        case .mistake: makeMistake()
         case .slowDown: slowDown()
         case .corrupt: corrupt()
         case .ail: ail()
         case .scrub(let index): scrub(index)
         case .coordinate(let index, let life, let request): coordinate(request, from: index, life: life)
-        case .restartApart: restartApart()
+        case .restartApart: if !isQuiet { restartApart() }
         case .coordinatorTrouble: troubleCoordinator()
         case .restart(let index): if !machines[index].isRunning && !disaster.isHeld[index] { restart(index) }
         }
@@ -323,13 +344,15 @@ package final class ClusterSimulation {
     // MARK: - Life and death
 
     func start(_ index: Int, follow: String?) {
-        let name = machines[index].name
+        let (name, address) = (machines[index].name, machines[index].address)
         let members =
-            machines[index].knowsMembers ? configuration : ClusterConfiguration(members: [Member(name: name, address: name)])
-        var setup = NodeSetup(name: name, address: name, configuration: members, options: options, follow: follow)
+            machines[index].knowsMembers ? configuration : ClusterConfiguration(members: [Member(name: name, address: address)])
+        var setup = NodeSetup(name: name, address: address, configuration: members, options: options, follow: follow)
         setup.rules = rules
         setup.hasCoordinator = coordinator != nil
         setup.takesUnsynced = !machines[index].isOld
+        if !machines[index].isOld { setup.incarnation = UInt64(machines[index].life + 1) << 8 | UInt64(index) }
+        guard checkOwner(setup, of: machines[index]) else { return note("\(name) refuses to start") }
         machines[index].life += 1
         machines[index].connections = [:]
         machines[index].syncing = nil
@@ -419,8 +442,9 @@ package final class ClusterSimulation {
         }
         guard lastWrite.epoch == machines[leader].core.vote.epoch, machines[leader].core.log.committed >= lastWrite.lsn
         else { return false }
-        return machines.allSatisfy {
-            $0.isRunning && $0.disk.end == end && $0.disk.synced == end && $0.disk.log.last == machines[leader].disk.log.last
+        return machines.dropLast(spare == nil ? 0 : 1).allSatisfy {
+            $0.isRunning && $0.standing != .suspended && $0.disk.end == end && $0.disk.synced == end
+                && $0.disk.log.last == machines[leader].disk.log.last
                 && $0.core.log.committed >= lastWrite.lsn && ($0.core.role == .leader) == ($0.id == machines[leader].id)
         }
     }
@@ -432,7 +456,7 @@ package final class ClusterSimulation {
     func latency() -> Microseconds { 50 + UInt64(random.below(isOutlier(0.02) ? 60_000 : 900)) }
 
     /// Whether a message or a disk is unusually slow.
-    func isOutlier(_ chance: Double) -> Bool { !hasTightBounds && random.chance(chance) }
+    func isOutlier(_ chance: Double) -> Bool { !hasTightBounds && !isQuiet && random.chance(chance) }
 
     // MARK: - Driving the core
 
@@ -490,6 +514,6 @@ package final class ClusterSimulation {
         guard machine.isRunning else { return "\(machine.name) down" }
         let core = machine.core
         return
-            "\(machine.name) \(core.role.rawValue) promised \(core.vote.epoch) end \(machine.disk.epoch(at: machine.disk.end)):\(machine.disk.end) synced \(machine.disk.synced) committed \(core.log.committed) \(core.situation)\(machine.disk.isDamaged ? " damaged" : "")"
+            "\(machine.name) \(core.role.rawValue) \(core.vote.standing) promised \(core.vote.epoch) end \(machine.disk.epoch(at: machine.disk.end)):\(machine.disk.end) synced \(machine.disk.synced) committed \(core.log.committed) \(core.situation)\(machine.disk.isDamaged ? " damaged" : "")"
     }
 }

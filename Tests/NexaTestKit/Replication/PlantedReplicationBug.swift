@@ -29,6 +29,15 @@ package enum PlantedReplicationBug: String, CaseIterable, Sendable {
     case forgetsReplicas = "a new leader does not announce itself to read replicas"
     case replicasWaitForUpstream = "a read replica waits for its dead upstream"
     case trustsOwnClock = "data expires by one clock"
+    case trustsCopies = "an older copy of a directory votes"
+    case trustsRenamed = "another member's directory votes"
+    case trustsRepaired = "a salvaged log votes"
+    case trustsReverted = "a disk that was reverted in place votes"
+    case votesBeforeSurvey = "a starting member votes before its peers have responded"
+    case trustsClones = "a clone at another address acknowledges"
+    case readmitsUnconfirmed = "catching up readmits a copy"
+    case keepsStoredAddresses = "stored addresses override edited ones"
+    case leadsAlone = "a member starts as a cluster of one"
 
     /// All rules except the disabled one.
     package var rules: SafetyRules {
@@ -60,6 +69,15 @@ package enum PlantedReplicationBug: String, CaseIterable, Sendable {
         case .forgetsReplicas: SafetyRules.all.subtracting(.announcesToReplicas)
         case .replicasWaitForUpstream: SafetyRules.all.subtracting(.replicasFindLeader)
         case .trustsOwnClock: SafetyRules.all.subtracting(.boundsClock)
+        case .trustsCopies: SafetyRules.all.subtracting(.suspendsCopies)
+        case .trustsRenamed: SafetyRules.all.subtracting(.suspendsRenamed)
+        case .trustsRepaired: SafetyRules.all.subtracting(.suspendsRepaired)
+        case .trustsReverted: SafetyRules.all.subtracting(.suspendsReverted)
+        case .votesBeforeSurvey: SafetyRules.all.subtracting(.surveysAtStart)
+        case .trustsClones: SafetyRules.all.subtracting(.suspendsMoved)
+        case .readmitsUnconfirmed: SafetyRules.all.subtracting(.confirmsReadmission)
+        case .keepsStoredAddresses: SafetyRules.all.subtracting(.adoptsEditedAddresses)
+        case .leadsAlone: SafetyRules.all.subtracting(.refusesToLeadAlone)
         }
     }
 }

@@ -31,6 +31,8 @@ struct SimulatedDisk: Sendable {
     var slots: [KeptSlot] = []
     var members: ClusterConfiguration?
     var topology: StoredTopology?
+    var owner: DirectoryOwner?
+    var ownerFile = FileIdentity(inode: 1, birthNanoseconds: 0)
     /// A table is damaged, whether the node knows it or not.
     var isDamaged = false
 
@@ -68,7 +70,7 @@ struct SimulatedDisk: Sendable {
     var state: DurableState {
         var state = DurableState(
             clusterID: clusterID, vote: vote, history: history, end: end, chain: log.last?.chain ?? LogChain.start,
-            oldestLSN: oldest, commitHint: min(commitHint, end), byteCount: end * SimulatedDisk.recordByteCount,
+            oldestLSN: oldest, commitHint: commitHint, byteCount: end * SimulatedDisk.recordByteCount,
             leaderDurable: max(snapshotEnd, log.last?.witness ?? 0))
         state.configuration = members
         state.topology = topology
@@ -90,7 +92,10 @@ final class SimulatedMachine {
 
     let name: String
     let id: NodeID
+    var address: String
     var disk: SimulatedDisk
+    /// An operator has changed its disk or address, and it has not held all committed records as a member since.
+    var isTampered = false
     private(set) var isRunning = false
     /// Initialised while the machine runs. Not an optional: looking into one copies the core, which costs as much as a step.
     private let state = UnsafeMutablePointer<ReplicaNode>.allocate(capacity: 1)
@@ -140,6 +145,7 @@ final class SimulatedMachine {
     init(name: String, id: NodeID, disk: SimulatedDisk) {
         self.name = name
         self.id = id
+        address = name
         self.disk = disk
     }
 

@@ -44,6 +44,7 @@ enum SimulatedHappening: Sendable {
     case coordinatorTrouble
     case restartApart
     case changeMembers
+    case mistake
     case slowDown
     case corrupt
     case ail
