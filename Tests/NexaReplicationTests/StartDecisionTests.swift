@@ -22,7 +22,9 @@ import Testing
             commitHint: commitHint)
         state.configuration = stored.map(Self.members)
         let setup = NodeSetup(name: name, address: address, configuration: Self.members(members), follow: follow)
-        return StartDecision(setup, state, owner: file.map { (DirectoryOwner(before, file: Self.file), $0) })
+        return StartDecision(
+            setup, state, owner: file.map { _ in DirectoryOwner(before, file: Self.file) },
+            isCopy: file?.isSameFile(as: Self.file) == false)
     }
 
     @Test func anUnchangedOrReleasedDirectoryStaysAMember() {

@@ -31,9 +31,10 @@ def replace(node, copy: Path):
 
 
 def revert_in_place(node, copy: Path):
-    """Like the snapshot of a volume, after which `owner` matches its inode."""
+    """Like the snapshot of a volume, after which no file has another inode than it records."""
     owner = (node.data / "owner").rename(node.data.with_suffix(".owner"))
     replace(node, copy)
+    (node.data / "commit-point").unlink(missing_ok=True)
     owner.replace(node.data / "owner")
 
 
@@ -155,12 +156,20 @@ def salvage(node, _):
     assert "truncated the log" in tool_ok("check", "--salvage-log", str(node.data)).stdout
 
 
-@pytest.mark.parametrize("mistake", [replace, salvage])
+def replace_by_release(node, copy):
+    """The copy was made before the upgrade."""
+    replace(node, copy)
+    (node.data / "owner").unlink()
+    (node.data / "commit-point").unlink(missing_ok=True)
+
+
+@pytest.mark.parametrize("mistake", [replace, replace_by_release, salvage])
 def test_a_member_that_lost_a_committed_write_elects_nobody(cluster, tmp_path, mistake):
     c = cluster(3)
     copy = copy_of(c[2], tmp_path / "copy")
     c[2].start()
     c.settle(c[0])
+    c.wait(lambda: (c[1].data / "topology").read_bytes().count(b"owner") == 2, "n2 to know the others' release")
     c[1].kill()
     write(c[0], "kept", "later")
     c[0].kill()
@@ -173,6 +182,25 @@ def test_a_member_that_lost_a_committed_write_elects_nobody(cluster, tmp_path, m
     c[0].start()
     wait_healthy(c)
     c.wait(lambda: all(ids(node, "orders") == ["kept", "later"] for node in c.nodes), "the writes on every node")
+
+
+@pytest.mark.parametrize("keeps_inodes", [True, False], ids=["cp", "rsync"])
+def test_files_that_are_copied_back_from_a_snapshot_of_the_same_run_are_noticed(cluster, tmp_path, keeps_inodes):
+    c = cluster(3)
+    point = c[2].data / "commit-point"
+    c.wait(lambda: point.stat().st_size, "a stored commit point")
+    c[2].freeze()
+    snapshot = shutil.copytree(c[2].data, tmp_path / "snapshot", ignore=shutil.ignore_patterns("ballast"))
+    c[2].thaw()
+    write(c[0], "a", w=3)
+    c[2].stop()
+    c.kill()
+    for path in [path for path in c[2].data.rglob("*") if path.is_file()]:
+        source = snapshot / path.relative_to(c[2].data)
+        if not source.exists() or not keeps_inodes and source.read_bytes() != path.read_bytes():
+            path.unlink()
+    shutil.copytree(snapshot, c[2].data, dirs_exist_ok=True)
+    assert "suspended: the data directory is a copy" in c[2].start().output()
 
 
 def test_the_leader_notices_a_disk_that_was_reverted_in_place(cluster, tmp_path):
@@ -256,7 +284,8 @@ def test_a_member_that_has_moved_counts_once_it_is_readdressed(cluster):
     c[2].start()
     write(c[0], "a", w=3)
     assert not c[2].votes() and "has moved from" in c[2].output()
-    for name, address, reason in (("n9", c[2].address, "not a member"), ("n3", c[1].address, "is the address of n2")):
+    for name, address, reason in (("n9", c[2].address, "not a member"), ("n3", c[1].address, "is the address of n2"),
+                                  ("n3", "127.0.0.1:1", f"advertises {c[2].address}"), ("n1", "127.0.0.1:1", "restart it there first")):
         assert reason in tool("cluster", "readdress", c[0].address, "--name", name, "--address", address).stderr
     tool_ok("cluster", "readdress", c[1].address, "--name", "n3", "--address", c[2].address)
     wait_healthy(c)

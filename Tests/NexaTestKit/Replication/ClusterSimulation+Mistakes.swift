@@ -156,7 +156,8 @@ extension ClusterSimulation {
 
     /// What a node's shell does before it starts the state machine. Returns false if it refuses.
     func checkOwner(_ setup: NodeSetup, of machine: SimulatedMachine) -> Bool {
-        let decision = StartDecision(setup, machine.disk.state, owner: machine.disk.owner.map { ($0, machine.disk.ownerFile) })
+        let isCopy = machine.disk.owner?.file.isSameFile(as: machine.disk.ownerFile) == false
+        let decision = StartDecision(setup, machine.disk.state, owner: machine.disk.owner, isCopy: isCopy)
         guard decision.abandonedMembers.isEmpty else { return false }
         if decision.suspension != nil { machine.disk.vote.standing = .suspended }
         machine.disk.members = decision.readdressed ?? machine.disk.members

@@ -104,7 +104,7 @@ final class ReplicationDriver: ReplicaDelegate {
         guard !replica.isStopped else { return }
         replica.handle(.stop)
         slots.persistAtShutdown()
-        hardState.persistCommitPoint()
+        hardState.persistCommitPoint(isLast: true)
         replica.stop()
         readIndexWaiters.failAll()
         verifier.cancelAll()

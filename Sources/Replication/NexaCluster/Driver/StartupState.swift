@@ -68,15 +68,14 @@ struct StartupState {
         state.slots = slots
         state.configuration = members
         state.topology = TopologyFile.load(directory: environment.directory, fileSystem: environment.fileSystem)
-        try checkOwner(setup, &state, stored)
+        let commitPoint = try CommitPointFile.load(directory: environment.directory, fileSystem: environment.fileSystem)
+        try checkOwner(setup, &state, stored, hasCopiedFile: commitPoint?.isCopy ?? false)
         if let members = state.configuration, Set(members.members) != Set(setup.configuration.members) {
             environment.logger.notice(
                 "membership was changed at run time: the members setting is ignored", metadata: ["members": "\(members.text)"])
         }
         // The log may have been replaced since the file was written.
-        if let point = try CommitPointFile.load(directory: environment.directory, fileSystem: environment.fileSystem),
-            point.lsn <= state.end, history.position(at: point.lsn) == point
-        {
+        if let point = commitPoint?.position, point.lsn <= state.end, history.position(at: point.lsn) == point {
             state.commitHint = max(state.commitHint, point.lsn)
         }
         // The cluster ID of a founder that never led is tentative: `follow` overrules it.
@@ -94,10 +93,12 @@ struct StartupState {
 
     /// Carries out the `StartDecision`. The owner is written last: after a crash before that, the next
     /// start decides the same.
-    private func checkOwner(_ setup: NodeSetup, _ state: inout DurableState, _ stored: HardState?) throws {
+    private func checkOwner(_ setup: NodeSetup, _ state: inout DurableState, _ stored: HardState?, hasCopiedFile: Bool) throws {
         let (directory, fileSystem) = (environment.directory, environment.fileSystem)
         let owner = try OwnerFile.load(directory: directory, fileSystem: fileSystem)
-        let decision = StartDecision(setup, state, owner: owner)
+        let isCopy = hasCopiedFile || owner?.isCopy == true
+        let decision = StartDecision(setup, state, owner: owner?.record, isCopy: isCopy)
+        state.lackedOwner = owner == nil
         guard decision.abandonedMembers.isEmpty else {
             throw ClusterDirectory(directory, fileSystem: fileSystem).refusal(abandoning: decision.abandonedMembers)
         }
@@ -114,8 +115,9 @@ struct StartupState {
             let notice = MembersNotice(clusterID: state.clusterID, sender: setup.id, configuration: members)
             try environment.engine.usingReserve { try MembersFile.store(notice, directory: directory, fileSystem: fileSystem) }
         }
-        let isCurrent = owner.map { $0.record == DirectoryOwner(setup, file: $0.file) } ?? false
-        if isCurrent && configuration.isRestart { return }
+        if configuration.isRestart, !isCopy, let record = owner?.record, record == DirectoryOwner(setup, file: record.file) {
+            return
+        }
         do throws(StorageError) {
             try environment.engine.usingReserve { () throws(StorageError) in
                 try OwnerFile.store(setup, directory: directory, fileSystem: fileSystem)

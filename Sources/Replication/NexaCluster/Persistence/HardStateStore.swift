@@ -13,6 +13,7 @@ import NexaSystem
 final class HardStateStore {
     private static let commitHintInterval: Microseconds = 5_000_000
     private static let commitPointInterval: Microseconds = 20_000
+    private static let commitPointRenewalInterval: Microseconds = 1_000_000
     private static let probeInterval: Microseconds = 1_000_000
 
     private let replica: Replica
@@ -29,6 +30,7 @@ final class HardStateStore {
     private var awaited: [Microseconds] = []
     private var isWritingHint = false
     private var commitPoint: (lsn: LSN, writtenAt: Microseconds) = (0, 0)
+    private var commitPointRenewedAt: Microseconds = 0
     private var isWritingCommitPoint = false
 
     init(
@@ -110,20 +112,25 @@ final class HardStateStore {
 
     /// Called for every commit, so that one after a pause is written at once, and by the timer.
     func persistCommitPointIfDue() {
-        if !isWritingCommitPoint, Replica.now() - commitPoint.writtenAt >= Self.commitPointInterval { persistCommitPoint() }
+        if !isWritingCommitPoint, Replica.now() - commitPoint.writtenAt >= Self.commitPointInterval {
+            persistCommitPoint(isLast: false)
+        }
     }
 
     /// A node without other voters commits whatever it writes, so its commit point says nothing.
-    func persistCommitPoint() {
+    func persistCommitPoint(isLast: Bool) {
         let lsn = replica.node.log.commitHint
-        guard lsn > commitPoint.lsn else { return }
+        guard lsn > commitPoint.lsn || isLast && lsn > 0 else { return }
         commitPoint = (lsn, Replica.now())
         guard replica.node.clusterMembers.count > 1 else { return }
         isWritingCommitPoint = true
+        let renews = isLast || commitPoint.writtenAt - commitPointRenewedAt >= Self.commitPointRenewalInterval
+        if renews { commitPointRenewedAt = commitPoint.writtenAt }
         let position = replica.node.log.history.position(at: lsn)
         backgroundWorker.run(returningTo: environment.eventLoop) { [environment] () -> Void in
             IOErrorLog.attempt("writing the commit point") { () throws(StorageError) in
-                try CommitPointFile.store(position, directory: environment.directory, fileSystem: environment.fileSystem)
+                try CommitPointFile.store(
+                    position, renews: renews, directory: environment.directory, fileSystem: environment.fileSystem)
             }
         } completion: { [self] in
             isWritingCommitPoint = false

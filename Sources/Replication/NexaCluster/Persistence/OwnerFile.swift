@@ -10,10 +10,10 @@ package enum OwnerFile {
     static let name = "owner"
     private static let file = ChecksummedFile(magic: "NXOWNER\n")
 
-    /// The record and the identity that its file has now; nil if there is no file.
+    /// Nil if there is no file.
     package static func load(
         directory: String, fileSystem: any FileSystem
-    ) throws(StorageError) -> (record: DirectoryOwner, file: FileIdentity)? {
+    ) throws(StorageError) -> (record: DirectoryOwner, isCopy: Bool)? {
         let path = Path.join(directory, name)
         guard try fileSystem.exists(path) else { return nil }
         guard let record = try fileSystem.readAll(path, byteCountMax: 64 << 10).withUnsafeBytes(decode) else {
@@ -22,7 +22,7 @@ package enum OwnerFile {
                     file: path, offset: 0, reason: "it is not a valid record of the directory's owner",
                     remedy: "Remove the file, if this is the directory on which the node last ran"))
         }
-        return (record, try fileSystem.identity(of: path))
+        return (record, try !fileSystem.identity(of: path).isSameFile(as: record.file))
     }
 
     /// Returns when the record survives a power cut.

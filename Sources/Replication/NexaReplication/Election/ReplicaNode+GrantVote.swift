@@ -78,6 +78,7 @@ extension ReplicaNode {
             isNewcomer: vote.standing.isProvisional)
         response.isSuspended = vote.standing == .suspended
         response.observed = observedPosition(of: peer)
+        response.knowsOwner = storedTopology?.nodes.contains { $0.hasOwner && NodeID(name: $0.name) == peer } ?? false
         response.report = ownReport
         return response
     }

@@ -31,6 +31,7 @@ struct NodeDirectory: Sendable {
             var known = entries[index].report
             if report.age <= known.age { swap(&known, &report) }
             known.clock = known.clock ?? report.clock
+            known.hasOwner = known.hasOwner || report.hasOwner
             entries[index].report = known
         } else if entries.count < Self.entryCountMax - ClusterConfiguration.memberCountMax || isMember(id) {
             entries.append(Entry(id: id, report: report))

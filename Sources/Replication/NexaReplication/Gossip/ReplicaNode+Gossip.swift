@@ -58,6 +58,7 @@ extension ReplicaNode {
         var report = NodeReport(name: setup.name, address: setup.address, features: ReplicationFeature.formats)
         report.clock = host.wallClockOffset.map { $0 + Int64(now)...$0 + Int64(now) }
         report.isLowOnSpace = host.isLowOnSpace
+        report.hasOwner = setup.incarnation != 0
         return report
     }
 
@@ -107,8 +108,10 @@ extension ReplicaNode {
         let members = clusterMembers
         guard role == .leader || following.phase == .streaming, members.count > 1 || storedTopology != nil else { return }
         let nodes = members.compactMap { member in
-            directory[member.id].map {
-                NodeReport(name: member.name, address: member.address, formatCount: $0.report.formatCount)
+            directory[member.id].map { entry in
+                var report = NodeReport(name: member.name, address: member.address, formatCount: entry.report.formatCount)
+                report.hasOwner = entry.report.hasOwner
+                return report
             }
         }
         let topology = StoredTopology(clusterID: clusterID, members: members, nodes: nodes)

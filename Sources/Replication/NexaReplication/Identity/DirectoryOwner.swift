@@ -35,12 +35,12 @@ package struct DirectoryOwner: Hashable, Sendable {
         members = try fields.members()
         file = FileIdentity(inode: try fields.uint("inode"), birthNanoseconds: try fields.uint("birth_ns"))
     }
+}
 
-    /// Whether the record is still in the file that it was written to. A kernel or a sandbox may
-    /// withhold the creation time.
-    func isStored(in found: FileIdentity) -> Bool {
-        file.inode == found.inode
-            && (file.birthNanoseconds == found.birthNanoseconds || min(file.birthNanoseconds, found.birthNanoseconds) == 0)
+extension FileIdentity {
+    /// A kernel or a sandbox may withhold the creation time.
+    package func isSameFile(as other: FileIdentity) -> Bool {
+        inode == other.inode && (birthNanoseconds == other.birthNanoseconds || min(birthNanoseconds, other.birthNanoseconds) == 0)
     }
 }
 

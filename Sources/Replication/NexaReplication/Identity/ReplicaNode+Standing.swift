@@ -89,9 +89,9 @@ extension ReplicaNode {
 
     /// The voters for which the node has been waiting too long; nil if it is not waiting.
     var awaitedVoters: [String]? {
-        let hasNoLeader = vote.standing == .suspended && following.session == nil && !isReadReplica
+        let needsLeader = vote.standing == .suspended && !following.isChangingLog && !isReadReplica
         guard vote.standing.isProvisional, role != .leader,
-            let since = survey.caughtUpAt ?? (hasNoLeader ? max(following.leaderSeenAt, startedAt) : nil),
+            let since = survey.caughtUpAt ?? (needsLeader ? max(following.leaderSeenAt, startedAt) : nil),
             now - since > setup.options.deadAfter + setup.options.campaignTimeout
         else { return nil }
         return otherVoters.filter { now - (survey[$0.id]?.receivedAt ?? 0) > setup.options.deadAfter || survey[$0.id] == nil }

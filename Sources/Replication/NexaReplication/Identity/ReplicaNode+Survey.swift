@@ -70,6 +70,8 @@ extension ReplicaNode {
         guard clusterMembers.contains(where: { $0.id == response.node }) else { return }
         survey.record(response, at: now)
         suspendIfBehind(response.observed, into: &effects)
+        // The directory predates an upgrade that the peer has seen.
+        if lackedOwner, response.knowsOwner, isSurveying { suspend(.reverted, into: &effects) }
         stepSurvey(into: &effects)
         if vote.standing.isProvisional { updateStanding(into: &effects) }
     }

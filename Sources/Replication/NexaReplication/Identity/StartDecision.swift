@@ -30,12 +30,13 @@ package struct StartDecision: Equatable, Sendable {
     /// The stored membership with new addresses; nil if none has changed.
     package private(set) var readdressed: ClusterConfiguration?
 
-    /// - Parameter owner: The stored record and the identity of its file. Nil for a directory that
-    ///   a release before 1.1 or a restore has written, which is taken at its word.
-    package init(_ setup: NodeSetup, _ state: DurableState, owner: (record: DirectoryOwner, file: FileIdentity)?) {
-        let known = Self.knownMembers(stored: state.configuration, owner: owner?.record, topology: state.topology)
+    /// - Parameters:
+    ///   - owner: Nil for a directory that a release before 1.1 or a restore has written.
+    ///   - isCopy: A file that records its own identity has another one.
+    package init(_ setup: NodeSetup, _ state: DurableState, owner: DirectoryOwner?, isCopy: Bool) {
+        let known = Self.knownMembers(stored: state.configuration, owner: owner, topology: state.topology)
         if setup.rules.contains(.adoptsEditedAddresses), let stored = state.configuration {
-            readdressed = Self.readdress(stored, setup, previous: owner?.record)
+            readdressed = Self.readdress(stored, setup, previous: owner)
         }
         let members = (readdressed ?? state.configuration ?? setup.configuration).members
         if members.map(\.id) == [setup.id], setup.follow == nil {
@@ -44,7 +45,7 @@ package struct StartDecision: Equatable, Sendable {
         }
         let hasPromised = state.vote.standing == .member || state.vote.standing == .founder && state.vote.leader != nil
         guard state.clusterID != .none, hasPromised else { return }
-        suspension = Self.suspension(setup, state, owner, known: known, members: members)
+        suspension = Self.suspension(setup, state, owner, isCopy: isCopy, known: known, members: members)
     }
 
     /// The members of the cluster as the directory last knew them.
@@ -56,21 +57,19 @@ package struct StartDecision: Equatable, Sendable {
     }
 
     private static func suspension(
-        _ setup: NodeSetup, _ state: DurableState, _ owner: (record: DirectoryOwner, file: FileIdentity)?, known: [Member],
+        _ setup: NodeSetup, _ state: DurableState, _ owner: DirectoryOwner?, isCopy: Bool, known: [Member],
         members: [Member]
     ) -> Suspension? {
-        if let (record, file) = owner {
-            if record.name != setup.name, setup.rules.contains(.suspendsRenamed) { return .renamed(from: record.name) }
-            if !record.isStored(in: file), setup.rules.contains(.suspendsCopies) { return .copied }
-        }
+        if let owner, owner.name != setup.name, setup.rules.contains(.suspendsRenamed) { return .renamed(from: owner.name) }
+        if isCopy, setup.rules.contains(.suspendsCopies) { return .copied }
         if state.commitHint > state.end, setup.rules.contains(.suspendsRepaired) { return .reverted }
         guard known.count > 1 else { return nil }
         // A clone of the whole volume keeps its inodes, and differs only in its settings.
-        if let record = owner?.record, let before = known.first(where: { $0.id == setup.id })?.address,
+        if let owner, let before = known.first(where: { $0.id == setup.id })?.address,
             setup.rules.contains(.suspendsMoved)
         {
             let after = members.count > 1 ? members.first { $0.id == setup.id }?.address : nil
-            if after ?? before != before || record.address == before && setup.address != before { return .moved(from: before) }
+            if after ?? before != before || owner.address == before && setup.address != before { return .moved(from: before) }
         }
         let keptCount = known.count { old in members.contains { $0.id == old.id } }
         return members.count > 1 && 2 * keptCount < known.count ? .otherMembers : nil

@@ -62,11 +62,19 @@ extension ReplicaNode {
             if id == setup.id { return refuse("\(request.name) leads: hand the leadership over first") }
         case .readdress:
             if configuration.member(id) == nil { return refuse("\(request.name) is not a member") }
-            if request.address.isEmpty || !Member(name: request.name, address: request.address).isDialable {
+            if !Member(name: request.name, address: request.address).isDialable {
                 return refuse("the others cannot reach the address '\(request.address)'")
             }
             if let other = configuration.members.first(where: { $0.id != id && $0.address == request.address }) {
                 return refuse("\(request.address) is the address of \(other.name)")
+            }
+            // Vote responses would not reach a member at a mistyped address, and nothing else would show it.
+            let advertised = id == setup.id ? setup.address : durable(on: id).flatMap { _ in directory[id]?.report.address }
+            guard let advertised else {
+                return refuse("\(request.name) does not follow this node yet: start it at its new address", isPassing: true)
+            }
+            if advertised != request.address {
+                return refuse("\(request.name) advertises \(advertised), not \(request.address): restart it there first")
             }
         }
         if let old = downstreams.first(where: { !$0.knowsMembers && configuration.member($0.node) != nil }) {

@@ -14,6 +14,8 @@ package struct NodeReport: Hashable, Sendable {
     /// Bounds on its wall clock, in microseconds since 1970.
     package var clock: ClosedRange<Int64>?
     package var isLowOnSpace = false
+    /// It has run a release that writes a `DirectoryOwner`.
+    package var hasOwner = false
 
     package init(name: String, address: String, formatCount: Int) {
         self.name = name
@@ -45,7 +47,7 @@ package struct NodeReport: Hashable, Sendable {
         .fields([
             ("name", .string(name)), ("address", .string(address)), ("formats", .number(formatCount)), ("age_us", .time(age)),
             ("clock_min_us", clock.map { .time($0.lowerBound) }), ("clock_max_us", clock.map { .time($0.upperBound) }),
-            ("low_on_space", isLowOnSpace ? .bool(true) : nil),
+            ("low_on_space", isLowOnSpace ? .bool(true) : nil), ("owner", hasOwner ? .bool(true) : nil),
         ])
     }
 
@@ -56,6 +58,7 @@ package struct NodeReport: Hashable, Sendable {
             formatCount: try fields.int("formats", default: 0, max: 1 << 16))
         age = try fields.time("age_us") ?? 0
         isLowOnSpace = try fields.flag("low_on_space")
+        hasOwner = try fields.flag("owner")
         guard let earliest = try fields.time("clock_min_us") else { return }
         guard let latest = try fields.time("clock_max_us"), earliest <= latest else { throw .badField("clock_max_us") }
         clock = earliest...latest

@@ -80,6 +80,8 @@ package struct VoteResponse: Equatable, Sendable {
     package var incarnation: UInt64 = 0
     /// What the peer knows that the candidate had: see `ReplicaNode+Survey`.
     package var observed: LogPosition?
+    /// The peer has stored that the candidate's directory has a `DirectoryOwner`.
+    package var knowsOwner = false
     /// The peer's cluster, if that is not the candidate's: this is no vote then.
     package var otherCluster = ClusterID.none
     /// About the peer. A leader that has just started thus has other clocks than its own.
@@ -110,7 +112,7 @@ package struct VoteResponse: Equatable, Sendable {
             ("newcomer", .bool(isNewcomer)), ("other_cluster", otherCluster == .none ? nil : .cluster(otherCluster)),
             ("report", report?.value), ("suspended", isSuspended ? .bool(true) : nil),
             ("incarnation", MessagePackValue.nonzero(incarnation)),
-            ("observed", observed.map { .position($0) }),
+            ("observed", observed.map { .position($0) }), ("knows_owner", knowsOwner ? .bool(true) : nil),
         ])
     }
 
@@ -128,6 +130,7 @@ package struct VoteResponse: Equatable, Sendable {
         isSuspended = try fields.flag("suspended")
         incarnation = try fields.uint("incarnation", default: 0)
         observed = try fields.optionalPosition("observed")
+        knowsOwner = try fields.flag("knows_owner")
         if fields.optional("other_cluster") != nil { otherCluster = try fields.cluster("other_cluster") }
         if let value = fields.optional("report") { report = try NodeReport(ControlFields(value, in: "report")) }
         guard votedEpoch < .tooHigh else { throw .badField("promised") }

@@ -105,6 +105,8 @@ package struct ReplicaNode: Sendable {
     var storedTopology: StoredTopology?
     /// The store had no record when the process started.
     let startedEmpty: Bool
+    /// See `DurableState.lackedOwner`.
+    let lackedOwner: Bool
     var slots = SlotTable()
     var repair = RepairState()
     var retainedFrom: LSN = .max
@@ -124,6 +126,7 @@ package struct ReplicaNode: Sendable {
         self.now = now
         startedAt = now
         startedEmpty = stored.end == 0
+        lackedOwner = stored.lackedOwner
         tickedAt = now
         clusterID = stored.clusterID
         log = LogState(stored)

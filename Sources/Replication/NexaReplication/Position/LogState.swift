@@ -60,6 +60,8 @@ package struct DurableState: Hashable, Sendable {
     /// The members, if they were changed since they were configured.
     package var configuration: ClusterConfiguration?
     package var topology: StoredTopology?
+    /// The directory had no `DirectoryOwner` before this start.
+    package var lackedOwner = false
 
     package init(
         clusterID: ClusterID = .none, vote: Vote = Vote(epoch: 0, leader: nil), history: EpochHistory = EpochHistory(),

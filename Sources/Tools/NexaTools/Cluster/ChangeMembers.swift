@@ -65,8 +65,8 @@ struct ClusterReaddress: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "readdress", abstract: "Change the address of a member.",
         discussion: """
-            Run it before or after the member restarts at its new address. The cluster needs a leader and a majority. To move \
-            all members at once, stop them and edit the addresses in the setting `members` instead.
+            Run it after the member has restarted at its new address, which it must advertise. The other members must be a \
+            majority. To move several members at once, stop them and edit the addresses in the setting `members` instead.
 
             EXAMPLES
               nexadb cluster readdress db1:6970 --name n3 --address db7:6970
@@ -130,7 +130,7 @@ private struct MemberRequest {
             .changeMembers, ["action": .string(action), "name": .string(name), "address": .string(address)]
         ).payload
         if response["ok"] == .bool(true) { return nil }
-        let reason: String = response["reason"]?.stringValue ?? "the node gives no reason"
+        let reason: String = response["reason"]?.stringValue ?? "the leader does not support this change: upgrade it"
         if response["again"] == .bool(true) { return reason }
         guard reason.hasSuffix(Self.leaderRefusal) else {
             Console.complain(reason)
