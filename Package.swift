@@ -137,7 +137,7 @@ let c: [Target] = [
 let wire = folder(
     "Protocol",
     module("NexaWire", ["CSupport"], exclude: ["Table"]),
-    module("NexaResolver", [nio("NIOConcurrencyHelpers"), nio("NIOCore"), nio("NIOPosix")], unoptimised),
+    module("NexaResolver", [nio("NIOConcurrencyHelpers"), nio("NIOCore"), nio("NIOPosix")]),
     module("NexaTLS", ["COpenSSL", "NexaResolver"]))
 
 let engine = folder(

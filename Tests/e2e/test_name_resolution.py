@@ -72,4 +72,5 @@ def test_members_and_tools_follow_a_name_to_its_new_address(named):
     named.settle(named[0])
     tool_ok("switchover", named[0].advertised, "--to", "n3", env=named.env)
     named.wait_followers(named[0], named[1], leader=moved)
+    named.settle(moved)
     tool_ok("cluster", "status", moved.advertised, env=named.env)

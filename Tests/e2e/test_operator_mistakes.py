@@ -211,7 +211,7 @@ def test_the_leader_notices_a_disk_that_was_reverted_in_place(cluster, tmp_path)
     c[2].stop()
     revert_in_place(c[2], copy)
     c[2].start()
-    c.wait(lambda: "readmitted" in c[2].output(), "the readmission")
+    c.wait(lambda: "the suspension has ended" in c[2].output(), "the readmission")
     assert "suspended: the data directory lacks records" in c[2].output() and ids(c[2], "orders") == ["a"]
 
 

@@ -70,8 +70,9 @@ extension ReplicaNode {
         guard clusterMembers.contains(where: { $0.id == response.node }) else { return }
         survey.record(response, at: now)
         suspendIfBehind(response.observed, into: &effects)
-        // The directory predates an upgrade that the peer has seen.
-        if lackedOwner, response.knowsOwner, isSurveying { suspend(.reverted, into: &effects) }
+        // The directory predates an upgrade that the peer has seen. Once this process streams, the
+        // peer may have heard of that from it.
+        if lackedOwner, response.knowsOwner, isSurveying, following.leaderStreamedAt == 0 { suspend(.reverted, into: &effects) }
         stepSurvey(into: &effects)
         if vote.standing.isProvisional { updateStanding(into: &effects) }
     }
