@@ -69,7 +69,7 @@ module() {
 }
 
 build_parts() {
-    module NexaSystem Basics FileSystem/FileSystem.swift
+    module NexaSystem Basics FileSystem/{FileSystem,IOErrorLog}.swift
     module NexaWAL Format/{EpochStartRecord,LogFileHeader,LogNote,LogRecord,LogRecordDecoder,ManifestFileName,RecordEncoding}.swift \
         Recovery/DurableEvidence.swift Writer/LogOptions.swift
     module NexaManifest {VersionEdit,VersionEdit+Coding,FieldCoding,ManifestState}.swift
