@@ -188,8 +188,14 @@ def test_a_member_that_lost_a_committed_write_elects_nobody(cluster, tmp_path, m
 def test_files_that_are_copied_back_from_a_snapshot_of_the_same_run_are_noticed(cluster, tmp_path, keeps_inodes):
     c = cluster(3)
     point = c[2].data / "commit-point"
-    c.wait(lambda: point.stat().st_size, "a stored commit point")
-    c[2].freeze()
+
+    def freezes_with_a_commit_point() -> bool:
+        c[2].freeze()
+        if point.exists() and point.stat().st_size:
+            return True
+        c[2].thaw()
+        return False
+    c.wait(freezes_with_a_commit_point, "a stored commit point")
     snapshot = shutil.copytree(c[2].data, tmp_path / "snapshot", ignore=shutil.ignore_patterns("ballast"))
     c[2].thaw()
     write(c[0], "a", w=3)
@@ -239,7 +245,8 @@ def test_the_last_holder_of_a_write_reports_the_conflict_and_keeps_it(cluster, o
     tool_ok("cluster", "detach", str(aside))
     assert ids(other(aside, "").start(), "orders") == ["kept"]
     c[0].start()
-    c.wait(lambda: c[0].votes() and ids(c[0], "orders") == ["new"], "n1 to rejoin")
+    c.settle(c.wait_leader())
+    assert ids(c[0], "orders") == ["new"]
 
 
 @pytest.mark.parametrize("seeded", [("n2", "n3"), ("n2",)])
