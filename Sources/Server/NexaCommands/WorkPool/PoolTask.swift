@@ -278,8 +278,9 @@ package final class PoolTask: @unchecked Sendable {
                 if error.code == .cancelled, work?.operation.hasPartialResult == true { continue }
                 if error.isWouldBlock, let turn = suspend(slice?.call.requestWait) { return turn }
                 // Earlier writes of this request, or the state that an error reveals, may not be
-                // durable yet, so the response waits for the WAL.
-                let hold = work != nil && type.isWrite ? executor.engine.appliedLSN : 0
+                // durable yet, so the response waits for the WAL. `appliedLSN` can be below the
+                // request's own commits while another thread is still applying an earlier one.
+                let hold = work != nil && type.isWrite ? executor.engine.newestLSN : 0
                 if hold > 0 { concern = nil }
                 abortTransaction(error)
                 executor.fail(work?.operation.fail(with: error) ?? error, session, requestID: requestID, into: output)
