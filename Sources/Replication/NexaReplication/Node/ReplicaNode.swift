@@ -134,8 +134,9 @@ package struct ReplicaNode: Sendable {
         vote =
             stored.vote.epoch >= written
             ? stored.vote : Vote(epoch: written, leader: nil, standing: stored.vote.standing)
-        // What it wrote as a leader was durable on a leader.
-        if vote.leader == setup.id, vote.epoch == written { log.leaderDurable = log.end }
+        // What it wrote as a leader was durable on a leader. A suspended node may have the directory
+        // of one of its followers.
+        if vote.leader == setup.id, vote.epoch == written, vote.standing != .suspended { log.leaderDurable = log.end }
         if clusterID == .none && setup.rules.contains(.countsNoNewcomers) { vote.standing = .newcomer }
         highestEpochSeen = vote.epoch
         marks = LagMarks(lsn: stored.end, byteCount: stored.byteCount, at: now)
