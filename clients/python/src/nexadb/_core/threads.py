@@ -5,9 +5,16 @@ from __future__ import annotations
 import threading
 from collections.abc import Callable
 
+from .interpreter import prepare_for_thread
 
-def start_thread(name: str, work: Callable[..., None], *arguments: object) -> threading.Thread | None:
-    """Starts a daemon thread. Returns None if the process is at its limit or is exiting."""
+
+def start_thread(name: str, work: Callable[..., None], *arguments: object, is_required: bool = False) -> threading.Thread | None:
+    """Starts a daemon thread. Returns None if the process is at its limit or is exiting.
+
+    Unless the thread `is_required`, also returns None if it could deadlock across a fork.
+    """
+    if not prepare_for_thread() and not is_required:
+        return None
     thread = threading.Thread(target=work, args=arguments, name=name, daemon=True)
     try:
         thread.start()

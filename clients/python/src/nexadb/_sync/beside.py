@@ -41,7 +41,7 @@ class Beside:
     def start(self, work: Callable[[], None]) -> None:
         self._is_stopped = False
         self._wake.clear()
-        self._thread = start_thread("nexadb-bulk", work)
+        self._thread = start_thread("nexadb-bulk", work, is_required=True)
         if self._thread is None:
             raise RuntimeError("cannot start the thread of a bulk writer")
         _active.add(self)

@@ -53,6 +53,7 @@ class Pool:
         self._changed = threading.Condition(self._lock)
         self._refusal: tuple[float, AuthenticationError] | None = None
         self._is_polling = False
+        self._is_cluster = False
         #: The only connection to the leader, as long as nothing changes.
         self.current: Connection | None = None
 
@@ -71,7 +72,7 @@ class Pool:
             connection = usable[0] if len(usable) == 1 else min(usable[:pool_size], key=lambda each: len(each.link.pending))
             if len(connection.link.pending) >= GROW_AT:
                 self._grow_up_to(pool_size, server)
-            if preference == "primary" and pool_size == 1:
+            if self._ensure_polling() and preference == "primary" and pool_size == 1:
                 self.current = connection
             return connection
 
@@ -191,8 +192,15 @@ class Pool:
             connection.retire()
         if not is_dropped and info.role != "single":
             with self._lock:
-                self._is_polling = self._is_polling or start_thread("nexadb-poll", Pool._poll, weakref.ref(self)) is not None
+                self._is_cluster = True
+                self._ensure_polling()
             self._members(server)
+
+    def _ensure_polling(self) -> bool:
+        """Returns False if the thread is needed and cannot start yet. The caller holds the lock."""
+        if self._is_cluster and not self._is_polling:
+            self._is_polling = start_thread("nexadb-poll", Pool._poll, weakref.ref(self)) is not None
+        return self._is_polling or not self._is_cluster
 
     @staticmethod
     def _poll(reference: weakref.ref[Pool]) -> None:
