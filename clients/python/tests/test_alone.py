@@ -8,7 +8,7 @@ from scripted_node import ODD_ANSWERS, Scripted, answer
 
 from nexadb import ConnectionError, NexaClient, ServerError, TimeoutError
 from nexadb._core.messages import ERROR, NOT_FOUND
-from nexadb._sync import runner
+from nexadb._sync import runner_base
 
 
 @pytest.fixture
@@ -23,8 +23,8 @@ def asked(monkeypatch):
         finally:
             gone.append(arguments[0].link.next_id != known)
 
-    runner_read_alone = runner.read_alone
-    monkeypatch.setattr(runner, "read_alone", counting)
+    runner_read_alone = runner_base.read_alone
+    monkeypatch.setattr(runner_base, "read_alone", counting)
     return gone
 
 

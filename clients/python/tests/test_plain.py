@@ -7,7 +7,7 @@ import pytest
 from scripted_node import ODD_ANSWERS, Scripted, answer
 
 from nexadb import AsyncNexaClient, ConnectionError, QueueFullError, ServerError, TimeoutError
-from nexadb._async import runner
+from nexadb._async import runner_base
 from nexadb._core.messages import ERROR, NOT_FOUND
 
 
@@ -15,14 +15,14 @@ from nexadb._core.messages import ERROR, NOT_FOUND
 def sent(monkeypatch):
     """Records whether each attempt to use the fast path sent something, to make sure that a test really uses it."""
     gone = []
-    submit_read = runner.submit_read
+    submit_read = runner_base.submit_read
 
     def counting(*arguments):
         future = submit_read(*arguments)
         gone.append(future is not None)
         return future
 
-    monkeypatch.setattr(runner, "submit_read", counting)
+    monkeypatch.setattr(runner_base, "submit_read", counting)
     return gone
 
 

@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Generates the files of `NexaClient` from those of `AsyncNexaClient`, if they differ only in awaiting.
 
-With --check, it only reports whether the files are up to date. Connections, pools and runners differ more, so both versions are
-written by hand.
+With --check, it only reports whether the files are up to date. Connections, pools and
+`runner_base.py` differ more, so both versions are written by hand.
 """
 
 import pathlib
@@ -26,7 +26,28 @@ FILES = [
     "cursor.py",
     "bulk.py",
     "watch.py",
+    "runner.py",
 ]
+#: Applied to one file before REPLACED; each must match. Sharing these lines through a method would
+#: add a function call to every request.
+REPLACED_IN = {
+    "runner.py": [
+        (r"import asyncio\n", r"\g<0>import threading\n"),
+        (r"\basyncio\.Event\b", "threading.Event"),
+        (r"\basynccontextmanager\b", "contextmanager"),
+        (r"\bAsyncGenerator\[(.*)\]", r"Generator[\1, None]"),
+        (r"\bAsyncGenerator\b", "Generator"),
+        # Any thread may use the pool.
+        (r" and pool\.runs_here\(\)", ""),
+        # A thread sends and waits in one call, which also cleans up after an interrupt.
+        (r" *future, request_id = connection\.submit\(call, clock\(\)\)\n", ""),
+        (r"\bawait future\b", "connection.exchange(call, clock() if call.attempts else started)"),
+        (r" *except asyncio\.CancelledError:\n *connection\.abandon\(request_id\)\n *raise\n", ""),
+        # Threads share errors, so each handler that leads to a retry ends with `forget_frames`.
+        (r"import RunnerBase\b", r"\g<0>, forget_frames"),
+        (r"(?m)^( +)except NexaError as error:\n(?:\1 .*\n)+", r"\g<0>\1    forget_frames(error)\n"),
+    ],
+}
 REPLACED = [
     (r"(?m)^ *# .*\n *await asyncio\.sleep\(0\)\n", ""),
     (r"\bAwaitable\[T\]", "T"),
@@ -57,6 +78,10 @@ HEADER = "# Written by tools/make_sync.py from _async/{name}: change that file.\
 
 def made(name: str) -> str:
     text = (HERE / "_async" / name).read_text()
+    for pattern, replacement in REPLACED_IN.get(name, []):
+        text, count = re.subn(pattern, replacement, text)
+        if not count:
+            sys.exit(f"_async/{name} no longer matches {pattern}: update REPLACED_IN in tools/make_sync.py")
     for pattern, replacement in REPLACED:
         text = re.sub(pattern, replacement, text)
     text = HEADER.format(name=name) + text

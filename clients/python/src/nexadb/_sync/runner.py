@@ -1,3 +1,4 @@
+# Written by tools/make_sync.py from _async/runner.py: change that file.
 """Runs calls: chooses a connection, waits for the response, and repeats the call if `_core.retry` allows it."""
 
 from __future__ import annotations
@@ -14,32 +15,19 @@ from .._core.codec import decode
 from .._core.engine import Engine, clock
 from .._core.link import FLOOD_CHUNK_COUNT, Reply
 from .._core.messages import ERROR, SUCCESS
-from .._core.process import detect_fork
 from .._core.retry import NotSent, Sent, closed
 from .._core.stream import StreamState
 from .._core.stream_queue import Place, is_stream_limit
 from .._core.topology import Server
-from .._core.tracing import current_traceparent
-from ..errors import AuthenticationError, ClosedError, NexaError, TimeoutError
+from ..errors import AuthenticationError, NexaError, TimeoutError
 from ..options import text_of
 from ..types import Document
-from .alone import read_alone
 from .connection import Connection, Expired, Sink
 from .pool import Pool
+from .runner_base import RunnerBase, forget_frames
 
 
-def _forget_frames(error: BaseException | None) -> None:
-    """Removes the tracebacks of an error before the next attempt.
-
-    Other threads may hold the same error after losing the connection. Its traceback would keep the objects of this thread
-    alive, for example a cursor, which would then not be closed.
-    """
-    while error is not None:
-        error.__traceback__ = None
-        error = error.__cause__ or error.__context__
-
-
-class Runner:
+class Runner(RunnerBase):
     def __init__(self, engine: Engine):
         self.engine = engine
         self._pool: Pool | None = None
@@ -64,20 +52,6 @@ class Runner:
         if pool is not None:
             pool.forget()
 
-    @property
-    def pool(self) -> Pool:
-        """Created with the first operation."""
-        detect_fork()
-        if self._is_closed:
-            raise ClosedError("this client was closed")
-        if self._pool is None:
-            with self.engine.lock:
-                if self._is_closed:
-                    raise ClosedError("this client was closed")
-                if self._pool is None:
-                    self._pool = Pool(self.engine)
-        return self._pool
-
     def connect(self) -> None:
         call = self.engine.call(requests.ping())
         now = clock()
@@ -96,49 +70,6 @@ class Runner:
             self.pool.changed(lambda: self.engine.topology.check_role(server, status, clock()))
             connection = self.pool.select(call, now)
         return text_of(connection.server.address)
-
-    def close(self) -> None:
-        detect_fork()
-        with self.engine.lock:
-            self._is_closed = True
-        if self._pool is not None:
-            self._pool.close()
-
-    def read(
-        self,
-        collection: str,
-        key: bytes,
-        options: requests.ReadOptions | None,
-        database: str | None,
-        preference: str | None,
-        timeout_ms: int | None,
-    ) -> Reply:
-        """The response to READ for an encoded key. Uses the fast path if there are no options and no other threads."""
-        detect_fork()
-        engine, pool = self.engine, self._pool
-        connection = None if pool is None else pool.current
-        is_plain = not (
-            options or database or preference or timeout_ms is not None or engine.in_flight or engine.listeners or current_traceparent()
-        )
-        if connection is not None and is_plain and engine.plain_options and (engine.position is None or connection.link.is_alone):
-            started, error = clock(), None
-            deadline = started + engine.plain_seconds
-            engine.topology.is_in_use = True
-            engine.in_flight += 1
-            try:
-                reply = read_alone(connection, collection, key, engine.plain_options, started, deadline)
-                if reply is not None:
-                    if reply[0] != ERROR:
-                        return reply
-                    error = engine.refusal(reply)
-            except NexaError as problem:
-                error = problem
-            finally:
-                engine.in_flight -= 1
-            if error is not None:
-                return self._read_again(engine.call(requests.read(key), collection), connection, error, started, deadline)
-        call = engine.call(requests.read(key, options), collection, database=database, preference=preference)
-        return self.run(call, timeout_ms)
 
     def _read_again(self, call: Call, connection: Connection, error: NexaError, started: float, deadline: float) -> Reply:
         """Handles an error on the fast path, and repeats the call if possible."""
@@ -178,7 +109,7 @@ class Runner:
                     raise engine.timed_out(call) from None
                 except NexaError as error:
                     pause = self._after(call, connection, error)
-                    _forget_frames(error)
+                    forget_frames(error)
                 finally:
                     server.in_flight -= 1
                 if pause:
@@ -227,7 +158,7 @@ class Runner:
                         pool, place, pause = pool or self._pool, place or Place(error, threading.Event()), None
                     else:
                         pause = self._after(call, connection, error)
-                    _forget_frames(error)
+                    forget_frames(error)
                 if pause is not None:
                     time.sleep(pause)
                 elif pool is not None and place is not None:
