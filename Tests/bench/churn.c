@@ -9,15 +9,9 @@
  *
  * Prints a line of JSON after the load, for each sample, and at the end.
  */
-#include <arpa/inet.h>
-#include <errno.h>
-#include <netinet/tcp.h>
 #include <poll.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <time.h>
-#include <unistd.h>
 
+#include "load.h"
 #include "orders.h"
 
 enum { CONNECTIONS_MAX = 256, BULK_DEPTH = 32, INPUT_BYTES = 128 << 10, QUEUE_LENGTH = 10, SUB_BUCKETS = 64, BUCKETS = 64 * SUB_BUCKETS };
@@ -46,17 +40,6 @@ static struct connection *connections;
 static struct pollfd sockets[CONNECTIONS_MAX];
 static uint64_t connection_count, orders_each, customers_each, in_flight, responses, errors, wrong, last_progress;
 static uint32_t histogram[BUCKETS];
-
-static uint64_t now(void) {
-    struct timespec t;
-    clock_gettime(CLOCK_MONOTONIC, &t);
-    return (uint64_t)t.tv_sec * SECOND + (uint64_t)t.tv_nsec;
-}
-
-static void die(const char *what) {
-    fprintf(stderr, "churn: %s%s%s\n", what, errno ? ": " : "", errno ? strerror(errno) : "");
-    exit(1);
-}
 
 /* A connection's own numbers of orders and customers, made unique over all connections. */
 static uint64_t shared(const struct connection *c, uint64_t number) { return number * connection_count + c->index; }
@@ -183,8 +166,7 @@ static void take_response(struct connection *c, uint8_t type, const uint8_t *pay
     if (type != SUCCESS || !is_correct(c, request, payload, size)) {
         if (errors + wrong == 0) {
             fprintf(stderr, "churn: first %s, operation %d, type %#x: ", type == SUCCESS ? "wrong result" : "error", request->operation, type);
-            for (size_t i = 0; i < size && i < 400; i++) fputc(payload[i] >= ' ' && payload[i] <= '~' ? payload[i] : '.', stderr);
-            fputc('\n', stderr);
+            print_response(payload, size);
         }
         ++*(type == SUCCESS ? &wrong : &errors);
     }
@@ -210,8 +192,7 @@ static void receive(uint64_t deadline) {
         last_progress = now();
         size_t at = 0;
         for (uint32_t size; c->in_count - at >= 12; at += 12 + size) {
-            memcpy(&size, c->in + at + 8, 4);
-            if ((size = ntohl(size)) > INPUT_BYTES - 12) die("a response is larger than 128 KiB");
+            if ((size = big_endian(c->in + at + 8)) > INPUT_BYTES - 12) die("a response is larger than 128 KiB");
             if (c->in_count - at < 12 + size) break;
             take_response(c, c->in[at + 5], c->in + at + 12, size);
         }
@@ -288,14 +269,11 @@ static void churn(double rate, uint64_t samples, uint64_t sample_ns) {
 }
 
 static void open_connection(struct connection *c, int port) {
-    struct sockaddr_in address = {.sin_family = AF_INET, .sin_port = htons((uint16_t)port), .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     c->random = c->index = (uint64_t)(c - connections);
     c->customers = calloc(orders_each + 1, sizeof *c->customers);
     c->order_counts = calloc(customers_each, sizeof *c->order_counts);
     if (!c->customers || !c->order_counts) die("out of memory");
-    c->fd = socket(AF_INET, SOCK_STREAM, 0);
-    if (c->fd < 0 || connect(c->fd, (struct sockaddr *)&address, sizeof address) != 0) die("cannot connect");
-    setsockopt(c->fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
+    c->fd = connect_to(port);
     sockets[c->index] = (struct pollfd){.fd = -1, .events = POLLIN};
 }
 

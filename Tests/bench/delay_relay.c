@@ -3,18 +3,10 @@
  *
  *     delay_relay ONE_WAY_MICROSECONDS LISTEN_PORT:TARGET_PORT...
  */
-#include <errno.h>
-#include <netinet/in.h>
-#include <netinet/tcp.h>
-#include <stdint.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 #include <sys/epoll.h>
 #include <sys/prctl.h>
-#include <sys/socket.h>
-#include <time.h>
-#include <unistd.h>
+
+#include "load.h"
 
 enum { FDS_MAX = 1024, EVENTS_MAX = 64, CHUNK_BYTES = 256 << 10 };
 
@@ -27,21 +19,6 @@ struct endpoint { int target_port, peer, is_blocked, has_ended; struct chunk *fi
 static struct endpoint endpoints[FDS_MAX];
 static int epoll, highest_fd;
 static uint64_t delay_ns;
-
-static uint64_t now(void) {
-    struct timespec t;
-    clock_gettime(CLOCK_MONOTONIC, &t);
-    return (uint64_t)t.tv_sec * 1000000000u + (uint64_t)t.tv_nsec;
-}
-
-static void die(const char *what) {
-    fprintf(stderr, "delay_relay: %s (%s)\n", what, strerror(errno));
-    exit(1);
-}
-
-static struct sockaddr_in loopback(int port) {
-    return (struct sockaddr_in){.sin_family = AF_INET, .sin_port = htons((uint16_t)port), .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-}
 
 static void watch(int fd, int operation) {
     struct epoll_event event = {.events = EPOLLIN | (endpoints[fd].is_blocked ? EPOLLOUT : 0), .data.fd = fd};

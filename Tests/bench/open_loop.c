@@ -4,7 +4,7 @@
  *
  *     open_loop PORT nexa|mongo CA_FILE FILE CONNECTIONS RATE WARM_UP SECONDS SEED
  *
- * FILE has the format of replay.c without a greeting. The first byte of each request is not sent:
+ * FILE has the format of load.h without a greeting. The first byte of each request is not sent:
  * it is 'r' for a read and 'w' for a write. Requests are drawn at random.
  *
  * The caller conducts the logins, before the clock starts. For each connection, messages from
@@ -15,34 +15,22 @@
  * Requests that are still queued a second after the last arrival are not sent. They count with the
  * time that they have waited, so the percentiles of an overloaded server are lower bounds.
  */
-#include <errno.h>
-#include <fcntl.h>
 #include <math.h>
-#include <netinet/in.h>
-#include <netinet/tcp.h>
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 #include <signal.h>
-#include <stdint.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 #include <sys/epoll.h>
-#include <sys/mman.h>
 #include <sys/prctl.h>
-#include <sys/socket.h>
-#include <time.h>
-#include <unistd.h>
+
+#include "load.h"
 
 enum { CONNECTIONS_MAX = 1000, MESSAGE_BYTES = 64 << 10, TIMEOUT_SECONDS = 30, NEXA_SUCCESS = 0x81 };
 static const double GRACE_SECONDS = 1;
 
-struct request { const uint8_t *bytes; uint32_t count; int is_write; };
 struct connection { SSL *tls; const struct request *request; double arrival; size_t in_count; uint8_t in[MESSAGE_BYTES]; };
 struct samples { double *values; size_t count, capacity; };
 
-static struct request *requests;
-static size_t request_count;
+static struct workload workload;
 static int is_mongo;
 static double counted_from, counted_until;
 static struct samples all, reads, writes;
@@ -53,31 +41,11 @@ static double seconds_of(clockid_t clock) {
     return (double)t.tv_sec + (double)t.tv_nsec / 1e9;
 }
 
-static double now(void) { return seconds_of(CLOCK_MONOTONIC); }
+static double now_seconds(void) { return seconds_of(CLOCK_MONOTONIC); }
 
-static void die(const char *what) {
-    fprintf(stderr, "open_loop: %s (%s)\n", what, strerror(errno));
-    ERR_print_errors_fp(stderr);
-    exit(1);
-}
+static void print_tls_errors(void) { ERR_print_errors_fp(stderr); }
 
-static uint32_t big_endian(const uint8_t *at) { return (uint32_t)at[0] << 24 | (uint32_t)at[1] << 16 | (uint32_t)at[2] << 8 | at[3]; }
-
-static void load(const char *path) {
-    int file = open(path, O_RDONLY);
-    if (file < 0) die(path);
-    size_t size = (size_t)lseek(file, 0, SEEK_END), capacity = 0;
-    const uint8_t *bytes = mmap(NULL, size, PROT_READ, MAP_PRIVATE | MAP_POPULATE, file, 0);
-    if (bytes == MAP_FAILED) die(path);
-    close(file);
-    for (size_t at = 8, count; at + 4 <= size; at += 4 + count) {
-        count = big_endian(bytes + at);
-        if (count < 2 || at + 4 + count > size) die("the file of requests is malformed");
-        if (request_count == capacity && !(requests = realloc(requests, sizeof *requests * (capacity = 2 * capacity + 1024)))) die("no memory");
-        requests[request_count++] = (struct request){bytes + at + 5, (uint32_t)count - 1, bytes[at + 4] == 'w'};
-    }
-    if (request_count == 0) die("there are no requests");
-}
+static int is_write(const struct request *request) { return request->bytes[0] == 'w'; }
 
 /* The socket's buffer is empty and larger than a request, so a write is never partial. */
 static void transmit(struct connection *c, const uint8_t *bytes, uint32_t count) {
@@ -103,7 +71,7 @@ static void check(const struct connection *c) {
     if (!c->request) die("a response without a request");
     if (is_mongo ? !memmem(c->in, c->in_count, "errmsg", sizeof "errmsg") : c->in[5] == NEXA_SUCCESS) return;
     fprintf(stderr, "open_loop: a request failed: ");
-    for (size_t i = 0; i < c->in_count && i < 500; i++) fputc(c->in[i] >= ' ' && c->in[i] <= '~' ? c->in[i] : '.', stderr);
+    print_response(c->in, c->in_count);
     exit(1);
 }
 
@@ -124,6 +92,8 @@ static void log_in(struct connection *c) {
 
 static SSL_CTX *tls_context(const char *ca_file) {
     SSL_CTX *context = SSL_CTX_new(TLS_client_method());
+    /* Registered after OpenSSL's cleanup, so it runs before it. */
+    atexit(print_tls_errors);
     if (!context || !SSL_CTX_set_min_proto_version(context, TLS1_3_VERSION) || !SSL_CTX_set_ciphersuites(context, "TLS_AES_256_GCM_SHA384") ||
         !SSL_CTX_load_verify_locations(context, ca_file, NULL))
         die("cannot set up TLS");
@@ -134,10 +104,7 @@ static SSL_CTX *tls_context(const char *ca_file) {
 }
 
 static void open_connection(struct connection *c, SSL_CTX *context, int port, int epoll) {
-    struct sockaddr_in address = {.sin_family = AF_INET, .sin_port = htons((uint16_t)port), .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    int one = 1, fd = socket(AF_INET, SOCK_STREAM, 0);
-    if (fd < 0 || connect(fd, (struct sockaddr *)&address, sizeof address) != 0) die("cannot connect");
-    setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof one);
+    int fd = connect_to(port);
     setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &(struct timeval){.tv_sec = TIMEOUT_SECONDS}, sizeof(struct timeval));
     if (!(c->tls = SSL_new(context)) || !SSL_set_fd(c->tls, fd) || SSL_connect(c->tls) != 1) die("the TLS handshake failed");
     log_in(c);
@@ -153,7 +120,7 @@ static void append(struct samples *s, double value) {
 static void record(const struct request *request, double arrival, double end) {
     if (arrival < counted_from) return;
     append(&all, end - arrival);
-    append(request->is_write ? &writes : &reads, end - arrival);
+    append(is_write(request) ? &writes : &reads, end - arrival);
 }
 
 static int ascending(const void *a, const void *b) {
@@ -167,7 +134,7 @@ static void print_percentiles(const char *prefix, struct samples *s) {
     printf("\"%sp50\":%.4f,\"%sp99\":%.4f,", prefix, s->values[s->count / 2] * 1e3, prefix, s->values[s->count * 99 / 100] * 1e3);
 }
 
-static const struct request *draw(void) { return &requests[(size_t)lrand48() % request_count]; }
+static const struct request *draw(void) { return &workload.requests[(size_t)lrand48() % workload.count]; }
 
 static double interarrival(double rate) { return -log(1 - drand48()) / rate; }
 
@@ -178,7 +145,9 @@ int main(int count, char **arguments) {
     }
     is_mongo = strcmp(arguments[2], "mongo") == 0;
     SSL_CTX *context = tls_context(arguments[3]);
-    load(arguments[4]);
+    workload = read_workload(arguments[4]);
+    for (uint32_t i = 0; i < workload.count; i++)
+        if (workload.requests[i].count < 2) die("a request is empty");
     int connection_count = atoi(arguments[5]), idle_count = 0, epoll = epoll_create1(0);
     double rate = atof(arguments[6]), warm_up = atof(arguments[7]), seconds = atof(arguments[8]);
     srand48(atol(arguments[9]));
@@ -194,12 +163,12 @@ int main(int count, char **arguments) {
     }
 
     /* The queue is implicit: `arrival` is that of the oldest unsent request, and may be past. */
-    double cpu = seconds_of(CLOCK_PROCESS_CPUTIME_ID), started = now(), arrival = started + interarrival(rate);
+    double cpu = seconds_of(CLOCK_PROCESS_CPUTIME_ID), started = now_seconds(), arrival = started + interarrival(rate);
     counted_from = started + warm_up;
     counted_until = counted_from + seconds;
     size_t completed = 0, sent = 0, sent_writes = 0;
     for (;;) {
-        for (double time; arrival < counted_until && arrival <= (time = now()); arrival += interarrival(rate)) {
+        for (double time; arrival < counted_until && arrival <= (time = now_seconds()); arrival += interarrival(rate)) {
             if (time > counted_until + GRACE_SECONDS) {
                 record(draw(), arrival, time);
                 continue;
@@ -208,13 +177,13 @@ int main(int count, char **arguments) {
             struct connection *c = idle[--idle_count];
             c->request = draw();
             c->arrival = arrival;
-            transmit(c, c->request->bytes, c->request->count);
+            transmit(c, c->request->bytes + 1, c->request->count - 1);
             sent++;
-            sent_writes += (size_t)c->request->is_write;
+            sent_writes += (size_t)is_write(c->request);
         }
         if (arrival >= counted_until && idle_count == connection_count) break;
         int awaits_arrival = arrival < counted_until && idle_count > 0;
-        double wait = awaits_arrival ? fmax(arrival - now(), 0) : TIMEOUT_SECONDS;
+        double wait = awaits_arrival ? fmax(arrival - now_seconds(), 0) : TIMEOUT_SECONDS;
         struct timespec timeout = {(time_t)wait, (long)(fmod(wait, 1) * 1e9)};
         struct epoll_event events[CONNECTIONS_MAX];
         int ready = epoll_pwait2(epoll, events, CONNECTIONS_MAX, &timeout, NULL);
@@ -223,7 +192,7 @@ int main(int count, char **arguments) {
         for (int i = 0; i < ready; i++) {
             struct connection *c = events[i].data.ptr;
             if (!receive(c)) continue;
-            double time = now();
+            double time = now_seconds();
             check(c);
             record(c->request, c->arrival, time);
             completed += time >= counted_from && time < counted_until;
@@ -231,7 +200,7 @@ int main(int count, char **arguments) {
             idle[idle_count++] = c;
         }
     }
-    cpu = (seconds_of(CLOCK_PROCESS_CPUTIME_ID) - cpu) / (now() - started);
+    cpu = (seconds_of(CLOCK_PROCESS_CPUTIME_ID) - cpu) / (now_seconds() - started);
     printf("{");
     print_percentiles("", &all);
     print_percentiles("read_", &reads);

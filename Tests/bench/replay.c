@@ -3,35 +3,22 @@
  *
  *     replay PORT nexa|http|postgres|mongo FILE CONNECTIONS IN_FLIGHT SECONDS COUNT_MAX keep|fresh [WARM_UP]
  *
- * FILE: u32 number of answers to the greeting, u32 length, greeting; then requests, each u32 length and bytes (integers big-endian). The
- * requests are taken in turn, again and again, until SECONDS or COUNT_MAX are over. `fresh`: a connection for each request, its opening is
- * part of the latency. `requests`, `seconds` and the latencies begin after WARM_UP seconds. Prints one line of JSON. One thread, epoll;
- * requests of one connection are pipelined, answers come in their order.
+ * The requests of FILE (see load.h) are sent in rotation until SECONDS or COUNT_MAX is reached.
+ * `fresh` opens a connection for each request, as part of its latency. `requests`, `seconds` and
+ * the latencies begin after WARM_UP seconds. Prints one line of JSON. One thread, epoll; requests
+ * of one connection are pipelined, and responses come in their order.
  *
  * `headers` counts what TCP and IPv4 add: 52 bytes for each segment of either direction (20 IPv4, 20 TCP, 12 time stamps), as the kernel
  * counted the segments of each connection.
  */
-#include <arpa/inet.h>
-#include <errno.h>
-#include <fcntl.h>
-#include <netinet/in.h>
-#include <linux/tcp.h>
-#include <stdint.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 #include <strings.h>
 #include <sys/epoll.h>
-#include <sys/mman.h>
 #include <sys/resource.h>
-#include <sys/socket.h>
-#include <time.h>
-#include <unistd.h>
+
+#include "load.h"
 
 enum { IN_FLIGHT_MAX = 1024, CONNECTIONS_MAX = 1024, INPUT_BYTES = 4 << 20, LATENCIES_MAX = 8 << 20, TOGETHER_BYTES = 32 << 10,
        SEGMENT_HEADER = 52 };
-
-struct request { const uint8_t *bytes; uint32_t count; };
 
 struct connection {
     int fd, greetings_due, in_flight, first, has_sent;
@@ -43,64 +30,24 @@ struct connection {
     size_t in_count;
 };
 
-static struct request *requests;
-static struct request greeting;
-static uint32_t greeting_answers, request_count, next_request;
+static struct workload workload;
+static uint32_t next_request;
 static uint64_t started, counted_from, finished, asked, answered, uncounted, failed, sent_bytes, received_bytes, segments, opened;
 static uint64_t seconds_ns, warm_up_ns, count_max;
 static int port, is_http, is_postgres, is_mongo, is_fresh, depth, epoll;
 static uint64_t *latencies;
 static size_t latency_count;
 
-static uint64_t now(void) {
-    struct timespec t;
-    clock_gettime(CLOCK_MONOTONIC, &t);
-    return (uint64_t)t.tv_sec * 1000000000u + (uint64_t)t.tv_nsec;
-}
-
-static void die(const char *what) {
-    fprintf(stderr, "replay: %s (%s)\n", what, strerror(errno));
-    exit(1);
-}
-
-static uint32_t big_endian(const uint8_t *at) { return (uint32_t)at[0] << 24 | (uint32_t)at[1] << 16 | (uint32_t)at[2] << 8 | at[3]; }
-
-static void load(const char *path) {
-    int file = open(path, O_RDONLY);
-    if (file < 0) die(path);
-    off_t size = lseek(file, 0, SEEK_END);
-    const uint8_t *bytes = mmap(NULL, (size_t)size, PROT_READ, MAP_PRIVATE | MAP_POPULATE, file, 0);
-    if (bytes == MAP_FAILED || size < 8) die("the file of requests cannot be read");
-    close(file);
-    greeting_answers = big_endian(bytes);
-    size_t at = 4, capacity = 0;
-    for (int is_first = 1; at + 4 <= (size_t)size; is_first = 0) {
-        struct request one = {bytes + at + 4, big_endian(bytes + at)};
-        at += 4 + (size_t)one.count;
-        if (at > (size_t)size) die("a request reaches beyond the end of the file");
-        if (request_count == capacity && !(requests = realloc(requests, sizeof *requests * (capacity = 2 * capacity + 1024)))) die("no memory");
-        if (is_first) greeting = one;
-        else requests[request_count++] = one;
-    }
-    if (request_count == 0) die("there are no requests");
-}
-
 static void open_connection(struct connection *c) {
-    struct sockaddr_in address = {.sin_family = AF_INET, .sin_port = htons((uint16_t)port), .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    int one = 1;
     c->sent_at[0] = now();
-    c->fd = socket(AF_INET, SOCK_STREAM, 0);
-    if (c->fd < 0 || connect(c->fd, (struct sockaddr *)&address, sizeof address) != 0) die("cannot connect");
-    setsockopt(c->fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof one);
+    c->fd = connect_to(port);
     struct epoll_event event = {.events = EPOLLIN, .data.ptr = c};
     if (epoll_ctl(epoll, EPOLL_CTL_ADD, c->fd, &event) != 0) die("epoll");
-    c->greetings_due = (int)greeting_answers;
+    c->greetings_due = (int)workload.greeting_answers;
     c->in_flight = c->first = c->has_sent = 0;
-    c->in_count = c->out_count = 0;
-    if (greeting.count > 0) {
-        c->out = greeting.bytes;
-        c->out_count = greeting.count;
-    }
+    c->in_count = 0;
+    c->out = workload.greeting.bytes;
+    c->out_count = workload.greeting.count;
     opened++;
 }
 
@@ -132,7 +79,7 @@ static void push(struct connection *c) {
         }
         if (c->greetings_due > 0 || is_over()) return;
         while (c->in_flight < depth && !(is_fresh && c->has_sent) && asked < count_max) {
-            struct request *one = &requests[next_request % request_count];
+            struct request *one = &workload.requests[next_request % workload.count];
             int is_alone = one->count > TOGETHER_BYTES;
             if (c->out_count > 0 && (is_alone || c->out_count + one->count > TOGETHER_BYTES)) break;
             next_request++;
@@ -260,7 +207,7 @@ int main(int count, char **arguments) {
     is_http = strcmp(arguments[2], "http") == 0;
     is_postgres = strcmp(arguments[2], "postgres") == 0;
     is_mongo = strcmp(arguments[2], "mongo") == 0;
-    load(arguments[3]);
+    workload = read_workload(arguments[3]);
     int connection_count = atoi(arguments[4]);
     depth = atoi(arguments[5]);
     warm_up_ns = count == 10 ? (uint64_t)(atof(arguments[9]) * 1e9) : 0;
