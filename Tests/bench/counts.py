@@ -17,11 +17,13 @@ from fnmatch import fnmatch
 from pathlib import Path
 from typing import Any
 
+sys.path.insert(1, str(Path(__file__).resolve().parents[1] / "e2e"))
 from counts_rig import callgrind, compare
 from counts_rig.measure import Result, measure
 from counts_rig.workloads import REPLICATED, SINGLE_NODE
 
-ROOT = Path(__file__).resolve().parents[2]
+from rig.node import BINARY, ROOT
+
 RIG = Path(__file__).resolve().parent / "counts_rig"
 SWIFT = os.environ.get("SWIFT", "swift")
 NAMES = [workload.name for workload in SINGLE_NODE + REPLICATED]
@@ -29,7 +31,7 @@ NAMES = [workload.name for workload in SINGLE_NODE + REPLICATED]
 
 def parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__, epilog=f"Workloads: {', '.join(NAMES)}.")
-    parser.add_argument("--nexadb", type=Path, metavar="BIN", default=os.environ.get("NEXADB_BIN", ROOT / ".build/release/nexadb"))
+    parser.add_argument("--nexadb", type=Path, metavar="BIN", default=BINARY)
     parser.add_argument("--only", type=select, default=NAMES, metavar="NAMES", help="workloads or patterns, such as 'read-*,create'")
     reference = parser.add_mutually_exclusive_group()
     reference.add_argument("--baseline", type=Path, metavar="BIN", help="compare with this binary")

@@ -4,6 +4,7 @@ import sys
 import msgpack
 import pytest
 
+from rig import wire
 from rig.node import ROOT
 
 sys.path.insert(0, str(ROOT / "Tests/bench"))
@@ -99,4 +100,4 @@ def test_functions_are_listed_by_the_size_of_their_difference():
 
 def test_requests_are_valid_messagepack():
     value = {"order": data.order(7), "article": data.article(7), "others": [True, False, 127, 128, 65_536, 2**40]}
-    assert client.pack(value) == msgpack.packb(value)
+    assert client.frame(wire.CREATE, **value)[wire.HEADER.size:] == msgpack.packb(value)

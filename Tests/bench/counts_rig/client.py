@@ -1,16 +1,12 @@
-"""Minimal clients of the binary protocol and the HTTP gateway, on loopback."""
+"""Prepared requests of the binary protocol and the HTTP gateway, sent over the rig's client."""
 
 import http.client
 import json
-import socket
-import struct
 from collections.abc import Sequence
 from typing import Any
 
-CONNECT, CREATE, READ, UPDATE, DELETE, QUERY, VECTOR_SEARCH, BATCH_WRITE = range(0x01, 0x09)
-AGGREGATE, COMPACT, TEXT_SEARCH, BEGIN, COMMIT = 0x28, 0x36, 0x37, 0x3B, 0x3C
-SUCCESS, NOT_FOUND = 0x81, 0x83
-HEADER = struct.Struct(">4sBBHI")
+from rig import wire
+
 TIMEOUT_SECONDS = 120
 
 
@@ -18,37 +14,8 @@ class Rejected(Exception):
     """The node returned an error, as an older version does for a feature that it lacks."""
 
 
-def pack(value: object) -> bytes:
-    """MessagePack in the shortest form, as clients send it. Integers must not be negative."""
-    match value:
-        case bool():
-            return b"\xc3" if value else b"\xc2"
-        case int() if value < 128:
-            return bytes([value])
-        case int():
-            width = next(width for width in range(4) if value < 1 << (8 << width))
-            return bytes([0xCC + width]) + value.to_bytes(1 << width)
-        case float():
-            return struct.pack(">Bd", 0xCB, value)
-        case bytes():
-            return bytes([0xC4, len(value)]) + value
-        case str():
-            text = value.encode()
-            return bytes([0xA0 | len(text)] if len(text) < 32 else [0xD9, len(text)]) + text
-        case list():
-            return container(0x90, 0xDC, len(value)) + b"".join(map(pack, value))
-        case dict():
-            return container(0x80, 0xDE, len(value)) + b"".join(pack(k) + pack(v) for k, v in value.items())
-    raise TypeError(type(value))
-
-
-def container(short: int, long: int, count: int) -> bytes:
-    return bytes([short | count]) if count < 16 else struct.pack(">BH", long, count)
-
-
 def frame(message_type: int, **fields: object) -> bytes:
-    payload = pack(fields)
-    return HEADER.pack(b"NEXA", 1, message_type, 0, len(payload)) + payload
+    return wire.request(message_type, fields)
 
 
 def http_request(method: str, path: str, api_key: str, body: object = None) -> bytes:
@@ -57,24 +24,18 @@ def http_request(method: str, path: str, api_key: str, body: object = None) -> b
     return f"{method} {path} HTTP/1.1\r\nHost: localhost\r\nX-API-Key: {api_key}\r\n{headers}\r\n{content}".encode()
 
 
-class Connection:
+class Connection(wire.Wire):
     def __init__(self, port: int) -> None:
-        self.socket = socket.create_connection(("127.0.0.1", port), TIMEOUT_SECONDS)
-        self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        self.input = self.socket.makefile("rb")
+        super().__init__(port, TIMEOUT_SECONDS)
 
-    def exchange(self, requests: Sequence[bytes], status: int = SUCCESS) -> bytes:
+    def exchange(self, requests: Sequence[bytes], status: int = wire.SUCCESS) -> list[Any]:
         """Sends the requests in one segment, so the node reads them at once."""
-        self.socket.sendall(b"".join(requests))
-        responses = [self.receive_frame() if request.startswith(b"NEXA") else self.receive_http() for request in requests]
+        self.raw(b"".join(requests))
+        responses = [self.recv()[:2] if request.startswith(b"NEXA") else self.receive_http() for request in requests]
         for received, body in responses:
             if received != status:
-                raise Rejected(f"status {received}: {body[:200]!r}")
-        return b"".join(body for _, body in responses)
-
-    def receive_frame(self) -> tuple[int, bytes]:
-        _, _, message_type, _, length = HEADER.unpack(self.input.read(HEADER.size))
-        return message_type, self.input.read(length)
+                raise Rejected(f"status {received}: {body!r:.200}")
+        return [body for _, body in responses]
 
     def receive_http(self) -> tuple[int, bytes]:
         status = int(self.input.readline().split()[1])

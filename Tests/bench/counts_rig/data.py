@@ -4,8 +4,10 @@ import contextlib
 import random
 from collections.abc import Callable
 
-from .client import COMPACT, CONNECT, Connection, Rejected, call, frame
-from .node import Node, wait_until
+from rig.wire import COMPACT, CONNECT
+
+from .client import TIMEOUT_SECONDS, Connection, Rejected, call, frame
+from .node import Node
 
 Document = dict[str, object]
 
@@ -56,14 +58,9 @@ def load(node: Node) -> dict[str, str]:
     reader = {"username": "reader", "password": "counts-reader", "databases": {"default": "read"}}
     keys = {"admin": admin, "reader": call(node.http_port, "POST", "/users", reader, admin)["api_key"]}
     connection = connect(node, admin)
-    operation = integer_after(b"operation", connection.exchange([frame(COMPACT)]))
-    wait_until(lambda: b"running" not in connection.exchange([frame(COMPACT, operation=operation)]), "the compaction")
+    operation = connection.ok(COMPACT)["operation"]
+    node.wait_until(lambda: connection.ok(COMPACT, operation=operation)["state"] != "running", "the compaction", TIMEOUT_SECONDS)
     return keys
-
-
-def integer_after(name: bytes, payload: bytes) -> int:
-    value = payload.partition(name)[2]
-    return value[0] if value[0] < 128 else int.from_bytes(value[1 : 1 + (1 << value[0] - 0xCC)])
 
 
 def connect(node: Node, api_key: str | None) -> Connection:

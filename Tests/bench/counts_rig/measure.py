@@ -6,10 +6,12 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+from rig.waiting import wait_until
+
 from . import callgrind, data
-from .client import Connection, Rejected, call
+from .client import TIMEOUT_SECONDS, Connection, Rejected, call
 from .compare import Counts
-from .node import CountedNode, Node, wait_until
+from .node import CountedNode, Node
 from .workloads import REPLICATED, ROUND_COUNT, SINGLE_NODE, Workload
 
 
@@ -27,8 +29,7 @@ def measure(binary: Path, names: Collection[str], directory: Path, preload: Path
     if any(workload.name in names for workload in SINGLE_NODE):
         with Node(binary, directory / "single") as loader:
             keys = data.load(loader)
-            loader.process.terminate()
-            loader.process.wait()
+            loader.stop(TIMEOUT_SECONDS)
         with CountedNode(binary, directory / "single", preload) as node:
             data.insert(node, "recent", data.order, data.RECENT_COUNT, keys["admin"])
             yield from run(SINGLE_NODE, names, [node], keys)
@@ -37,7 +38,7 @@ def measure(binary: Path, names: Collection[str], directory: Path, preload: Path
             CountedNode(binary, directory / "leader", preload, "--node-name", "leader", needs_time=True) as leader,
             CountedNode(binary, directory / "follower", preload, "--follow", f"127.0.0.1:{leader.port}", needs_time=True) as follower,
         ):
-            wait_until(lambda: is_ready(follower), "the follower", interval=0.2)
+            wait_until(lambda: is_ready(follower), "the follower", TIMEOUT_SECONDS, every=0.2)
             leader.send("stop")
             follower.send("stop")
             yield from run(REPLICATED, names, [leader, follower], {})
@@ -77,8 +78,8 @@ def run_round(workload: Workload, number: int, connection: Connection, api_key: 
             node.wait_idle()
         messages = [message for index in range(workload.depth) for message in workload.request(first + index, api_key)]
         responses = connection.exchange(messages, workload.status)
-        if workload.expected not in responses:
-            raise Rejected(f"unexpected response {responses[:200]!r}")
+        if workload.expected not in repr(responses):
+            raise Rejected(f"unexpected response {responses!r:.200}")
     return [dump for node in nodes for dump in node.dump()]
 
 

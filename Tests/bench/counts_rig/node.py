@@ -4,15 +4,14 @@ import os
 import re
 import socket
 import subprocess
-import time
-from collections.abc import Callable
 from pathlib import Path
-from typing import Self, TypeVar
+from typing import Self
+
+import rig.node
+from rig.waiting import wait_until
 
 from . import callgrind
 from .client import TIMEOUT_SECONDS
-
-Value = TypeVar("Value")
 
 #: One worker disables parallel scans, whose helpers come and go with the machine's load.
 FLAGS = ("--port 0 --admin-port 0 --http-port 0 --threads 1 --workers 1 --memory 1GiB --scrub-rate 0 "
@@ -23,52 +22,30 @@ CALLGRIND = ("valgrind --tool=callgrind --instr-atstart=no --separate-threads=ye
 SERVING = re.compile(r"NIO-.*|.*-qos.*|nexa-(net|http|standby|tls|read|write|batch|pattern|io|scan|disk|login|log|follow)(-\d+)?")
 
 
-def wait_until(condition: Callable[[], Value | None], what: str, interval: float = 0.02) -> Value:
-    deadline = time.monotonic() + TIMEOUT_SECONDS
-    while not (value := condition()):
-        if time.monotonic() > deadline:
-            raise TimeoutError(f"waited in vain for {what}")
-        time.sleep(interval)
-    return value
-
-
-class Node:
-    """Keeps its data and log in `directory`."""
+class Node(rig.node.Node):
+    """Keeps its data and log in `directory`. Unlike a test's node, it inherits no flags or
+    variables, which would change the counts."""
 
     def __init__(self, binary: Path, directory: Path, *flags: str) -> None:
+        super().__init__(directory / "data", *FLAGS, *flags, binary=binary)
         directory.mkdir(exist_ok=True)
-        self.directory = directory
-        self.command = [str(binary), "serve", "--data-dir", str(directory / "data"), *FLAGS, *flags]
-        self.environment = {"PATH": os.environ["PATH"], "SWIFT_DETERMINISTIC_HASHING": "1", "SWIFT_BACKTRACE": "enable=no"}
-        self.descriptors: list[int] = []
+        self.env = {"PATH": os.environ["PATH"], "SWIFT_DETERMINISTIC_HASHING": "1", "SWIFT_BACKTRACE": "enable=no"}
+        self.process: subprocess.Popen[bytes]
+        self.passed_fds: list[int] = []
 
-    def __enter__(self) -> Self:
-        with open(self.directory / "log", "wb") as log:
+    def start(self) -> Self:
+        self.log_start = 0
+        with open(self.output_path, "wb") as log:
             self.process = subprocess.Popen(
-                self.command, env=self.environment, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
-                pass_fds=self.descriptors, preexec_fn=confine)
+                [*self.wrapper, str(self.binary), "serve", "--data-dir", str(self.data), *self.options], env=self.env,
+                stdin=subprocess.DEVNULL, stdout=log, stderr=log, pass_fds=self.passed_fds, preexec_fn=confine)
         try:
-            self.port, self.admin_port, self.http_port = wait_until(self.ports, "the node to start")
+            # `ports_of` would match the command line that valgrind prints.
+            self.port = int(self.wait_started(lambda: re.findall(r"listening on [\d.]+:(\d+).*\n", self.output()), TIMEOUT_SECONDS)[0])
         except BaseException:
-            self.__exit__()
+            self.process.kill()
             raise
         return self
-
-    def __exit__(self, *_: object) -> None:
-        self.process.kill()
-        self.process.wait()
-
-    def log(self) -> str:
-        return (self.directory / "log").read_text(errors="replace")
-
-    def check_alive(self) -> None:
-        if self.process.poll() is not None:
-            raise RuntimeError(f"the node exited:\n{self.log()[-2000:]}")
-
-    def ports(self) -> list[int] | None:
-        self.check_alive()
-        match = re.search(r"listening on [\d.]+:(\d+), metrics on http://[\d.]+:(\d+).*HTTP on http://[\d.]+:(\d+),", self.log())
-        return [int(port) for port in match.groups()] if match else None
 
 
 def confine() -> None:
@@ -87,11 +64,11 @@ class CountedNode(Node):
         super().__init__(binary, directory, *flags)
         self.control, self.remote = socket.socketpair(type=socket.SOCK_SEQPACKET)
         self.control.settimeout(TIMEOUT_SECONDS)
-        self.descriptors = [self.remote.fileno()]
-        self.environment |= {"LD_PRELOAD": str(preload), "COUNTS_CONTROL_FD": str(self.remote.fileno())}
+        self.passed_fds = [self.remote.fileno()]
+        self.env |= {"LD_PRELOAD": str(preload), "COUNTS_CONTROL_FD": str(self.remote.fileno())}
         if not needs_time:
-            self.environment["COUNTS_STOPPED"] = "1"
-        self.command[:0] = [*CALLGRIND, f"--callgrind-out-file={directory}/callgrind"]
+            self.env["COUNTS_STOPPED"] = "1"
+        self.wrapper = [*CALLGRIND, f"--callgrind-out-file={directory}/callgrind"]
 
     def send(self, command: str) -> None:
         """Runs a command of preload.c once the node has finished its work."""
@@ -101,21 +78,21 @@ class CountedNode(Node):
 
     def wait_idle(self) -> None:
         def is_idle() -> bool:
-            self.check_alive()
+            assert self.alive, f"the node exited:\n{self.output()[-2000:]}"
             return all(self.thread_file(task, "stat").rpartition(") ")[2].startswith("S") for task in os.listdir(tasks))
 
         tasks = f"/proc/{self.process.pid}/task"
         # A single pass can miss a thread that is woken behind it.
-        wait_until(lambda: is_idle() and is_idle(), "the node to become idle", interval=0.002)
+        wait_until(lambda: is_idle() and is_idle(), "the node to become idle", TIMEOUT_SECONDS, every=0.002)
 
     def dump(self) -> list[str]:
         """The profiles of the serving threads since the last `zero` or dump."""
         self.send("dump")
-        start = len(self.log())
+        start = len(self.output())
         self.send("v.info scheduler")
-        threads = callgrind.thread_ids(self.log()[start:])
+        threads = callgrind.thread_ids(self.output()[start:])
         dumps = []
-        for path in sorted(self.directory.glob("callgrind.*-*")):
+        for path in sorted(self.data.parent.glob("callgrind.*-*")):
             thread = threads.get(int(path.name.rpartition("-")[2]))
             if thread and SERVING.fullmatch(self.thread_file(thread, "comm").strip()):
                 dumps.append(path.read_text())
