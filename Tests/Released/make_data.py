@@ -7,11 +7,13 @@ and "second" end with a backup, "stopped" with SIGTERM, "killed" with SIGKILL. B
 import json
 import os
 import random
+import re
 import shutil
 import struct
 import subprocess
 import sys
 import tempfile
+import textwrap
 import time
 from pathlib import Path
 
@@ -31,6 +33,9 @@ USERS = {  # name: password, role, databases
     "con": ("released con 5", "write", {"shop": "write", "archive": "read"}),
 }
 WORDS = "anchor basin cedar delta ember fjord glade harbor inlet jetty knoll lagoon marsh notch oasis prairie quay ridge summit tarn".split()
+#: The paths of the containers in content.json that have a line per item.
+MULTILINE = re.compile(r"|/(users|repeats|indexed|pages|changes(/events)?|archives(/[^/]+)?"
+                       r"|stages(/item(/collections)?)?)")
 
 
 class Store:
@@ -346,7 +351,7 @@ def make_cluster(binary: str, work: Path, out: Path) -> dict:
         return nodes.member(binary, folder / f"n{index + 1}", ports, index, *options)
 
     with member(0) as old, member(1, "--follow", f"127.0.0.1:{ports[0]}") as follower:
-        nodes.wait(lambda: old.http("/leader")[0] == 200, "a leader")
+        nodes.wait(old.takes_writes, "a leader")
         create(old, ["both1", "both2"], w="majority", wtimeout_ms=10_000)
         follower.stop()
         create(old, ["alone1", "alone2", "alone3"])
@@ -370,7 +375,7 @@ def make_members(binary: str, work: Path, out: Path) -> dict:
     with (nodes.lock_ports(ports),
           nodes.grown_member(binary, folder, ports, 0) as leader, nodes.grown_member(binary, folder, ports, 1) as n2,
           nodes.grown_member(binary, folder, ports, 2) as n3):
-        nodes.wait(lambda: leader.http("/leader")[0] == 200, "a leader")
+        nodes.wait(leader.takes_writes, "a leader")
         create(leader, ["before"], w=3, wtimeout_ms=20_000)
         added = tool(binary, "cluster", "add", f"127.0.0.1:{ports[0]}", "--name", "n3", "--address", f"127.0.0.1:{ports[2]}")
         assert added.returncode == 0, added.stderr
@@ -399,6 +404,18 @@ def make_witnessed(binary: str, work: Path, out: Path) -> dict:
     return {"documents": ["alone", "both"], "version": int.from_bytes(record[8:16], "little"), "value": record[16:-8].hex()}
 
 
+def content_text(value: object, path: str = "") -> str:
+    """Returns JSON with a line per collection or case."""
+    if not value or not MULTILINE.fullmatch(path):
+        return json.dumps(value)
+    if isinstance(value, list):
+        brackets, items = "[]", [content_text(item, f"{path}/item") for item in value]
+    else:
+        brackets, items = "{}", [f"{json.dumps(key)}: {content_text(item, f'{path}/{key}')}"
+                                 for key, item in value.items()]
+    return "\n".join([brackets[0], textwrap.indent(",\n".join(items), " "), brackets[1]])
+
+
 def main(binary: str, out: Path):
     work = Path(tempfile.mkdtemp(prefix="released-make-"))
     try:
@@ -415,7 +432,7 @@ def main(binary: str, out: Path):
                     "archives": wal_archive.make(binary, work / "archives"),
                     "pages": pages.make(binary, work / "pages")}
         archive("archives.tar.gz", work / "archives", out)
-        (out / "content.json").write_text(json.dumps(content, indent=0, ensure_ascii=True) + "\n")
+        (out / "content.json").write_text(content_text(content) + "\n")
     finally:
         shutil.rmtree(work)
 
