@@ -171,7 +171,7 @@ def check_cluster(report: Report, binary: str, folder: Path):
     ports = nodes.free_ports(2)
     with (nodes.member(binary, cluster / "n2", ports, 1) as leader,
           nodes.member(binary, cluster / "n1", ports, 0, "--follow", f"127.0.0.1:{ports[1]}") as follower):
-        nodes.wait(lambda: leader.http("/leader")[0] == 200, "a leader")
+        nodes.wait(leader.takes_writes, "a leader")
         with wire.Wire(leader.port, client="check_data") as link:
             link.ask(wire.CREATE, {"collection": "shared", "data": {"_id": "later"}, "w": "majority", "wtimeout_ms": 20_000})
         for name, running in (("n1", follower), ("n2", leader)):
@@ -217,7 +217,7 @@ def check_witnessed(report: Report, binary: str, folder: Path):
             record = link.ask(wire.SHARED_RECORD, {"name": "default"})
         report.equal((record["version"], record["value"].hex()), (expected["version"], expected["value"]), "witness: record")
         with nodes.witnessed_member(binary, cluster, ports, 0, witness) as leader:
-            nodes.wait(lambda: leader.http("/leader")[0] == 200, "a leader")
+            nodes.wait(leader.takes_writes, "a leader")
             check_majority_write(report, leader, [leader], expected["documents"], "witness")
             with nodes.witnessed_member(binary, cluster, ports, 1, witness) as follower:
                 check_majority_write(report, leader, [follower], expected["documents"], "witness")
