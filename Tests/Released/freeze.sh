@@ -20,13 +20,14 @@ new=$(mktemp -d "$here/.new.XXXXXX")
 trap 'rm -rf "$new"' EXIT
 chmod 755 "$new"
 "$PYTHON" "$here/make_data.py" "$binary" "$new"
-"$PYTHON" "$here/check_surface.py" "$binary" "$root" "$clients" --write "$new"
 mkdir "$new/clients"
 "$PYTHON" -m pip wheel --quiet --disable-pip-version-check --no-deps --wheel-dir "$new/clients" "$root/clients/python"
 npm pack --silent --pack-destination "$new/clients" "$root/clients/javascript" >/dev/null
 for language in go java rust; do "$root/clients/$language/package.sh" "$new/clients"; done
 rm "$new"/clients/*-{sources,javadoc}.jar
 mkdir "$new/programs"
+# Last, so that a failure above leaves surface.tsv unchanged.
+"$PYTHON" "$here/check_surface.py" freeze "$binary" "$root" "$clients" "$name"
 mv "$new" "$release"
 trap - EXIT
 echo "$name" >>"$here/releases.txt"
