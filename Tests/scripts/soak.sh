@@ -13,10 +13,12 @@ folder=${NEXA_SOAK_FOLDER:-.build/soak}
 
 fuzzers=$(basename -a Tests/Fuzz/fuzz_*.c Tests/Fuzz/*Fuzz.swift | sed 's/\..*//; s/^/fuzz-/')
 families=$(sed -n 's/^FAMILIES = //p' Tests/e2e/rig/differential/__init__.py | grep -oE '\w+' | sed 's/^/differential-/')
+upgrades=$(sed 's/.*/upgrade-&-build upgrade-&-run/' Tests/Released/releases.txt)
 # shellcheck disable=SC2206
 all=(swift-{1..3} end_to_end-{1..8} features-{1..3} clients-{python,javascript,go,java,rust} spark $families
     histories-{transaction,recovery-{directory,s3}} metamorphic-{1..10} work index_keys faults gray-{1,2} failovers
-    busy-{1..3} requests-{1..4} memory-{1..3} {asan,tsan}-{build-{node,tests},{1..6},node} $fuzzers simulation-{1..20})
+    busy-{1..3} requests-{1..4} memory-{1..3} {asan,tsan}-{build-{node,tests},{1..6},node} $fuzzers simulation-{1..20}
+    $upgrades)
 
 e2e() { .venv-e2e/bin/python -m pytest -q --timeout 1750 -o faulthandler_timeout=1700 --basetemp "${TMPDIR:-/tmp}/nexadb-soak-$part" "$@"; }
 swift_test() {
@@ -42,6 +44,8 @@ run() {
     faults) NEXA_CHAOS_ROUNDS=10 e2e Tests/e2e/test_default_settings.py ;;
     gray-*) NEXA_GRAY_ROUNDS=${NEXA_GRAY_ROUNDS:-50} e2e Tests/e2e/test_gray_rounds.py ;;
     failovers) NEXA_CHAOS_ROUNDS=17 e2e Tests/e2e/test_failover.py ;;
+    upgrade-*-build) Tests/Released/build_release.sh "${suffix%-*}" ;;
+    upgrade-*-run) Tests/Released/check.sh upgrade "${suffix%-*}" ;;
     busy-*) NEXA_BUSY_SECONDS=1200 e2e Tests/e2e/test_failover.py -k a_busy_machine ;;
     requests-*) NEXA_FUZZ_REQUESTS=125000 e2e Tests/e2e/test_node_fuzz.py ;;
     memory-*) NEXA_STRESS_SECONDS=600 e2e Tests/e2e/test_memory_stress.py ;;
