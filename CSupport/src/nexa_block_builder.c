@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "nexa_assert.h"
 #include "nexa_block.h"
 #include "nexa_varint.h"
 
@@ -42,6 +43,7 @@ static bool reserve(buffer *buffer, size_t more) {
 }
 
 static void append(buffer *buffer, const void *bytes, size_t len) {
+    NEXA_ASSERT(buffer->len + len <= buffer->capacity, "space is reserved before it is written");
     if (len > 0) memcpy(buffer->bytes + buffer->len, bytes, len);
     buffer->len += len;
 }
@@ -156,6 +158,7 @@ const uint8_t *nexa_block_builder_finish(nexa_block_builder *builder, size_t *ra
     memcpy(tail + 18, &key_len_max, 2);
     memcpy(tail + 24, &builder->base_lsn, 8);
     append(&builder->keys, tail, sizeof tail);
+    NEXA_INVARIANT(builder->keys.len == total, "a block has the size that was announced");
     *raw_len = builder->keys.len;
     builder->is_finished = true;
     return builder->keys.bytes;

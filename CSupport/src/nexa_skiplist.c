@@ -51,6 +51,7 @@ static uint32_t take_nodes(nexa_skiplist *list, size_t count, size_t byte_count)
 uint32_t nexa_skiplist_take_leaf(nexa_skiplist *list) {
     uint64_t before = atomic_fetch_add(&list->used, 1);
     uint32_t offset = (uint32_t)(leaves_start(list, before) - sizeof(leaf));
+    NEXA_INVARIANT(offset >= nodes_end(before), "a new leaf overwrites no entry of the memtable");
     memset((void *)leaf_at(list, offset), 0, sizeof(leaf));
     return offset;
 }

@@ -3,6 +3,7 @@
 #ifndef NEXA_SKIPLIST_PARTS_H
 #define NEXA_SKIPLIST_PARTS_H
 
+#include "nexa_assert.h"
 #include "nexa_skiplist.h"
 
 #include <pthread.h>
@@ -218,6 +219,7 @@ static inline uint32_t next_leaf(const leaf *leaf, unsigned level) {
 }
 
 static inline void set_entry(leaf *leaf, uint32_t index, uint64_t prefix, uint32_t entry) {
+    NEXA_ASSERT(index < LEAF_ENTRY_COUNT, "an entry lies within its leaf");
     atomic_store_explicit(&leaf->prefix[index], prefix, memory_order_relaxed);
     /* Release: a thread that reads the offset also sees the entry, whichever thread wrote that. */
     atomic_store_explicit(&leaf->entry[index], entry, memory_order_release);
@@ -280,8 +282,16 @@ static inline void leaf_lock(leaf *leaf) {
     atomic_thread_fence(memory_order_release);
 }
 
+static inline bool is_sorted(leaf *leaf) {
+    for (uint32_t i = 1; i < leaf->count; i++)
+        if (leaf->prefix[i - 1] > leaf->prefix[i]) return false;
+    return true;
+}
+
 static inline void leaf_unlock(leaf *leaf) {
     uint32_t version = atomic_load_explicit(&leaf->version, memory_order_relaxed);
+    NEXA_ASSERT(version & 1, "only a locked leaf is unlocked");
+    NEXA_ASSERT(is_sorted(leaf), "the prefixes of a leaf are in order");
     atomic_store_explicit(&leaf->version, version + 1, memory_order_release);
 }
 

@@ -34,7 +34,7 @@ package final class ManifestWriter: @unchecked Sendable {
         directory: String, fileSystem: any FileSystem, initial: VersionEdit, options: ManifestOptions = ManifestOptions()
     ) throws(StorageError) -> ManifestWriter {
         var state = ManifestState()
-        precondition(state.contradiction(of: initial) == nil, "the first edit stands alone")
+        invariant(state.contradiction(of: initial) == nil, "the first edit stands alone")
         state.apply(initial)
         let writer = ManifestWriter(
             state: state, marker: ManifestFileName.Marker(iteration: 0, manifestID: 0), lastEdit: 0, directory: directory,
@@ -78,7 +78,7 @@ package final class ManifestWriter: @unchecked Sendable {
     /// survives a crash is open then, so nothing that depends on the answer may be deleted.
     package func append(_ edit: VersionEdit) throws(StorageError) {
         if let failure { throw failure }
-        if let reason = state.contradiction(of: edit) { preconditionFailure("manifest edit: \(reason)") }
+        if let reason = state.contradiction(of: edit) { invariantViolated("an edit follows from the manifest, but \(reason)") }
         do throws(StorageError) {
             let record = ManifestWriter.record(of: edit, number: lastEdit + 1)
             if offset + UInt64(record.count + LogWriter.noteByteCount) > capacity {
@@ -126,7 +126,7 @@ extension ManifestWriter {
     /// The unsealed record of an edit.
     private static func record(of edit: VersionEdit, number: LSN) -> [UInt8] {
         let (payload, fieldCount) = edit.encoded()
-        precondition(payload.count <= RecordHeader.storedByteCountMax, "an edit is beyond the limit of a record")
+        invariant(payload.count <= RecordHeader.storedByteCountMax, "an edit fits a record")
         var record = [UInt8](repeating: 0, count: RecordHeader.recordByteCount(storedByteCount: payload.count))
         record.withUnsafeMutableBytes { bytes in
             payload.withUnsafeBytes { source in

@@ -28,8 +28,9 @@ import Testing
                 _ = try leader.commit(batch, durability: .disk)
             }
             try leader.waitDurable(leader.reservedLSN)
-            if round % 3 == 0 { try leader.flush() }
+            // First, because a flush may retire the WAL segment that the follower needs.
             try follower.catchUp(with: leader)
+            if round % 3 == 0 { try leader.flush() }
             if round % 5 == 0 {
                 try follower.flush()
                 try follower.compactAll()

@@ -49,6 +49,7 @@ final class AppliedRing: @unchecked Sendable {
 
     /// Notes that the batch of `lsn` is in the memtable.
     func publish(_ lsn: LSN) {
+        assert(lsn > self.applied && hasRoom(for: lsn), "a slot of the ring is taken once")
         (slots + Int(lsn % Self.capacity)).pointee.store(lsn, ordering: .sequentiallyConsistent)
         var applied = head.load(ordering: .sequentiallyConsistent)
         while true {

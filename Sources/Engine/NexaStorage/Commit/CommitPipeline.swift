@@ -7,7 +7,8 @@
 //
 // Invariants, all under the gate: LSNs are handed out densely, in the order in which their records lie in the log buffers;
 // a batch lies in exactly one memtable; a memtable is closed before a higher LSN goes to the next one. A batch that has an
-// LSN never fails: everything that can refuse it comes before.
+// LSN never fails: everything that can refuse it comes before. `LogPositions`, `LogBuffers`, `MemTableSlot` and
+// `View` assert them.
 
 import CSupport
 import NexaSystem
@@ -182,7 +183,7 @@ final class CommitPipeline: Sendable {
         state.pointee.batchByteCount += UInt64(batch.byteCount)
         // No references are counted: a memtable stays until its batches are applied, a log buffer until its records are filled.
         let slot = Unmanaged.passUnretained(state.pointee.active)
-        slot._withUnsafeGuaranteedRef { $0.promise(tableByteCount) }
+        slot._withUnsafeGuaranteedRef { $0.promise(tableByteCount, for: lsn) }
         let (buffer, place) = state.pointee.buffers.reserve(recordByteCount, lsn: lsn, needsSync: durability == .disk)
         positions.noteReserved(lsn)
         gate.unlock()
@@ -216,7 +217,7 @@ final class CommitPipeline: Sendable {
                 operation.kind == .rangeDelete
                 ? table.insertRangeTombstone(start: operation.key, end: operation.value, lsn: lsn)
                 : table.insert(kind: operation.kind, key: operation.key, value: operation.value, lsn: lsn)
-            precondition(inserted, "a memtable refused an entry whose space was reserved")
+            invariant(inserted, "a memtable accepts an entry whose space was reserved")
             if let tally { counter.take(operation, tally) }
         }
         if let tally { counter.finish(lsn, tally) }
@@ -254,7 +255,7 @@ final class CommitPipeline: Sendable {
                     inserted = table.insert(run: UnsafeBufferPointer(rebasing: run[..<count]))
                     count = 0
                 }
-                precondition(inserted, "a memtable refused an entry whose space was reserved")
+                invariant(inserted, "a memtable accepts an entry whose space was reserved")
                 tally?._withUnsafeGuaranteedRef { counter.take(operation, $0) }
             }
             if let tally = table.tally { counter.finish(lsn, tally) }

@@ -200,6 +200,7 @@ final class GroupCommit: Sendable {
     }
 
     private func runGroup(synced: Bool) {
+        invariant(holder.load(ordering: .relaxed) != .nobody, "only the holder of the role writes the WAL")
         guard !isPoisoned.load(ordering: .acquiring) else { return }
         pipeline.gate.withLock { pipeline.state.pointee.buffers.take(into: &confined.pointee.taken) }
         guard !confined.pointee.taken.isEmpty || (synced && confined.pointee.unsyncedSince != nil) else { return }
@@ -226,6 +227,7 @@ final class GroupCommit: Sendable {
         let previous: LSN = positions.written
         var last: LSN = previous
         var needsSync = synced
+        var mustBeDurable: LSN = 0
         var groupByteCount: Int = 0
         writer.witnessMax = positions.shown
         for buffer in confined.pointee.taken where !buffer.isEmpty {
@@ -233,6 +235,7 @@ final class GroupCommit: Sendable {
             byteCount.add(UInt64(buffer.records.count), ordering: .relaxed)
             groupByteCount += buffer.records.count
             last = buffer.lastLSN
+            if buffer.needsSync { mustBeDurable = last }
             needsSync = needsSync || buffer.needsSync
         }
         groupCount.add(1, ordering: .relaxed)
@@ -256,7 +259,7 @@ final class GroupCommit: Sendable {
         // An acknowledged write must be visible to all readers. Only a large or preempted batch
         // takes longer to apply than its group takes to sync.
         _ = pipeline.ring.wait(for: last, until: .max)
-        positions.noteAcknowledged(last)
+        positions.noteAcknowledged(last, applied: pipeline.ring.applied, mustBeDurable: mustBeDurable)
     }
 
     private func noteSync(recordCount: LSN, byteCount: Int, from start: UInt64) {

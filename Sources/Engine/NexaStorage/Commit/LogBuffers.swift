@@ -90,6 +90,8 @@ package struct LogBuffers {
     package mutating func reserve(
         _ byteCount: Int, lsn: LSN, needsSync: Bool
     ) -> (buffer: Unmanaged<LogBuffer>, place: UnsafeMutableRawPointer) {
+        invariant(lsn > active.lastLSN, "records lie in a log buffer in LSN order")
+        invariant(active.reserved + byteCount <= active.capacity, "a record fits its log buffer")
         let place = active.memory + active.reserved
         active.reserved += byteCount
         active.lastLSN = lsn

@@ -37,10 +37,30 @@ final class LogPositions: Sendable {
     /// Something waits for the WAL writer.
     var hasPending: Bool { reserved > written }
 
-    func noteReserved(_ lsn: LSN) { reservedPosition.store(lsn, ordering: .sequentiallyConsistent) }
-    func noteWritten(_ lsn: LSN) { writtenPosition.store(lsn, ordering: .releasing) }
-    func noteDurable(_ lsn: LSN) { durablePosition.store(lsn, ordering: .releasing) }
     func noteSyncing(_ lsn: LSN) { syncingPosition.store(lsn, ordering: .releasing) }
     func show(upTo lsn: LSN) { shownLimit.store(lsn, ordering: .releasing) }
-    func noteAcknowledged(_ lsn: LSN) { acknowledgedPosition.store(lsn, ordering: .releasing) }
+
+    /// `recordCount` records end at `lsn`.
+    func noteReserved(_ lsn: LSN, recordCount: Int = 1) {
+        invariant(lsn == reserved + LSN(recordCount), "LSNs are assigned densely")
+        reservedPosition.store(lsn, ordering: .sequentiallyConsistent)
+    }
+
+    func noteWritten(_ lsn: LSN) {
+        invariant(written <= lsn && lsn <= reserved, "the written LSN advances over reserved records")
+        writtenPosition.store(lsn, ordering: .releasing)
+    }
+
+    func noteDurable(_ lsn: LSN) {
+        invariant(durable <= lsn && lsn <= written, "the durable LSN advances over written records")
+        durablePosition.store(lsn, ordering: .releasing)
+    }
+
+    /// `mustBeDurable` is the end of the last log buffer with a record of durability `disk`, or 0.
+    func noteAcknowledged(_ lsn: LSN, applied: LSN, mustBeDurable: LSN) {
+        invariant(acknowledged <= lsn && lsn <= written, "the acknowledged LSN advances over written records")
+        invariant(lsn <= applied, "an acknowledged record is in the memtable")
+        invariant(mustBeDurable <= durable, "a record of durability disk is synced before it is acknowledged")
+        acknowledgedPosition.store(lsn, ordering: .releasing)
+    }
 }

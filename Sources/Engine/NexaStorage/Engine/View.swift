@@ -30,7 +30,11 @@ final class MemTableSlot: Sendable {
         return promised + table.byteCount + byteCount <= table.capacity
     }
 
-    func promise(_ byteCount: Int) { promised.add(byteCount, ordering: .relaxed) }
+    func promise(_ byteCount: Int, for lsn: LSN) {
+        invariant(lsn >= firstLSN && lastLSN.load(ordering: .relaxed) == 0, "a batch goes to the one open memtable")
+        promised.add(byteCount, ordering: .relaxed)
+    }
+
     func settle(_ byteCount: Int) { promised.subtract(byteCount, ordering: .releasing) }
 }
 
@@ -56,6 +60,15 @@ final class View: Sendable {
     }
 
     func with(counts: EntryCounts) -> View { View(memTables: memTables, version: version, floor: floor, counts: counts) }
+
+    fileprivate func check(after previous: View) {
+        invariant(floor >= previous.floor, "the floor of the view never decreases")
+        for (newer, older) in zip(memTables, memTables.dropFirst()) {
+            invariant(older.lastLSN.load(ordering: .acquiring) + 1 == newer.firstLSN, "a memtable ends where the next one begins")
+        }
+        guard version !== previous.version else { return }
+        invariant(!version.levels.joined().contains(where: \.isMarkedObsolete), "no table of the current version is deleted")
+    }
 }
 
 /// Where views are published. Readers compare `generation` (one acquire load) and take the lock only after a change.
@@ -77,6 +90,7 @@ final class ViewStore: Sendable {
         let old = lock.withLock { () -> View in
             let old = current
             current = change(old)
+            current.check(after: old)
             generation.add(1, ordering: .releasing)
             return old
         }

@@ -96,7 +96,7 @@ extension Engine {
         }
         do throws(StorageError) { try log.syncAll() } catch { throw .storage(error) }
         let durable = durablePoint
-        precondition(durable.lsn == reserved, "everything reserved is synced")
+        invariant(durable.lsn == reserved, "everything reserved is synced")
         replicatedInput.chain = (durable.lsn, durable.chain)
         return LogPoint(epoch: epoch, lsn: durable.lsn, chain: durable.chain)
     }
@@ -119,7 +119,7 @@ extension CommitPipeline {
             gate.unlock()
             throw error
         }
-        precondition(state.pointee.nextLSN == firstLSN, "somebody else has appended")
+        invariant(state.pointee.nextLSN == firstLSN, "a follower's log has one writer")
         state.pointee.nextLSN = lastLSN + 1
         state.pointee.delay.noteAssigned(lastLSN, at: MonotonicClock.nanoseconds())
         state.pointee.activeRangeDeletes += chunk.rangeDeleteCount
@@ -133,9 +133,9 @@ extension CommitPipeline {
         }
         let watched = state.pointee.watched
         let slot = state.pointee.active
-        slot.promise(chunk.tableByteCount)
+        slot.promise(chunk.tableByteCount, for: firstLSN)
         let (buffer, place) = state.pointee.buffers.reserve(chunk.recordByteCount, lsn: lastLSN, needsSync: true)
-        positions.noteReserved(lastLSN)
+        positions.noteReserved(lastLSN, recordCount: records.count)
         gate.unlock()
 
         var target = place

@@ -18,7 +18,7 @@ final class EngineEpochs: Sendable {
 
     func append(_ start: EpochStart) {
         lock.withLock {
-            precondition(starts.last.map { $0.epoch < start.epoch } ?? true, "epochs grow")
+            invariant(starts.last.map { $0.epoch < start.epoch } ?? true, "epochs grow")
             starts.append(start)
         }
     }

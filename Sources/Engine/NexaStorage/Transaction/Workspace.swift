@@ -37,8 +37,9 @@ package final class Workspace: @unchecked Sendable {
 
     /// Buffers the puts and deletes of `batch`.
     package func apply(_ batch: WriteBatch) {
-        precondition(batch.rangeDeleteCount == 0, "a transaction deletes no range")
+        invariant(batch.rangeDeleteCount == 0, "a transaction deletes no range")
         guard batch.count > 0 else { return }
+        invariant(reads != nil, "a read-only transaction buffers no write")
         version += 1
         var cursor = BatchCursor(batch.bytes)
         while let operation = try! cursor.next() {

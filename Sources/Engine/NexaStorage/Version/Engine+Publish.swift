@@ -1,6 +1,7 @@
 // The one way in which the set of tables changes: first the manifest, then the view, then the files.
 
 import NexaSystem
+import NexaWAL
 
 extension Engine {
     /// Makes `edit` durable, then publishes what `change` makes of the view. Files that the edit removes go when their last
@@ -12,6 +13,7 @@ extension Engine {
             edit.nextFile = tableStore.nextFileNumber
             edit.epochs = epochs.missing(in: manifest.state.epochs, through: durableLSN)
             if let low = edit.walLow { edit.walLow = max(low, manifest.state.walLow) }
+            check(edit)
             try space.ballast.backing { () throws(StorageError) in try appendToManifest(edit) }
             let moved = Set(edit.added.map(\.number))
             let gone = Set(edit.removed.map(\.number)).subtracting(moved)
@@ -23,6 +25,16 @@ extension Engine {
             }
         }
         updatePressure()
+    }
+
+    /// What `ManifestState.contradiction` cannot know: the WAL and the order of the levels.
+    private func check(_ edit: VersionEdit) {
+        invariant(edit.flushedLSN ?? 0 <= durableLSN, "a table holds nothing that the WAL could still lose")
+        if let low = edit.walLow, low > manifest.state.walLow, let oldest = segments.segment(id: low) {
+            let flushed = edit.flushedLSN ?? manifest.state.flushedLSN
+            invariant(oldest.firstLSN <= flushed + 1, "a WAL segment is retired only after its records are flushed")
+        }
+        if let statement = views.load().view.version.violation(by: edit) { invariantViolated(statement) }
     }
 
     /// After a failure it is unknown whether the edit survives a crash, so nothing that depends on it was removed; the next edit

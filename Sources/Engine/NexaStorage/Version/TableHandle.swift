@@ -40,6 +40,8 @@ final class TableHandle: Sendable {
         return moved
     }
 
+    var isMarkedObsolete: Bool { isObsolete.load(ordering: .acquiring) }
+
     /// No version of the manifest names this table any more: remove its file when its last reader has ended.
     func markObsolete() {
         if !isObsolete.exchange(true, ordering: .releasing) { store.obsoleteByteCount.add(file.byteCount, ordering: .relaxed) }

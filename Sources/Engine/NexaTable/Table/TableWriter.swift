@@ -107,7 +107,7 @@ package final class TableWriter {
         case NEXA_NO_MEMORY:
             .overloaded(reason: "out of memory for a block of \(output.path)")
         default:
-            preconditionFailure("entries of \(output.path) do not come in order")
+            invariantViolated("the entries of \(output.path) are in order")
         }
     }
 

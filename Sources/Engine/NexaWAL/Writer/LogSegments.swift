@@ -198,14 +198,14 @@ package final class LogSegments: @unchecked Sendable {
 
     func begin(_ segment: Segment) {
         lock.withLock {
-            precondition(segments.last.map { $0.end != nil && $0.id < segment.id } ?? true, "segments are begun in order")
+            invariant(segments.last.map { $0.end != nil && $0.id < segment.id } ?? true, "segments are begun in order")
             segments.append(segment)
         }
     }
 
     func finish(_ id: UInt64, at end: LogEnd) {
         lock.withLock {
-            precondition(segments.last?.id == id, "only the last segment is written")
+            invariant(segments.last?.id == id, "only the last segment is written")
             segments[segments.count - 1].end = end
         }
     }

@@ -81,11 +81,11 @@ package final class LogWriter: @unchecked Sendable {
         var position = 0
         while position < records.count {
             let record = base + position
-            precondition(records.count - position >= RecordHeader.byteCount, "the last record is cut off")
+            invariant(records.count - position >= RecordHeader.byteCount, "the last record is whole")
             let stored = ByteOrder.loadLE(record, at: 40, as: UInt32.self)
-            precondition(stored <= RecordHeader.storedByteCountMax, "a record is beyond the limit")
+            invariant(stored <= RecordHeader.storedByteCountMax, "a record is within the limit")
             let byteCount = RecordHeader.recordByteCount(storedByteCount: Int(stored))
-            precondition(records.count - position >= byteCount, "the last record is cut off")
+            invariant(records.count - position >= byteCount, "the last record is whole")
             if !hasRoom(for: byteCount, behind: position - runStart) {
                 try write(UnsafeRawBufferPointer(rebasing: records[runStart..<position]))
                 runStart = position
@@ -119,7 +119,7 @@ package final class LogWriter: @unchecked Sendable {
     /// made, and the log continues as it was. Everything appended must be synced.
     package func rotateEarly() throws(StorageError) -> UInt64? {
         try checkUsable()
-        precondition(syncedLSN == end.lsn, "the log is synced")
+        invariant(syncedLSN == end.lsn, "the log is synced")
         let id: UInt64 = end.segmentID
         let next: (any File)? = IOErrorLog.attempt("preparing a WAL segment") { () throws(StorageError) in
             try segments.preparer.take(id + 1)
@@ -174,7 +174,7 @@ extension LogWriter {
 
     /// Writes the header of a fresh segment behind `end`. Returns when it is durable.
     private func begin(_ segmentID: UInt64, isLinked: Bool) throws(StorageError) {
-        precondition(segmentID > end.segmentID, "segment ids grow")
+        invariant(segmentID > end.segmentID, "segment ids grow")
         try checkNotBegun(segmentID)
         let header = LogFileHeader(
             kind: .segment, fileID: segmentID, firstLSN: end.lsn + 1, storeUUID: storeUUID,
@@ -241,8 +241,8 @@ extension LogWriter {
     private func seal(_ record: UnsafeMutableRawPointer, offset: UInt64, durableLSN: LSN) {
         let lsn = ByteOrder.loadLE(record, at: 24, as: LSN.self)
         let epoch = ByteOrder.loadLE(record, at: 32, as: Epoch.self)
-        precondition(lsn == end.lsn + 1, "LSNs are dense")
-        precondition(epoch >= end.epoch, "epochs never fall")
+        invariant(lsn == end.lsn + 1, "LSNs are dense")
+        invariant(epoch >= end.epoch, "epochs never fall")
         RecordHeader.seal(record, fileID: end.segmentID, offset: offset, durableLSN: durableLSN)
         end.lsn = lsn
         end.epoch = epoch
