@@ -35,10 +35,13 @@ let inlined =
 let unoptimised =
     optimised + [.unsafeFlags(["-Onone", "-no-emit-module-separately-wmo"], .when(configuration: .release))]
 
+/// Set by Tests/scripts/checked.sh. The C core stays optimized there: tests make millions of calls to it.
+let checkedBuildPath = Context.environment["NEXA_CHECKED"]
+
 let cSettings: [CSetting] =
     [.define("_GNU_SOURCE"), .enableWarning("all"), .enableWarning("extra"), .disableWarning("unused-parameter")]
     + (isStrict ? [.treatAllWarnings(as: .error)] : [])
-    + (Context.environment["NEXA_OPTIMIZE_C"] != nil ? [.unsafeFlags(["-O2"])] : [])
+    + (checkedBuildPath != nil ? [.unsafeFlags(["-O2"])] : [])
 
 /// `make test` leaves out the Swift client and the packages that only it uses.
 let hasClient = Context.environment["NEXA_WITHOUT_CLIENT"] == nil
@@ -80,7 +83,8 @@ func folder(_ name: String, _ targets: Target...) -> [Target] {
 
 /// Tests are not optimised; the code that they call is. Test discovery reads only their own index.
 func tests(_ name: String, _ dependencies: [Target.Dependency]) -> Target {
-    let index: SwiftSetting = .unsafeFlags(["-index-ignore-system-modules"], .when(configuration: .release))
+    let store = checkedBuildPath.map { ["-index-store-path", "\($0)/index/store"] } ?? []
+    let index: SwiftSetting = .unsafeFlags(store + ["-index-ignore-system-modules"])
     return .testTarget(name: name, dependencies: dependencies + ["CSerialTests"], swiftSettings: unoptimised + [index])
 }
 
@@ -197,21 +201,22 @@ let documents = folder(
     module("NexaGeometry", []),
     module("NexaDocumentModel", ["CDecimal", "CRegex", "NexaGeometry", "NexaSystem", "NexaText", "NexaWire"], inlined),
     module("NexaDocuments", ["NexaDocumentModel", "NexaStorage", logging], inlined),
-    module("NexaOptimizer", ["NexaDocuments"]),
     module("NexaQuery", ["NexaDocuments"], inlined),
     module("NexaTextIndex", ["CPostings", "NexaQuery"]),
     module("NexaVectorIndex", ["NexaQuery"]),
     module("NexaIndexes", ["NexaTextIndex", "NexaVectorIndex"], unoptimised),
-    module("NexaAggregation", ["NexaOptimizer", "NexaQuery"]))
+    module("NexaAggregation", ["NexaQuery"]))
 
-let replication =
-    folder("Replication", module("NexaReplication", ["NexaStorage", "NexaWire"]))
-    + folder(
-        "Server", module("NexaSettings", ["NexaDocuments", "NexaReplication", "NexaTLS", logging, nio("NIOHTTP1")], unoptimised))
-    + folder(
-        "Replication",
-        module("NexaCluster", ["NexaSettings"], inlined),
-        module("NexaWitness", ["NexaSettings"], unoptimised))
+let settings = folder(
+    "Settings",
+    module("NexaReplicationOptions", []),
+    module("NexaSettings", ["NexaQuery", "NexaReplicationOptions", "NexaTLS", logging, nio("NIOHTTP1")], unoptimised))
+
+let replication = folder(
+    "Replication",
+    module("NexaReplication", ["NexaReplicationOptions", "NexaStorage", "NexaWire"]),
+    module("NexaCluster", ["NexaReplication", "NexaSettings"], inlined),
+    module("NexaWitness", ["NexaReplication", "NexaSettings"], unoptimised))
 
 let backup = folder(
     "Backup",
@@ -257,7 +262,7 @@ let nodeTests: [Target] = [
     tests("NexaWireTests", ["NexaTestKit"]),
     tests("NexaStorageTests", ["NexaTestKit"]),
     tests("NexaTextTests", ["NexaTestKit", "NexaText"]),
-    tests("NexaOptimizerTests", ["NexaOptimizer"]),
+    tests("NexaOptimizerTests", ["NexaQuery"]),
     tests("NexaDocumentsTests", ["NexaAggregation", "NexaTestKit", "NexaTextIndex", "NexaVectorIndex"]),
     tests("NexaReplicationTests", ["NexaTestKit"]),
     tests("CrashTests", ["NexaTestKit"]),
@@ -313,6 +318,6 @@ let package = Package(
         .package(url: "https://github.com/HdrHistogram/hdrhistogram-swift", from: "0.2.0"),
     ],
     targets: closingDependencies(
-        of: [c, wire, engine, client, documents, replication, backup, server, tools, [nexadb], testing].flatMap { $0 }),
+        of: [c, wire, engine, client, documents, settings, replication, backup, server, tools, [nexadb], testing].flatMap { $0 }),
     cLanguageStandard: .gnu17
 )

@@ -38,7 +38,7 @@ private final class Store {
         let engine = try Engine.open(directory: scratch, fileSystem: PosixFileSystem(), options: options)
         documents = try DocumentStore(engine: engine, accessMethods: IndexAccessMethods([SecondaryAccessMethod()]))
         let worker = documents.makeWorker()
-        things = try worker.collection(database: Self.bytes("default"), name: Self.bytes("c"), create: true)!
+        things = try worker.collection(database: Self.bytes("default"), name: Self.bytes("c"), create: true, transaction: nil)!
         for text in [
             #"{"_id":"k","n":1,"s":"aé b","a":[3,1.5,2],"o":{"l":[{"n":1},{"n":2}]},"d":{"$date":0},"g":[1,2]}"#,
             #"{"_id":"l","n":9223372036854775807,"s":"","a":[],"d":{"$date":1000000000000},"g":{"type":"Point","coordinates":[3,4]}}"#,
@@ -70,7 +70,7 @@ private final class Store {
             spec.filter = findValue("filter", in: bytes) ?? spec.filter
             spec.sort = findValue("sort", in: bytes) ?? spec.sort
             spec.projection = findValue("projection", in: bytes) ?? spec.projection
-            try drain(worker.makeQuery(things, spec).next)
+            try drain(worker.makeQuery(things, spec, transaction: nil).next)
         case "u":
             worker.updateFields.pipelineCompiler = UpdateStageCompiler(documents)
             let result = try worker.update(things, key: Self.bytes("k"), updates: bytes, options: WriteOptions())
@@ -80,7 +80,7 @@ private final class Store {
             _ = try first.withUnsafeBytes { try worker.create(things, document: $0, options: WriteOptions()) }
         case "s":
             let validator = try Validator(["$jsonSchema": MessagePackValue(decoding: bytes)])
-            let document = try worker.read(things, key: Self.bytes("k"), at: .max, mayBlock: true)!
+            let document = try worker.read(things, key: Self.bytes("k"), at: .max, mayBlock: true, transaction: nil)!
             try validator?.check(document, replacing: nil, worker.budget)
         case "p": _ = try PagePosition(bytes, of: 1, valueCount: 2)
         default: break

@@ -24,7 +24,7 @@ swiftc=$(command -v swiftc)
 clang=$(dirname "$(readlink -f "$swiftc")")/clang
 [ -x "$clang" ] || clang=clang
 libraries="$(pkg-config --cflags --libs liblz4 libargon2) -lre2 -lstdc++ -lstemmer -lutf8proc -lbidgcc000"
-c_flags="-gline-tables-only -O1 -std=gnu17 -D_GNU_SOURCE -ICSupport/include -ICSupport/text/include -ICSupport/decimal/include -ICSupport/postings/include -fsanitize=address,undefined -fno-sanitize-recover=undefined"
+c_flags="-gline-tables-only -O1 -std=gnu17 -DDEBUG -D_GNU_SOURCE -ICSupport/include -ICSupport/text/include -ICSupport/decimal/include -ICSupport/postings/include -fsanitize=address,undefined -fno-sanitize-recover=undefined"
 language_flags="-gline-tables-only -swift-version 6 -parse-as-library -package-name nexadb -sanitize=fuzzer,address -enable-experimental-feature Lifetimes
     -enable-upcoming-feature ExistentialAny -enable-upcoming-feature MemberImportVisibility
     -Xcc -ICSupport/include -Xcc -ICSupport/regex/include"
@@ -80,8 +80,9 @@ build_parts() {
     module NexaGeometry .
     module NexaDocumentModel .
     module NexaDocuments Changes/{ChangePosition,ResumeToken}.swift
-    module NexaReplication Messages Position/{EpochHistory,EpochLimit}.swift Serving/ReplicationSlot.swift \
-        Basics/{NodeID,ClusterConfiguration,ReplicationOptions,RetryTimer}.swift Gossip/NodeDirectory.swift
+    module NexaReplicationOptions .
+    module NexaReplication Exports.swift Messages Position/{EpochHistory,EpochLimit}.swift Serving/ReplicationSlot.swift \
+        Basics/{NodeID,ClusterConfiguration,RetryTimer}.swift Gossip/NodeDirectory.swift
 }
 
 source Tests/Fuzz/whole.sh

@@ -1,7 +1,7 @@
 import Foundation
 import NexaDocumentModel
 import NexaDocuments
-import NexaOptimizer
+import NexaQuery
 import NexaWire
 import Testing
 

@@ -275,6 +275,7 @@ import Testing
                 if case .streamStartAt(let start) = $0 { start.from == 21 && start.chain == 2_000 } else { false }
             })
         #expect(done.acks.map(\.durable) == [20])
+        #expect(done.acks.map(\.applied) == [20])
         #expect(bench.tell(.durable(30, generation: 0)).acks.isEmpty)
     }
 

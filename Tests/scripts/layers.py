@@ -3,6 +3,7 @@
 
 SwiftPM refuses cycles, but lets a file import any module that happens to be built before it.
 """
+import graphlib
 import json
 import os
 import re
@@ -56,6 +57,13 @@ def main() -> int:
     found = [f"{name} is part of the client and has unsafe flags, which prevent a dependency by version"
              for name in sorted({"NexaClientTLS"} | graph["NexaClientTLS"])
              if any("unsafeFlags" in setting["kind"] for setting in targets[name]["settings"])]
+    order = graphlib.TopologicalSorter(ARROWS)
+    for source, module in EXCEPTIONS:
+        order.add(source, FOLDERS[module])
+    try:
+        order.prepare()
+    except graphlib.CycleError as error:
+        sys.exit(f"the folders of Sources have a cycle: {' <- '.join(error.args[1])}")
     folders = [*ROOT.glob("Sources/*/"), *ROOT.glob("Tests/*Tests/"), ROOT / "Tests/NexaTestKit"]
     for folder in sorted(inner for outer in folders for inner in (outer.glob("*/") if outer.name in FOLDERS.values() else [outer])):
         if folder.name not in graph:

@@ -21,6 +21,8 @@ package struct AggregateSpec {
     /// The shape of documents in the dialect, which decides whether they have an `id`.
     package var shape: DocumentShape = []
     package var atLeast: LSN = 0
+    /// The transaction that the pipeline reads through.
+    package var transaction: Transaction?
     /// See `takeSnapshot`.
     package private(set) var snapshot: StatementSnapshot?
     /// Give up with TIMEOUT when `MonotonicClock` reaches this.
@@ -36,7 +38,7 @@ package struct AggregateSpec {
     /// an earlier call has done so. Other pipelines need no `StatementSnapshot`, and so do not wait
     /// until an unrelated catalog change is acknowledged.
     package mutating func takeSnapshot(_ worker: DocumentWorker) throws(DocumentError) {
-        guard snapshot == nil, worker.transaction == nil, Self.namesCollections(pipeline) else { return }
+        guard snapshot == nil, transaction == nil, Self.namesCollections(pipeline) else { return }
         let taken = StatementSnapshot(worker.store, atLeast: atLeast)
         try worker.store.engine.waitUntilApplied(taken.data.lsn, mayBlock: true)
         snapshot = taken

@@ -1,6 +1,5 @@
 import NexaDocumentModel
 import NexaDocuments
-import NexaOptimizer
 import NexaQuery
 import NexaStorage
 import NexaSystem

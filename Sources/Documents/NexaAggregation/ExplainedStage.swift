@@ -1,5 +1,5 @@
 import NexaDocumentModel
-import NexaOptimizer
+import NexaQuery
 import NexaWire
 
 /// A stage of the rewritten pipeline, as EXPLAIN reports it.

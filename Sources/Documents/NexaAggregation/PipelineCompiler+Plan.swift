@@ -1,6 +1,6 @@
 import NexaDocumentModel
 import NexaDocuments
-import NexaOptimizer
+import NexaQuery
 import NexaText
 import NexaWire
 

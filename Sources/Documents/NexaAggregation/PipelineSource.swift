@@ -1,6 +1,5 @@
 import NexaDocumentModel
 import NexaDocuments
-import NexaOptimizer
 import NexaQuery
 import NexaStorage
 import NexaSystem
@@ -63,10 +62,10 @@ extension PipelineSource {
         var spec = spec
         try spec.takeSnapshot(worker)
         let store = worker.store
-        let snapshot = worker.transaction?.makeSnapshot() ?? spec.snapshot?.data
+        let snapshot = spec.transaction?.makeSnapshot() ?? spec.snapshot?.data
         self.init(
             store: store, database: spec.snapshot == nil ? collection?.database ?? spec.database : spec.database,
-            catalog: spec.snapshot?.catalog ?? store.catalog.view, shape: spec.shape, transaction: worker.transaction,
+            catalog: spec.snapshot?.catalog ?? store.catalog.view, shape: spec.shape, transaction: spec.transaction,
             snapshot: snapshot ?? store.engine.makeSnapshot(atLeast: spec.atLeast), now: store.clock.microseconds(),
             mayBlock: spec.mayBlock)
     }

@@ -25,7 +25,7 @@ package enum SearchStage: String, Sendable {
 
     /// Adds the stage to an error of its search.
     package static func located(_ error: DocumentError) -> DocumentError {
-        error.isWouldBlock ? error : PipelineError.located(error, stage: 1)
+        error.isDeferral ? error : PipelineError.located(error, stage: 1)
     }
 }
 

@@ -1,5 +1,7 @@
 /// The per-request context of a command, besides the request's fields.
 
+import NexaDocumentModel
+import NexaDocuments
 import NexaSystem
 import NexaWire
 
@@ -17,9 +19,16 @@ struct Call {
     var wait = WaitState()
     /// What the response must wait for besides the local WAL. Set by the command.
     var concern: PendingConcern?
-    /// Set by a command that throws `wouldBlock` to wait for an event instead of a thread. Not a
-    /// `RequestWait`, whose reference would cost every request a call to destroy it.
-    var pendingWait: (event: RequestWait.Event, deadline: UInt64)?
+    /// The transaction of which the request is a statement. `Statements.run` keeps it alive.
+    @Borrowed var transaction: Transaction?
+    /// Not a `RequestWait`, whose reference would cost every request a call to destroy it.
+    private(set) var pendingWait: (event: RequestWait.Event, deadline: UInt64)?
+
+    /// Returns the error that parks the request until `event` or `deadline`.
+    mutating func waiting(for event: RequestWait.Event, until deadline: UInt64) -> DocumentError {
+        pendingWait = (event, deadline)
+        return .mustWait
+    }
 
     var requestWait: RequestWait? { pendingWait.map { RequestWait(event: $0.event, deadline: $0.deadline) } }
 }

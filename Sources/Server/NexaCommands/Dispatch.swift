@@ -38,7 +38,7 @@ extension Executor {
         let (lsn, known): (LSN, LSN) = (catalog.renameLSN, worker.settledRenameLSN)
         if lsn != .max { worker.settledRenameLSN = min(lsn, engine.visibleLSN) }
         // A transaction notices renames itself.
-        guard collectionID != 0, worker.transaction == nil,
+        guard collectionID != 0, call.transaction == nil,
             lsn == .max || catalog.view.collection(id: collectionID)?.currentName.since ?? .max > known
         else { return false }
         if worker.settledRenameLSN == lsn { return true }
@@ -46,8 +46,7 @@ extension Executor {
         guard try now < fields.deadline(of: call, node) ?? .max else {
             throw DocumentError(.timeout, "The rename of the collection has not become visible in time")
         }
-        call.pendingWait = (event: .time, deadline: now + 1_000_000)
-        throw .wouldBlock
+        throw call.waiting(for: .time, until: now + 1_000_000)
     }
 
     @inline(__always)

@@ -122,10 +122,11 @@ package final class Executor {
                 if messages.isWrite(type) { session.transactions?.abortAll(error) }
             }
             let error = error.code == .readOnly && messages.isWrite(type) ? admitter.refusedAsReadOnly(error, &call) : error
-            if error.isWouldBlock {
-                return call.requestWait.map { .wait($0) } ?? .offload
+            switch error.deferral {
+            case .offload: return .offload
+            case .wait: return call.requestWait.map { .wait($0) } ?? .waitForMemory
+            case nil: return fail(error, call, session, output, &concern)
             }
-            return fail(error, call, session, output, &concern)
         }
     }
 
@@ -158,7 +159,7 @@ package final class Executor {
         if fields.has(.opID) { try checkIdempotencyKey(call) }
         if fields.needsCheck { try checkFields(payload, as: call.type) }
         // A pattern, because `==` of another module's enum is called through its witness table.
-        if !mayBlock, case .pool = messages.place(of: call.type) { throw .wouldBlock }
+        if !mayBlock, case .pool = messages.place(of: call.type) { throw .mustOffload }
     }
 
     /// Grows with every change of a user or of a collection's name. The catalog advances the two

@@ -12,6 +12,8 @@ package enum Outcome {
     case offload
     /// Nothing was done: execute the request again after the event or its deadline.
     indirect case wait(RequestWait)
+    /// Nothing was done: execute it again when its work memory is granted; in the work pool only.
+    case waitForMemory
     /// The command continues in slices; in the work pool only.
     case work(LongWork)
     /// The response is in the output; take no more requests and close.

@@ -111,19 +111,22 @@ package final class OpenTransaction: Sendable {
     func expire(at now: UInt64) { if now >= context.deadline { abort(timeout) } }
 
     /// Runs `commit`, during which nothing else can end the transaction. It stays active only if that
-    /// throws `wouldBlock`.
+    /// throws a deferral.
     package func committing<Result>(_ commit: (Transaction) throws(DocumentError) -> Result) throws(DocumentError) -> Result {
         let transaction: Transaction = try check()
         try lock.withLock { () throws(DocumentError) in
             if case .ended(let error) = state { throw error }
+            guard case .active = state else { invariantViolated("a transaction commits once") }
             state = .committing(transaction)
         }
         do throws(DocumentError) {
             let result: Result = try commit(transaction)
+            invariant(!hasEnded, "nothing aborts a transaction while it commits")
             end(.committed, Self.notOpen)
             return result
         } catch {
-            if error.isWouldBlock {
+            if error.isDeferral {
+                invariant(!hasEnded, "an ended transaction does not become active again")
                 lock.withLock { state = .active(transaction) }
             } else {
                 end(error.code == .transactionConflict ? .conflict : .aborted, error)

@@ -142,7 +142,7 @@ package struct DocumentsBenchmark {
         for _ in 0..<configuration.operationCount {
             index = (index &* 7919 &+ 13) % configuration.operationCount
             try Array(Self.key(index).utf8).withUnsafeBytes {
-                _ = try worker.read(users, key: $0, at: .max, mayBlock: true)
+                _ = try worker.read(users, key: $0, at: .max, mayBlock: true, transaction: nil)
             }
         }
         return configuration.operationCount
@@ -153,7 +153,7 @@ package struct DocumentsBenchmark {
             try sort.encoded().withUnsafeBytes { sort in
                 var spec = QuerySpec()
                 (spec.filter, spec.sort, spec.limit, spec.atLeast) = (filter, sort, limit, engine.appliedLSN)
-                return try worker.makeQuery(users, spec)
+                return try worker.makeQuery(users, spec, transaction: nil)
             }
         }
         let output = OutputBytes()

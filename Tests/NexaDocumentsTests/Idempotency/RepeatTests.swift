@@ -163,7 +163,7 @@ struct RepeatTests {
         options.durability = .disk
         options.mayBlock = false
         let refusal = errorOf { _ = try test.worker.create(["n": 1], in: things, as: operationBytes(1), options) }
-        #expect(refusal?.isWouldBlock == true)
+        #expect(refusal?.deferral == .offload)
         options.mayBlock = true
         #expect(try test.worker.create(["n": 1], in: things, as: operationBytes(1), options) == first)
         #expect(test.engine.durableLSN >= first.lsn)

@@ -96,7 +96,7 @@ struct ExpiredOwnerTests {
     @Test func aThreadThatMustNotBlockLeavesThemToAnotherOne() throws {
         try fill(["a"])
         let error = errorOf { try test.create(["_id": "1", "mail": "a"], in: people) { $0.mayBlock = false } }
-        #expect(error?.isWouldBlock ?? false)
+        #expect(error?.deferral == .offload)
         try test.create(["_id": "1", "mail": "a"], in: people)
     }
 

@@ -51,7 +51,7 @@ struct BatchedReadTests {
     private func multiRead() throws -> [Int] {
         let output = OutputBytes()
         _ = try withBytes(.array(Self.wanted.map(Self.key))) {
-            try test.worker.multiRead(things, keys: $0, at: .max, shape: .plain, mayBlock: true, into: output)
+            try test.worker.multiRead(things, keys: $0, at: .max, shape: .plain, mayBlock: true, into: output, transaction: nil)
         }
         return numbers(try output.values()[0].arrayValue ?? [])
     }

@@ -16,7 +16,7 @@ struct DistinctTests {
                 spec.filter = filter
                 spec.atLeast = test.engine.appliedLSN
                 adjust(&spec)
-                let query = try test.worker.makeDistinct(things, spec)
+                let query = try test.worker.makeDistinct(things, spec, transaction: nil)
                 while try query.step(budget: StepBudget()) != .done {}
                 let output = OutputBytes()
                 try query.appendValues(to: output)

@@ -21,7 +21,7 @@ extension TestStore {
             spec.filter = filter
             spec.hint = hint
             spec.atLeast = engine.appliedLSN
-            let cursor = try worker.makeCount(collection, spec)
+            let cursor = try worker.makeCount(collection, spec, transaction: nil)
             while try cursor.next(into: OutputBytes(), budget: StepBudget()).outcome != .done {}
             return cursor.matchedCount
         }
@@ -58,7 +58,7 @@ extension TestStore {
                 spec.filter = filter
                 spec.hint = hint
                 spec.atLeast = engine.appliedLSN
-                let query = try worker.makeDistinct(collection, spec)
+                let query = try worker.makeDistinct(collection, spec, transaction: nil)
                 while try query.step(budget: StepBudget()) != .done {}
                 let output = OutputBytes()
                 try query.appendValues(to: output)

@@ -211,7 +211,7 @@ final class TestStore {
             var spec = QuerySpec()
             spec.filter = filter
             spec.atLeast = engine.appliedLSN
-            let cursor = try worker.makeCount(collection, spec)
+            let cursor = try worker.makeCount(collection, spec, transaction: nil)
             while try cursor.next(into: OutputBytes(), budget: StepBudget()).outcome != .done {}
             return cursor.matchedCount
         }

@@ -55,13 +55,13 @@ struct TextSearchTests {
     @Test func aSearchThatMayNotBlockAppliesAFewWritesOnly() throws {
         let (test, things) = try store()
         func inline() throws -> TextSearch { try test.textSearch("w5", in: things) { $0.mayBlock = false } }
-        #expect(errorOf { _ = try inline() }?.isWouldBlock == true)
+        #expect(errorOf { _ = try inline() }?.deferral == .offload)
         _ = try test.textSearch("w5", in: things)
         try test.create(["_id": "new", "title": "w5"], in: things)
         #expect(try inline().keys == ["new", "k3"])
         #expect(try inline().isShort)
         _ = try test.batch(documents: Array(repeating: ["body": "w2"], count: 100), in: things)
-        #expect(errorOf { _ = try inline() }?.isWouldBlock == true)
+        #expect(errorOf { _ = try inline() }?.deferral == .offload)
     }
 
     @Test func expiredDocumentsAreNotReturned() throws {

@@ -51,7 +51,7 @@ struct MemoryAccountantTests {
         #expect(first.grow(to: 90 * mib) == nil)
         #expect(!second.tryGrow(to: 10 * mib))
         #expect(second.grow(to: 20 * mib) == nil)
-        #expect(second.grow(to: 23 * mib)?.isWouldBlock == true)
+        #expect(second.grow(to: 23 * mib)?.deferral == .wait)
         #expect(second.context.wantedByteCount == 46 * mib)
         #expect(stream.grow(to: 18 * mib) == nil)
         #expect(stream.grow(to: 19 * mib)?.code == .overloaded)
@@ -65,13 +65,13 @@ struct MemoryAccountantTests {
         #expect(hog.grow(to: 92 * mib) == nil)
         #expect(spiller.grow(to: 20 * mib) == nil)
         try spiller.context.reserveTemporary(mib)
-        #expect(hog.grow(to: 93 * mib)?.isWouldBlock == true)
-        #expect(spiller.grow(to: 25 * mib)?.isWouldBlock == true)
+        #expect(hog.grow(to: 93 * mib)?.deferral == .wait)
+        #expect(spiller.grow(to: 25 * mib)?.deferral == .wait)
         accountant.setOverLimit(true)
-        #expect(spiller.grow(to: 21 * mib)?.isWouldBlock == true)
+        #expect(spiller.grow(to: 21 * mib)?.deferral == .wait)
         accountant.setOverLimit(false)
         for total in 21...28 { #expect(spiller.grow(to: total * mib) == nil) }
-        #expect(spiller.grow(to: 29 * mib)?.isWouldBlock == true)
+        #expect(spiller.grow(to: 29 * mib)?.deferral == .wait)
         #expect(Holder(accountant, .committed).grow(to: 8 * mib) == nil)
     }
 
@@ -92,7 +92,7 @@ struct MemoryAccountantTests {
         accountant.setOverLimit(true)
         let (first, second) = (Holder(accountant), Holder(accountant))
         #expect(first.grow(to: 80 * mib) == nil)
-        #expect(second.grow(to: 10 * mib)?.isWouldBlock == true)
+        #expect(second.grow(to: 10 * mib)?.deferral == .wait)
         second.context.wait(client: 1) {}
         #expect(accountant.isContended)
         accountant.setOverLimit(false)
@@ -102,7 +102,7 @@ struct MemoryAccountantTests {
     @Test func aPointRequestLeavesItsThreadForMoreThanTheAllowance() {
         let holder = Holder(accountant, .inline)
         #expect(holder.grow(to: 2 * mib) == nil)
-        #expect(holder.grow(to: 3 * mib)?.isWouldBlock == true)
+        #expect(holder.grow(to: 3 * mib)?.deferral == .offload)
         #expect(granted == 0)
     }
 
@@ -112,13 +112,13 @@ struct MemoryAccountantTests {
         let order = Mutex<[Int]>([])
         let waiters = [1, 1, 1, 2].enumerated().map { (number, client) in
             let holder = Holder(accountant)
-            #expect(holder.grow(to: 40 * mib)?.isWouldBlock == true)
+            #expect(holder.grow(to: 40 * mib)?.deferral == .wait)
             holder.context.wait(client: UInt64(client)) { order.withLock { $0.append(number) } }
             return holder
         }
         #expect(accountant.isContended)
         #expect(Holder(accountant).grow(to: 3 * mib) == nil)
-        #expect(Holder(accountant).grow(to: 5 * mib)?.isWouldBlock == true)
+        #expect(Holder(accountant).grow(to: 5 * mib)?.deferral == .wait)
         hog.reservation.shrink()
         for number in [0, 3, 1, 2] {
             #expect(order.withLock { $0.last } == number)
@@ -134,9 +134,9 @@ struct MemoryAccountantTests {
     @Test func aRequestThatStopsWaitingUnblocksTheNext() {
         let (hog, large, smaller) = (Holder(accountant), Holder(accountant), Holder(accountant))
         #expect(hog.grow(to: 90 * mib) == nil)
-        #expect(large.grow(to: 40 * mib)?.isWouldBlock == true)
+        #expect(large.grow(to: 40 * mib)?.deferral == .wait)
         large.context.wait(client: 1) {}
-        #expect(smaller.grow(to: 5 * mib)?.isWouldBlock == true)
+        #expect(smaller.grow(to: 5 * mib)?.deferral == .wait)
         smaller.context.wait(client: 2) {}
         #expect(granted == 90 * mib)
         #expect(!large.context.endWait())

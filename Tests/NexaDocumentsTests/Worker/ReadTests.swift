@@ -11,7 +11,8 @@ struct ReadTests {
         let output = OutputBytes()
         let found = try withBytes(keys) {
             try test.worker.multiRead(
-                things, keys: $0, at: .max, shape: .plain, mayBlock: true, byteCountMax: byteCountMax, into: output)
+                things, keys: $0, at: .max, shape: .plain, mayBlock: true, byteCountMax: byteCountMax, into: output,
+                transaction: nil)
         }
         return (found, try output.values()[0])
     }
@@ -77,7 +78,7 @@ struct ReadTests {
             let error = errorOf {
                 _ = try withBytes(keys) {
                     try test.worker.multiRead(
-                        things, keys: $0, at: .max, shape: [], mayBlock: true, byteCountMax: 1500, into: output)
+                        things, keys: $0, at: .max, shape: [], mayBlock: true, byteCountMax: 1500, into: output, transaction: nil)
                 }
             }
             #expect(error?.code == code)

@@ -6,7 +6,7 @@ extension DocumentError {
     package init(_ error: StorageError) {
         switch error {
         case .wouldBlock:
-            self = .wouldBlock
+            self = .mustOffload
         case .io, .remote:
             self.init(.storageFailed, "\(error)")
         case .corruption, .unsupportedFormat:

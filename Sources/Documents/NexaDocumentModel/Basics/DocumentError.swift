@@ -9,9 +9,15 @@ package struct DocumentError: Error, Sendable {
     package var message: String
     /// Further fields of the ERROR payload, in order (`path`, `id`, `index` ...).
     package var details: [MessagePackValue.Entry]
-    /// The operation would have to wait for the disk, and the caller said that it must not: repeat it on a thread that may. This
-    /// error is never sent to a client.
-    package private(set) var isWouldBlock = false
+    /// Set if the operation has not failed, but has to be repeated. A client never receives this.
+    package private(set) var deferral: Deferral?
+
+    package enum Deferral: Sendable {
+        /// It would block this thread or keep it busy for long: repeat it at once in a thread pool.
+        case offload
+        /// Repeat it after an event or a grant of work memory. It holds no thread until then.
+        case wait
+    }
 
     package init(_ code: ErrorCode, _ message: String, details: [MessagePackValue.Entry] = []) {
         self.code = code
@@ -23,12 +29,15 @@ package struct DocumentError: Error, Sendable {
         self.init(error.code, error.message, details: error.details)
     }
 
-    /// See `isWouldBlock`.
-    package static let wouldBlock: DocumentError = {
-        var error = DocumentError(.internal, "The operation needs the disk")
-        error.isWouldBlock = true
-        return error
-    }()
+    private init(deferral: Deferral, _ message: String) {
+        self.init(.internal, message)
+        self.deferral = deferral
+    }
+
+    package static let mustOffload = DocumentError(deferral: .offload, "The operation needs the disk")
+    package static let mustWait = DocumentError(deferral: .wait, "The operation has to wait")
+
+    package var isDeferral: Bool { deferral != nil }
 
     /// The ERROR payload's content.
     package var wireError: WireError { WireError(code, message, details: details) }

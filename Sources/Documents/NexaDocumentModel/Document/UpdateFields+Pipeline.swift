@@ -32,7 +32,7 @@ extension UpdateFields {
             throw DocumentError(.badUpdate, "An update must be an object of fields or operators, or an array of stages")
         }
         // An expression may run until the deadline, which an event loop cannot wait for.
-        guard context.mode != .inline else { throw .wouldBlock }
+        guard context.mode != .inline else { throw .mustOffload }
         try program.budget.reserve(.program, Self.pipelineByteCount)
         do throws(DocumentError) {
             let compiled: any UpdatePipeline = try pipelineCompiler.compile(
@@ -173,7 +173,7 @@ extension UpdateFields {
     /// The error of a pipeline as that of a write.
     private func failure(_ error: DocumentError) -> DocumentError {
         switch error.code {
-        case _ where error.isWouldBlock: return error
+        case _ where error.isDeferral: return error
         case .badRequest: return DocumentError(.badUpdate, error.message, details: error.details)
         case .resultTooLarge: return DocumentError(.tooLarge, error.message, details: error.details)
         case .timeout, .cancelled, .overloaded: program.budget.hasFailed = true

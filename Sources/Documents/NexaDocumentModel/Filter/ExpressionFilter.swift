@@ -28,7 +28,7 @@ package final class ExpressionFilter {
 
     /// Returns the number for `holds`, and the computed fields that the expression names.
     func compile(_ expression: ValueBytes) throws(DocumentError) -> (number: Int32, fields: ComputedFields) {
-        // A filter may ignore the error of an expression, and so would miss `wouldBlock`.
+        // A filter may ignore the error of an expression, and so would miss a deferral.
         try program.work.requirePool()
         var readsRoot = false
         let parameterCount = program.variables.count

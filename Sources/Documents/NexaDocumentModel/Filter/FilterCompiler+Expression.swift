@@ -125,7 +125,7 @@ extension FilterCompiler {
         guard searches.count == 0 else { throw refuse(name, "cannot be used inside '$elemMatch'") }
         if subject.expressions == nil, let context = subject.context {
             // The time of an expression has no small bound, so it never runs on an event loop.
-            guard context.mode != .inline else { throw .wouldBlock }
+            guard context.mode != .inline else { throw .mustOffload }
             subject.expressions = ExpressionFilter(context, now: (context.clock ?? .system).microseconds(), subject.collation)
         }
         guard let evaluator = subject.expressions else {

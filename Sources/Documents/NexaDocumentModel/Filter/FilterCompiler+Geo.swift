@@ -113,7 +113,7 @@ extension FilterCompiler {
             throw refuse(place, "is allowed only in the filter of a query or of a write, and in $match")
         }
         geoBudget.byteCount += operand.count + 256
-        if geoBudget.byteCount > GeoBudget.inlineByteCountMax, !limits.mayBlock { throw .wouldBlock }
+        if geoBudget.byteCount > GeoBudget.inlineByteCountMax, !limits.mayBlock { throw .mustOffload }
     }
 
     private mutating func append(_ condition: GeoCondition) {

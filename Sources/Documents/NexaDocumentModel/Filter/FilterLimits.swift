@@ -29,7 +29,7 @@ package struct FilterLimits: Sendable {
     /// The most instructions times bytes of one search, which cannot pause: about 20 s at worst,
     /// and a second as a rule.
     package static var patternWorkMax: Int { 1 << 31 }
-    /// False on an event loop: large polygons throw `wouldBlock`.
+    /// False on an event loop: large polygons throw `mustOffload`.
     let mayBlock: Bool
 
     package init(mayBlock: Bool = true) { self.mayBlock = mayBlock }

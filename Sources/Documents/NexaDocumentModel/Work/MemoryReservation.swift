@@ -29,7 +29,7 @@ package struct MemoryReservation: ~Copyable {
     }
 
     /// Makes the reservation at least `total` bytes. The error has to reach the caller of the request unchanged, with nothing
-    /// committed: it may be `wouldBlock`, which restarts the request once the memory is granted.
+    /// committed: it may be `mustWait`, which restarts the request once the memory is granted.
     @inline(__always)
     package mutating func grow(to total: Int) throws(DocumentError) {
         if total > byteCount { try require(Self.pages(total) - byteCount) }

@@ -61,6 +61,6 @@ package final class WorkClock {
         if isStepOver { try requirePool() }
     }
 
-    /// Throws `wouldBlock` on an event loop.
-    package func requirePool() throws(DocumentError) { if !mayBlock { throw .wouldBlock } }
+    /// Throws `mustOffload` on an event loop.
+    package func requirePool() throws(DocumentError) { if !mayBlock { throw .mustOffload } }
 }

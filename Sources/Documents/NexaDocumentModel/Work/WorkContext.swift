@@ -12,9 +12,9 @@ import Synchronization
 /// `@unchecked Sendable`: the plain properties belong to the thread that runs the work, or to the accountant while it waits.
 package final class WorkContext: @unchecked Sendable {
     package enum Mode: Sendable {
-        /// For point requests: more than the allowance throws `wouldBlock`, which moves the request to the work pool.
+        /// For point requests: more than the allowance throws `mustOffload`, which moves the request to the work pool.
         case inline
-        /// A shortage throws `wouldBlock` and sets `mustWait`: the caller drops the work, calls `wait` and starts again.
+        /// A shortage throws `mustWait`: the caller drops the work, calls `wait` and starts again.
         case restartable
         /// The work has effects that rule out a restart: a shortage is OVERLOADED.
         case committed
@@ -28,7 +28,7 @@ package final class WorkContext: @unchecked Sendable {
 
     package let accountant: MemoryAccountant
     package var mode: Mode
-    /// A write whose patterns turn out costly throws `wouldBlock` and sets `isCostly`, so that it
+    /// A write whose patterns turn out costly throws `mustOffload` and sets `isCostly`, so that it
     /// can start again on another thread.
     package var defersCostlyPatterns: Bool = false
     package internal(set) var isCostly: Bool = false
@@ -209,11 +209,11 @@ package final class WorkContext: @unchecked Sendable {
 
     private func shortage(_ total: Int, for subject: StaticString) -> DocumentError {
         switch mode {
-        case .inline: return .wouldBlock
+        case .inline: return .mustOffload
         case .restartable:
             // Doubling bounds the number of restarts by the logarithm of the limit.
             wantedByteCount = min(Self.steps(2 * max(total, floor, 1)), accountant.policy.requestByteCountMax)
-            return .wouldBlock
+            return .mustWait
         case .committed:
             accountant.noteRefusal()
             let limit = accountant.policy.capacity
@@ -227,7 +227,7 @@ package final class WorkContext: @unchecked Sendable {
 
     // MARK: Waiting for memory
 
-    /// The last `wouldBlock` came from a shortage.
+    /// Whether a shortage has been met and not waited for yet.
     package var mustWait: Bool { wantedByteCount > 0 || wantsSpillSlot }
 
     /// Queues for what was short; `wake` is called on any thread once that is granted. Call `endWait` before the work runs
@@ -271,11 +271,11 @@ package final class WorkContext: @unchecked Sendable {
 
     /// Call before creating a temporary file. Throws like `MemoryReservation.grow`.
     package func beginSpill() throws(DocumentError) {
-        if mode == .inline { throw .wouldBlock }
+        if mode == .inline { throw .mustOffload }
         guard mode == .restartable, !hasSpillSlot else { return }
         hasSpillSlot = accountant.takeSpillSlot()
         wantsSpillSlot = !hasSpillSlot
-        if wantsSpillSlot { throw .wouldBlock }
+        if wantsSpillSlot { throw .mustWait }
     }
 
     private func releaseSpillSlot() {

@@ -107,7 +107,7 @@ package final class WriteBudget {
         do throws(DocumentError) {
             if context.mode == .inline {
                 // An event loop has one context for all its requests, so nothing may stay reserved in it.
-                if byteCount > WorkContext.allowanceByteCount { throw .wouldBlock }
+                if byteCount > WorkContext.allowanceByteCount { throw .mustOffload }
             } else {
                 if reservation == nil { reservation = MemoryReservation(context, for: "The request", code: .tooLarge) }
                 try reservation!.grow(to: byteCount)
@@ -149,7 +149,7 @@ package final class WriteBudget {
             if patternWork - work <= Self.costlyPatternWork { costlyAt = now + Self.costlyNanoseconds }
             if work > Self.costlyPatternWork || now > costlyAt {
                 (context.isCostly, hasFailed) = (true, true)
-                throw .wouldBlock
+                throw .mustOffload
             }
         }
         try spend(work >> 3)
@@ -161,7 +161,7 @@ package final class WriteBudget {
         credit = Self.checkUnitCount
         guard let context else { return }
         do throws(DocumentError) {
-            if context.mode == .inline, checkCount > Self.inlineCheckCountMax { throw .wouldBlock }
+            if context.mode == .inline, checkCount > Self.inlineCheckCountMax { throw .mustOffload }
             if hasDeadline { try context.check() } else if context.isCancelled { throw context.cancellationError }
         } catch {
             hasFailed = true

@@ -41,7 +41,7 @@ extension DocumentWorker {
         for collection in collections where collection.hasDelegatedIndexes {
             for _ in 0..<1_000 {
                 guard collection.delegatedIndexes.contains(where: { $0.delaysWrites }) else { break }
-                guard options.mayBlock else { throw .wouldBlock }
+                guard options.mayBlock else { throw .mustOffload }
                 reader.release()
                 try context.check()
                 usleep(1_000)

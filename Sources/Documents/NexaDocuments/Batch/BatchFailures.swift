@@ -20,7 +20,7 @@ struct BatchFailures {
     /// Throws in an atomic batch, and where the error concerns the whole batch. In an ordered batch the first failure by
     /// place is the one that counts: a later one, found earlier while planning, was never reached.
     mutating func note(_ error: DocumentError, index: Int, _ budget: WriteBudget) throws(DocumentError) -> Next {
-        if error.isWouldBlock || budget.hasFailed { throw error }
+        if error.isDeferral || budget.hasFailed { throw error }
         // `index` is the place of the item in the batch, so the name of an index is in another field.
         var error = error
         error.details = error.details.map { $0.key == "index" ? .init("index_name", $0.value) : $0 }

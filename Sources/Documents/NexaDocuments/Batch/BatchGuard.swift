@@ -26,7 +26,7 @@ struct BatchGuard {
         let work =
             (Int(filter.program.node_count) + filter.patternSize + (filter.text == nil ? 0 : Self.textWork))
             * document.bytes.count
-        if work > Self.inlineWorkMax || filter.hasExpressions, !options.mayBlock { throw .wouldBlock }
+        if work > Self.inlineWorkMax || filter.hasExpressions, !options.mayBlock { throw .mustOffload }
         guard work <= FilterLimits.patternWorkMax else {
             throw DocumentError(.badFilter, "Bad filter: it is too complex for a document of \(document.bytes.count) bytes")
         }

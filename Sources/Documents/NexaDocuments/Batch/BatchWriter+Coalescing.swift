@@ -94,7 +94,8 @@ extension BatchWriter {
                 if pass == .removeUnique, !collection.hasUniqueIndex { continue }
                 let engineKey: UnsafeRawBufferPointer = scratch.plan.engineKey(item)
                 let value: UnsafeRawBufferPointer = versions[place]
-                let old: DocumentView? = try worker.stored(engineKey, hash: item.hash, at: .max, mayBlock: item.options.mayBlock)
+                let old: DocumentView? = try worker.stored(
+                    engineKey, hash: item.hash, at: .max, mayBlock: item.options.mayBlock, transaction: item.options.transaction)
                 try worker.budget.spend(1 + (value.count + (old?.bytes.count ?? 0)) >> 10)
                 if pass == .removeUnique {
                     if let old {
@@ -102,10 +103,12 @@ extension BatchWriter {
                             of: old, replacedBy: value, in: collection, from: worker.changes.batch)
                     }
                 } else if !value.isEmpty {
-                    try worker.changes.put(engineKey, value: value, in: collection, replacing: old)
+                    try worker.changes.put(
+                        engineKey, value: value, in: collection, replacing: old, transaction: item.options.transaction)
                     try versions.set(place, to: .none, item: 0)
                 } else if let old {
-                    try worker.changes.delete(engineKey, in: collection, old, at: worker.nowMicroseconds)
+                    try worker.changes.delete(
+                        engineKey, in: collection, old, at: worker.nowMicroseconds, transaction: item.options.transaction)
                 }
             }
         }

@@ -21,7 +21,7 @@ extension BatchWriter {
     /// under the latches.
     func prepareNewDocuments(_ options: WriteOptions) throws(DocumentError) -> Bool {
         let count: Int = scratch.plan.items.count
-        guard options.mayBlock, count >= Self.itemCountMin, worker.transaction == nil else { return false }
+        guard options.mayBlock, count >= Self.itemCountMin, options.transaction == nil else { return false }
         if scratch.plan.itemsMayMeet {
             try worker.budget.reserve(.states, count * BatchStates.slotsByteCount)
             scratch.plan.hasDistinctKeys = scratch.states.hashesDiffer(in: scratch.plan)
@@ -83,14 +83,17 @@ extension BatchWriter {
             let flags = scratch.plan.collectRuns(of: item, replacing: nil, into: &worker.changes.splice)
             let place: Range<Int> = try worker.changes.put(
                 engineKey, in: collection, replacing: nil, flags: flags, at: worker.now, createdAt: item.body.baseAddress,
-                addsEntries: false)
+                addsEntries: false, transaction: nil)
             let key: UnsafeRawBufferPointer = DocumentWorker.documentKey(engineKey)
             if !indexes.isEmpty, try isGeospatial ? true : !entries.put(place, key, to: batch, budget) {
-                try worker.changes.indexes.put(worker.changes.value(at: place), key, replacing: nil, in: collection, to: batch)
+                try worker.changes.indexes.put(
+                    worker.changes.value(at: place), key, replacing: nil, in: collection, to: batch, transaction: nil)
             }
             scratch.writtenKeys.append(item.keyOffset..<(item.keyOffset + item.keyByteCount))
         }
-        for index: Index in entries.multikeyIndexes { worker.changes.indexes.note(.hasArrays, of: index, to: batch) }
+        for index: Index in entries.multikeyIndexes {
+            worker.changes.indexes.note(.hasArrays, of: index, to: batch, transaction: nil)
+        }
     }
 
     /// Whether no collection was dropped, and nothing is stored under every `step`th key.
@@ -103,7 +106,11 @@ extension BatchWriter {
             let hashes = places.map { scratch.plan.items[$0].hash }
             for (place, mayExist) in worker.engine.mayExist(keys, hashes: hashes).enumerated() {
                 try worker.budget.spend()
-                if mayExist, try worker.stored(keys[place], hash: hashes[place], at: .max, mayBlock: true) != nil { return false }
+                if mayExist,
+                    try worker.stored(keys[place], hash: hashes[place], at: .max, mayBlock: true, transaction: nil) != nil
+                {
+                    return false
+                }
             }
         }
         return true

@@ -146,15 +146,16 @@ package struct BatchWriter {
         if operation.collection.count > 0 {
             let creates = operation.operation != .delete
             target = try worker.collection(
-                database: request.database, name: operation.collection, create: creates && request.options.mayBlock)
-            if target == nil { throw creates ? .wouldBlock : Self.missing(operation.key) }
+                database: request.database, name: operation.collection, create: creates && request.options.mayBlock,
+                transaction: request.options.transaction)
+            if target == nil { throw creates ? .mustOffload : Self.missing(operation.key) }
         }
         var options = request.options
         options.upserts = operation.upserts ?? request.upserts ?? (operation.operation == .put)
         options.ifMatch = operation.ifMatch
         switch operation.operation {
         case .create where operation.isStored:
-            guard request.takesStored, worker.transaction == nil else {
+            guard request.takesStored, options.transaction == nil else {
                 throw BatchOperation.bad("stored", "'stored' needs the feature \"restore\", and no transaction")
             }
             (options.usesIDField, options.keepsCreationTime) = (false, true)
@@ -203,7 +204,7 @@ package struct BatchWriter {
             item.undeclaredDimensions = incoming.markerDimensions
         } else if isMarker {
             item.operation = .marker
-            if !options.mayBlock { throw .wouldBlock }
+            if !options.mayBlock { throw .mustOffload }
             _ = try worker.store.catalog.createCollection(
                 database: collection.database, name: collection.name, vectorDimensions: incoming.markerDimensions,
                 durability: options.durability)
@@ -316,7 +317,8 @@ package struct BatchWriter {
                 throw Self.missing(DocumentWorker.documentKey(engineKey))
             }
             try checkMatch(item, earlier, engineKey)
-            try worker.changes.delete(engineKey, in: collection, earlier, at: worker.nowMicroseconds)
+            try worker.changes.delete(
+                engineKey, in: collection, earlier, at: worker.nowMicroseconds, transaction: item.options.transaction)
             if scratch.plan.itemsMayMeet { scratch.states.set(item, nil, in: scratch.plan) }
         }
     }
@@ -326,7 +328,8 @@ package struct BatchWriter {
     ) throws(DocumentError) {
         let flags = scratch.plan.collectRuns(of: item, replacing: earlier, into: &worker.changes.splice)
         let place = try worker.changes.put(
-            engineKey, in: collection, replacing: earlier, flags: flags, at: worker.now, createdAt: item.body.baseAddress)
+            engineKey, in: collection, replacing: earlier, flags: flags, at: worker.now, createdAt: item.body.baseAddress,
+            transaction: item.options.transaction)
         if scratch.plan.itemsMayMeet { scratch.states.set(item, place, in: scratch.plan) }
     }
 
@@ -340,7 +343,8 @@ package struct BatchWriter {
         let createdAt: UnsafeRawPointer = item.body.baseAddress!
         let place: Range<Int> = try worker.changes.put(
             engineKey, in: collection, replacing: nil, flags: flags, at: createdAt + StoredLayout.timestampFieldByteCount,
-            createdAt: createdAt, note: ChangeNote.restored(at: worker.nowMicroseconds), validates: false)
+            createdAt: createdAt, note: ChangeNote.restored(at: worker.nowMicroseconds), validates: false,
+            transaction: item.options.transaction)
         if scratch.plan.itemsMayMeet { scratch.states.set(item, place, in: scratch.plan) }
     }
 
@@ -358,7 +362,8 @@ package struct BatchWriter {
         // same record.
         if scratch.plan.collections[item.collection] === scratch.plan.newCollection { return false }
         return try worker.exists(
-            engineKey, hash: item.hash, in: scratch.plan.collections[item.collection], mayBlock: item.options.mayBlock)
+            engineKey, hash: item.hash, in: scratch.plan.collections[item.collection], mayBlock: item.options.mayBlock,
+            transaction: item.options.transaction)
     }
 
     /// The newest document of an item's key, checked against the item's guard.
@@ -394,9 +399,11 @@ package struct BatchWriter {
             return DocumentView(key: DocumentWorker.documentKey(engineKey), value: value, lsn: .max)
         }
         return try worker.present(
-            worker.stored(engineKey, hash: item.hash, at: .max, mayBlock: item.options.mayBlock), engineKey,
+            worker.stored(
+                engineKey, hash: item.hash, at: .max, mayBlock: item.options.mayBlock, transaction: item.options.transaction),
+            engineKey,
             in: scratch.plan.collections[item.collection],
-            mayBlock: item.options.mayBlock)
+            mayBlock: item.options.mayBlock, transaction: item.options.transaction)
     }
 
     private static var withoutCollection: DocumentError {

@@ -62,3 +62,12 @@ extension EngineOptions {
         return options
     }
 }
+
+/// The optimizations that queries on a store apply. The optimizer's `Optimization` names the bits.
+package struct Optimizations: Equatable, Sendable {
+    package let disabled: UInt64
+
+    package static let all = Optimizations(disabled: 0)
+
+    package init(disabled: UInt64) { self.disabled = disabled }
+}

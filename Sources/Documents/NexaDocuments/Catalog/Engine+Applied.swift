@@ -10,7 +10,7 @@ extension Engine {
     /// Waits until all writes up to `lsn` are applied. Throws OVERLOADED after ten seconds.
     package func waitUntilApplied(_ lsn: LSN, mayBlock: Bool) throws(DocumentError) {
         guard appliedLSN < lsn else { return }
-        guard mayBlock else { throw .wouldBlock }
+        guard mayBlock else { throw .mustOffload }
         do { try waitUntilApplied(lsn, deadline: MonotonicClock.nanoseconds() + Self.applyTimeoutNanoseconds) } catch {
             throw DocumentError(error)
         }

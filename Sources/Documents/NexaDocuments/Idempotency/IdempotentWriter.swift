@@ -55,7 +55,7 @@ package struct IdempotentWriter {
     ) throws(DocumentError) -> Result {
         let table = worker.store.idempotency
         if table.isDue {
-            if !options.mayBlock { throw .wouldBlock }
+            if !options.mayBlock { throw .mustOffload }
             do { try table.rotate() } catch { throw DocumentError(error) }
         }
         func decide() throws(DocumentError) -> Result {
@@ -69,7 +69,7 @@ package struct IdempotentWriter {
             return try body(remembered)
         }
         if options.mayBlock { return try table.latches.withLatch(note.id.hash, decide) }
-        guard let result = try table.latches.withLatchIfSoon(note.id.hash, decide) else { throw .wouldBlock }
+        guard let result = try table.latches.withLatchIfSoon(note.id.hash, decide) else { throw .mustOffload }
         return result
     }
 
@@ -93,7 +93,7 @@ package struct IdempotentWriter {
     /// A retry with durability `disk` waits for a sync, even if the original request did not.
     private func meet(_ options: WriteOptions, _ remembered: RememberedOperation) throws(DocumentError) {
         guard options.durability == .disk, !remembered.wasSynced, worker.engine.durableLSN < remembered.lsn else { return }
-        if !options.mayBlock { throw .wouldBlock }
+        if !options.mayBlock { throw .mustOffload }
         do { try worker.engine.syncLog() } catch { throw DocumentError(error) }
     }
 

@@ -21,11 +21,6 @@ final class IndexChanges {
     /// The secondary entries of replaced documents are gone. `put` still needs those documents, to
     /// accept a value that has not changed.
     var hasRemovedOldEntries = false
-    /// Its workspace gets only the entries that its queries may read; COMMIT derives all of them anew.
-    var transaction: Transaction? {
-        didSet { unique.reader.transaction = transaction?.workspace.latest }
-    }
-    private var writesDelegated: Bool { pass != .check && transaction == nil }
     private let budget: WriteBudget
     private let old: IndexValues
     private let new: IndexValues
@@ -75,15 +70,18 @@ final class IndexChanges {
 
     /// Adds the entries of a document to `batch`, which holds the document as `value`. If this throws, the caller has to truncate
     /// the batch to where it was before the document; nothing else has changed then.
+    /// A transaction gets only the entries that its queries may read; COMMIT derives all of them anew.
     func put(
         _ value: UnsafeRawBufferPointer, _ key: UnsafeRawBufferPointer, replacing replaced: DocumentView?,
         in collection: Collection,
-        to batch: WriteBatch
+        to batch: WriteBatch, transaction: Transaction?
     ) throws(DocumentError) {
         isEmpty = false
         unique.begin()
         let noteCount = notes.count
-        do throws(DocumentError) { try putEntries(value, key, replacing: replaced, in: collection, to: batch) } catch {
+        do throws(DocumentError) {
+            try putEntries(value, key, replacing: replaced, in: collection, to: batch, transaction: transaction)
+        } catch {
             unique.undo()
             notes.removeLast(notes.count - noteCount)
             throw error
@@ -93,7 +91,7 @@ final class IndexChanges {
     private func putEntries(
         _ value: UnsafeRawBufferPointer, _ key: UnsafeRawBufferPointer, replacing replaced: DocumentView?,
         in collection: Collection,
-        to batch: WriteBatch
+        to batch: WriteBatch, transaction: Transaction?
     ) throws(DocumentError) {
         // The bytes of the batch move as it grows, so the document is named by its offset.
         let (place, flags) = (value.baseAddress! - batch.bytes.baseAddress!, DocumentFlags(rawValue: value[0]))
@@ -114,13 +112,16 @@ final class IndexChanges {
             } else {
                 old.removeAll()
             }
-            try write(index, key, to: batch)
+            try write(index, key, to: batch, transaction: transaction)
             if pass == .check || new.notes == 0 { continue }
-            for fact in IndexNote.facts where new.notes & fact.rawValue != 0 { note(fact, of: index, to: batch) }
+            for fact in IndexNote.facts where new.notes & fact.rawValue != 0 {
+                note(fact, of: index, to: batch, transaction: transaction)
+            }
         }
         for index in delegated where index.isKept {
             let document = UnsafeRawBufferPointer(rebasing: batch.bytes[(place + 1)..<(place + value.count)])
-            try writer(of: index).put(document, key, replacing: replaced?.bytes, in: index, writes: writesDelegated, to: batch)
+            try writer(of: index).put(
+                document, key, replacing: replaced?.bytes, in: index, writes: pass != .check && transaction == nil, to: batch)
         }
     }
 
@@ -130,7 +131,9 @@ final class IndexChanges {
     }
 
     /// Removes the entries of a document.
-    func delete(_ document: DocumentView, in collection: Collection, from batch: WriteBatch) throws(DocumentError) {
+    func delete(_ document: DocumentView, in collection: Collection, from batch: WriteBatch, transaction: Transaction?)
+        throws(DocumentError)
+    {
         isEmpty = false
         unique.begin()
         for index in collection.keptIndexes where pass != .check || index.definition.isUnique {
@@ -138,12 +141,13 @@ final class IndexChanges {
             else { continue }
             try old.load(document.bytes, index)
             new.removeAll()
-            try write(index, document.key, to: batch)
+            try write(index, document.key, to: batch, transaction: transaction)
         }
         guard collection.hasDelegatedIndexes else { return }
         for index in collection.delegatedIndexes where index.isKept {
             try writer(of: index).put(
-                .none, document.key, replacing: document.bytes, in: index, writes: writesDelegated, to: batch)
+                .none, document.key, replacing: document.bytes, in: index, writes: pass != .check && transaction == nil, to: batch
+            )
         }
     }
 
@@ -155,18 +159,19 @@ final class IndexChanges {
             guard try index.hasEntries(of: document, unique.reader, in: engine.epoch) else { continue }
             try old.load(document.bytes, index)
             if value.isEmpty { new.removeAll() } else { try new.load(UnsafeRawBufferPointer(rebasing: value[1...]), index) }
-            try write(index, document.key, to: batch)
+            try write(index, document.key, to: batch, transaction: nil)
         }
     }
 
     /// To be called after the commit of the batch.
     func didCommit() {
-        guard transaction == nil else { return }
         for (index, note) in notes { index.didNote(note, in: engine.epoch) }
         for writer in writers { writer?.endBatch(isCommitted: true) }
     }
 
-    private func write(_ index: Index, _ documentKey: UnsafeRawBufferPointer, to batch: WriteBatch) throws(DocumentError) {
+    private func write(_ index: Index, _ documentKey: UnsafeRawBufferPointer, to batch: WriteBatch, transaction: Transaction?)
+        throws(DocumentError)
+    {
         let isUnique = index.definition.isUnique
         let tracks: Bool = isUnique && (pass == .write || pass == .check)
         let removes: Bool = pass != .check && !(isUnique && pass == .writeChecked)
@@ -188,7 +193,7 @@ final class IndexChanges {
                 oldPlace += 1
             } else {
                 try reserve(new[newPlace].count + documentKey.count, tracks: tracks, batch)
-                if tracks { try unique.add(new[newPlace], of: documentKey, in: index) }
+                if tracks { try unique.add(new[newPlace], of: documentKey, in: index, transaction: transaction) }
                 if adds { IndexEntry.put(new[newPlace], new.types, of: documentKey, in: index, to: batch) }
                 newPlace += 1
             }
@@ -204,7 +209,7 @@ final class IndexChanges {
     }
 
     /// Adds a note to `batch`, unless it is known to be stored.
-    func note(_ note: IndexNote, of index: Index, to batch: WriteBatch) {
+    func note(_ note: IndexNote, of index: Index, to batch: WriteBatch, transaction: Transaction?) {
         isEmpty = false
         // A transaction's snapshot may be older than the stored note.
         guard transaction != nil || !index.hasNoted(note, in: engine.epoch),

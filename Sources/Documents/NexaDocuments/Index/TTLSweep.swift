@@ -56,7 +56,7 @@ package final class TTLSweep {
         } catch {
             throw DocumentError(error)
         }
-        removedCount += try worker.purgeExpired(keys, of: collection)
+        removedCount += try worker.purgeExpired(keys, of: collection, transaction: nil)
         return ranges.isEmpty
     }
 
@@ -92,11 +92,14 @@ package final class TTLSweep {
 
 extension DocumentWorker {
     /// Deletes those of the documents that have expired, in one WAL record. Returns their count.
-    package func purgeExpired(_ keys: [[UInt8]], of collection: Collection) throws(DocumentError) -> Int {
+    package func purgeExpired(_ keys: [[UInt8]], of collection: Collection, transaction: Transaction?) throws(DocumentError)
+        -> Int
+    {
         guard !keys.isEmpty else { return 0 }
         let engineKeys = keys.map { collection.keySpace.lower + $0 }
         let hashes = engineKeys.map { $0.withUnsafeBytes { Self.hash($0) } }
-        let options = WriteOptions()
+        var options = WriteOptions()
+        options.transaction = transaction
         stampNow()
         return try withLatches(hashes, options) { () throws(DocumentError) -> Int in
             // Read under the latches, since the TTL may have been raised.
@@ -104,13 +107,13 @@ extension DocumentWorker {
             changes.removeAll()
             var count = 0
             var seen: Set<[UInt8]> = []
-            let now = expiryMicroseconds
+            let now = store.expiryMicroseconds(in: transaction)
             for (key, hash) in zip(engineKeys, hashes) where seen.insert(key).inserted {
                 try key.span.withUnsafeBytes { key throws(DocumentError) in
-                    guard let stored = try stored(key, hash: hash, at: .max, mayBlock: true),
+                    guard let stored = try stored(key, hash: hash, at: .max, mayBlock: true, transaction: transaction),
                         ttl.isExpired(stored.bytes, at: now)
                     else { return }
-                    try changes.delete(key, in: collection, stored, at: nowMicroseconds)
+                    try changes.delete(key, in: collection, stored, at: nowMicroseconds, transaction: transaction)
                     count += 1
                 }
             }
@@ -141,11 +144,13 @@ extension DocumentWorker {
     private func purgeExpiredOwners(_ options: WriteOptions) throws(DocumentError) -> Bool {
         let owners = changes.indexes.unique.expiredOwners
         if owners.isEmpty { return false }
-        if !options.mayBlock { throw .wouldBlock }
+        if !options.mayBlock { throw .mustOffload }
         for (id, owners) in Dictionary(grouping: owners, by: \.index.header.collectionID) {
             guard let collection = store.catalog.view.collection(id: id) else { continue }
             for start in stride(from: 0, to: owners.count, by: TTLSweep.documentCountMax) {
-                _ = try purgeExpired(owners[start...].prefix(TTLSweep.documentCountMax).map(\.key), of: collection)
+                _ = try purgeExpired(
+                    owners[start...].prefix(TTLSweep.documentCountMax).map(\.key), of: collection,
+                    transaction: options.transaction)
             }
         }
         return true
@@ -155,22 +160,23 @@ extension DocumentWorker {
     /// first deleted in a WAL record of its own, and the result is nil.
     @inline(__always)
     package func present(
-        _ stored: DocumentView?, _ engineKey: UnsafeRawBufferPointer, in collection: Collection, mayBlock: Bool
+        _ stored: DocumentView?, _ engineKey: UnsafeRawBufferPointer, in collection: Collection, mayBlock: Bool,
+        transaction: Transaction?
     ) throws(DocumentError) -> DocumentView? {
         guard let stored, collection.hasTTL, let ttl = collection.ttl else { return stored }
-        return try present(stored, engineKey, in: collection, ttl, mayBlock: mayBlock)
+        return try present(stored, engineKey, in: collection, ttl, mayBlock: mayBlock, transaction: transaction)
     }
 
     @inline(never)
     private func present(
-        _ stored: DocumentView, _ engineKey: UnsafeRawBufferPointer, in collection: Collection, _ ttl: TTLPolicy, mayBlock: Bool
+        _ stored: DocumentView, _ engineKey: UnsafeRawBufferPointer, in collection: Collection, _ ttl: TTLPolicy, mayBlock: Bool,
+        transaction: Transaction?
     ) throws(DocumentError) -> DocumentView? {
-        let now = expiryMicroseconds
+        let now = store.expiryMicroseconds(in: transaction)
         guard ttl.isExpired(stored.bytes, at: now) else { return stored }
         // Not added to `changes`, which holds the changes of the request.
         let removal = ChangeSet(store)
-        removal.indexes.transaction = transaction
-        try removal.delete(engineKey, in: collection, stored, at: now)
+        try removal.delete(engineKey, in: collection, stored, at: now, transaction: transaction)
         if let transaction {
             transaction.workspace.apply(removal.batch)
             return nil

@@ -76,7 +76,9 @@ final class UniqueValues {
     }
 
     /// Notes an entry that a document gets; DUPLICATE if it is known to be taken.
-    func add(_ values: UnsafeRawBufferPointer, of documentKey: UnsafeRawBufferPointer, in index: Index) throws(DocumentError) {
+    func add(_ values: UnsafeRawBufferPointer, of documentKey: UnsafeRawBufferPointer, in index: Index, transaction: Transaction?)
+        throws(DocumentError)
+    {
         let key = IndexEntry.withKey(values, .none, index.id) { Array($0) }
         guard isGuarded else {
             byteCount += Self.overheadByteCount + key.count
@@ -85,7 +87,7 @@ final class UniqueValues {
         if let state = states[key] {
             if let owner = state { throw Self.duplicate(owner, index) }
         } else if !replacesAll {
-            try check(key, index, mayBlock: true)
+            try check(key, index, mayBlock: true, transaction: transaction)
         }
         set(key, Array(documentKey))
     }
@@ -97,16 +99,19 @@ final class UniqueValues {
 
     /// Checks the additions that were noted without the latches, which have to be held now. The last step before the commit:
     /// DUPLICATE also if there are `expiredOwners`, which have to be removed first.
-    func checkAdditions(mayBlock: Bool) throws(DocumentError) {
-        for addition in additions { try check(addition.key, addition.index, mayBlock: mayBlock) }
+    func checkAdditions(mayBlock: Bool, transaction: Transaction?) throws(DocumentError) {
+        for addition in additions { try check(addition.key, addition.index, mayBlock: mayBlock, transaction: transaction) }
         if let (owner, index) = expiredOwners.first { throw Self.duplicate(owner, index) }
     }
 
-    private func check(_ key: [UInt8], _ index: Index, mayBlock: Bool) throws(DocumentError) {
+    private func check(_ key: [UInt8], _ index: Index, mayBlock: Bool, transaction: Transaction?) throws(DocumentError) {
         let owner: [UInt8]?
         do throws(StorageError) {
             owner = try key.span.withUnsafeBytes { key throws(StorageError) -> [UInt8]? in
-                guard let stored = try reader.get(key, hash: DocumentWorker.hash(key), at: .max, mayBlock: mayBlock) else {
+                guard
+                    let stored = try reader.get(
+                        key, hash: DocumentWorker.hash(key), at: .max, mayBlock: mayBlock, transaction: transaction)
+                else {
                     return nil
                 }
                 return Array(IndexEntry.documentKey(key, stored.bytes) ?? .none)
@@ -115,12 +120,16 @@ final class UniqueValues {
             throw DocumentError(error)
         }
         guard let owner else { return }
-        guard try isExpired(owner, index, mayBlock: mayBlock) else { throw Self.duplicate(owner, index) }
+        guard try isExpired(owner, index, mayBlock: mayBlock, transaction: transaction) else {
+            throw Self.duplicate(owner, index)
+        }
         expiredOwners.append((owner, index))
     }
 
     /// Whether a document has expired. It cannot be removed here, because the latches of other documents are held.
-    private func isExpired(_ documentKey: [UInt8], _ index: Index, mayBlock: Bool) throws(DocumentError) -> Bool {
+    private func isExpired(_ documentKey: [UInt8], _ index: Index, mayBlock: Bool, transaction: Transaction?)
+        throws(DocumentError) -> Bool
+    {
         guard let collection = store.catalog.view.collection(id: index.header.collectionID), let ttl = collection.ttl else {
             return false
         }
@@ -128,10 +137,13 @@ final class UniqueValues {
         do throws(StorageError) {
             return try key.span.withUnsafeBytes { key throws(StorageError) -> Bool in
                 // A document that is missing was removed after its entry was read.
-                guard let stored = try reader.get(key, hash: DocumentWorker.hash(key), at: .max, mayBlock: mayBlock) else {
+                guard
+                    let stored = try reader.get(
+                        key, hash: DocumentWorker.hash(key), at: .max, mayBlock: mayBlock, transaction: transaction)
+                else {
                     return true
                 }
-                let now: Int64 = reader.transaction?.workspace.microseconds ?? store.clock.expiryMicroseconds()
+                let now: Int64 = store.expiryMicroseconds(in: transaction)
                 return ttl.isExpired(UnsafeRawBufferPointer(rebasing: stored.bytes.dropFirst()), at: now)
             }
         } catch {

@@ -33,7 +33,7 @@ package final class JobMemory {
             try context.settle()
             return true
         } catch {
-            guard error.isWouldBlock else { throw error }
+            guard error.deferral == .wait else { throw error }
             reservation.shrink()
             isQueued = true
             context.wait(client: 0) {}

@@ -5,9 +5,9 @@ import NexaWire
 import NexaWorkspace
 import Synchronization
 
-/// A transaction as the document layer sees it (docs/internals/transactions.md). While it is a
-/// worker's `transaction`, the ordinary write path buffers documents and their secondary index
-/// entries in its workspace, and the ordinary read path reads through that.
+/// A transaction as the document layer sees it (docs/internals/transactions.md). Given one, the
+/// ordinary write path buffers documents and their secondary index entries in its workspace, and
+/// the ordinary read path reads through that.
 ///
 /// `@unchecked Sendable`: its statements run one at a time. An open stream uses only the workspace
 /// and what `lock` guards.
@@ -108,6 +108,24 @@ package final class Transaction: @unchecked Sendable {
         if index.usableFrom <= lsn { return true }
         skippedIndexIDs.insert(index.id)
         return false
+    }
+}
+
+extension Reader {
+    /// The value of `key` in the transaction, or without one as of `lsn`.
+    @inline(__always)
+    func get(
+        _ key: UnsafeRawBufferPointer, hash: UInt64, at lsn: LSN, mayBlock: Bool, transaction: Transaction?
+    ) throws(StorageError) -> StoredValue? {
+        guard let transaction else { return try get(key, hash: hash, at: lsn, mayBlock: mayBlock) }
+        return try get(key, hash: hash, in: transaction.workspace, mayBlock: mayBlock)
+    }
+}
+
+extension DocumentStore {
+    /// The time at which TTLs are judged. A transaction keeps that of its snapshot.
+    func expiryMicroseconds(in transaction: Transaction?) -> Int64 {
+        transaction?.workspace.microseconds ?? clock.expiryMicroseconds()
     }
 }
 

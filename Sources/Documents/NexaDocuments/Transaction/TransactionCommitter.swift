@@ -45,18 +45,18 @@ package struct TransactionCommitter {
         return writes
     }
 
-    /// Validates the transaction and writes one record. On `wouldBlock` nothing has changed.
+    /// Validates the transaction and writes one record. After a deferral nothing has changed.
     package func commit(
         _ transaction: Transaction, _ writes: [FinalWrite], options: WriteOptions, operation: OperationID?
     ) throws(DocumentError) -> CommitOutcome {
-        precondition(worker.transaction == nil, "a commit reads the newest state")
+        invariant(options.transaction == nil, "a commit reads the newest state")
         var isFresh: Bool = false
         let outcome: CommitOutcome = try once(operation, options) { (note) throws(DocumentError) in
             isFresh = true
             return try worker.store.upserts.committing(transaction.upsertStripes, options) { () throws(DocumentError) in
                 guard !transaction.missing.isEmpty else { return try validate(transaction, writes, options, note) }
                 // None of the collections that were missing may appear before the commit.
-                guard options.mayBlock else { throw .wouldBlock }
+                guard options.mayBlock else { throw .mustOffload }
                 worker.store.catalog.changes.lock()
                 defer { worker.store.catalog.changes.unlock() }
                 return try validate(transaction, writes, options, note)
@@ -170,7 +170,7 @@ package struct TransactionCommitter {
         lazy var now = worker.store.clock.expiryMicroseconds()
         for write in writes where write.collection.hasTTL && !write.entry.isDelete {
             guard let ttl = write.collection.ttl,
-                let old = try worker.stored(write.entry.key, at: .max, mayBlock: options.mayBlock)
+                let old = try worker.stored(write.entry.key, at: .max, mayBlock: options.mayBlock, transaction: nil)
             else { continue }
             if ttl.isExpired(old.bytes, at: now), !ttl.isExpired(old.bytes, at: begin) { return write }
         }
@@ -180,21 +180,22 @@ package struct TransactionCommitter {
     /// The statements have checked only the indexes that were ready at the snapshot. All old unique
     /// values are released before any new one is claimed, since documents may have exchanged them.
     private func checkNewIndexes(_ writes: [FinalWrite], _ options: WriteOptions) throws(DocumentError) {
-        guard options.mayBlock else { throw .wouldBlock }
+        guard options.mayBlock else { throw .mustOffload }
         (worker.changes.indexes.pass, worker.changes.indexes.unique.isGuarded) = (.check, true)
         defer { (worker.changes.indexes.unique.isGuarded, worker.changes.indexes.hasRemovedOldEntries) = (false, false) }
         let empty: WriteBatch.Mark = worker.changes.batch.mark
         for write in writes {
-            guard let old = try worker.stored(write.entry.key, at: .max, mayBlock: true) else { continue }
-            try worker.changes.indexes.delete(old, in: write.collection, from: worker.changes.batch)
+            guard let old = try worker.stored(write.entry.key, at: .max, mayBlock: true, transaction: nil) else { continue }
+            try worker.changes.indexes.delete(old, in: write.collection, from: worker.changes.batch, transaction: nil)
         }
         worker.changes.indexes.hasRemovedOldEntries = true
         for write in writes where !write.entry.isDelete {
-            let old = try worker.stored(write.entry.key, at: .max, mayBlock: true)
-            try worker.changes.put(write.entry.key, value: write.entry.value, in: write.collection, replacing: old)
+            let old = try worker.stored(write.entry.key, at: .max, mayBlock: true, transaction: nil)
+            try worker.changes.put(
+                write.entry.key, value: write.entry.value, in: write.collection, replacing: old, transaction: nil)
             worker.changes.batch.truncate(to: empty)
         }
-        try worker.changes.indexes.unique.checkAdditions(mayBlock: true)
+        try worker.changes.indexes.unique.checkAdditions(mayBlock: true, transaction: nil)
         worker.changes.removeAll()
     }
 
@@ -204,7 +205,9 @@ package struct TransactionCommitter {
             guard let validator = write.collection.validator,
                 let document = DocumentView(key: write.key, value: write.entry.value, lsn: 0)
             else { continue }
-            try validator.check(document, replacing: try worker.stored(write.entry.key, at: .max, mayBlock: true), worker.budget)
+            try validator.check(
+                document, replacing: try worker.stored(write.entry.key, at: .max, mayBlock: true, transaction: nil), worker.budget
+            )
         }
     }
 
@@ -213,7 +216,9 @@ package struct TransactionCommitter {
     private func buildRecord(_ writes: [FinalWrite], _ options: WriteOptions) throws(DocumentError) -> Int {
         worker.changes.indexes.pass = .removeUnique
         for write in writes where write.collection.hasUniqueIndex {
-            guard let old = try worker.stored(write.entry.key, at: .max, mayBlock: options.mayBlock) else { continue }
+            guard let old = try worker.stored(write.entry.key, at: .max, mayBlock: options.mayBlock, transaction: nil) else {
+                continue
+            }
             try worker.changes.indexes.removeUnique(
                 of: old, replacedBy: write.entry.value, in: write.collection, from: worker.changes.batch)
         }
@@ -221,12 +226,13 @@ package struct TransactionCommitter {
         var writtenCount: Int = 0
         for write in writes {
             let entry: WriteSet.Entry = write.entry
-            let old: DocumentView? = try worker.stored(entry.key, at: .max, mayBlock: options.mayBlock)
+            let old: DocumentView? = try worker.stored(entry.key, at: .max, mayBlock: options.mayBlock, transaction: nil)
             try worker.budget.spend(1 + entry.value.count >> 10)
             if !entry.isDelete {
-                try worker.changes.put(entry.key, value: entry.value, in: write.collection, replacing: old, note: entry.note)
+                try worker.changes.put(
+                    entry.key, value: entry.value, in: write.collection, replacing: old, note: entry.note, transaction: nil)
             } else if let old {
-                try worker.changes.delete(entry.key, in: write.collection, old, at: worker.nowMicroseconds)
+                try worker.changes.delete(entry.key, in: write.collection, old, at: worker.nowMicroseconds, transaction: nil)
             } else {
                 continue
             }

@@ -52,7 +52,7 @@ package struct ChangeSet: ~Copyable {
     package func put(
         _ engineKey: UnsafeRawBufferPointer, in collection: Collection, replacing old: DocumentView?, flags: DocumentFlags,
         at now: UnsafeRawPointer, createdAt given: UnsafeRawPointer? = nil, note: ContiguousArray<UInt8> = [],
-        addsEntries: Bool = true, validates: Bool = true
+        addsEntries: Bool = true, validates: Bool = true, transaction: Transaction?
     ) throws(DocumentError) -> Range<Int> {
         assert(collection.owns(engineKey))
         let key = DocumentWorker.documentKey(engineKey)
@@ -84,7 +84,9 @@ package struct ChangeSet: ~Copyable {
         let place = batch.byteCount - byteCount..<batch.byteCount
         if collection.hasValidator, validates { try validate(document(at: place, engineKey), old, collection, orUndoTo: before) }
         if addsEntries, collection.hasEntries {
-            do throws(DocumentError) { try indexes.put(value(at: place), key, replacing: old, in: collection, to: batch) } catch {
+            do throws(DocumentError) {
+                try indexes.put(value(at: place), key, replacing: old, in: collection, to: batch, transaction: transaction)
+            } catch {
                 batch.truncate(to: before)
                 throw error
             }
@@ -105,7 +107,7 @@ package struct ChangeSet: ~Copyable {
     /// Stores the final version of a coalesced batch or a transaction. Without a note, readers of the log see a replacement.
     func put(
         _ engineKey: UnsafeRawBufferPointer, value: UnsafeRawBufferPointer, in collection: Collection,
-        replacing old: DocumentView?, note: UnsafeRawBufferPointer = .none
+        replacing old: DocumentView?, note: UnsafeRawBufferPointer = .none, transaction: Transaction?
     ) throws(DocumentError) {
         try budget.reserveRecord(batch.byteCount + note.count + engineKey.count + value.count)
         if !note.isEmpty { batch.note(note) }
@@ -116,18 +118,20 @@ package struct ChangeSet: ~Copyable {
         }
         guard collection.hasEntries else { return }
         let stored: UnsafeRawBufferPointer = self.value(at: batch.byteCount - value.count..<batch.byteCount)
-        try indexes.put(stored, DocumentWorker.documentKey(engineKey), replacing: old, in: collection, to: batch)
+        try indexes.put(
+            stored, DocumentWorker.documentKey(engineKey), replacing: old, in: collection, to: batch, transaction: transaction)
     }
 
     /// Removes `old`, which is stored under the key, and notes the time of the delete for readers of the log.
     package func delete(
-        _ engineKey: UnsafeRawBufferPointer, in collection: Collection, _ old: DocumentView, at microseconds: Int64
+        _ engineKey: UnsafeRawBufferPointer, in collection: Collection, _ old: DocumentView, at microseconds: Int64,
+        transaction: Transaction?
     ) throws(DocumentError) {
         assert(collection.owns(engineKey) && areEqual(old.key, DocumentWorker.documentKey(engineKey)))
         try budget.reserveRecord(batch.byteCount + engineKey.count)
         withUnsafeBytes(of: ChangeNote.time(microseconds)) { batch.note($0) }
         batch.delete(key: engineKey)
-        if collection.hasEntries { try indexes.delete(old, in: collection, from: batch) }
+        if collection.hasEntries { try indexes.delete(old, in: collection, from: batch, transaction: transaction) }
     }
 
     /// The document at a place that `put` answered; valid until the next change.

@@ -57,7 +57,8 @@ extension DocumentWorker {
         if let note { IdempotentWriter(self).record(note, outcome: Self.documentKey(engineKey), options) }
         let flags = incoming.collectRuns(replacing: nil, showsID: options.usesIDField, into: &changes.splice)
         let place = try changes.put(
-            engineKey, in: collection, replacing: nil, flags: flags, at: now, validates: !incoming.isMarker)
+            engineKey, in: collection, replacing: nil, flags: flags, at: now, validates: !incoming.isMarker,
+            transaction: options.transaction)
         if incoming.isMarker {
             return try declareByMarker(collection, incoming, changes.document(at: place, engineKey), options)
         }
@@ -80,7 +81,7 @@ extension DocumentWorker {
         _ engineKey: UnsafeRawBufferPointer, _ hash: UInt64, in collection: Collection, _ options: WriteOptions
     ) throws(DocumentError) {
         if collection.isDropped { throw Self.dropped(collection) }
-        if try exists(engineKey, hash: hash, in: collection, mayBlock: options.mayBlock) {
+        if try exists(engineKey, hash: hash, in: collection, mayBlock: options.mayBlock, transaction: options.transaction) {
             throw Self.duplicate(Self.documentKey(engineKey), collection)
         }
     }
@@ -88,7 +89,7 @@ extension DocumentWorker {
     private func declareByMarker(
         _ collection: Collection, _ incoming: IncomingDocument, _ view: DocumentView, _ options: WriteOptions
     ) throws(DocumentError) -> WriteResult {
-        if !options.mayBlock { throw .wouldBlock }
+        if !options.mayBlock { throw .mustOffload }
         let made = try store.catalog.createCollection(
             database: collection.database, name: collection.name, vectorDimensions: incoming.markerDimensions,
             durability: options.durability)
@@ -121,12 +122,15 @@ extension DocumentWorker {
         if let note { IdempotentWriter(self).record(note, outcome: .none, at: microseconds, options) }
         return try withLatch(hash, options) { () throws(DocumentError) in
             if collection.isDropped { throw Self.dropped(collection) }
-            let found = try stored(engineKey, hash: hash, at: .max, mayBlock: options.mayBlock)
-            guard let stored = try present(found, engineKey, in: collection, mayBlock: options.mayBlock) else { return nil }
+            let found = try stored(engineKey, hash: hash, at: .max, mayBlock: options.mayBlock, transaction: options.transaction)
+            guard
+                let stored = try present(
+                    found, engineKey, in: collection, mayBlock: options.mayBlock, transaction: options.transaction)
+            else { return nil }
             if let expected = options.ifMatch, stored.lsn != expected {
                 throw Self.conflict(stored.key, expected: expected, actual: stored.lsn)
             }
-            try changes.delete(engineKey, in: collection, stored, at: microseconds)
+            try changes.delete(engineKey, in: collection, stored, at: microseconds, transaction: options.transaction)
             return try commitWrites(options)
         }
     }
@@ -141,7 +145,8 @@ extension DocumentWorker {
         stamp(remembered.microseconds)
         changes.removeAll()
         let flags = incoming.collectRuns(replacing: nil, showsID: options.usesIDField, into: &changes.splice)
-        let place = try changes.put(engineKey, in: collection, replacing: nil, flags: flags, at: now, validates: false)
+        let place = try changes.put(
+            engineKey, in: collection, replacing: nil, flags: flags, at: now, validates: false, transaction: options.transaction)
         return WriteResult(
             lsn: remembered.lsn, document: changes.document(at: place, engineKey, lsn: remembered.lsn), isNew: true)
     }

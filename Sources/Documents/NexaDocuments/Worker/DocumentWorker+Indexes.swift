@@ -11,15 +11,15 @@ extension DocumentWorker {
         let unique = changes.indexes.unique
         let lsn: LSN
         if unique.additions.isEmpty {
-            try unique.checkAdditions(mayBlock: options.mayBlock)
+            try unique.checkAdditions(mayBlock: options.mayBlock, transaction: options.transaction)
             lsn = try commitBatch(options)
         } else {
             lsn = try withUniqueLatches(of: unique.additions.map(\.index), options) { () throws(DocumentError) in
-                try unique.checkAdditions(mayBlock: options.mayBlock)
+                try unique.checkAdditions(mayBlock: options.mayBlock, transaction: options.transaction)
                 return try commitBatch(options)
             }
         }
-        changes.indexes.didCommit()
+        if options.transaction == nil { changes.indexes.didCommit() }
         return lsn
     }
 
@@ -32,7 +32,7 @@ extension DocumentWorker {
         guard collections.contains(where: \.hasKeptIndexes) else { return try body() }
         let indexes = collections.flatMap(\.keptIndexes).filter(\.definition.isUnique)
         if indexes.isEmpty { return try body() }
-        if !options.mayBlock { throw .wouldBlock }
+        if !options.mayBlock { throw .mustOffload }
         return try withUniqueLatches(of: indexes, options) { () throws(DocumentError) in
             changes.indexes.unique.isGuarded = true
             defer { changes.indexes.unique.isGuarded = false }
@@ -46,7 +46,7 @@ extension DocumentWorker {
         if indexes.isEmpty { return try body() }
         let ids: [UInt64] = indexes.map { UInt64($0.id) }
         if options.mayBlock { return try store.uniqueLatches.withLatches(ids, body) }
-        guard let result = try store.uniqueLatches.withLatchesIfSoon(ids, body) else { throw .wouldBlock }
+        guard let result = try store.uniqueLatches.withLatchesIfSoon(ids, body) else { throw .mustOffload }
         return result
     }
 }

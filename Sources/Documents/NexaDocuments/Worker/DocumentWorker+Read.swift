@@ -11,30 +11,30 @@ extension DocumentWorker {
     /// The document of `key` as of `lsn`; nil if there is none.
     @inline(__always)
     package func read(
-        _ collection: Collection, key: UnsafeRawBufferPointer, at lsn: LSN, mayBlock: Bool
+        _ collection: Collection, key: UnsafeRawBufferPointer, at lsn: LSN, mayBlock: Bool, transaction: Transaction?
     ) throws(DocumentError) -> DocumentView? {
-        let found = try read(collection.id, key: key, at: lsn, mayBlock: mayBlock)
+        let found = try read(collection.id, key: key, at: lsn, mayBlock: mayBlock, transaction: transaction)
         guard let found, collection.hasTTL, let ttl = collection.ttl else { return found }
-        return ttl.isExpired(found.bytes, at: expiryMicroseconds) ? nil : found
+        return ttl.isExpired(found.bytes, at: store.expiryMicroseconds(in: transaction)) ? nil : found
     }
 
     /// As above, by the id of a collection whose documents never expire.
     package func read(
-        _ collectionID: UInt32, key: UnsafeRawBufferPointer, at lsn: LSN, mayBlock: Bool
+        _ collectionID: UInt32, key: UnsafeRawBufferPointer, at lsn: LSN, mayBlock: Bool, transaction: Transaction?
     ) throws(DocumentError) -> DocumentView? {
         guard NameRules.isValidKey(key) else { return nil }
-        return try stored(engineKey(collectionID, key), at: lsn, mayBlock: mayBlock)
+        return try stored(engineKey(collectionID, key), at: lsn, mayBlock: mayBlock, transaction: transaction)
     }
 
     /// Appends a MessagePack list with a document, or nil, for each id in the list `keys`; answers how many were found. On an
     /// error the output is as before. RESULT_TOO_LARGE when the list would grow beyond `byteCountMax`.
     package func multiRead(
         _ collection: Collection, keys: UnsafeRawBufferPointer, at lsn: LSN, shape: DocumentShape, mayBlock: Bool,
-        byteCountMax: Int = DocumentSplice.documentByteCountMax, into output: OutputBytes
+        byteCountMax: Int = DocumentSplice.documentByteCountMax, into output: OutputBytes, transaction: Transaction?
     ) throws(DocumentError) -> Int {
         let start = output.byteCount
         do throws(DocumentError) {
-            return try appendAll(collection, keys, lsn, shape, mayBlock, byteCountMax, output)
+            return try appendAll(collection, keys, lsn, shape, mayBlock, byteCountMax, output, transaction: transaction)
         } catch {
             output.truncate(to: start)
             throw error
@@ -43,7 +43,7 @@ extension DocumentWorker {
 
     private func appendAll(
         _ collection: Collection, _ keys: UnsafeRawBufferPointer, _ lsn: LSN, _ shape: DocumentShape, _ mayBlock: Bool,
-        _ byteCountMax: Int, _ output: OutputBytes
+        _ byteCountMax: Int, _ output: OutputBytes, transaction: Transaction?
     ) throws(DocumentError) -> Int {
         var reader = MessagePackReader(keys)
         guard let count = try? reader.readArrayHeader() else {
@@ -65,11 +65,11 @@ extension DocumentWorker {
             }
             let document: DocumentView?
             do throws(DocumentError) {
-                document = try read(collection, key: key, at: lsn, mayBlock: false)
+                document = try read(collection, key: key, at: lsn, mayBlock: false, transaction: transaction)
             } catch {
-                guard error.isWouldBlock, mayBlock else { throw error }
+                guard error.deferral == .offload, mayBlock else { throw error }
                 loadBlocks(of: rest, count: count - index, in: collection, at: lsn)
-                document = try read(collection, key: key, at: lsn, mayBlock: true)
+                document = try read(collection, key: key, at: lsn, mayBlock: true, transaction: transaction)
                 // A wait for the disk counts as much as any amount of work.
                 try context.check(now: MonotonicClock.nanoseconds(), deadline: nil)
             }

@@ -59,8 +59,9 @@ extension DocumentWorker {
     ) throws(DocumentError) -> (place: Range<Int>, isNew: Bool)? {
         if collection.isDropped { throw Self.dropped(collection) }
         let stored = try present(
-            stored(engineKey, hash: hash, at: .max, mayBlock: options.mayBlock), engineKey, in: collection,
-            mayBlock: options.mayBlock)
+            stored(engineKey, hash: hash, at: .max, mayBlock: options.mayBlock, transaction: options.transaction), engineKey,
+            in: collection,
+            mayBlock: options.mayBlock, transaction: options.transaction)
         guard let place = try putMerged(engineKey, stored, of: collection, options) else { return nil }
         return (place, stored == nil)
     }
@@ -76,7 +77,9 @@ extension DocumentWorker {
             }
             guard options.upserts else { return nil }
             try updateFields.collectRuns(at: nowMicroseconds, into: &changes.splice)
-            return try changes.put(engineKey, in: collection, replacing: nil, flags: updateFields.flags(merging: []), at: now)
+            return try changes.put(
+                engineKey, in: collection, replacing: nil, flags: updateFields.flags(merging: []), at: now,
+                transaction: options.transaction)
         }
         if let expected = options.ifMatch, stored.lsn != expected {
             throw Self.conflict(stored.key, expected: expected, actual: stored.lsn)
@@ -84,7 +87,7 @@ extension DocumentWorker {
         try updateFields.merge(into: stored, at: nowMicroseconds, splice: &changes.splice)
         return try changes.put(
             engineKey, in: collection, replacing: stored, flags: updateFields.flags(merging: stored.flags), at: now,
-            note: updateFields.note)
+            note: updateFields.note, transaction: options.transaction)
     }
 
     /// The current document, which is the original request's result unless it has changed since.
@@ -95,7 +98,9 @@ extension DocumentWorker {
         // Not the newest state, which may include unacknowledged writes that the response does not
         // wait for.
         let position = max(engine.visibleLSN, remembered.lsn)
-        if !collection.isDropped, let document = try stored(engineKey, at: position, mayBlock: options.mayBlock) {
+        if !collection.isDropped,
+            let document = try stored(engineKey, at: position, mayBlock: options.mayBlock, transaction: options.transaction)
+        {
             return WriteResult(lsn: remembered.lsn, document: document, isNew: false)
         }
         let gone = DocumentView(key: Self.documentKey(engineKey), bytes: .none, flags: [], lsn: remembered.lsn)

@@ -21,13 +21,6 @@ package final class DocumentWorker {
             budget.context = context
         }
     }
-    /// While it is set, reads and writes go to its workspace, and writes return the LSN 0.
-    package var transaction: Transaction? {
-        didSet {
-            reader.transaction = transaction?.workspace.latest
-            changes.indexes.transaction = transaction
-        }
-    }
     package let budget: WriteBudget
     package let engine: Engine
     let reader: Reader
@@ -122,27 +115,31 @@ package final class DocumentWorker {
     /// The collection of that name (an empty `database` means `default`). If there is none: nil, or with `create` it is made.
     @inline(__always)
     package func collection(
-        database: UnsafeRawBufferPointer, name: UnsafeRawBufferPointer, create: Bool
+        database: UnsafeRawBufferPointer, name: UnsafeRawBufferPointer, create: Bool, transaction: Transaction?
     ) throws(DocumentError) -> Collection? {
-        if let known = knownCollection(database: database, name: name) { return known }
-        return try findCollection(database: database.count == 0 ? Self.defaultDatabase : database, name: name, create: create)
+        if let known = knownCollection(database: database, name: name, transaction: transaction) { return known }
+        return try findCollection(
+            database: database.count == 0 ? Self.defaultDatabase : database, name: name, create: create, transaction: transaction)
     }
 
     /// The collection of that name if this worker has looked it up since the catalog last changed: its name needs no other check.
-    package func knownCollection(database: UnsafeRawBufferPointer, name: UnsafeRawBufferPointer) -> Collection? {
+    package func knownCollection(database: UnsafeRawBufferPointer, name: UnsafeRawBufferPointer, transaction: Transaction?)
+        -> Collection?
+    {
         guard let found = collections.find(database: database, name: name, version: store.catalog.version) else { return nil }
         transaction?.note(found, named: CollectionName(found))
         return found
     }
 
     /// The id of the collection with this name if it is the one that this worker has looked up last: see `read`.
+    /// Not for a transaction, which has to note the collections that it uses.
     package func lastCollectionID(database: UnsafeRawBufferPointer, name: UnsafeRawBufferPointer) -> UInt32? {
-        transaction != nil ? nil : collections.lastID(database: database, name: name, version: store.catalog.version)
+        collections.lastID(database: database, name: name, version: store.catalog.version)
     }
 
     @inline(never)
     private func findCollection(
-        database: UnsafeRawBufferPointer, name: UnsafeRawBufferPointer, create: Bool
+        database: UnsafeRawBufferPointer, name: UnsafeRawBufferPointer, create: Bool, transaction: Transaction?
     ) throws(DocumentError) -> Collection? {
         let databaseName = database.text
         let collectionName = name.text
@@ -202,9 +199,6 @@ package final class DocumentWorker {
         nexa_xxh3(engineKey.baseAddress, engineKey.count, 0)
     }
 
-    /// The time at which TTLs are judged. A transaction keeps that of its snapshot.
-    var expiryMicroseconds: Int64 { transaction?.workspace.microseconds ?? store.clock.expiryMicroseconds() }
-
     /// Sets `now` to the current time.
     package func stampNow() { stamp(store.clock.microseconds()) }
 
@@ -216,10 +210,13 @@ package final class DocumentWorker {
 
     @inline(__always)
     package func stored(
-        _ engineKey: UnsafeRawBufferPointer, hash: UInt64? = nil, at lsn: LSN, mayBlock: Bool
+        _ engineKey: UnsafeRawBufferPointer, hash: UInt64? = nil, at lsn: LSN, mayBlock: Bool, transaction: Transaction?
     ) throws(DocumentError) -> DocumentView? {
         let value: StoredValue?
-        do { value = try reader.get(engineKey, hash: hash ?? Self.hash(engineKey), at: lsn, mayBlock: mayBlock) } catch {
+        do {
+            value = try reader.get(
+                engineKey, hash: hash ?? Self.hash(engineKey), at: lsn, mayBlock: mayBlock, transaction: transaction)
+        } catch {
             throw DocumentError(error)
         }
         guard let value else { return nil }
@@ -231,13 +228,18 @@ package final class DocumentWorker {
 
     /// Whether a write finds a document under the key, whose latch it holds.
     func exists(
-        _ engineKey: UnsafeRawBufferPointer, hash: UInt64? = nil, in collection: Collection, mayBlock: Bool
+        _ engineKey: UnsafeRawBufferPointer, hash: UInt64? = nil, in collection: Collection, mayBlock: Bool,
+        transaction: Transaction?
     ) throws(DocumentError) -> Bool {
         if collection.hasTTL {
             return try present(
-                stored(engineKey, hash: hash, at: .max, mayBlock: mayBlock), engineKey, in: collection, mayBlock: mayBlock) != nil
+                stored(engineKey, hash: hash, at: .max, mayBlock: mayBlock, transaction: transaction), engineKey, in: collection,
+                mayBlock: mayBlock, transaction: transaction) != nil
         }
-        do { return try reader.get(engineKey, hash: hash ?? Self.hash(engineKey), at: .max, mayBlock: mayBlock) != nil } catch {
+        do {
+            return try reader.get(
+                engineKey, hash: hash ?? Self.hash(engineKey), at: .max, mayBlock: mayBlock, transaction: transaction) != nil
+        } catch {
             throw DocumentError(error)
         }
     }
@@ -250,7 +252,7 @@ package final class DocumentWorker {
     }
 
     func commitBatch(_ options: WriteOptions) throws(DocumentError) -> LSN {
-        if let transaction {
+        if let transaction = options.transaction {
             transaction.workspace.apply(changes.batch)
             return 0
         }
@@ -288,7 +290,7 @@ package final class DocumentWorker {
     package func withLatch<Result>(
         _ hash: UInt64, _ options: WriteOptions, _ body: () throws(DocumentError) -> Result
     ) throws(DocumentError) -> Result {
-        if options.mayBlock { engine.latches.take(hash) } else if !engine.latches.takeIfSoon(hash) { throw .wouldBlock }
+        if options.mayBlock { engine.latches.take(hash) } else if !engine.latches.takeIfSoon(hash) { throw .mustOffload }
         defer {
             engine.latches.release(hash)
             if hasBulkCommit { throttle(options) }
@@ -318,7 +320,7 @@ package final class DocumentWorker {
     ) throws(DocumentError) -> Result {
         defer { if hasBulkCommit { throttle(options) } }
         if options.mayBlock { return try engine.latches.withLatches(hashes, body) }
-        guard let result = try engine.latches.withLatchesIfSoon(hashes, body) else { throw .wouldBlock }
+        guard let result = try engine.latches.withLatchesIfSoon(hashes, body) else { throw .mustOffload }
         return result
     }
 
@@ -341,7 +343,7 @@ package final class DocumentWorker {
                 guard expected == count else { throw VectorField.mismatch(expected: expected, actual: count) }
                 return nil
             }
-            if !options.mayBlock { throw .wouldBlock }
+            if !options.mayBlock { throw .mustOffload }
             return count
         }
     }

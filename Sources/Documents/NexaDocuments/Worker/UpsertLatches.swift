@@ -40,7 +40,7 @@ package final class UpsertLatches: Sendable {
         _ stripes: Set<Int>, _ options: WriteOptions, _ commit: () throws(DocumentError) -> CommitOutcome
     ) throws(DocumentError) -> CommitOutcome {
         if stripes.isEmpty { return try commit() }
-        guard options.mayBlock else { throw .wouldBlock }
+        guard options.mayBlock else { throw .mustOffload }
         return try latches.withLatches(stripes.map(UInt64.init)) { () throws(DocumentError) in
             let outcome: CommitOutcome = try commit()
             if case .committed(let lsn, _) = outcome {

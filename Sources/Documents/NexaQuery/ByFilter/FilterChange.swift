@@ -32,6 +32,8 @@ package final class FilterChange {
 
     /// The request; its bytes lie in `memory`.
     let spec: FilterChangeSpec
+    /// Valid only during a step: an abort frees the transaction between two steps.
+    var transaction: Transaction? { spec.options.transaction }
     let filter: CompiledFilter
     private let filterMemory: MemoryReservation
     let note: OperationNote?
@@ -71,7 +73,7 @@ package final class FilterChange {
                     .badRequest, "'projection' takes the positional '$' only for the document before the change",
                     details: [.init("field", "projection")])
             }
-            if projection.isCostly, !given.options.mayBlock { throw .wouldBlock }
+            if projection.isCostly, !given.options.mayBlock { throw .mustOffload }
             try filterMemory.grow(to: filterMemory.byteCount + projection.byteCount)
         }
         self.filterMemory = filterMemory
@@ -131,7 +133,7 @@ package final class FilterChange {
         do throws(DocumentError) {
             return try advance(worker, budget: budget)
         } catch {
-            if error.isWouldBlock, context.mustWait {
+            if error.deferral == .wait {
                 // `progress` has only what is committed, and the next search starts behind its last key.
                 search = nil
                 unsettled = nil
@@ -167,7 +169,7 @@ package final class FilterChange {
     }
 
     /// Changes the document whose key the filter names, without a search. False: it was not done here, or not completely, and the
-    /// caller has to go on with `step`. Throws `wouldBlock`, with nothing changed, where the request's options say that it must
+    /// caller has to go on with `step`. Throws `mustOffload`, with nothing changed, where the request's options say that it must
     /// not block.
     package func changeNamed(_ worker: DocumentWorker) throws(DocumentError) -> Bool {
         guard !spec.isMany, startKey.isEmpty, !collection.isDropped, let keys = filter.keyRange.exactKeys, keys.count == 1,
@@ -182,7 +184,7 @@ package final class FilterChange {
         }
         // The document was judged under its latch, so no other document has to be searched for.
         hasLostMatches = false
-        if spec.options.upserts && !spec.options.mayBlock { throw .wouldBlock }
+        if spec.options.upserts && !spec.options.mayBlock { throw .mustOffload }
         return try settle(worker, isLast: true, searched: searched)
     }
 
@@ -191,7 +193,7 @@ package final class FilterChange {
         if collection.isDropped { throw DocumentWorker.dropped(collection) }
         let fresh = try MatchSearch(
             worker.store, collection, filter, sort: sort, behind: progress.lastKey, isSingle: !spec.isMany, hint: spec.hint,
-            atLeast: worker.engine.appliedLSN, snapshot: worker.transaction?.makeSnapshot(), context)
+            atLeast: worker.engine.appliedLSN, snapshot: transaction?.makeSnapshot(), context)
         lsn = max(lsn, fresh.lsn)
         search = fresh
         return fresh

@@ -19,8 +19,8 @@ extension FilterWriter {
     private func upsertOnce(_ request: FilterChange, searched: LSN) throws(DocumentError) -> LSN? {
         let seed = try UpsertSeed(request.spec, takesImplied: true)
         let hash: UInt64 = seed.hash &+ UInt64(request.collection.id)
-        worker.transaction?.upsertStripes.insert(KeyLatches.stripe(of: hash))
-        return try worker.store.upserts.make(hash, searched: worker.transaction == nil ? searched : .max) {
+        request.transaction?.upsertStripes.insert(KeyLatches.stripe(of: hash))
+        return try worker.store.upserts.make(hash, searched: request.transaction == nil ? searched : .max) {
             () throws(DocumentError) -> LSN? in
             do throws(DocumentError) {
                 return try insert(request, seed, searched: searched)
@@ -58,7 +58,8 @@ extension FilterWriter {
         return try worker.withLatch(DocumentWorker.hash(engineKey), spec.options) { () throws(DocumentError) -> LSN? in
             if request.collection.isDropped { throw DocumentWorker.dropped(request.collection) }
             if let stored = try worker.present(
-                worker.stored(engineKey, at: .max, mayBlock: true), engineKey, in: request.collection, mayBlock: true)
+                worker.stored(engineKey, at: .max, mayBlock: true, transaction: request.transaction), engineKey,
+                in: request.collection, mayBlock: true, transaction: request.transaction)
             {
                 if stored.lsn > searched { return nil }
                 throw DocumentWorker.duplicate(DocumentWorker.documentKey(engineKey), request.collection)
@@ -90,7 +91,7 @@ extension FilterWriter {
             return false
         }
         let key = ownerKey.bytes.withUnsafeBytes { worker.engineKey(request.collection, $0) }
-        guard let owner = try worker.stored(key, at: .max, mayBlock: true) else { return false }
+        guard let owner = try worker.stored(key, at: .max, mayBlock: true, transaction: request.transaction) else { return false }
         return try owner.lsn > searched ? request.filter.evaluate(owner) : false
     }
 
@@ -102,7 +103,8 @@ extension FilterWriter {
             let incoming = try IncomingDocument(spec.body, usesIDField: spec.options.usesIDField)
             if incoming.idValue.count > 0 { try UpdateFields.checkID(incoming.idValue, DocumentWorker.documentKey(engineKey)) }
             let flags = incoming.collectRuns(replacing: nil, showsID: spec.options.usesIDField, into: &worker.changes.splice)
-            return try worker.changes.put(engineKey, in: request.collection, replacing: nil, flags: flags, at: worker.now)
+            return try worker.changes.put(
+                engineKey, in: request.collection, replacing: nil, flags: flags, at: worker.now, transaction: request.transaction)
         }
         if spec.isPipeline {
             try seed.update.span.withUnsafeBytes { update throws(DocumentError) in
@@ -111,7 +113,8 @@ extension FilterWriter {
                     key: DocumentWorker.documentKey(engineKey), seedVector: vector ?? .none, into: &worker.changes.splice)
             }
             return try worker.changes.put(
-                engineKey, in: request.collection, replacing: nil, flags: worker.updateFields.flags(merging: []), at: worker.now)
+                engineKey, in: request.collection, replacing: nil, flags: worker.updateFields.flags(merging: []), at: worker.now,
+                transaction: request.transaction)
         }
         let base = try document(of: seed, DocumentWorker.documentKey(engineKey))
         try worker.updateFields.load(
@@ -119,7 +122,7 @@ extension FilterWriter {
         try worker.updateFields.merge(into: base, isNew: true, at: worker.nowMicroseconds, splice: &worker.changes.splice)
         return try worker.changes.put(
             engineKey, in: request.collection, replacing: nil, flags: worker.updateFields.flags(merging: base.flags),
-            at: worker.now)
+            at: worker.now, transaction: request.transaction)
     }
 
     /// Runs a pipeline on the fields from the filter, for `putNew`. Returns the key of the new document:

@@ -19,7 +19,7 @@ package struct FilterWriter {
         try worker.budget.reserve(.input, spec.filter.count + spec.body.count)
         try checkBody(of: spec)
         worker.context.clock = worker.store.clock
-        return try FilterChange(collection, spec, worker.context, isResumable: worker.transaction == nil)
+        return try FilterChange(collection, spec, worker.context, isResumable: spec.options.transaction == nil)
     }
 
     private func checkBody(of spec: FilterChangeSpec) throws(DocumentError) {
@@ -137,8 +137,10 @@ package struct FilterWriter {
             let entry = found[appliedCount]
             let engineKey = found.engineKey(entry)
             let stored = try worker.present(
-                worker.stored(engineKey, hash: entry.hash, at: .max, mayBlock: request.spec.options.mayBlock), engineKey,
-                in: request.collection, mayBlock: request.spec.options.mayBlock)
+                worker.stored(
+                    engineKey, hash: entry.hash, at: .max, mayBlock: request.spec.options.mayBlock,
+                    transaction: request.transaction), engineKey,
+                in: request.collection, mayBlock: request.spec.options.mayBlock, transaction: request.transaction)
             if let stored, try stored.lsn == entry.lsn ? true : request.filter.evaluate(stored) {
                 progress.matchedCount += 1
                 do throws(DocumentError) {
@@ -169,7 +171,8 @@ package struct FilterWriter {
         var note = ContiguousArray<UInt8>()
         switch spec.action {
         case .delete:
-            try worker.changes.delete(engineKey, in: request.collection, stored, at: worker.nowMicroseconds)
+            try worker.changes.delete(
+                engineKey, in: request.collection, stored, at: worker.nowMicroseconds, transaction: request.transaction)
             return true
         case .update:
             (flags, note) = try request.withUpdates(of: stored.key, worker) { (updates) throws(DocumentError) in
@@ -186,7 +189,8 @@ package struct FilterWriter {
             return false
         }
         let place = try worker.changes.put(
-            engineKey, in: request.collection, replacing: stored, flags: flags, at: worker.now, note: note)
+            engineKey, in: request.collection, replacing: stored, flags: flags, at: worker.now, note: note,
+            transaction: request.transaction)
         if spec.answer == .after {
             try worker.budget.reserve(.versions, place.count)
             try request.projection?.check(worker.changes.document(at: place, engineKey))

@@ -101,7 +101,7 @@ package final class IndexBuild {
             // One of two documents with the same value may have expired. If so it is removed, and the build continues.
             let keys = error.details.compactMap(\.value.stringValue).map { Array($0.utf8) }
             park()
-            if try store.makeWorker().purgeExpired(keys, of: collection) > 0 { return false }
+            if try store.makeWorker().purgeExpired(keys, of: collection, transaction: nil) > 0 { return false }
             try store.catalog.finishIndex(index, .failed(error.message))
         }
         return true

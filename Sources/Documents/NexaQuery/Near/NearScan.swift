@@ -132,7 +132,7 @@ extension MatchScan {
             best = (index, planned, found)
         }
         guard let (index, planned, found) = best else {
-            guard request.mayBlock else { throw .wouldBlock }
+            guard request.mayBlock else { throw .mustOffload }
             var unordered: MatchRequest = request
             (unordered.isNearestFirst, unordered.order, unordered.count, unordered.start) = (false, nil, nil, nil)
             (unordered.snapshot, unordered.mayReplan, unordered.skipCount, unordered.firstOf) = (snapshot, false, 0, [])

@@ -91,7 +91,7 @@ package final class Morsel {
 
     @inline(__always)
     private func checkRoom(_ count: Int) throws(DocumentError) {
-        if records.byteCount + count > Self.byteCountMax { throw .wouldBlock }
+        if records.byteCount + count > Self.byteCountMax { throw .mustOffload }
     }
 
     /// Leaves the whole range to the request's thread.

@@ -54,7 +54,7 @@ final class MorselWorker {
         while documents.isValid {
             let (key, value) = (documents.documentKey, documents.value)
             // The blocks of large documents are not part of the reservation.
-            guard value.count <= Morsel.byteCountMax / 2 else { throw .wouldBlock }
+            guard value.count <= Morsel.byteCountMax / 2 else { throw .mustOffload }
             guard let view = DocumentView(key: key, value: value, lsn: documents.lsn) else { throw QueryCursor.damage(key) }
             guard let isMatch = try progress.judge(view, by: filter, &clock, context) else { return }
             morsel.scannedCount += 1

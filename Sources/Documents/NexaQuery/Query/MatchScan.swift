@@ -23,7 +23,7 @@ package struct MatchScan {
     private var replacedEntryCount = 0
     /// `MatchRequest.count`, for a scan of indexes.
     var wantedCount = Int.max
-    /// A larger document throws `wouldBlock`: an event loop cannot pause within one.
+    /// A larger document throws `mustOffload`: an event loop cannot pause within one.
     var documentByteCountMax = Int.max
     var rejectedRanges: IndexRanges?
     private let ttlFilter: TTLFilter?
@@ -279,7 +279,7 @@ package struct MatchScan {
                 try source.advance(documents)
                 continue
             }
-            if value.count > documentByteCountMax { throw .wouldBlock }
+            if value.count > documentByteCountMax { throw .mustOffload }
             let key = documents.documentKey
             guard let view = DocumentView(key: key, value: value, lsn: documents.lsn) else { throw QueryCursor.damage(key) }
             guard let isMatch = try isCertain ? true : progress.judge(view, by: filter, &clock, context) else {

@@ -28,7 +28,7 @@ package struct QuerySpec {
     package var hint: String?
     /// The request is an EXPLAIN: its plan also has the ways that were rejected.
     package var isExplained = false
-    /// The disk may be waited for; if not, `wouldBlock` is thrown where it is needed.
+    /// The disk may be waited for; if not, `mustOffload` is thrown where it is needed.
     package var mayBlock = true
     package var shape: DocumentShape = []
     /// The lowest position to read at. A cursor reads at this position, or at the one that is visible when it is made if that is

@@ -71,7 +71,7 @@ package final class ValueFinder {
             else { return false }
             index.header.noteUse(at: WallClock.system.microseconds())
         } catch {
-            if error.isWouldBlock { return false }
+            if error.deferral == .offload { return false }
             throw error
         }
         self.snapshot = snapshot
@@ -113,7 +113,7 @@ package final class ValueFinder {
                 view = DocumentView(key: key, value: stored.bytes, lsn: stored.lsn)
             } else {
                 do throws(DocumentError) { view = try read(key, in: collection, at: lsn) } catch {
-                    if error.isWouldBlock { return false }
+                    if error.deferral == .offload { return false }
                     throw error
                 }
             }

@@ -13,7 +13,7 @@ import NexaWire
 /// at more than a block's size. With a `capacity`, the last record of a merge becomes the cutoff,
 /// and later documents that sort after it are not copied.
 ///
-/// After `wouldBlock`, the call that threw may be repeated. Confined to one thread at a time.
+/// After `mustWait`, the call that threw may be repeated. Confined to one thread at a time.
 package final class ExternalSort {
     private enum Phase {
         case collecting

@@ -85,7 +85,7 @@ package final class SpillFile {
 
     // MARK: Writing
 
-    /// `key` becomes the record's first 8 bytes. If it throws `wouldBlock`, nothing was appended.
+    /// `key` becomes the record's first 8 bytes. If it throws `mustWait`, nothing was appended.
     func append(_ record: UnsafeRawBufferPointer, key: UInt64? = nil) throws(DocumentError) {
         try memory.grow(to: Self.bufferByteCount)
         let buffer = buffer ?? .allocate(byteCount: Self.bufferByteCount, alignment: 16)

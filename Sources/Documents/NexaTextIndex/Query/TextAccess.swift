@@ -14,7 +14,7 @@ struct TextAccess: KeyAccessPath {
             let source = try TextSource(request.store, index, at: request.snapshot, mayBlock: request.mayBlock)
             plan = try TextPlan(text.query, source, request.context)
             while try !plan.prepare() {
-                guard request.mayBlock else { throw .wouldBlock }
+                guard request.mayBlock else { throw .mustOffload }
                 try request.context.check()
             }
         } catch {

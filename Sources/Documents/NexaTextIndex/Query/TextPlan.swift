@@ -46,7 +46,7 @@ package final class TextPlan {
 
     /// Throws NO_SUCH_INDEX if the index is not usable at the source's snapshot.
     package init(_ query: TextQuery, _ source: TextSource, _ context: WorkContext) throws(DocumentError) {
-        guard source.reader.mayBlock || (query.prefixes.isEmpty && query.excludedPrefixes.isEmpty) else { throw .wouldBlock }
+        guard source.reader.mayBlock || (query.prefixes.isEmpty && query.excludedPrefixes.isEmpty) else { throw .mustOffload }
         self.source = source
         self.query = query
         memory = MemoryReservation(context, for: "The text search")

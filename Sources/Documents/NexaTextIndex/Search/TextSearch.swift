@@ -78,7 +78,7 @@ package final class TextSearch {
         let source = try TextSource(
             store, index, at: snapshot ?? store.engine.makeSnapshot(atLeast: spec.atLeast), mayBlock: spec.mayBlock)
         plan = try TextPlan(query, source, context)
-        if !spec.mayBlock, try !plan.prepare() { throw .wouldBlock }
+        if !spec.mayBlock, try !plan.prepare() { throw .mustOffload }
         ttlFilter = TTLFilter(of: collection, store.clock, snapshot)
         // A larger round costs little beside the fetches of candidates that a filter rejects.
         let surplus: Int = !filter.matchesEverything ? 16 : query.hasPhrases ? 3 : 1

@@ -24,7 +24,7 @@ package struct TextSearchSpec {
     package var atLeast: LSN = 0
     /// Give up with TIMEOUT when `MonotonicClock` reaches this.
     package var deadline: UInt64?
-    /// Whether the search may block on I/O. If not, it throws `wouldBlock` instead.
+    /// Whether the search may block on I/O. If not, it throws `mustOffload` instead.
     package var mayBlock: Bool = true
     /// The most memory for the documents of the results.
     package var resultByteCountMax: Int = 64 << 20

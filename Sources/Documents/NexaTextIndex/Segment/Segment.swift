@@ -11,7 +11,7 @@ package final class TextSource {
     package let reader: Reader
     let store: DocumentStore
 
-    /// Without `mayBlock`, every read that needs the disk throws `wouldBlock`.
+    /// Without `mayBlock`, every read that needs the disk throws `mustOffload`.
     package init(_ store: DocumentStore, _ index: TextIndex, at snapshot: Snapshot, mayBlock: Bool = true) throws(DocumentError) {
         try store.engine.waitUntilApplied(snapshot.lsn, mayBlock: mayBlock)
         self.store = store

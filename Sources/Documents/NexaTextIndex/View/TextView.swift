@@ -141,7 +141,7 @@ struct TextViewBuilder {
         while let last: LiveSegment = segments.last, let older: DeltaSet = last.deltas, older.byteCount <= 2 * deltas.byteCount,
             older.byteCount + deltas.byteCount <= Self.stepByteCount
         {
-            guard source.reader.mayBlock || older.byteCount < 8 << 10 else { throw .wouldBlock }
+            guard source.reader.mayBlock || older.byteCount < 8 << 10 else { throw .mustOffload }
             var number: Int = 0
             older.forEachDelta { key, delta in
                 guard !delta.isEmpty else { return }
@@ -151,7 +151,7 @@ struct TextViewBuilder {
             deltas.normalize()
             segments.removeLast()
         }
-        guard source.reader.mayBlock || deltas.byteCount < 32 << 10 else { throw .wouldBlock }
+        guard source.reader.mayBlock || deltas.byteCount < 32 << 10 else { throw .mustOffload }
         let writer: SegmentWriter = try deltas.invert(id: 0, source.index)
         guard writer.info.documentCount > 0 else { return }
         let segment = Segment(writer, source.store.engine, extraByteCount: 2 * deltas.byteCount)

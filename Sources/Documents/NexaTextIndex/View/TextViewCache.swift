@@ -44,10 +44,10 @@ final class TextViewCache: Sendable {
         }
         if let base, let keys {
             if keys.isEmpty { return .view(base) }
-            guard source.reader.mayBlock || keys.count <= Self.inlineWriteCountMax else { throw .wouldBlock }
+            guard source.reader.mayBlock || keys.count <= Self.inlineWriteCountMax else { throw .mustOffload }
             return .builder(TextViewBuilder(base, keys: keys))
         }
-        guard source.reader.mayBlock else { throw .wouldBlock }
+        guard source.reader.mayBlock else { throw .mustOffload }
         return .builder(try TextViewBuilder(source, reusing: base?.segments ?? [], caches: true))
     }
 

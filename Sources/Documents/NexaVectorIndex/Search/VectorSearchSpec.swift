@@ -42,7 +42,7 @@ package struct VectorSearchSpec {
     package var atLeast: LSN = 0
     /// Give up with TIMEOUT when `MonotonicClock` reaches this.
     package var deadline: UInt64?
-    /// Whether the search may block on I/O. If not, it throws `wouldBlock` instead.
+    /// Whether the search may block on I/O. If not, it throws `mustOffload` instead.
     package var mayBlock = true
     /// The most memory for the documents of the results.
     package var resultByteCountMax = 64 << 20

@@ -14,7 +14,7 @@ struct VectorSource {
     let metric: VectorMetric
     /// No vector index is read.
     let isExact: Bool
-    /// Whether the search may block on I/O. If not, it throws `wouldBlock` instead.
+    /// Whether the search may block on I/O. If not, it throws `mustOffload` instead.
     let mayBlock: Bool
     let context: WorkContext
     let cache: VectorCache?

@@ -22,7 +22,7 @@ package final class Reader {
     /// Its reads may wait for the disk, unless a call says otherwise.
     package let mayBlock: Bool
     /// While it is set, reads ignore their LSN: they see this view and are recorded in its read set.
-    package var transaction: TransactionView?
+    package internal(set) var transaction: TransactionView?
     private var view: View
     private var generation: UInt64
     /// Keeps the block of the last value. Behind a pointer, so that Swift does not check each access for exclusivity at run time.
@@ -69,6 +69,17 @@ package final class Reader {
         case .absent:
             return try view.version.get(key, hash: hash, at: lsn, pin: &pin.pointee, mayBlock: mayBlock && self.mayBlock)
         }
+    }
+
+    /// As above, through the workspace of a transaction that this reader is not bound to.
+    @inline(never)
+    package func get(
+        _ key: UnsafeRawBufferPointer, hash: UInt64, in workspace: Workspace, mayBlock: Bool
+    ) throws(StorageError) -> StoredValue? {
+        assert(transaction == nil, "a reader reads through one transaction")
+        transaction = workspace.latest
+        defer { transaction = nil }
+        return try get(key, hash: hash, at: .max, mayBlock: mayBlock)
     }
 
     /// Prefetches what a look-up or a change of the newest state of the key with this `filterHash` reads first: its cache misses

@@ -13,7 +13,7 @@ import NexaSystem
 /// A node that the cluster knows by configuration.
 package struct Member: Hashable, Sendable {
     package static let nameByteCountMax = 120
-    package static let addressByteCountMax = 255
+    package static let addressByteCountMax = ReplicationOptions.addressByteCountMax
 
     package var id: NodeID
     package var name: String
@@ -37,7 +37,7 @@ package struct Member: Hashable, Sendable {
 /// (`ReplicaNode+Members`).
 package struct ClusterConfiguration: Hashable, Sendable {
     /// Bounded so that counting acknowledgements stays a walk over one cache line or two.
-    package static let memberCountMax = 16
+    package static let memberCountMax = ReplicationOptions.memberCountMax
 
     package private(set) var members: [Member]
     package private(set) var commitQuorum: Int

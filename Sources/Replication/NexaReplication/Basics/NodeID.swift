@@ -44,6 +44,3 @@ package struct SessionID: Hashable, Sendable {
     package let rawValue: UInt64
     package init(_ rawValue: UInt64) { self.rawValue = rawValue }
 }
-
-/// Microseconds on this node's own clock, which never goes back and counts the time that the machine slept. Two nodes' values are never compared.
-package typealias Microseconds = UInt64

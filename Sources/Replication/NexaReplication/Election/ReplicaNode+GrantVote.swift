@@ -42,6 +42,7 @@ extension ReplicaNode {
 
     /// Leaves the current epoch and persists the vote. `votePersisted` sends the response.
     private mutating func grantVote(_ request: VoteRequest, into effects: inout [NodeEffect]) {
+        invariant(request.epoch > vote.epoch && pendingVote == nil, "a node grants one vote in an epoch")
         let retryDelay = 2 * setup.options.campaignTimeout
         effects.append(.note(.voteGranted(to: request.candidate, epoch: request.epoch)))
         election.reset(at: now)
@@ -145,7 +146,7 @@ extension ReplicaNode {
     /// Starts to write a vote. Returns false while another one is being written.
     mutating func persist(_ vote: Vote, for purpose: PendingVote.Purpose, into effects: inout [NodeEffect]) -> Bool {
         guard pendingVote == nil else { return false }
-        precondition(vote.epoch >= self.vote.epoch, "the epoch of the vote never decreases")
+        invariant(vote.epoch >= self.vote.epoch, "the epoch of the vote never decreases")
         pendingVote = PendingVote(vote: vote, purpose: purpose)
         hasUnpersistedStanding = false
         effects.append(.persistVote(vote, clusterID))

@@ -243,6 +243,7 @@ extension ReplicaNode {
             return stop(.chainMismatch, "the log does not reach back to LSN \(lsn)", into: &effects)
         }
         if let theirs = welcome.chain, theirs != chain { return mismatch(welcome, at: lsn, into: &effects) }
+        invariant(lsn >= log.committed, "committed records are never truncated")
         effects.append(.note(.truncating(from: log.end, to: lsn)))
         beginChange(.truncating, into: &effects)
         log.generation += 1

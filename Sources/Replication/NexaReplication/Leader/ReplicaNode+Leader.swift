@@ -9,6 +9,7 @@ extension ReplicaNode {
 
     /// Appends EPOCH_START, the counterpart of the no-op entry with which a Raft leader starts its term.
     mutating func becomeLeader(_ campaign: Campaign, into effects: inout [NodeEffect]) {
+        invariant(vote.epoch == campaign.epoch, "a leader's own vote is durable")
         let isFailover = campaign.cause == .electionTimeout
         let voters = campaign.record?.voters ?? configuration.voterIDs
         var leading = LeaderState(

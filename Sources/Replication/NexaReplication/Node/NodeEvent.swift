@@ -32,14 +32,6 @@ package struct WaiterID: Hashable, Sendable {
     package init(_ rawValue: UInt64) { self.rawValue = rawValue }
 }
 
-/// How many nodes must have a write on disk before it is acknowledged.
-package enum WriteConcern: Hashable, Sendable {
-    /// This many nodes, the leader among them, voters or not. Says nothing about a later leader.
-    case nodes(Int)
-    /// The commit point has passed it: every later leader has it.
-    case majority
-}
-
 /// Which loss the operator accepts with a promotion.
 package enum PromotionForce: Sendable {
     /// The new leader needs a vote quorum in which no node has a longer log.

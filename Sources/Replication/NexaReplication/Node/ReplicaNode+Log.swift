@@ -47,7 +47,7 @@ extension ReplicaNode {
 
     mutating func logTruncated(_ end: LSN, _ chain: UInt64, _ generation: UInt64, into effects: inout [NodeEffect]) {
         guard following.phase == .truncating, generation == log.generation else { return }
-        precondition(end >= log.committed, "what is committed is never truncated")
+        invariant(end >= log.committed, "what is committed is never truncated")
         log.history.truncate(to: end)
         log.end = end
         log.durable = end

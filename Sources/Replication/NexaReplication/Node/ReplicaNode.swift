@@ -170,6 +170,8 @@ package struct ReplicaNode: Sendable {
         allowForPause(until: now)
         self.now = max(self.now, now)
         guard role != .failed else { return stepFailed(event, into: &effects) }
+        let progress = NodeProgress(self)
+        defer { progress.check(self) }
         switch event {
         case .tick: tick(into: &effects)
         case .host(let state):

@@ -11,6 +11,8 @@
 // outlive the role: a candidate that loses returns to its upstream, and a leader that steps down
 // records whom to follow.
 
+import NexaSystem
+
 /// A role as status and metrics report it.
 package enum NodeRole: String, Sendable {
     case follower, candidate, leader
@@ -18,6 +20,16 @@ package enum NodeRole: String, Sendable {
     case fenced
     /// The log cannot be written, or the node was stopped.
     case failed
+
+    fileprivate func mayBecome(_ next: NodeRole) -> Bool {
+        switch next {
+        case .follower: self == .follower || self == .candidate || self == .fenced
+        case .candidate: self == .follower || self == .candidate
+        case .leader: self == .candidate
+        case .fenced: self == .leader
+        case .failed: true
+        }
+    }
 }
 
 enum RoleState: Sendable {
@@ -47,6 +59,7 @@ enum RoleState: Sendable {
 extension ReplicaNode {
     mutating func become(_ next: RoleState, into effects: inout [NodeEffect]) {
         let previous = role
+        guard previous.mayBecome(next.role) else { invariantViolated("a \(previous) does not become a \(next.role)") }
         (state, role) = (next, next.role)
         if role != previous { effects.append(.note(.roleChanged(role, epoch: vote.epoch))) }
     }

@@ -45,7 +45,7 @@ package struct EpochHistory: Hashable, Sendable {
 
     /// Notes that the record at `lsn` is the first of `epoch`.
     package mutating func begin(_ epoch: Epoch, at lsn: LSN) {
-        precondition(epoch > lastEpoch && lsn >= (entries.last?.firstLSN ?? 1), "epochs rise along the log")
+        invariant(epoch > lastEpoch && lsn >= (entries.last?.firstLSN ?? 1), "epochs rise along the log")
         if entries.last?.firstLSN == lsn { entries.removeLast() }
         entries.append(EpochStart(epoch: epoch, firstLSN: lsn))
         if entries.count > EpochHistory.entryCountMax { entries.removeFirst() }

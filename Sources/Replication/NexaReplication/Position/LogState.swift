@@ -1,6 +1,6 @@
 // What the core knows of its own log: positions only, never bytes.
 //
-//     committed <= durable <= end         applied <= durable         visible = min(applied, durable, leaderDurable)
+//     committed, applied, durable <= end         visible = min(applied, durable, leaderDurable)
 //
 // `generation` counts how often LSNs were taken back (truncation, snapshot). News of the disk carries the generation it belongs to, so a
 // sync that was on its way while the log was truncated is not taken for a sync of the new records under the same numbers.

@@ -115,8 +115,7 @@ struct ReadConcernCheck {
         guard node.replication != nil else { return }
         switch call.wait.index {
         case 0:
-            call.pendingWait = (event: .readIndex, deadline: try waitDeadline(call))
-            throw .wouldBlock
+            throw call.waiting(for: .readIndex, until: try waitDeadline(call))
         case .max:
             node.replication?.counters.recordStaleRead(.leader)
             throw DocumentError(
@@ -131,13 +130,12 @@ struct ReadConcernCheck {
         return MonotonicClock.nanoseconds() &+ UInt64(max(1, try waitMilliseconds())) &* 1_000_000
     }
 
-    /// Throws `wouldBlock` with `pendingWait` set, unless the time to wait is over.
+    /// Throws `mustWait`, unless the time to wait is over.
     private func waitUntilVisible(_ call: inout Call, for lsn: LSN) throws(DocumentError) {
         if call.wait.deadline == 0, try waitMilliseconds() == 0 { return }
         let deadline = try waitDeadline(call)
         guard MonotonicClock.nanoseconds() < deadline else { return }
-        call.pendingWait = (event: .visible(lsn), deadline: deadline)
-        throw .wouldBlock
+        throw call.waiting(for: .visible(lsn), until: deadline)
     }
 
     private func stale(_ reason: ReplicationCounters.StaleReason, _ message: String, _ view: ReadView) -> DocumentError {
@@ -158,7 +156,7 @@ extension RequestHandler {
         let lsn = readLSN(call)
         guard
             fields.has(.after) || fields.has(.maxStalenessMilliseconds) || fields.has(.readConcern)
-                || executor.readConcern.hasStrongerDefault && worker.transaction == nil || replicationState.refusesReads
+                || executor.readConcern.hasStrongerDefault && call.transaction == nil || replicationState.refusesReads
         else { return lsn }
         return try executor.readConcern.position(&call, visible: lsn)
     }

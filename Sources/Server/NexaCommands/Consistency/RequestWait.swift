@@ -40,4 +40,21 @@ package struct WaitState: Equatable, Sendable {
     package var claimOwner: UInt64?
 
     package init() {}
+
+    mutating func begin(_ wait: RequestWait, at now: UInt64) {
+        if since == 0 { since = now }
+        switch wait.event {
+        case .visible, .readIndex: deadline = wait.deadline
+        case .gate: gateDeadline = wait.deadline
+        case .time: isDelayed = true
+        case .claim: claimOwner = wait.claim?.owner
+        case .indexBuilt: break
+        }
+    }
+
+    /// Flow control and the gate hold up each slice of a long write anew.
+    mutating func endAdmission() {
+        isDelayed = false
+        gateDeadline = 0
+    }
 }

@@ -11,8 +11,7 @@ struct WriteAdmitter {
     let node: NodeContext
     let fields: RequestFields
 
-    /// Returns when the write may continue; throws `wouldBlock` with `pendingWait` set when it has
-    /// to wait.
+    /// Returns when the write may continue; throws `mustWait` if it has to wait.
     @inline(never)
     func admitWrite(_ call: inout Call) throws(DocumentError) {
         let now = MonotonicClock.nanoseconds()
@@ -22,20 +21,18 @@ struct WriteAdmitter {
         case .admit: return
         case .refuse: throw node.replicationState.refusal
         case .wait(let longest):
-            guard try waitAtGate(&call, changes: changes, until: longest) else { throw node.replicationState.refusal }
+            throw try waitAtGate(&call, changes: changes, until: longest) ?? node.replicationState.refusal
         case .delay(let nanoseconds):
             node.replication?.counters.throttled(nanoseconds: nanoseconds)
-            call.pendingWait = (event: .time, deadline: now &+ nanoseconds)
+            throw call.waiting(for: .time, until: now &+ nanoseconds)
         }
-        throw .wouldBlock
     }
 
-    /// Returns false if the write has no time left.
-    private func waitAtGate(_ call: inout Call, changes: UInt64, until longest: UInt64) throws(DocumentError) -> Bool {
+    /// Returns nil if the write has no time left.
+    private func waitAtGate(_ call: inout Call, changes: UInt64, until longest: UInt64) throws(DocumentError) -> DocumentError? {
         let deadline = min(longest, try fields.deadline(of: call, node) ?? .max)
-        guard MonotonicClock.nanoseconds() < deadline else { return false }
-        call.pendingWait = (event: .gate(changes: changes), deadline: deadline)
-        return true
+        guard MonotonicClock.nanoseconds() < deadline else { return nil }
+        return call.waiting(for: .gate(changes: changes), until: deadline)
     }
 
     /// Handles a write that the engine rejected as read-only, so nothing was committed. If the WAL
@@ -44,20 +41,19 @@ struct WriteAdmitter {
     /// then the disk budget may also have freed space.
     @inline(never)
     func refusedAsReadOnly(_ error: DocumentError, _ call: inout Call) -> DocumentError {
-        guard let replication = node.replication, !error.isWouldBlock else { return error }
+        guard let replication = node.replication, !error.isDeferral else { return error }
         guard node.replicationState.isParked || !node.replicationState.leads else {
             let changes = node.replicationState.admissionChanges
             let longest = MonotonicClock.nanoseconds() &+ ReplicationState.parkNanosecondsMax
             replication.writeWasRefused()
-            let waits = call.wait.gateDeadline == 0
-            return waits && (try? waitAtGate(&call, changes: changes, until: longest)) == true ? .wouldBlock : error
+            guard call.wait.gateDeadline == 0 else { return error }
+            return (try? waitAtGate(&call, changes: changes, until: longest)) ?? error
         }
         do throws(DocumentError) {
             try admitWrite(&call)
             // The gate is open again: the write is executed once more after a millisecond.
             guard !call.wait.isDelayed else { return error }
-            call.pendingWait = (event: .time, deadline: MonotonicClock.nanoseconds() &+ 1_000_000)
-            return .wouldBlock
+            return call.waiting(for: .time, until: MonotonicClock.nanoseconds() &+ 1_000_000)
         } catch {
             return error
         }

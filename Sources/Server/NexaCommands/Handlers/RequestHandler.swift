@@ -27,13 +27,15 @@ extension RequestHandler {
 
     /// The collection that the request names; nil if there is none and `create` is false.
     @inline(__always)
-    func collection(_ session: Session, create: Bool, missing: StaticString) throws(DocumentError) -> Collection? {
-        try executor.lookUpCollection(session, create: create, missing: missing)
+    func collection(_ call: Call, _ session: Session, create: Bool, missing: StaticString) throws(DocumentError) -> Collection? {
+        try executor.lookUpCollection(session, create: create, missing: missing, transaction: call.transaction)
     }
 
     /// Throws NO_SUCH_COLLECTION if there is none.
-    func existingCollection(_ session: Session) throws(DocumentError) -> Collection {
-        if let collection = try collection(session, create: false, missing: "Missing 'collection' field") { return collection }
+    func existingCollection(_ call: Call, _ session: Session) throws(DocumentError) -> Collection {
+        if let collection = try collection(call, session, create: false, missing: "Missing 'collection' field") {
+            return collection
+        }
         let names = fields.requestedNames(session)
         throw Catalog.noSuchCollection(names.collection, database: names.database)
     }
@@ -43,6 +45,7 @@ extension RequestHandler {
         options.durability = call.durability(try fields.durability(default: node.durability))
         options.usesIDField = session.writer.usesIDField
         options.mayBlock = mayBlock
+        options.transaction = call.transaction
         if fields.has(.upsert) { options.upserts = try fields.flag(.upsert) ?? false }
         if fields.has(.ifMatch) { options.ifMatch = try fields.count(.ifMatch).map { LSN($0) } }
         return options
@@ -51,7 +54,7 @@ extension RequestHandler {
     /// On an event loop, sends a write to the work pool when the engine would make it wait.
     @inline(__always)
     func checkPressure() throws(DocumentError) {
-        if !mayBlock, engine.pressure > Executor.pressureMax, engine.delaysWrites { throw .wouldBlock }
+        if !mayBlock, engine.pressure > Executor.pressureMax, engine.delaysWrites { throw .mustOffload }
     }
 
     /// Refuses the fields that a request of `type` would ignore.

@@ -12,7 +12,7 @@ struct BuildHNSWIndexCommand: RequestHandler {
 
     func buildVectorIndex(_ call: inout Call, _ session: Session) throws(DocumentError) -> Outcome {
         let position = try readPosition(&call)
-        guard let collection = try collection(session, create: false, missing: "Missing 'collection' field") else {
+        guard let collection = try collection(call, session, create: false, missing: "Missing 'collection' field") else {
             throw VectorCount.noVectors(fields.requestedNames(session).collection)
         }
         let deadline = try fields.deadline(of: call, node)
@@ -22,7 +22,7 @@ struct BuildHNSWIndexCommand: RequestHandler {
             spec.filter = filter
             spec.atLeast = position
             spec.deadline = deadline
-            return try worker.makeCount(collection, spec)
+            return try worker.makeCount(collection, spec, transaction: nil)
         }
         return .continuing(VectorCount(cursor: cursor, collection: collection))
     }

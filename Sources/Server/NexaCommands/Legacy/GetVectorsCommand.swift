@@ -72,7 +72,7 @@ package final class VectorKeyScan {
                 spec.projection = projection
                 spec.atLeast = atLeast
                 spec.deadline = deadline
-                return try worker.makeQuery(collection, spec)
+                return try worker.makeQuery(collection, spec, transaction: nil)
             }
         }
     }

@@ -69,14 +69,14 @@ struct ToonCommands: RequestHandler {
         var spec = try QueryCommand(executor: executor).querySpec(&call, session)
         spec.shape.remove(.addsID)
         if isExport { spec.limit = min(spec.limit ?? ToonQuery.exportCountMax, ToonQuery.exportCountMax) }
-        guard let collection = try collection(session, create: false, missing: "Missing 'collection' field") else {
+        guard let collection = try collection(call, session, create: false, missing: "Missing 'collection' field") else {
             try CompiledFilter.validate(spec.filter, worker.context)
             let names = fields.requestedNames(session)
             try respondWithToon(
                 ToonDocuments(), count: 0, names, isExport: isExport, lsn: engine.visibleLSN, call, session, output)
             return .responded(hold: 0, commitCount: 0)
         }
-        let cursor = try worker.makeQuery(collection, spec)
+        let cursor = try worker.makeQuery(collection, spec, transaction: nil)
         return .continuing(ToonQuery(cursor, collection: collection, isExport: isExport))
     }
 
@@ -161,12 +161,12 @@ struct ToonCommands: RequestHandler {
         options.durability = durability
         let result: BatchResult
         let written: Collection
-        if replaces, try collection(session, create: false, missing: missing) != nil {
+        if replaces, try executor.lookUpCollection(session, create: false, missing: missing, transaction: nil) != nil {
             let names = fields.requestedNames(session)
             (written, result) = try BatchWriter(worker).replaceCollection(
                 database: names.database, name: names.collection, documents: documents.list.bytes, options: options)
         } else {
-            guard let collection = try collection(session, create: true, missing: missing) else {
+            guard let collection = try executor.lookUpCollection(session, create: true, missing: missing, transaction: nil) else {
                 throw DocumentError(.internal, "The collection was dropped right after its creation")
             }
             if documents.documentCount == 0 { return (collection, [], node.store.catalog.view.lsn) }

@@ -7,7 +7,7 @@ import NexaWire
 extension Executor {
     /// The collection that the request names, by text or by handle; nil if there is none and `create` is false.
     func lookUpCollection(
-        _ session: Session, create: Bool, missing: StaticString
+        _ session: Session, create: Bool, missing: StaticString, transaction: Transaction?
     ) throws(DocumentError) -> Collection? {
         if session.features.contains(.compact), let handle = fields.collectionHandle {
             guard handle < UInt64(session.bound.count) else {
@@ -18,7 +18,7 @@ extension Executor {
             if fields.has(.database) { try checkDatabaseOfHandle(session) }
             return try bound.database.span.withUnsafeBytes { database throws(DocumentError) in
                 try bound.name.span.withUnsafeBytes { name throws(DocumentError) in
-                    try findCollection(database, name, create: create)
+                    try findCollection(database, name, create: create, transaction: transaction)
                 }
             }
         }
@@ -26,10 +26,10 @@ extension Executor {
             throw DocumentError(.badRequest, "\(missing)", details: [.init("field", "collection")])
         }
         if let database = try fields.text(.database), !database.isEmpty {
-            return try findCollection(database, name, create: create)
+            return try findCollection(database, name, create: create, transaction: transaction)
         }
         return try session.database.span.withUnsafeBytes { database throws(DocumentError) in
-            try findCollection(database, name, create: create)
+            try findCollection(database, name, create: create, transaction: transaction)
         }
     }
 
@@ -44,15 +44,17 @@ extension Executor {
     }
 
     /// Collections are created in the work pool, since that takes a lock and may wait for memory.
-    private func findCollection(_ database: Bytes, _ name: Bytes, create: Bool) throws(DocumentError) -> Collection? {
-        if let known = worker.knownCollection(database: database, name: name) {
+    private func findCollection(_ database: Bytes, _ name: Bytes, create: Bool, transaction: Transaction?) throws(DocumentError)
+        -> Collection?
+    {
+        if let known = worker.knownCollection(database: database, name: name, transaction: transaction) {
             collectionID = known.id
             return known
         }
         if !NameRules.isValidName(name) { throw DocumentError.badName("collection") }
         if !database.isEmpty, !NameRules.isValidName(database) { throw DocumentError.badName("database") }
-        let found = try worker.collection(database: database, name: name, create: create && mayBlock)
-        if found == nil && create && !mayBlock { throw .wouldBlock }
+        let found = try worker.collection(database: database, name: name, create: create && mayBlock, transaction: transaction)
+        if found == nil && create && !mayBlock { throw .mustOffload }
         collectionID = found?.id ?? 0
         return found
     }

@@ -36,14 +36,14 @@ extension RequestHandler {
     /// table has the key, it was dropped after the first attempt, and the retry must not recreate
     /// it.
     func collection(
-        _ session: Session, create: Bool, for operation: OperationID?, missing: StaticString
+        _ call: Call, _ session: Session, create: Bool, for operation: OperationID?, missing: StaticString
     ) throws(DocumentError) -> Collection? {
-        let found = try collection(session, create: create && operation == nil, missing: missing)
+        let found = try collection(call, session, create: create && operation == nil, missing: missing)
         guard found == nil, let operation else { return found }
         if try IdempotentWriter(worker).hasRecord(of: operation, mayBlock: mayBlock) {
             let names = fields.requestedNames(session)
             return .dropped(database: names.database, name: names.collection)
         }
-        return create ? try collection(session, create: true, missing: missing) : nil
+        return create ? try collection(call, session, create: true, missing: missing) : nil
     }
 }

@@ -55,7 +55,8 @@ extension Executor {
     private func target(of frame: Frame, _ session: Session) -> (collectionID: UInt32, key: Bytes)? {
         guard let type = frame.type, type == .read || type == .update || type == .delete, frame.payload.count <= 4096,
             fields.scan(frame.payload, type: type, acceptsCompact: session.features.contains(.compact)),
-            let key = try? fields.requiredKey(""), let collection = try? collection(session, create: false, missing: "")
+            let key = try? fields.requiredKey(""),
+            let collection = try? lookUpCollection(session, create: false, missing: "", transaction: nil)
         else { return nil }
         return (collection.id, key)
     }

@@ -96,8 +96,8 @@ final class HelperPool: HelperThreads, @unchecked Sendable {
 
 extension RequestHandler {
     /// Lets the scan of the current request use helpers.
-    func allowHelpers() {
-        if mayBlock, worker.transaction == nil {
+    func allowHelpers(_ call: Call) {
+        if mayBlock, call.transaction == nil {
             worker.context.parallelism = HelperPool.parallelism(workerCount: node.configuration.workerCount)
         }
     }

@@ -13,7 +13,7 @@ import NexaWire
 ///          ├► chunk      whole frames are in the output; more follow when the client has credit
 ///          └► responded  the last frame is in the output
 protocol LongOperation {
-    /// To wait for an event, it sets `slice.call.pendingWait` and throws `wouldBlock`.
+    /// To wait for an event, it throws the result of `slice.call.waiting`.
     func step(_ slice: inout OperationSlice) throws(DocumentError) -> OperationStep
     /// Fills in the plan and the progress.
     func report(to status: inout RunningOperation.Status)

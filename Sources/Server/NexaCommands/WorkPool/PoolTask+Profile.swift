@@ -1,4 +1,5 @@
 import NexaDocuments
+import NexaStorage
 import NexaSystem
 import NexaTelemetry
 import NexaWire
@@ -27,13 +28,32 @@ extension PoolTask {
         if wantsProfile(executor.node, at: now) { meter.profile = makeProfile(executor.node, error: executor.errorCode) }
     }
 
-    package func wantsProfile(_ node: NodeContext, at now: UInt64) -> Bool {
+    /// Syncs the WAL on a pool thread, which counts as the request's disk time.
+    package func syncLog(of engine: Engine) {
+        let start = MonotonicClock.nanoseconds()
+        engine.flushLogInline()
+        meter.times.disk &+= MonotonicClock.nanoseconds() &- start
+    }
+
+    /// Ends the measurement. Returns nil unless the request is traced or may be slow.
+    package func takeProfile(_ node: NodeContext) -> RequestProfile? {
+        meter.endWait()
+        let now = MonotonicClock.nanoseconds()
+        guard let profile = meter.profile.take() ?? (wantsProfile(node, at: now) ? makeProfile(node, error: nil) : nil) else {
+            return nil
+        }
+        profile.times = meter.times
+        profile.times.fill(to: meter.elapsed(since: arrival, at: now))
+        return profile
+    }
+
+    private func wantsProfile(_ node: NodeContext, at now: UInt64) -> Bool {
         meter.elapsed(since: arrival, at: now) >= node.profiler.thresholdNanoseconds / Self.detailDivisor
             || node.profiler.traces(meter.parts.trace, isSampled: meter.isSampled)
     }
 
-    /// Without its times and client, which the connection adds.
-    package func makeProfile(_ node: NodeContext, error: ErrorCode?) -> RequestProfile {
+    /// Without its times and client.
+    private func makeProfile(_ node: NodeContext, error: ErrorCode?) -> RequestProfile {
         let shape: NormalizedQuery? = NormalizedQuery(meter.parts)
         let profile: RequestProfile = node.makeProfile(
             type, arrival: arrival, collectionID: meter.collectionID, session, meter.parts, shape)

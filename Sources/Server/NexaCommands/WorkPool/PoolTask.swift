@@ -1,5 +1,6 @@
 /// A request offloaded to the work pool: a copy of its payload and session, and its response
-/// buffer.
+/// buffer. It owns its state: the connection reports events, and each asserts where the task is
+/// (`TaskState`).
 ///
 /// `@unchecked Sendable`: it is owned by one thread at a time. `submit` hands it to the pool and
 /// `EventLoop.execute` hands it back; only `ending` and `ticket` are accessed from both sides.
@@ -42,41 +43,43 @@ package final class PoolTask: @unchecked Sendable {
     let floor: LSN
     /// The id of the stream, if the request becomes one.
     package let streamID: UInt64
-    /// What it has waited for so far.
-    package var wait = WaitState()
-    /// When it began to wait last, in `MonotonicClock`.
-    package var parkedAt: UInt64 = 0
-    /// What its response waits for besides local durability.
-    package var concern: PendingConcern?
     /// When the request arrived, in `MonotonicClock`.
     package let arrival: UInt64
-    package var meter = TaskMeter()
+    /// Bytes held for the client's request, once it is inflated.
+    package let payloadByteCount: Int
+    /// The number of keys that `upcoming` had.
+    package let upcomingCount: Int
     package let output = OutputBytes(capacity: 512)
     package let context: WorkContext
+
+    package private(set) var state = TaskState.ready
+    package private(set) var lane: RequestPools.Lane
+    package private(set) var order: TaskOrder
+    package private(set) var session: Session
+    package private(set) var wait = WaitState()
+    package internal(set) var meter = TaskMeter()
     /// Its entry in LIST_OPERATIONS; nil for a point request.
-    package var operation: RunningOperation?
-    /// Documents that are prefetched with its own in its first turn.
-    package var upcoming: UpcomingKeys?
-    private var payload: UnsafeRawBufferPointer
-    /// Owns `payload` if that is still in the buffer in which it arrived; nil: the task has
-    /// allocated it.
-    private var storage: ByteBuffer?
+    package private(set) var operation: RunningOperation?
+    /// Its place in the pool's queue. Guarded by the pool's lock.
+    package private(set) var ticket: WorkPool<Executor>.Ticket?
     /// Buffer claims for a large payload and a large `output`.
-    package var inputClaim: BufferClaim?
-    package var outputClaim: BufferClaim?
-    /// The payload is still compressed; inflated it has `payloadByteCount`.
-    private var isCompressed: Bool
+    package private(set) var inputClaim: BufferClaim?
+    private var outputClaim: BufferClaim?
+    /// A chunk came back: it counts as a stream until it ends.
+    package private(set) var isStream = false
+    package private(set) var credit = StreamCredit()
     /// The payload failed to inflate, so later input on the connection cannot be trusted.
     package private(set) var isBroken = false
-    /// The payload was checked.
+
+    private var payload: RequestPayload
     private var isValidated: Bool
-    package private(set) var session: Session
+    /// Documents that are prefetched with its own in its first turn.
+    private var upcoming: UpcomingKeys?
     private var work: LongWork?
-    /// Its `txn`, if the event loop has parsed it; otherwise `mayBeInTransaction`.
-    package var transactionNumber: UInt64?
-    package var mayBeInTransaction: Bool = false
     /// The transaction in which `work` runs, or ran before it was restarted.
     private var transaction: OpenTransaction?
+    /// What its response waits for besides local durability.
+    private var concern: PendingConcern?
     /// `Engine.pinGeneration` at the first turn, or at the last `releasePins`.
     private var pinGeneration: UInt64?
     private var sliceCount: Int = 0
@@ -84,33 +87,15 @@ package final class PoolTask: @unchecked Sendable {
     private var authorizedVersion: UInt64 = 0
     private let ending = Atomic<UInt8>(Ending.none.rawValue)
     /// When it first went to the pool, in `MonotonicClock`: its time limit counts from then.
-    package var submittedAt: UInt64 = 0
+    private var submittedAt: UInt64 = 0
     /// The time limit of the request, and of each chunk of its stream; nil: none, or not known yet.
     private var limitNanoseconds: UInt64?
-    /// Its place in the pool's queue. Guarded by the pool's lock.
-    package var ticket: WorkPool<Executor>.Ticket?
-
-    // The event loop's side.
-    package private(set) var lane: RequestPools.Lane
-    /// The requests after it on its connection wait for it.
-    package var holdsConnection = false
-    /// The number of keys that `upcoming` had.
-    package var upcomingCount: Int = 0
-    /// The number of chunks that the client still accepts.
-    package var credit: Int
-    package var state = TaskState.ready
     /// Ends a wait for memory or a buffer at the deadline.
-    package var memoryTimer: Scheduled<Void>?
-    package var spooling = Spooling.notYet
-    /// A chunk came back: it counts as a stream until it ends.
-    package var isStream = false
-    /// Since when the stream waits for credit, in milliseconds of the loop's clock.
-    package var waitsSince: UInt64?
-    /// When its last chunk came back, on the same clock.
-    package var chunkAt: UInt64 = 0
+    private var timer: Scheduled<Void>?
+    private var spooling = Spooling.notYet
 
     /// A stream is spooled at most once.
-    package enum Spooling {
+    private enum Spooling {
         case notYet
         /// Its next turn spools it instead of making a chunk.
         case due
@@ -122,12 +107,11 @@ package final class PoolTask: @unchecked Sendable {
         case none, cancelled, noCredit, stopping
     }
 
-    static let creditDefault = 2
-
     package init(
         type: MessageType, requestID: UInt32?, wantsToken: Bool, payload: UnsafeRawBufferPointer,
         inflatedByteCount: Int? = nil, isValidated: Bool, session: Session, floor: LSN, streamID: UInt64, arrival: UInt64,
-        accountant: MemoryAccountant, storage: ByteBuffer? = nil
+        accountant: MemoryAccountant, storage: ByteBuffer?, inputClaim: BufferClaim?, order: TaskOrder, upcoming: UpcomingKeys?,
+        isSampled: Bool
     ) {
         self.type = type
         self.requestID = requestID
@@ -137,34 +121,173 @@ package final class PoolTask: @unchecked Sendable {
         self.arrival = arrival
         self.session = session
         self.isValidated = isValidated
-        credit = Self.creditDefault
+        self.inputClaim = inputClaim
+        self.order = order
+        self.upcoming = upcoming
+        self.payload = RequestPayload(payload, inflatedByteCount: inflatedByteCount, storage: storage)
+        meter.isSampled = isSampled
+        upcomingCount = upcoming?.keys.count ?? 0
         payloadByteCount = inflatedByteCount ?? payload.count
-        isCompressed = inflatedByteCount != nil
         lane = RequestPools.Lane(type, payloadByteCount: payloadByteCount)
         context = WorkContext(accountant, lane.isPoint ? .inline : .restartable)
-        self.storage = storage
-        self.payload = payload
-        guard storage == nil else { return }
-        let copy = UnsafeMutableRawBufferPointer.allocate(byteCount: payload.count, alignment: 16)
-        copy.copyMemory(from: payload)
-        self.payload = UnsafeRawBufferPointer(copy)
     }
 
-    deinit { freePayload() }
+    // MARK: Events on the event loop
 
-    private func freePayload() {
-        if storage == nil { payload.deallocate() }
-        storage = nil
+    package func list(as operation: RunningOperation) { self.operation = operation }
+    package func releaseConnection() { order.holdsConnection = false }
+    package func queue() { state.move(to: .queued) }
+
+    package func enterPool() {
+        state.move(to: .inPool)
+        meter.endWait()
+        if submittedAt == 0 { submittedAt = MonotonicClock.nanoseconds() }
+        operation?.update { $0.state = .queued }
     }
 
-    /// Bytes held for the client's request, once it is inflated.
-    package let payloadByteCount: Int
+    /// Under the pool's lock.
+    package func receive(_ ticket: WorkPool<Executor>.Ticket) { self.ticket = ticket }
 
     /// After `Turn.outgrown`.
     package func leaveLane() {
         lane = lane == .pointRead ? .work : context.isCostly ? .costlyWrite : .largeWrite
         context.mode = .restartable
     }
+
+    package func park(for reason: RequestWait) {
+        state.move(to: .parked)
+        wait.begin(reason, at: MonotonicClock.nanoseconds())
+        if case .indexBuilt = reason.event { meter.beginWait(for: .indexBuild) } else { meter.beginWait(for: .replication) }
+    }
+
+    /// Nil: the leader could not confirm one.
+    package func receive(readIndex: LSN?) {
+        invariant(state == .parked, "only a parked task receives a read index")
+        wait.index = readIndex ?? .max
+    }
+
+    package func awaitMemory(timer: Scheduled<Void>?) {
+        state.move(to: .waitingForMemory)
+        self.timer = timer
+    }
+
+    /// `startTimer` gets the deadline of a read.
+    package func awaitBuffer(
+        _ claim: BufferClaim, for kind: BufferBudget.Kind, thenDeliver turn: Turn?, startTimer: (UInt64) -> Scheduled<Void>?
+    ) {
+        state.move(to: .waitingForBuffer(kind, turn))
+        if kind == .input { inputClaim = claim } else { outputClaim = claim }
+        operation?.update { $0.state = .waitingForMemory }
+        resumeClock()
+        if !type.isWrite { timer = startTimer(context.deadline) }
+    }
+
+    /// The task is back from the pool, or its wait is over. Returns the time that it was parked.
+    @discardableResult
+    package func becomeReady() -> UInt64 {
+        let previous = state
+        state.move(to: .ready)
+        timer.take()?.cancel()
+        if previous == .waitingForMemory { context.endWait() }
+        return previous == .parked ? meter.endWait() : 0
+    }
+
+    /// A task in the pool is retired when it returns.
+    package func retire() { if state != .inPool { state.move(to: .ended) } }
+
+    /// What the response in `output` takes with it to the connection's queue.
+    package func handOverResponse() -> (claim: BufferClaim?, concern: PendingConcern?) {
+        invariant(state != .inPool, "no pool thread writes to a response that is being queued")
+        return (outputClaim.take(), concern.take())
+    }
+
+    // MARK: Streams
+
+    package func becomeStream() { isStream = true }
+    package func grantCredit(_ chunkCount: Int) { credit.grant(chunkCount) }
+
+    /// `isHeld`: the chunk waits for other nodes.
+    package func chunkQueued(at now: UInt64, isHeld: Bool) {
+        credit.spend(at: now)
+        meter.beginWait(for: .client)
+        if isHeld { state.move(to: .heldForOthers) }
+        if !credit.isAvailable { idle() }
+    }
+
+    /// Returns false if the stream has been spooled before.
+    package func beginSpooling() -> Bool {
+        guard spooling == .notYet else { return false }
+        spooling = .due
+        return true
+    }
+
+    package func endSpooling() {
+        spooling = .done
+        idle()
+        meter.beginWait(for: .client)
+    }
+
+    /// Frees what a stream does not need while it waits for its client.
+    private func idle() {
+        output.removeAll(keepingCapacity: false)
+        rows?.park()
+        context.finish()
+    }
+
+    // MARK: Buffers
+
+    /// What happens to the output of a turn.
+    package enum Admission: Sendable {
+        case granted
+        /// It waits for a claim of this size.
+        case deferred(Int)
+        /// It was dropped: the request is executed again with a claim of this size.
+        case dropped(Int)
+    }
+
+    /// Claims space for a large output, on the pool thread after a turn. `isCheap`: the request
+    /// took a single short turn.
+    package func admitOutput(of turn: Turn, in buffers: BufferBudget, weight: Int, isCheap: Bool) -> Admission {
+        guard output.byteCount > BufferBudget.smallByteCount else {
+            // Released even if the request continues: it may wait for work memory whose holders
+            // wait for this space.
+            outputClaim = nil
+            return .granted
+        }
+        let wanted = output.byteCount * weight
+        if let outputClaim { outputClaim.resize(to: wanted) } else { outputClaim = buffers.claim(wanted, for: .output) }
+        if outputClaim != nil { return .granted }
+        // The reservation of a stream covers its chunk.
+        guard case .finished = turn else { return .deferred(wanted) }
+        if type == .read || type == .multiRead || (type.isRepeatable && isCheap && !isStream) {
+            dropOutput()
+            return .dropped(wanted)
+        }
+        context.retain(response: output.byteCount)
+        return .deferred(wanted)
+    }
+
+    private func dropOutput() {
+        output.removeAll(keepingCapacity: false)
+        concern = nil
+    }
+
+    package func claim(for kind: BufferBudget.Kind) -> BufferClaim? { kind == .input ? inputClaim : outputClaim }
+
+    /// The output of `turn` has waited for space. `forced` replaces a claim that was not granted.
+    package func outputAdmitted(of turn: Turn, forced: BufferClaim?) {
+        if let forced { outputClaim = forced }
+        if case .finished = turn { context.finish() } else { context.deadline = .max }
+        operation?.update { $0.state = .idle }
+    }
+
+    /// A wait for buffer space has ended without it.
+    package func abandonClaim(for kind: BufferBudget.Kind) {
+        claim(for: kind)?.release()
+        dropOutput()
+    }
+
+    package func dropClaims() { (inputClaim, outputClaim) = (nil, nil) }
 
     // MARK: Ending
 
@@ -231,7 +354,7 @@ package final class PoolTask: @unchecked Sendable {
 
     /// Starts the time limit of a stream's next chunk. The time between two chunks belongs to the
     /// client.
-    package func resumeClock() {
+    private func resumeClock() {
         if context.deadline == .max, let limitNanoseconds { context.deadline = MonotonicClock.nanoseconds() &+ limitNanoseconds }
     }
 
@@ -251,16 +374,15 @@ package final class PoolTask: @unchecked Sendable {
                     return .finished(hold: hold, commitCount: count)
                 }
                 guard let work else {
-                    if isCompressed { try inflate() }
+                    try inflate()
                     if let turn = begin(executor) { return turn }
                     continue
                 }
                 if slice == nil { slice = makeSlice(executor, call) }
                 switch try step(work, &slice!) {
                 case .paused:
-                    // Flow control and the gate hold up each slice of a long write anew.
-                    (wait.isDelayed, wait.gateDeadline) = (false, 0)
-                    (slice!.call.wait.isDelayed, slice!.call.wait.gateDeadline) = (false, 0)
+                    wait.endAdmission()
+                    slice!.call.wait.endAdmission()
                     try context.settle()
                     if othersWait() { return .again }
                     // A request that runs alone keeps its iterator for some 300 ms.
@@ -276,7 +398,8 @@ package final class PoolTask: @unchecked Sendable {
             } catch {
                 output.truncate(to: frameStart)
                 if error.code == .cancelled, work?.operation.hasPartialResult == true { continue }
-                if error.isWouldBlock, let turn = suspend(slice?.call.requestWait) { return turn }
+                if error.deferral == .wait { return slice?.call.requestWait.map(Turn.waiting) ?? yieldForMemory() }
+                if error.deferral == .offload, canLeaveLane { return .outgrown }
                 // Earlier writes of this request, or the state that an error reveals, may not be
                 // durable yet, so the response waits for the WAL. `appliedLSN` can be below the
                 // request's own commits while another thread is still applying an earlier one.
@@ -295,7 +418,7 @@ package final class PoolTask: @unchecked Sendable {
         let version = executor.accessVersion
         guard work != nil, version != authorizedVersion else { return nil }
         do throws(DocumentError) {
-            try executor.reauthorize(type, payload, &session, collectionID: meter.collectionID)
+            try executor.reauthorize(type, payload.bytes, &session, collectionID: meter.collectionID)
         } catch {
             // A report of progress would give the new name of a moved collection.
             if error.code == .noSuchCollection { throw error }
@@ -322,11 +445,13 @@ package final class PoolTask: @unchecked Sendable {
     private var rows: RowStream? { work?.operation as? RowStream }
 
     private func step(_ work: LongWork, _ slice: inout OperationSlice) throws(DocumentError) -> OperationStep {
-        func step() throws(DocumentError) -> OperationStep {
+        func step(in transaction: Transaction?) throws(DocumentError) -> OperationStep {
+            slice.call.transaction = transaction
+            defer { slice.call.transaction = nil }
             guard spooling == .due else { return try work.step(&slice) }
             return try rows?.spool() == false ? .paused : .chunk
         }
-        guard let transaction else { return try step() }
+        guard let transaction else { return try step(in: nil) }
         slice.call.wantsToken = false
         let statements = Statements(executor: slice.executor)
         let result = try statements.run(in: transaction, type, step)
@@ -337,16 +462,16 @@ package final class PoolTask: @unchecked Sendable {
     /// A write has failed outside its handler, so its transaction must not commit without it.
     package func abortTransaction(_ cause: DocumentError) {
         guard type.isWrite, let table = session.transactions else { return }
-        if mayBeInTransaction && transaction == nil { return table.abortAll(cause) }
-        (transaction ?? transactionNumber.flatMap { table[$0] })?.abort(cause)
-        if type == .commit, let transactionNumber { table[transactionNumber] = nil }
+        if order.mayBeInTransaction && transaction == nil { return table.abortAll(cause) }
+        (transaction ?? order.transactionNumber.flatMap { table[$0] })?.abort(cause)
+        if type == .commit, let number = order.transactionNumber { table[number] = nil }
     }
 
-    /// Returns what a request that threw `wouldBlock` waits for, or nil.
-    private func suspend(_ wait: RequestWait?) -> Turn? {
-        if let wait { return .waiting(wait) }
-        if context.mode == .inline || (context.isCostly && lane == .largeWrite) { return .outgrown }
-        guard context.mustWait else { return nil }
+    /// Whether another lane takes what this one has to offload.
+    private var canLeaveLane: Bool { context.mode == .inline || (context.isCostly && lane == .largeWrite) }
+
+    private func yieldForMemory() -> Turn {
+        assert(context.mustWait, "a request waits for an event or for work memory")
         // A read restarts, so that it pins nothing while it waits. A change by filter keeps its
         // progress.
         if !type.isWrite || work?.operation.isRestartable == true { work = nil }
@@ -355,17 +480,10 @@ package final class PoolTask: @unchecked Sendable {
     }
 
     private func inflate() throws(DocumentError) {
-        let inflated = UnsafeMutableRawBufferPointer.allocate(byteCount: payloadByteCount, alignment: 16)
-        do throws(WireError) {
-            try FrameInflater.inflate(payload, into: inflated)
-        } catch {
-            inflated.deallocate()
+        do throws(WireError) { try payload.inflate() } catch {
             isBroken = true
             throw DocumentError(error)
         }
-        freePayload()
-        payload = UnsafeRawBufferPointer(inflated)
-        isCompressed = false
     }
 
     /// Executes the request; nil when it continues as `work`.
@@ -373,7 +491,7 @@ package final class PoolTask: @unchecked Sendable {
         var pending: PendingConcern?
         authorizedVersion = executor.accessVersion
         let outcome = executor.execute(
-            type: type, requestID: requestID, wantsToken: wantsToken, payload: payload,
+            type: type, requestID: requestID, wantsToken: wantsToken, payload: payload.bytes,
             isValidated: isValidated, session: &session, floor: floor, wait: wait, task: operation == nil ? nil : self,
             into: output, concern: &pending)
         isValidated = true
@@ -386,7 +504,8 @@ package final class PoolTask: @unchecked Sendable {
             transaction = work.transaction
             return nil
         case .wait(let wait): return .waiting(wait)
-        case .offload: if let turn = suspend(nil) { return turn }
+        case .waitForMemory: return yieldForMemory()
+        case .offload: if canLeaveLane { return .outgrown }
         case .disconnect, .cancel, .credit, .replicate, .logIn, .subscribe, .unsubscribe: break
         }
         let error = DocumentError(.internal, "\(type.name) cannot be served by the work pool")
@@ -420,19 +539,17 @@ package final class PoolTask: @unchecked Sendable {
         pinGeneration = generation
     }
 
-    /// The stream waits for its client.
-    package func park() {
-        output.removeAll(keepingCapacity: false)
-        rows?.park()
-        context.finish()
-    }
-
     /// Frees the operators of a request whose connection has closed. On a pool thread, since that
     /// can take milliseconds.
     package func discard() {
         work = nil
         context.finish()
     }
+}
+
+extension MessageType {
+    /// Whether re-executing it has no side effects.
+    package var isRepeatable: Bool { self == .read || self == .multiRead || self == .query || self == .aggregate }
 }
 
 extension PoolTask.Turn {

@@ -6,11 +6,11 @@ import NexaWire
 /// `PoolTask`.
 package struct TaskMeter {
     /// Without `queue`, which is whatever remains of the duration.
-    package var times = RequestTimes()
+    var times = RequestTimes()
     /// The node's sampler has picked the request for a trace.
-    package var isSampled: Bool = false
+    var isSampled: Bool = false
     /// Set by the last turn if the request is traced, or may turn out slow.
-    package var profile: RequestProfile?
+    var profile: RequestProfile?
     /// 0 until it is known, or if the request has none.
     package internal(set) var collectionID: UInt32 = 0
     /// Slices of the task's payload.
@@ -22,22 +22,25 @@ package struct TaskMeter {
     private var idleNanoseconds: UInt64 = 0
     private var wait: (since: UInt64, kind: Wait)?
 
-    package enum Wait {
+    enum Wait {
         case client, replication, indexBuild
     }
 
-    package mutating func beginWait(for kind: Wait) { wait = (MonotonicClock.nanoseconds(), kind) }
+    mutating func beginWait(for kind: Wait) { wait = (MonotonicClock.nanoseconds(), kind) }
 
-    package mutating func endWait() {
-        guard let (since, kind) = wait.take() else { return }
+    /// Returns the duration of the wait.
+    @discardableResult
+    mutating func endWait() -> UInt64 {
+        guard let (since, kind) = wait.take() else { return 0 }
         let nanoseconds: UInt64 = MonotonicClock.nanoseconds() &- since
         switch kind {
         case .client: idleNanoseconds &+= nanoseconds
         case .replication: times.replication &+= nanoseconds
         case .indexBuild: times.execute &+= nanoseconds
         }
+        return nanoseconds
     }
 
     /// The duration so far.
-    package func elapsed(since arrival: UInt64, at now: UInt64) -> UInt64 { now &- arrival &- idleNanoseconds }
+    func elapsed(since arrival: UInt64, at now: UInt64) -> UInt64 { now &- arrival &- idleNanoseconds }
 }

@@ -1,4 +1,5 @@
 import NexaResources
+import NexaSystem
 
 /// Where a `PoolTask` is, as its event loop sees it. Every state is entered from `ready` and left
 /// to it, so a task never waits for two things or is submitted twice.
@@ -24,11 +25,16 @@ package enum TaskState: Equatable, Sendable {
     case ended
 
     /// Only a task in the pool cannot end. A late event leaves an ended one as it is.
-    package mutating func move(to next: TaskState) {
+    mutating func move(to next: TaskState) {
         guard self != .ended else { return }
-        precondition(next == .ended ? self != .inPool : (self == .ready) != (next == .ready), "a task cannot go there")
+        guard next == .ended ? self != .inPool : (self == .ready) != (next == .ready) else {
+            invariantViolated("a task does not go from \(self) to \(next)")
+        }
         self = next
     }
+
+    /// Whether it counts among its connection's requests in the pool.
+    package var holdsPoolSlot: Bool { mayHaveResult || self == .waitingForMemory }
 
     /// Its result may exist, and has not been delivered.
     package var mayHaveResult: Bool { self == .inPool || bufferWait != nil }

@@ -128,18 +128,12 @@ extension ConnectionHandler {
 
     /// The task waits without a thread. Then it is submitted, or the output of `turn` is delivered.
     func awaitBuffer(_ task: PoolTask, _ byteCount: Int, for kind: BufferBudget.Kind, thenDeliver turn: PoolTask.Turn? = nil) {
-        let claim = awaitBuffer(byteCount, for: kind)
-        if kind == .input { task.inputClaim = claim } else { task.outputClaim = claim }
-        task.state.move(to: .waitingForBuffer(kind, turn))
-        poolCount += 1
-        task.operation?.update { $0.state = .waitingForMemory }
-        task.resumeClock()
-        let (deadline, bound) = (task.context.deadline, bound)
-        guard deadline != .max, !task.type.isWrite else { return }
-        let left = Int64(clamping: deadline &- min(deadline, MonotonicClock.nanoseconds()))
-        task.memoryTimer = loop.eventLoop.scheduleTask(in: .nanoseconds(left)) { [weak task] in
+        let bound = bound
+        let wake: @Sendable () -> Void = { [weak task] in
             if task?.state.bufferWait != nil { bound.value.resume() }
         }
+        task.awaitBuffer(awaitBuffer(byteCount, for: kind), for: kind, thenDeliver: turn) { startTimer(until: $0, wake) }
+        poolCount += 1
     }
 
     func resumeBufferWaiters() {
@@ -149,33 +143,22 @@ extension ConnectionHandler {
     /// Continues the task if its claim is granted, or if it has to end.
     private func resumeAfterBufferWait(_ task: PoolTask) {
         guard let (kind, turn) = task.state.bufferWait else { return }
-        let isGranted = (kind == .input ? task.inputClaim : task.outputClaim)?.isPending != true
+        let isGranted = task.claim(for: kind)?.isPending != true
         let isLate = !task.type.isWrite && MonotonicClock.nanoseconds() >= task.context.deadline
         guard isGranted || isLate || task.isEnding else { return }
-        endBufferWait(task)
+        releasePoolSlot(task)
         if let turn, isGranted || task.type.isWrite {
             // A write has happened, so its response is sent even if it was cancelled.
-            if !isGranted { task.outputClaim = buffers.force(task.output.byteCount, for: .output) }
-            if case .finished = turn { task.context.finish() } else { task.context.deadline = .max }
-            task.operation?.update { $0.state = .idle }
+            task.outputAdmitted(of: turn, forced: isGranted ? nil : buffers.force(task.output.byteCount, for: .output))
             return settle(task, turn)
         }
-        if !isGranted {
-            (kind == .input ? task.inputClaim : task.outputClaim)?.release()
-            task.dropOutput()
-        }
+        if !isGranted { task.abandonClaim(for: kind) }
         if isGranted || task.isEnding { return submit(task) }
         end(
             task,
             DocumentError(
                 .timeout, "The request timed out waiting for buffers: other connections use all of them (max-buffers)",
                 details: [.init("limit", .int(Int64(buffers.capacity))), .init("setting", "max-buffers")]))
-    }
-
-    func endBufferWait(_ task: PoolTask) {
-        task.state.move(to: .ready)
-        poolCount -= 1
-        task.memoryTimer.take()?.cancel()
     }
 
     // MARK: Accounting
@@ -231,7 +214,7 @@ extension ConnectionHandler {
         }
         if let largeFrame, !isWritable || isReadPending { held += largeFrame.claim.byteCount }
         guard claimedOffloadedByteCount > 0 else { return held }
-        for task in tasks where !isWritable || task.waitsSince != nil { held += task.inputClaim?.byteCount ?? 0 }
+        for task in tasks where !isWritable || task.credit.exhaustedSince != nil { held += task.inputClaim?.byteCount ?? 0 }
         return held
     }
 
@@ -271,47 +254,4 @@ struct LargeFrame {
     let claimedAt: UInt64
     /// The claim is granted, and `inbound` has capacity for the whole frame.
     var hasRoom: Bool = false
-}
-
-extension MessageType {
-    /// Whether re-executing it has no side effects.
-    fileprivate var isRepeatable: Bool { self == .read || self == .multiRead || self == .query || self == .aggregate }
-}
-
-extension PoolTask {
-    /// What happens to the output of a turn.
-    enum Admission: Sendable {
-        case granted
-        /// It waits for a claim of this size.
-        case deferred(Int)
-        /// It was dropped: the request is executed again with a claim of this size.
-        case dropped(Int)
-    }
-
-    /// Claims space for a large output, on the pool thread after a turn. `isCheap`: the request
-    /// took a single short turn.
-    func admitOutput(of turn: Turn, in buffers: BufferBudget, weight: Int, isCheap: Bool) -> Admission {
-        guard output.byteCount > BufferBudget.smallByteCount else {
-            // Released even if the request continues: it may wait for work memory whose holders
-            // wait for this space.
-            outputClaim = nil
-            return .granted
-        }
-        let wanted = output.byteCount * weight
-        if let outputClaim { outputClaim.resize(to: wanted) } else { outputClaim = buffers.claim(wanted, for: .output) }
-        if outputClaim != nil { return .granted }
-        // The reservation of a stream covers its chunk.
-        guard case .finished = turn else { return .deferred(wanted) }
-        if type == .read || type == .multiRead || (type.isRepeatable && isCheap && !isStream) {
-            dropOutput()
-            return .dropped(wanted)
-        }
-        context.retain(response: output.byteCount)
-        return .deferred(wanted)
-    }
-
-    fileprivate func dropOutput() {
-        output.removeAll(keepingCapacity: false)
-        concern = nil
-    }
 }

@@ -19,20 +19,18 @@ extension ConnectionHandler {
         let operation = RunningOperation(
             id: id, kind: task.type.name, user: session.principal?.user.name, client: peer, task.context
         ) { home.eventLoop.execute { home.handler.value.kill(id) } }
-        task.operation = operation
+        task.list(as: operation)
         loop.node.running.add(operation)
     }
 
     /// The task has ended, or its connection has closed.
     func retire(_ task: PoolTask) {
-        if task.state == .waitingForMemory { endMemoryWait(task) }
+        let awaited = task.state.bufferWait.flatMap { task.claim(for: $0.kind) }
+        if task.state != .inPool, task.state.holdsPoolSlot { releasePoolSlot(task) }
         releaseUnusedClaim(of: task)
-        if let wait = task.state.bufferWait {
-            endBufferWait(task)
-            (wait.kind == .input ? task.inputClaim : task.outputClaim)?.release()
-        }
+        awaited?.release()
         if let operation = task.operation { loop.node.running.remove(operation) }
-        if task.state != .inPool { task.state.move(to: .ended) }
+        task.retire()
     }
 
     private func kill(_ id: UInt64) {
@@ -56,7 +54,6 @@ extension ConnectionHandler {
     func awaitMemory(_ task: PoolTask) {
         if loop.node.isDraining { task.stop() }
         if task.isEnding { return submit(task) }
-        task.state.move(to: .waitingForMemory)
         poolCount += 1
         let home = TaskHome(handler: self, loop: loop)
         // A cancelled timer keeps its closure until the deadline, and must not keep the task's
@@ -64,18 +61,14 @@ extension ConnectionHandler {
         let wake: @Sendable () -> Void = { [weak task] in
             if let task { home.handler.value.resumeAfterMemoryWait(task) }
         }
-        let deadline = task.context.deadline
-        if deadline != .max {
-            let left = Int64(clamping: deadline &- min(deadline, MonotonicClock.nanoseconds()))
-            task.memoryTimer = loop.eventLoop.scheduleTask(in: .nanoseconds(left), wake)
-        }
+        task.awaitMemory(timer: startTimer(until: task.context.deadline, wake))
         task.context.wait(client: UInt64(UInt(bitPattern: ObjectIdentifier(self)))) { home.eventLoop.execute(wake) }
     }
 
     /// Called when the memory is granted, the deadline passes or the request is cancelled.
     func resumeAfterMemoryWait(_ task: PoolTask) {
         guard task.state == .waitingForMemory else { return }
-        endMemoryWait(task)
+        releasePoolSlot(task)
         guard !task.isEnding, MonotonicClock.nanoseconds() >= task.context.deadline else { return submit(task) }
         guard let error = task.memoryTimeout else {
             // It only reports its progress: a last batch would queue for memory again.
@@ -87,11 +80,11 @@ extension ConnectionHandler {
         resume()
     }
 
-    private func endMemoryWait(_ task: PoolTask) {
-        task.state.move(to: .ready)
-        poolCount -= 1
-        task.memoryTimer.take()?.cancel()
-        task.context.endWait()
+    /// `deadline` is in `MonotonicClock`; `.max` needs no timer.
+    func startTimer(until deadline: UInt64, _ fire: @escaping @Sendable () -> Void) -> Scheduled<Void>? {
+        guard deadline != .max else { return nil }
+        let left = Int64(clamping: deadline &- min(deadline, MonotonicClock.nanoseconds()))
+        return loop.eventLoop.scheduleTask(in: .nanoseconds(left), fire)
     }
 
     /// While requests wait for memory, a stream that holds more than its buffers and is not being
@@ -99,11 +92,8 @@ extension ConnectionHandler {
     func spoolIdleStreams(_ now: UInt64) {
         guard !tasks.isEmpty, loop.node.store.memory.isContended else { return }
         for task in tasks where task.isStream && task.state == .ready && !task.isEnding {
-            guard now > task.chunkAt, task.spooling == .notYet, task.context.memoryByteCount > Self.unspooledByteCountMax else {
-                continue
-            }
-            task.spooling = .due
-            submit(task)
+            guard now > task.credit.spentAt, task.context.memoryByteCount > Self.unspooledByteCountMax else { continue }
+            if task.beginSpooling() { submit(task) }
         }
     }
 

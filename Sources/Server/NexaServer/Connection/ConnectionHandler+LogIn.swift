@@ -88,7 +88,7 @@ extension ConnectionHandler {
             switch outcome {
             case .responded: connected()
             case .replicate(let principal): handOver(payload, principal)
-            case .offload, .wait, .work, .disconnect, .cancel, .credit, .logIn, .subscribe, .unsubscribe:
+            case .offload, .wait, .waitForMemory, .work, .disconnect, .cancel, .credit, .logIn, .subscribe, .unsubscribe:
                 preconditionFailure("CONNECT is answered at once")
             }
         }

@@ -47,15 +47,9 @@ extension ConnectionHandler {
 
     /// The task has ended, with `error` if it was not its last turn that ended it.
     func observe(_ task: PoolTask, error: ErrorCode? = nil, isHeld: Bool = false) {
-        task.meter.endWait()
-        let now: UInt64 = MonotonicClock.nanoseconds()
-        var made: RequestProfile? = task.meter.profile.take()
-        if made == nil, task.wantsProfile(loop.node, at: now) { made = task.makeProfile(loop.node, error: nil) }
-        guard let profile = made else { return }
+        guard let profile = task.takeProfile(loop.node) else { return }
         if let error { profile.error = error }
-        profile.times = task.meter.times
-        profile.times.fill(to: task.meter.elapsed(since: task.arrival, at: now))
-        finish(profile, at: now, isHeld: isHeld)
+        finish(profile, at: MonotonicClock.nanoseconds(), isHeld: isHeld)
     }
 
     // MARK: Held responses

@@ -222,7 +222,8 @@ extension ConnectionHandler {
         case .credit(let stream, let count): credit(stream, count)
         case .subscribe(let request): subscribe(request, requestID: frame.requestID)
         case .unsubscribe(let target): unsubscribe(target, requestID: frame.requestID)
-        case .responded, .work: preconditionFailure("answers are dealt with, and long work does not begin on an event loop")
+        case .responded, .work, .waitForMemory:
+            preconditionFailure("answers are dealt with, and long work does not begin on an event loop")
         }
         respondedCount += 1
     }

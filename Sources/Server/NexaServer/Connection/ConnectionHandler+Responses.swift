@@ -45,11 +45,11 @@ extension ConnectionHandler {
     /// complete the response to its request.
     func enqueue(_ task: PoolTask, hold lsn: LSN, commitCount count: Int, isLast: Bool) {
         let start = machine.responses.byteCount
+        let (claim, concern) = task.handOverResponse()
         machine.responses.bytes.append(draining: task.output)
-        adopt(task.outputClaim.take())
+        adopt(claim)
         task.output.removeAll(keepingCapacity: task.output.capacityByteCount <= 512 << 10)
         var lsn = lsn
-        let concern = task.concern.take()
         // A scan read at the position that was visible when it began, which is at most the current
         // one.
         if concern != nil, lsn == 0 { lsn = loop.node.engine.visibleLSN }
@@ -58,7 +58,7 @@ extension ConnectionHandler {
             from: start, until: lsn, commitCount: count, concern: concern, requestID: task.requestID, arrival: task.arrival,
             timing, tag: RequestTag(type: task.type, collectionID: task.meter.collectionID))
         guard isLast else { return }
-        if !isHeld, !task.isStream, task.requestID != nil, let number = task.transactionNumber {
+        if !isHeld, !task.isStream, task.requestID != nil, let number = task.order.transactionNumber {
             passHeld(from: start, in: number)
         }
         if !isHeld { recordLatency(since: task.arrival) }

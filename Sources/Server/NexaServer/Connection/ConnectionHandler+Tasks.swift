@@ -33,27 +33,23 @@ extension ConnectionHandler {
         // A payload that the loop has inflated is in the inflater's memory.
         let isInPlace = frame.inflatedByteCount == inflatedByteCount
         let large = frameStorage != nil && largeFrame?.byteCount == frame.byteCount ? largeFrame.take() : nil
+        let holds = frame.requestID == nil || (type.isWrite && !isValidated) || Self.changesAccount(type)
         let task = PoolTask(
             type: type, requestID: frame.requestID, wantsToken: wantsToken, payload: payload,
             inflatedByteCount: inflatedByteCount, isValidated: isValidated, session: session, floor: floor,
             streamID: takeStreamID(), arrival: arrival, accountant: loop.node.store.memory,
-            storage: large != nil && isInPlace ? frameStorage : nil)
-        task.inputClaim = large?.claim
-        task.meter.isSampled = sample.contains(.traced)
-        (task.upcoming, task.upcomingCount) = (upcoming, upcoming?.keys.count ?? 0)
-        task.holdsConnection = frame.requestID == nil || (type.isWrite && !isValidated) || Self.changesAccount(type)
-        assignTransaction(task, isParsed: isValidated)
-        machine.offload(holds: task.holdsConnection, byteCount: task.payloadByteCount)
+            storage: large != nil && isInPlace ? frameStorage : nil,
+            inputClaim: large?.claim ?? inflatedByteCount.flatMap { buffers.claim($0, for: .input) },
+            order: order(holdsConnection: holds, isParsed: isValidated), upcoming: upcoming, isSampled: sample.contains(.traced))
+        machine.offload(holds: task.order.holdsConnection, byteCount: task.payloadByteCount)
         tasks.append(task)
         noteOffloaded(task)
         if !task.lane.isPoint { register(task) }
         if machine.inputHasEnded { watchForDisconnect() }
         if large != nil || inflatedByteCount != nil { claimedOffloadedByteCount += task.payloadByteCount }
-        if large == nil, let inflatedByteCount {
-            task.inputClaim = buffers.claim(inflatedByteCount, for: .input)
-            if task.inputClaim == nil { return awaitBuffer(task, inflatedByteCount, for: .input) }
-        }
-        if let wait {
+        if task.inputClaim == nil, let inflatedByteCount {
+            awaitBuffer(task, inflatedByteCount, for: .input)
+        } else if let wait {
             park(task, wait)
         } else if let responseByteCount {
             awaitBuffer(task, responseByteCount, for: .output)
@@ -69,30 +65,20 @@ extension ConnectionHandler {
             task.stop()
             return submit(task)
         }
-        task.state.move(to: .parked)
-        task.parkedAt = MonotonicClock.nanoseconds()
-        if case .indexBuilt = wait.event {
-            task.meter.beginWait(for: .indexBuild)
-        } else {
-            task.meter.beginWait(for: .replication)
-        }
-        if task.wait.since == 0 { task.wait.since = task.parkedAt }
+        task.park(for: wait)
         let home = TaskHome(handler: self, loop: loop)
         switch wait.event {
         case .visible(let lsn):
-            task.wait.deadline = wait.deadline
             park(task, ParkedRequest(handler: self, task: task, event: .visible(lsn), deadline: wait.deadline))
         case .gate(let changes):
-            task.wait.gateDeadline = wait.deadline
             park(task, ParkedRequest(handler: self, task: task, event: .gate(changes: changes), deadline: wait.deadline))
         case .readIndex:
-            task.wait.deadline = wait.deadline
             loop.node.replication?.readIndex(visible: loop.node.engine.visibleLSN, deadline: wait.deadline / 1000) { index in
                 home.eventLoop.execute {
                     // A request that was cancelled meanwhile is not parked any more, and may be in
                     // the pool.
                     guard task.state == .parked else { return }
-                    task.wait.index = index ?? .max
+                    task.receive(readIndex: index)
                     home.handler.value.unpark(task)
                 }
             }
@@ -103,7 +89,6 @@ extension ConnectionHandler {
             if !isRegistered { end(task, DocumentError(.overloaded, "Too many requests are waiting for indexes")) }
         case .claim: if let request = wait.claim { awaitClaim(request, for: task, until: wait.deadline) }
         case .time:
-            task.wait.isDelayed = true
             let left = Int64(clamping: wait.deadline &- min(wait.deadline, MonotonicClock.nanoseconds()))
             loop.eventLoop.scheduleTask(in: .nanoseconds(left)) { home.handler.value.unpark(task) }
         }
@@ -116,12 +101,11 @@ extension ConnectionHandler {
     /// Re-executes a parked request after its event, timeout or cancellation.
     func unpark(_ task: PoolTask) {
         guard machine.phase != .closed, task.state == .parked else { return }
-        task.state.move(to: .ready)
-        task.meter.endWait()
+        let nanoseconds = task.becomeReady()
         if task.type == .begin, task.wait.claimOwner != nil {
             endClaimWait(task)
         } else if !task.type.isWrite {
-            loop.metrics.record(nanoseconds: MonotonicClock.nanoseconds() &- task.parkedAt, count: 1, in: .readWait)
+            loop.metrics.record(nanoseconds: nanoseconds, count: 1, in: .readWait)
         }
         submitInTurn(task)
     }
@@ -144,24 +128,28 @@ extension ConnectionHandler {
     /// Submits the task once the connection has space for its response. Writes do not wait, since
     /// their responses are small.
     private func submitInTurn(_ task: PoolTask) {
-        if task.type.isWrite || task.isEnding || hasRoomForReads { submit(task) } else { task.state.move(to: .queued) }
+        if task.type.isWrite || task.isEnding || hasRoomForReads { submit(task) } else { task.queue() }
     }
 
     func submit(_ task: PoolTask) {
-        guard task.isEnding || !waitsForItsTransaction(task) else { return task.state.move(to: .queued) }
-        task.state.move(to: .inPool)
-        task.meter.endWait()
-        if task.submittedAt == 0 { task.submittedAt = MonotonicClock.nanoseconds() }
-        task.operation?.update { $0.state = .queued }
+        guard task.isEnding || !waitsForItsTransaction(task) else { return task.queue() }
+        task.enterPool()
+        poolCount += 1
         loop.metrics.add(to: .jobs)
         let home = TaskHome(handler: self, loop: loop)
         if !Self.run(
             task, in: loop.pools[task.lane], for: task.lane.isPoint ? nil : task.lane == .work ? share : writeShare, home: home)
         {
-            task.state.move(to: .ready)
-            return end(task, DocumentError(.overloaded, "Too many scans and searches are queued"))
+            releasePoolSlot(task)
+            end(task, DocumentError(.overloaded, "Too many scans and searches are queued"))
         }
-        poolCount += 1
+    }
+
+    /// The task is back from the pool, or its wait for memory or a buffer is over.
+    func releasePoolSlot(_ task: PoolTask) {
+        assert(task.state.holdsPoolSlot, "a pool slot is released once")
+        poolCount -= 1
+        task.becomeReady()
     }
 
     /// Submits the task to the pool, and requeues it whenever it uses up its time slice.
@@ -171,7 +159,7 @@ extension ConnectionHandler {
         let deadline = task.isEnding ? 0 : task.context.deadline
         let weight = UInt64(task.context.weight)
         return pool.submit(for: share, deadline: deadline, isContinued: isContinued) {
-            task.ticket = $0
+            task.receive($0)
             share?.weight = weight
         } _: { executor in
             let start = MonotonicClock.nanoseconds()
@@ -182,9 +170,7 @@ extension ConnectionHandler {
                 // A pool thread may block on I/O, so it syncs the WAL itself. The response can then
                 // be sent as soon as the task is back on its loop. At a low priority it would hold
                 // up other writers.
-                let syncStart: UInt64 = MonotonicClock.nanoseconds()
-                executor.engine.flushLogInline()
-                task.meter.times.disk &+= MonotonicClock.nanoseconds() &- syncStart
+                task.syncLog(of: executor.engine)
             }
             if turn == .again, run(task, in: pool, for: share, home: home, isContinued: true) { return }
             home.eventLoop.execute { home.handler.value.returned(task, turn, admission) }
@@ -192,12 +178,11 @@ extension ConnectionHandler {
     }
 
     private func returned(_ task: PoolTask, _ turn: PoolTask.Turn, _ admission: PoolTask.Admission) {
-        task.state.move(to: .ready)
-        poolCount -= 1
+        releasePoolSlot(task)
         guard machine.phase != .closed else {
             if task.isStream { streamEnded() }
             if case .finished = turn { observe(task) } else { observe(task, error: .cancelled) }
-            (task.inputClaim, task.outputClaim) = (nil, nil)
+            task.dropClaims()
             _ = loop.pools.work.submit { _ in task.discard() }
             return
         }
@@ -220,10 +205,7 @@ extension ConnectionHandler {
             if task.lane.isPoint { register(task) }
             task.leaveLane()
             submit(task)
-        case .spooled:
-            task.spooling = .done
-            task.park()
-            task.meter.beginWait(for: .client)
+        case .spooled: task.endSpooling()
         case .again:
             // The pool has stopped, so it did not take the task for its next turn.
             end(task, DocumentError(.shuttingDown, "The node is shutting down"))
@@ -236,22 +218,15 @@ extension ConnectionHandler {
                             .overloaded, "A connection has at most \(machine.limits.streamCountMax) streams (max-streams)"))
                     break
                 }
-                task.isStream = true
+                task.becomeStream()
                 noteOffloaded(task)
                 loop.node.streamCount.wrappingAdd(1, ordering: .relaxed)
                 loop.metrics.add(to: .streamsOpened)
-                machine.becomeStream(holds: task.holdsConnection)
+                machine.becomeStream(holds: task.order.holdsConnection)
             }
-            task.credit -= 1
-            task.chunkAt = loop.now
-            task.meter.beginWait(for: .client)
             let concernCount = machine.responses.concernCount
             enqueue(task, hold: 0, commitCount: 0, isLast: false)
-            if machine.responses.concernCount > concernCount { task.state.move(to: .heldForOthers) }
-            if task.credit <= 0 {
-                task.park()
-                task.waitsSince = loop.now
-            }
+            task.chunkQueued(at: loop.now, isHeld: machine.responses.concernCount > concernCount)
         case .finished(let hold, let commitCount):
             if Self.changesAccount(task.type) { passwordChanged(task) }
             enqueue(task, hold: hold, commitCount: commitCount, isLast: true)
@@ -272,10 +247,11 @@ extension ConnectionHandler {
     /// A request with an id stops blocking its connection when it starts to wait, since the wait
     /// may be long.
     private func letOthersPass(_ task: PoolTask) {
-        guard task.holdsConnection, task.requestID != nil, !Self.changesAccount(task.type), !task.mayBeInTransaction else {
+        guard task.order.holdsConnection, task.requestID != nil, !Self.changesAccount(task.type), !task.order.mayBeInTransaction
+        else {
             return
         }
-        task.holdsConnection = false
+        task.releaseConnection()
         machine.releaseHold()
     }
 
@@ -285,9 +261,11 @@ extension ConnectionHandler {
         retire(task)
         tasks.removeAll { $0 === task }
         noteOffloaded(task)
-        if task.inputClaim.take() != nil { claimedOffloadedByteCount -= task.payloadByteCount }
-        task.outputClaim = nil
-        machine.complete(holds: task.holdsConnection, byteCount: task.payloadByteCount)
+        if task.inputClaim != nil { claimedOffloadedByteCount -= task.payloadByteCount }
+        task.dropClaims()
+        machine.complete(holds: task.order.holdsConnection, byteCount: task.payloadByteCount)
+        assert(machine.phase == .closed || poolCount == tasks.count(where: \.state.holdsPoolSlot), "each pool slot has its task")
+        assert(claimedOffloadedByteCount <= machine.offloadedByteCount, "claimed input belongs to an offloaded request")
         sendPendingError()
     }
 
@@ -317,15 +295,15 @@ extension ConnectionHandler {
             } else if task.state == .waitingForMemory, task.isEnding {
                 resumeAfterMemoryWait(task)
             } else if task.state == .queued, task.isEnding || (hasRoomForReads && !awaitsClaim(task)) {
-                task.state.move(to: .ready)
+                task.becomeReady()
                 submit(task)
             }
         }
         for task in tasks where task.isStream && task.state == .ready {
-            if task.credit <= 0 && !machine.takesCredit {
+            if !task.credit.isAvailable && !machine.takesCredit {
                 if loop.node.isDraining { task.stop() } else { task.cancel() }
             }
-            let canSend = task.credit > 0 && machine.responses.byteCount <= machine.limits.outputByteCountMax
+            let canSend = task.credit.isAvailable && machine.responses.byteCount <= machine.limits.outputByteCountMax
             if canSend || task.isEnding { submit(task) }
         }
     }
@@ -334,7 +312,7 @@ extension ConnectionHandler {
     /// continues. Otherwise an ERROR has replaced the chunk, and the stream ends.
     func streamSettled(requestID: UInt32?, isMet: Bool) {
         guard let task = tasks.first(where: { $0.state == .heldForOthers && $0.requestID == requestID }) else { return }
-        task.state.move(to: .ready)
+        task.becomeReady()
         guard !isMet else { return }
         recordLatency(since: task.arrival)
         observe(task, error: .staleRead)
@@ -352,7 +330,7 @@ extension ConnectionHandler {
         guard limit > 0, !tasks.isEmpty else { return }
         var hasExpired = false
         for task in tasks where task.isStream && !task.state.mayHaveResult {
-            guard let since = task.waitsSince, now &- since > limit else { continue }
+            guard let since = task.credit.exhaustedSince, now &- since > limit else { continue }
             task.expire()
             hasExpired = true
         }
@@ -363,8 +341,7 @@ extension ConnectionHandler {
         // No such stream: it has ended meanwhile. Credit has no response, so there is no error
         // either.
         guard let task = tasks.first(where: { $0.streamID == stream }) else { return }
-        task.credit = min(task.credit + count, 1_000_000)
-        if task.credit > 0 { task.waitsSince = nil }
+        task.grantCredit(count)
         pumpStreams()
     }
 

@@ -8,30 +8,31 @@ import NexaSystem
 import NexaTransactions
 
 extension ConnectionHandler {
-    /// Called before `task` is appended to `tasks`.
-    func assignTransaction(_ task: PoolTask, isParsed: Bool) {
-        guard let table = session.transactions else { return }
+    /// The order of the request that is being offloaded.
+    func order(holdsConnection: Bool, isParsed: Bool) -> TaskOrder {
+        var order = TaskOrder(holdsConnection: holdsConnection)
+        guard let table = session.transactions else { return order }
         if isParsed {
-            task.transactionNumber = loop.executor.transactionNumber
+            order.transactionNumber = loop.executor.transactionNumber
         } else if !table.isEmpty {
-            // A large request may belong to any of them.
-            (task.mayBeInTransaction, task.holdsConnection) = (true, true)
+            order.mayBeInTransaction = true
+            order.holdsConnection = true
         }
+        return order
     }
 
     /// Called when a task is added or ends, or becomes a stream.
     func noteOffloaded(_ task: PoolTask) {
-        guard task.transactionNumber != nil else { return }
-        session.transactions?.setOffloaded(tasks.compactMap { $0.isStream ? nil : $0.transactionNumber })
+        guard task.order.transactionNumber != nil else { return }
+        session.transactions?.setOffloaded(tasks.compactMap { $0.isStream ? nil : $0.order.transactionNumber })
     }
 
     // MARK: Claims
 
     /// Queues a parked BEGIN for its claim. At `deadline` it begins without one.
     func awaitClaim(_ request: Claims.Request, for task: PoolTask, until deadline: UInt64) {
-        task.wait.claimOwner = request.owner
         // Only a BEGIN too large for the event loop to parse has no number here.
-        guard let number = task.transactionNumber else { return unpark(task) }
+        guard let number = task.order.transactionNumber else { return unpark(task) }
         claimDeadlines[number] = deadline
         machine.waitingTransactionCount = claimDeadlines.count
         let (home, claims): (TaskHome, Claims) = (TaskHome(handler: self, loop: loop), loop.node.transactions.claims)
@@ -46,16 +47,17 @@ extension ConnectionHandler {
     }
 
     /// Whether the BEGIN of the task's transaction is queued for a claim.
-    func awaitsClaim(_ task: PoolTask) -> Bool { task.transactionNumber.flatMap { claimDeadlines[$0] } != nil }
+    func awaitsClaim(_ task: PoolTask) -> Bool { task.order.transactionNumber.flatMap { claimDeadlines[$0] } != nil }
 
     func endClaimWait(_ task: PoolTask) {
-        if let number = task.transactionNumber { claimDeadlines[number] = nil }
+        if let number = task.order.transactionNumber { claimDeadlines[number] = nil }
         machine.waitingTransactionCount = claimDeadlines.count
     }
 
     /// A BEGIN that fails after its wait passes its turn on at once.
     func releaseUnusedClaim(of task: PoolTask) {
-        guard let owner = task.wait.claimOwner, task.transactionNumber.flatMap({ session.transactions?[$0] })?.id != owner else {
+        guard let owner = task.wait.claimOwner, task.order.transactionNumber.flatMap({ session.transactions?[$0] })?.id != owner
+        else {
             return
         }
         loop.node.transactions.claims.release(owner)
@@ -64,7 +66,7 @@ extension ConnectionHandler {
     func expireClaimWaits() {
         guard !claimDeadlines.isEmpty else { return }
         let now: UInt64 = MonotonicClock.nanoseconds()
-        for task in tasks where task.transactionNumber.flatMap({ claimDeadlines[$0] }) ?? .max <= now { unpark(task) }
+        for task in tasks where task.order.transactionNumber.flatMap({ claimDeadlines[$0] }) ?? .max <= now { unpark(task) }
     }
 
     // MARK: Order
@@ -77,10 +79,10 @@ extension ConnectionHandler {
     }
 
     func waitsForItsTransaction(_ task: PoolTask) -> Bool {
-        guard task.transactionNumber != nil || task.mayBeInTransaction else { return false }
+        guard task.order.transactionNumber != nil || task.order.mayBeInTransaction else { return false }
         return tasks.prefix { $0 !== task }.contains { earlier in
-            !earlier.isStream && earlier.transactionNumber != nil
-                && (task.mayBeInTransaction || earlier.transactionNumber == task.transactionNumber)
+            !earlier.isStream && earlier.order.transactionNumber != nil
+                && (task.order.mayBeInTransaction || earlier.order.transactionNumber == task.order.transactionNumber)
         }
     }
 }

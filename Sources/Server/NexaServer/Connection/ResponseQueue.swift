@@ -58,6 +58,7 @@ package struct ResponseQueue: ~Copyable {
     package mutating func hold(
         from byteOffset: Int, until lsn: LSN, arrival: UInt64, _ latencyClass: LatencyClass?, tag: RequestTag = RequestTag()
     ) {
+        defer { invariant(heldLSN >= lsn, "a response is held until its own LSN is acknowledged") }
         let requestCount = latencyClass == nil ? 0 : 1
         if isHeld {
             let last = marks.count - 1
@@ -186,6 +187,7 @@ package struct ResponseQueue: ~Copyable {
     package mutating func consume(_ count: Int) {
         bytes.removeFirst(count)
         start += UInt64(count)
+        assert(!isHeld || start <= marks[firstMark].offset, "no byte of a held response is sent")
     }
 
     /// Drops all responses from the first unacknowledged mark on. After a WAL failure they could

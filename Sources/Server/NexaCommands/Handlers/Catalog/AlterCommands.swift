@@ -59,7 +59,7 @@ struct AlterCommands: RequestHandler {
 
     func describeCollection(_ call: inout Call, _ session: Session) throws(DocumentError) -> Reply {
         _ = try readPosition(&call)
-        let options: MessagePackValue = try existingCollection(session).options
+        let options: MessagePackValue = try existingCollection(call, session).options
         return Reply(options, at: catalog.view.lsn, hold: catalog.view.lsn)
     }
 }

@@ -25,7 +25,7 @@ struct CatalogCommands: RequestHandler {
         // Before the catalog's view is taken: this may wait for a position, and the view is as new as what is visible.
         _ = try readPosition(&call)
         let view = node.store.catalog.view
-        if !mayBlock, view.databaseCount > Self.inlineNameCountMax { throw .wouldBlock }
+        if !mayBlock, view.databaseCount > Self.inlineNameCountMax { throw .mustOffload }
         let names = view.databaseNames.filter(session.visibility.shows)
         let mark = begin(.success, call, lsn: view.lsn, output)
         output.writeMapHeader(2)
@@ -45,7 +45,7 @@ struct CatalogCommands: RequestHandler {
         _ = try readPosition(&call)
         let view = node.store.catalog.view
         let count: Int = view.collectionCount(of: database)
-        if !mayBlock, count > Self.inlineNameCountMax { throw .wouldBlock }
+        if !mayBlock, count > Self.inlineNameCountMax { throw .mustOffload }
         var memory = MemoryReservation(worker.context, for: "The list of collections")
         try memory.grow(to: count * Self.listedNameByteCount)
         let names: [String] = try view.collections(of: database, worker.context).map(\.name)

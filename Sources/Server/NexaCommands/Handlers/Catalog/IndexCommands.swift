@@ -18,8 +18,8 @@ struct IndexCommands: RequestHandler {
         let operation = try fields.idempotencyKey()
         var request = IndexRequest(fields, payload)
         // A request that is refused must not leave a new collection behind.
-        request.collection = { () throws(DocumentError) in
-            try collection(session, create: false, for: operation, missing: "Missing 'collection' field")
+        request.collection = { [call] () throws(DocumentError) in
+            try collection(call, session, create: false, for: operation, missing: "Missing 'collection' field")
         }
         request.requireCurrentFormats = replicationState.requireCurrentFormats
         request.needsOlderFormats = replicationState.needsOlderFormats
@@ -28,7 +28,7 @@ struct IndexCommands: RequestHandler {
         let definition = try catalog.accessMethods.definition(in: request)
         let (waits, deadline) = (try fields.flag(.wait) ?? true, try fields.deadline(of: call, node) ?? .max)
         try call.applyWriteConcern(fields, node)
-        let found = try collection(session, create: true, for: operation, missing: "Missing 'collection' field")
+        let found = try collection(call, session, create: true, for: operation, missing: "Missing 'collection' field")
         let (names, durability) = (fields.requestedNames(session), try fields.catalogDurability(node))
         guard let collection = found else { throw Catalog.noSuchCollection(names.collection, database: names.database) }
         let lsn = try IdempotentWriter(worker).changeCatalog(
@@ -55,7 +55,7 @@ struct IndexCommands: RequestHandler {
         }
         let operation = try fields.idempotencyKey()
         try call.applyWriteConcern(fields, node)
-        let found = try collection(session, create: false, for: operation, missing: "Missing 'collection' field")
+        let found = try collection(call, session, create: false, for: operation, missing: "Missing 'collection' field")
         let (names, durability) = (fields.requestedNames(session), try fields.catalogDurability(node))
         guard found != nil else { throw Catalog.noSuchCollection(names.collection, database: names.database) }
         let lsn = try IdempotentWriter(worker).changeCatalog(
@@ -74,7 +74,7 @@ struct IndexCommands: RequestHandler {
 
     func listIndexes(_ call: inout Call, _ session: Session) throws(DocumentError) -> Reply {
         var lsn = try readPosition(&call)
-        let collection = try collection(session, create: false, missing: "Missing 'collection' field")
+        let collection = try collection(call, session, create: false, missing: "Missing 'collection' field")
         let names = fields.requestedNames(session)
         lsn = max(lsn, catalog.view.lsn)
         let indexes = (collection?.indexes ?? []).map { MessagePackValue.map($0.description(in: collection!, node, at: &lsn)) }
@@ -103,8 +103,7 @@ private struct AwaitedIndex: LongOperation {
                 details: [.init("index", .string(index.name))])
         }
         if status.isPending, MonotonicClock.nanoseconds() < deadline {
-            slice.call.pendingWait = (event: .indexBuilt(index.id), deadline: deadline)
-            throw .wouldBlock
+            throw slice.call.waiting(for: .indexBuilt(index.id), until: deadline)
         }
         let reply = reply(node, atLeast: 0)
         _ = slice.executor.respond(reply, slice.call, slice.session, slice.output)

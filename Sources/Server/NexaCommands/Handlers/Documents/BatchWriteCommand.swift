@@ -14,7 +14,7 @@ struct BatchWriteCommand: RequestHandler {
     func batchWrite(
         _ call: inout Call, _ payload: Bytes, _ session: Session, _ output: OutputBytes
     ) throws(DocumentError) -> Outcome {
-        if !mayBlock && payload.count > Self.inlineBatchByteCountMax { throw .wouldBlock }
+        if !mayBlock && payload.count > Self.inlineBatchByteCountMax { throw .mustOffload }
         try checkPressure()
         if fields.raw(.returning) != nil, try !fields.returnsID() {
             throw DocumentError.badField(.returning, "'return' does not apply to a batch, which returns ids")
@@ -36,11 +36,11 @@ struct BatchWriteCommand: RequestHandler {
                     .upsert, "'documents' are only created: to replace existing ones, send 'operations' with put")
             }
             items = .documents(documents)
-            collection = try self.collection(session, create: true, for: operation, missing: missing)
+            collection = try self.collection(call, session, create: true, for: operation, missing: missing)
         } else if let operations = try list(.operations) {
             items = .operations(operations)
             if fields.raw(.collection) != nil {
-                collection = try self.collection(session, create: true, for: operation, missing: missing)
+                collection = try self.collection(call, session, create: true, for: operation, missing: missing)
             }
         } else {
             throw DocumentError(.badRequest, "\(missing)", details: [.init("field", "documents")])

@@ -17,9 +17,9 @@ struct ReadCommands: RequestHandler {
     func read(_ call: inout Call, _ session: Session, _ output: OutputBytes) throws(DocumentError) -> Outcome {
         let lsn = try readPosition(&call)
         let key = try fields.requiredKey("Missing 'collection' or 'key' field")
-        if !session.writer.needsCollection, let collectionID = lastCollectionID(session) {
+        if !session.writer.needsCollection, call.transaction == nil, let collectionID = lastCollectionID(session) {
             executor.collectionID = collectionID
-            guard let document = try worker.read(collectionID, key: key, at: lsn, mayBlock: mayBlock) else {
+            guard let document = try worker.read(collectionID, key: key, at: lsn, mayBlock: mayBlock, transaction: nil) else {
                 respondNotFound(call, lsn: lsn, output)
                 return .responded(hold: 0, commitCount: 0)
             }
@@ -30,8 +30,8 @@ struct ReadCommands: RequestHandler {
             end(mark, session, output)
             return .responded(hold: 0, commitCount: 0)
         }
-        guard let collection = try collection(session, create: false, missing: "Missing 'collection' or 'key' field"),
-            let document = try worker.read(collection, key: key, at: lsn, mayBlock: mayBlock)
+        guard let collection = try collection(call, session, create: false, missing: "Missing 'collection' or 'key' field"),
+            let document = try worker.read(collection, key: key, at: lsn, mayBlock: mayBlock, transaction: call.transaction)
         else {
             respondNotFound(call, lsn: lsn, output)
             return .responded(hold: 0, commitCount: 0)
@@ -47,7 +47,7 @@ struct ReadCommands: RequestHandler {
 
     /// The response is not counted until it is complete, so only a few threads may build one.
     private func admitLargeResponse() throws(DocumentError) {
-        guard mayBlock else { throw .wouldBlock }
+        guard mayBlock else { throw .mustOffload }
         DiskWait.admitLargeBlock()
     }
 
@@ -58,8 +58,8 @@ struct ReadCommands: RequestHandler {
         }
         var reader = MessagePackReader(keys)
         let keyCount = (try? reader.readArrayHeader()) ?? 0
-        if !mayBlock && keyCount > Self.inlineItemCountMax { throw .wouldBlock }
-        let found = try collection(session, create: false, missing: "Missing 'collection' or 'keys' field")
+        if !mayBlock && keyCount > Self.inlineItemCountMax { throw .mustOffload }
+        let found = try collection(call, session, create: false, missing: "Missing 'collection' or 'keys' field")
         let mark = begin(.success, call, lsn: lsn, output)
         session.writer.beginArray("documents", fields.names(of: found, session), output)
         var foundCount = 0
@@ -69,10 +69,10 @@ struct ReadCommands: RequestHandler {
                 foundCount = try worker.multiRead(
                     found, keys: keys, at: lsn, shape: try fields.shape(session), mayBlock: mayBlock,
                     byteCountMax: mayBlock ? limit : min(limit, Self.inlineResponseByteCountMax),
-                    into: output)
+                    into: output, transaction: call.transaction)
             } catch {
                 guard error.code == .resultTooLarge else { throw error }
-                if !mayBlock { throw .wouldBlock }
+                if !mayBlock { throw .mustOffload }
                 throw DocumentError(
                     .resultTooLarge, "The documents exceed \(limit) bytes: request fewer keys at a time (max-frame)",
                     details: [.init("limit", .int(Int64(limit)))])

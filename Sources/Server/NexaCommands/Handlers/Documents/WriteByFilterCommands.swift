@@ -13,23 +13,23 @@ struct WriteByFilterCommands: RequestHandler {
 
     func changeByFilter(_ call: inout Call, _ session: Session, _ output: OutputBytes) throws(DocumentError) -> Outcome {
         try checkPressure()
-        if !mayBlock, try !namesItsDocument() { throw .wouldBlock }
+        if !mayBlock, try !namesItsDocument() { throw .mustOffload }
         try call.applyWriteConcern(fields, node)
         let spec = try filterChangeSpec(call, session)
         let missing: StaticString = "Missing 'collection' field"
-        if let collection = try collection(session, create: false, for: spec.operation, missing: missing) {
+        if let collection = try collection(call, session, create: false, for: spec.operation, missing: missing) {
             try fields.checkHint(collection)
             let change = try FilterWriter(worker).begin(collection, spec)
             if try change.changeNamed(worker) {
                 respond(change, collection, isDone: true, call, session, output)
                 return .responded(hold: change.lsn, commitCount: change.commitCount)
             }
-            if !mayBlock { throw .wouldBlock }
+            if !mayBlock { throw .mustOffload }
             return .continuing(change)
         }
         // Checked before a collection is made for it.
         let nothing = try FilterWriter(worker).begin(.dropped(database: "", name: ""), spec)
-        if spec.options.upserts, let collection = try collection(session, create: true, missing: missing) {
+        if spec.options.upserts, let collection = try collection(call, session, create: true, missing: missing) {
             return .continuing(try FilterWriter(worker).begin(collection, spec))
         }
         respond(nothing, nil, isDone: true, call, session, output)
@@ -157,7 +157,7 @@ struct WriteByFilterCommands: RequestHandler {
         if hasDocument {
             output.writeString("document")
             let start = output.byteCount
-            change.appendDocument(to: output, isInTransaction: worker.transaction != nil)
+            change.appendDocument(to: output, isInTransaction: call.transaction != nil)
             if isTooLarge(mark, output) {
                 output.truncate(to: start)
                 (progress.upsertedKey ?? progress.lastKey).withUnsafeBytes { PlainWriter.writeID($0, output) }
@@ -180,7 +180,7 @@ extension FilterChange: LongOperation {
             }
             guard isDone || (executor.node.isDraining && mayEnd) else { return .paused }
         } catch {
-            guard !error.isWouldBlock, endsWell(with: error) else { throw error }
+            guard !error.isDeferral, endsWell(with: error) else { throw error }
         }
         return respondToCancellation(slice)
     }

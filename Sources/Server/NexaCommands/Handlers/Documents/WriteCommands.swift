@@ -13,7 +13,7 @@ struct WriteCommands: RequestHandler {
 
     func create(_ call: inout Call, _ session: Session, _ output: OutputBytes) throws(DocumentError) -> Outcome {
         if fields.has(.createDatabase), try fields.flag(.createDatabase) == true {
-            if !mayBlock { throw .wouldBlock }
+            if !mayBlock { throw .mustOffload }
             return try CatalogCommands(executor: executor).createDatabase(&call, session, output)
         }
         let shape: DocumentShape? = try fields.returnedShape(session)
@@ -25,7 +25,7 @@ struct WriteCommands: RequestHandler {
         let operation = try fields.idempotencyKey()
         guard
             let collection = try collection(
-                session, create: true, for: operation, missing: "Missing 'collection' or 'data' field")
+                call, session, create: true, for: operation, missing: "Missing 'collection' or 'data' field")
         else {
             throw DocumentError(.internal, "The collection was dropped right after its creation")
         }
@@ -47,7 +47,7 @@ struct WriteCommands: RequestHandler {
         let options = try writeOptions(call, session)
         let operation = try fields.idempotencyKey()
         let collection = try self.collection(
-            session, create: options.upserts, for: operation, missing: "Missing 'collection', 'key', or 'updates' field")
+            call, session, create: options.upserts, for: operation, missing: "Missing 'collection', 'key', or 'updates' field")
         if let collection { try fields.checkHint(collection) }
         guard let collection,
             let result = try worker.update(collection, key: key, updates: updates, options: options, operation: operation)
@@ -67,7 +67,7 @@ struct WriteCommands: RequestHandler {
         let options = try writeOptions(call, session)
         let operation = try fields.idempotencyKey()
         let collection = try self.collection(
-            session, create: false, for: operation, missing: "Missing 'collection' or 'key' field")
+            call, session, create: false, for: operation, missing: "Missing 'collection' or 'key' field")
         if let collection { try fields.checkHint(collection) }
         guard let collection, let lsn = try worker.delete(collection, key: key, options: options, operation: operation)
         else {

@@ -15,6 +15,7 @@ struct AggregateCommand: RequestHandler {
         }
         var spec = AggregateSpec(pipeline: pipeline)
         spec.collation = try fields.collation()
+        spec.transaction = call.transaction
         spec.shape = session.shape
         spec.hint = try fields.text(.hint).map { String(decoding: $0, as: UTF8.self) }
         spec.deadline = try fields.deadline(of: call, node)
@@ -23,28 +24,30 @@ struct AggregateCommand: RequestHandler {
     }
 
     /// Takes the statement's snapshot, finds the collection in it, and begins a leading search.
-    func openInput(of spec: inout AggregateSpec, _ session: Session, missing: StaticString) throws(DocumentError) -> Collection? {
-        var found = try collection(session, create: false, missing: missing)
+    func openInput(of spec: inout AggregateSpec, _ call: Call, _ session: Session, missing: StaticString) throws(DocumentError)
+        -> Collection?
+    {
+        var found = try collection(call, session, create: false, missing: missing)
         try spec.takeSnapshot(worker)
         if let catalog = spec.snapshot?.catalog {
             found = catalog.collection(database: spec.database, name: fields.requestedNames(session).collection)
         }
-        spec.input = try TextSearchCommand(executor: executor).searchInput(for: spec, in: found, session)
+        spec.input = try TextSearchCommand(executor: executor).searchInput(for: spec, in: found, call, session)
         return found
     }
 
     func aggregate(_ call: inout Call, _ session: Session, _ output: OutputBytes) throws(DocumentError) -> Outcome {
         var spec: AggregateSpec = try aggregateSpec(call, session)
-        if !mayBlock, try spec.needsPool { throw .wouldBlock }
-        try requireSpareTime()
+        if !mayBlock, try spec.needsPool { throw .mustOffload }
+        try requireSpareTime(call)
         (spec.atLeast, spec.mayBlock) = (try readPosition(&call), mayBlock)
         let mode = try fields.streamMode(session)
         if QueryCommand(executor: executor).isTimedByChunk(mode) { spec.deadline = nil }
         let batchSize = try fields.batchSize()
-        let found = try openInput(of: &spec, session, missing: "Missing 'collection' or 'pipeline' field")
-        if !mayBlock, mode == .always || found?.secondaryIndexes.isEmpty != false { throw .wouldBlock }
+        let found = try openInput(of: &spec, call, session, missing: "Missing 'collection' or 'pipeline' field")
+        if !mayBlock, mode == .always || found?.secondaryIndexes.isEmpty != false { throw .mustOffload }
         let names = fields.requestedNames(session)
-        allowHelpers()
+        allowHelpers(call)
         let cursor = try worker.makeAggregation(found, spec)
         // For a collection that does not exist, the response still has the names from the request.
         let collection = found ?? .dropped(database: names.database, name: names.collection)

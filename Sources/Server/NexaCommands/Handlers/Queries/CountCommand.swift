@@ -12,20 +12,22 @@ struct CountCommand: RequestHandler {
 
     func count(_ call: inout Call, _ session: Session, _ output: OutputBytes) throws(DocumentError) -> Outcome {
         let countsAll = try asksForAll()
-        if !countsAll { try requireSpareTime() }
+        if !countsAll { try requireSpareTime(call) }
         var spec = try QueryCommand(executor: executor).querySpec(&call, session)
-        guard let collection = try collection(session, create: false, missing: "Missing 'collection' field") else {
+        guard let collection = try collection(call, session, create: false, missing: "Missing 'collection' field") else {
             return try QueryCommand(executor: executor).respondEmpty(spec.filter, call, session, output)
         }
         try fields.checkHint(collection)
         // The kept count of documents may be newer than what a follower shows.
-        if countsAll, let (count, lsn) = worker.documentCount(collection, at: spec.atLeast), lsn <= engine.shownLSN {
+        if countsAll, let (count, lsn) = worker.documentCount(collection, at: spec.atLeast, transaction: call.transaction),
+            lsn <= engine.shownLSN
+        {
             respondToCount(count, at: lsn, collection, call, session, output)
             return .responded(hold: lsn, commitCount: 0)
         }
-        if !mayBlock, countsAll || collection.secondaryIndexes.isEmpty { throw .wouldBlock }
+        if !mayBlock, countsAll || collection.secondaryIndexes.isEmpty { throw .mustOffload }
         spec.mayBlock = mayBlock
-        let cursor = try worker.makeCount(collection, spec)
+        let cursor = try worker.makeCount(collection, spec, transaction: call.transaction)
         let counting = Counting(cursor: cursor, collection: collection, advice: ScanAdvice(cursor, spec, collection))
         return try start(counting, cursor, call, session, output)
     }

@@ -9,7 +9,7 @@ struct DistinctCommand: RequestHandler {
     let executor: Executor
 
     func distinct(_ call: inout Call, _ session: Session, _ output: OutputBytes) throws(DocumentError) -> Outcome {
-        try requireSpareTime()
+        try requireSpareTime(call)
         guard let field = try fields.text(.field) else {
             throw DocumentError(.badRequest, "Missing 'collection' or 'field' field", details: [.init("field", "field")])
         }
@@ -22,12 +22,13 @@ struct DistinctCommand: RequestHandler {
         spec.atLeast = try readPosition(&call)
         spec.deadline = try fields.deadline(of: call, node)
         spec.resultByteCountMax = node.limits.frameByteCountMax
-        guard let collection = try collection(session, create: false, missing: "Missing 'collection' or 'field' field") else {
+        guard let collection = try collection(call, session, create: false, missing: "Missing 'collection' or 'field' field")
+        else {
             return try QueryCommand(executor: executor).respondEmpty(spec.filter, call, session, output)
         }
-        if !mayBlock, collection.secondaryIndexes.isEmpty { throw .wouldBlock }
+        if !mayBlock, collection.secondaryIndexes.isEmpty { throw .mustOffload }
         spec.mayBlock = mayBlock
-        let query = try worker.makeDistinct(collection, spec)
+        let query = try worker.makeDistinct(collection, spec, transaction: call.transaction)
         return try start(Distinct(query: query, collection: collection), query, call, session, output)
     }
 }

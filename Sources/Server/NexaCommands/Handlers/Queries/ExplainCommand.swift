@@ -27,8 +27,8 @@ struct ExplainCommand: RequestHandler {
         var spec = try QueryCommand(executor: executor).querySpec(&call, session)
         spec.page = try fields.page()
         spec.isExplained = true
-        let collection: Collection = try existingCollection(session)
-        let cursor = try worker.makeQuery(collection, spec)
+        let collection: Collection = try existingCollection(call, session)
+        let cursor = try worker.makeQuery(collection, spec, transaction: call.transaction)
         let advice: IndexAdvice? = collection.unlessIndexed(NormalizedQuery(executor.queryParts)?.advice)
         return .continuing(
             Explaining(cursor: cursor, collection: collection, begin: MonotonicClock.nanoseconds(), advice: advice))
@@ -40,8 +40,9 @@ struct ExplainCommand: RequestHandler {
         var spec = try AggregateCommand(executor: executor).aggregateSpec(call, session)
         spec.atLeast = try readPosition(&call)
         spec.isExplained = true
-        let found = try AggregateCommand(executor: executor).openInput(of: &spec, session, missing: "Missing 'collection' field")
-        let collection: Collection = if let found { found } else { try existingCollection(session) }
+        let found = try AggregateCommand(executor: executor).openInput(
+            of: &spec, call, session, missing: "Missing 'collection' field")
+        let collection: Collection = if let found { found } else { try existingCollection(call, session) }
         let cursor = try worker.makeAggregation(collection, spec)
         let advice = MessagePackValue.array(cursor.explainedStages.compactMap { $0["stage"] }).encoded().withUnsafeBytes {
             var parts = QueryParts()

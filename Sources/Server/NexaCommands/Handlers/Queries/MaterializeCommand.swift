@@ -16,7 +16,8 @@ struct MaterializeCommand: RequestHandler {
         try call.applyWriteConcern(fields, node)
         var spec: AggregateSpec = try AggregateCommand(executor: executor).aggregateSpec(call, session)
         spec.atLeast = engine.appliedLSN
-        let found = try AggregateCommand(executor: executor).openInput(of: &spec, session, missing: "Missing 'collection' field")
+        let found = try AggregateCommand(executor: executor).openInput(
+            of: &spec, call, session, missing: "Missing 'collection' field")
         let work: Materialization = try Materialization(worker, found, spec, writeOptions(call, session))
         if work.isReplacing { try replicationState.requireCurrentFormats(for: "$out") }
         return .continuing(work)

@@ -20,20 +20,20 @@ struct QueryCommand: RequestHandler {
         let mode = try fields.streamMode(session, isPage: spec.page != nil)
         if isTimedByChunk(mode) { spec.deadline = nil }
         let batchSize = try fields.batchSize()
-        guard let collection = try collection(session, create: false, missing: "Missing 'collection' field") else {
+        guard let collection = try collection(call, session, create: false, missing: "Missing 'collection' field") else {
             return try respondEmpty(spec.filter, call, session, output)
         }
         // Without an index the query is a full scan. With one it may cost less than the hop to the
         // pool.
-        if !mayBlock && (mode == .always || collection.secondaryIndexes.isEmpty) { throw .wouldBlock }
+        if !mayBlock && (mode == .always || collection.secondaryIndexes.isEmpty) { throw .mustOffload }
         spec.mayBlock = mayBlock
-        let mayFind = mode != .always && worker.transaction == nil && worker.store.optimizations.contains(.valueLookup)
+        let mayFind = mode != .always && call.transaction == nil && worker.store.optimizations.contains(.valueLookup)
         if mayFind,
             let outcome = try find(spec, mode == .never ? .max : batchSize, collection, call, session, output)
         {
             return outcome
         }
-        let cursor = try worker.makeQuery(collection, spec)
+        let cursor = try worker.makeQuery(collection, spec, transaction: call.transaction)
         if mayFind { executor.finder.adoptPlan(of: cursor) }
         let rows = makeStream(cursor, mode, batchSize: batchSize, of: collection)
         rows.advice = ScanAdvice(cursor, spec, collection)
@@ -80,7 +80,7 @@ struct QueryCommand: RequestHandler {
         spec.skip = try fields.count(.skip) ?? 0
         spec.hint = try fields.text(.hint).map { String(decoding: $0, as: UTF8.self) }
         spec.shape = try fields.shape(session)
-        allowHelpers()
+        allowHelpers(call)
         spec.atLeast = try readPosition(&call)
         spec.deadline = try fields.deadline(of: call, node)
         return spec

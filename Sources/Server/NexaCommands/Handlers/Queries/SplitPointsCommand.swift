@@ -25,7 +25,7 @@ struct SplitPointsCommand: RequestHandler {
         }
         let lsn: LSN = try readPosition(&call)
         var points: [DocumentKey] = []
-        if let collection = try collection(session, create: false, missing: "Missing 'collection' field") {
+        if let collection = try collection(call, session, create: false, missing: "Missing 'collection' field") {
             points = try worker.splitPoints(
                 of: collection, rangeCount: Int(count), at: lsn, deadline: try fields.deadline(of: call, node))
         }

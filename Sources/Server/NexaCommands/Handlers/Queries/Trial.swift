@@ -7,13 +7,13 @@ import NexaTelemetry
 import NexaWire
 
 extension RequestHandler {
-    /// Throws `wouldBlock` on an event loop that has other requests to serve.
-    func requireSpareTime() throws(DocumentError) {
-        if !mayBlock, worker.transaction != nil || !executor.takeSpareTime() { throw .wouldBlock }
+    /// Throws `mustOffload` on an event loop that has other requests to serve.
+    func requireSpareTime(_ call: Call) throws(DocumentError) {
+        if !mayBlock, call.transaction != nil || !executor.takeSpareTime() { throw .mustOffload }
     }
 
     /// Returns the work in the pool. An event loop completes it in one or two slices of
-    /// `nanoseconds`, or throws `wouldBlock`.
+    /// `nanoseconds`, or throws `mustOffload`.
     func start(
         _ operation: any LongOperation, _ read: some TriedRead, nanoseconds: UInt64 = 1_000_000, _ call: Call,
         _ session: Session, _ output: OutputBytes
@@ -21,12 +21,12 @@ extension RequestHandler {
         let work = LongWork(operation)
         if mayBlock { return .work(work) }
         defer { executor.trialPage.removeAll(keepingCapacity: executor.trialPage.capacityByteCount <= RowStream.chunkByteCount) }
-        guard try read.triedScan?.isShort() == true else { throw .wouldBlock }
+        guard try read.triedScan?.isShort() == true else { throw .mustOffload }
         var slice = OperationSlice(executor: executor, call: call, session: session, output: output, nanoseconds: nanoseconds)
         var step = try work.step(&slice)
         // The pool would start from the beginning.
         if step == .paused, read.triedScan!.isHalfDone { step = try work.step(&slice) }
-        guard case .responded(let lsn, _) = step else { throw .wouldBlock }
+        guard case .responded(let lsn, _) = step else { throw .mustOffload }
         let scan = read.triedScan!
         scan.noteUse()
         executor.load.add(UInt64(scan.scannedCount), to: .documentsExamined, of: executor.collectionID)

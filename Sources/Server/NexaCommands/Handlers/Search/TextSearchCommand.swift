@@ -22,7 +22,7 @@ struct TextSearchCommand: RequestHandler {
     func textSearch(
         _ call: inout Call, _ payload: Bytes, _ session: Session, _ output: OutputBytes
     ) throws(DocumentError) -> Outcome {
-        if !mayBlock, !executor.takeSpareTime() { throw .wouldBlock }
+        if !mayBlock, !executor.takeSpareTime() { throw .mustOffload }
         let (builder, collection) = try prepareSearch(call.type, &call, payload, session)
         if mayBlock {
             let response = SearchResponse(
@@ -34,12 +34,12 @@ struct TextSearchCommand: RequestHandler {
         guard search.isShort, results.projection?.isCostly != true,
             try search.step(budget: StepBudget(nanoseconds: Self.shortTextSearchNanoseconds)) == .done
         else {
-            throw .wouldBlock
+            throw .mustOffload
         }
         let indices: Range<Int> = 0..<search.resultCount
         let byteCount: Int = indices.reduce(0) { $0 + search.document(at: $1).bytes.count }
         guard byteCount <= (results.highlighter == nil ? Self.shortResultByteCountMax : Self.shortHighlightByteCountMax) else {
-            throw .wouldBlock
+            throw .mustOffload
         }
         try respond(with: search, collection, call, session, output) { () throws(DocumentError) in
             for index in indices { try results.appendResult(at: index, to: output) }
@@ -54,15 +54,15 @@ struct TextSearchCommand: RequestHandler {
         var builder: SearchBuilder = try SearchBuilder(executor, type, fields, payload)
         builder.atLeast = try readPosition(&call)
         builder.deadline = try fields.deadline(of: call, node)
-        return (builder, try existingCollection(session))
+        return (builder, try existingCollection(call, session))
     }
 
     /// The input of a pipeline that begins with a search stage; otherwise nil.
     func searchInput(
-        for spec: AggregateSpec, in found: Collection?, _ session: Session
+        for spec: AggregateSpec, in found: Collection?, _ call: Call, _ session: Session
     ) throws(DocumentError) -> (any PipelineInput)? {
         guard let (stage, payload) = try SearchStage.first(in: spec.pipeline) else { return nil }
-        guard worker.transaction == nil else { throw Statements.notTransactional("A pipeline that begins with a search") }
+        guard call.transaction == nil else { throw Statements.notTransactional("A pipeline that begins with a search") }
         try fields.refuseCollation(in: "a pipeline that begins with a search")
         guard spec.hint == nil else {
             throw DocumentError.badField(.hint, "A pipeline that begins with a search takes no 'hint'")
@@ -73,7 +73,7 @@ struct TextSearchCommand: RequestHandler {
             case .vector: .vectorSearch
             case .hybrid: .hybridSearch
             }
-        let collection: Collection = if let found { found } else { try existingCollection(session) }
+        let collection: Collection = if let found { found } else { try existingCollection(call, session) }
         do throws(DocumentError) {
             let stageFields = RequestFields()
             try RequestFields.reading { () throws(WireError) in try stageFields.parse(payload, type: type, acceptsCompact: false)

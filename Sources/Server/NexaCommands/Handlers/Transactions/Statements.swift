@@ -1,5 +1,5 @@
-// Requests with `txn`. They run through their ordinary handlers, with the transaction set on the
-// worker. Their results are provisional, so their responses wait for nothing and have no token.
+// Requests with `txn`. They run through their ordinary handlers, with the transaction in their
+// `Call`. Their results are provisional, so their responses wait for nothing and have no token.
 
 import NexaDocumentModel
 import NexaDocuments
@@ -23,7 +23,7 @@ struct Statements: RequestHandler {
             throw error
         }
         executor.transactionNumber = number
-        if !mayBlock, table.hasOffloaded(number) { throw .wouldBlock }
+        if !mayBlock, table.hasOffloaded(number) { throw .mustOffload }
         if fields.needsCheck, [.begin, .commit, .abort].contains(call.type) {
             do throws(DocumentError) { try checkFields(payload, as: call.type) } catch {
                 table[number]?.abort(error)
@@ -41,7 +41,9 @@ struct Statements: RequestHandler {
         guard let open = table[number] else { throw OpenTransaction.notOpen }
         call.wantsToken = false
         defer { call.concern = nil }
-        let outcome: Outcome = try run(in: open, call.type) { () throws(DocumentError) in
+        let outcome: Outcome = try run(in: open, call.type) { transaction throws(DocumentError) in
+            call.transaction = transaction
+            defer { call.transaction = nil }
             try checkStatement(call.type, payload)
             try executor.admit(&call, payload, session, task, isStatement: true)
             return try executor.dispatch(&call, payload, &session, nil, output)
@@ -54,20 +56,19 @@ struct Statements: RequestHandler {
     /// Runs a statement, or one slice of it. A write that fails aborts the transaction, because part
     /// of it may be buffered.
     func run<Result>(
-        in open: OpenTransaction, _ type: MessageType, _ body: () throws(DocumentError) -> Result
+        in open: OpenTransaction, _ type: MessageType, _ body: (Transaction) throws(DocumentError) -> Result
     ) throws(DocumentError) -> Result {
         let transaction: Transaction = try open.check()
-        worker.transaction = transaction
-        defer { worker.transaction = nil }
+        defer { withExtendedLifetime(transaction) {} }
         do throws(DocumentError) {
             if type.isWrite, transaction.isReadOnly {
                 throw DocumentError(.badRequest, "\(type.name) cannot be part of a read-only transaction")
             }
-            let result: Result = try body()
+            let result: Result = try body(transaction)
             try open.check()
             return result
         } catch {
-            if error.isWouldBlock { throw error }
+            if error.isDeferral { throw error }
             if let name = transaction.changedCollection(causing: error) {
                 open.abort(open.error(for: TransactionConflict(name, .catalog)))
             }
@@ -118,7 +119,6 @@ struct Statements: RequestHandler {
                 && (key.flatMap { target.key?.bytes.elementsEqual($0) } ?? true)
         }
         guard let claim else { return }
-        call.pendingWait = (event: .time, deadline: claim.end)
-        throw .wouldBlock
+        throw call.waiting(for: .time, until: claim.end)
     }
 }

@@ -82,7 +82,7 @@ struct TransactionCommands: RequestHandler {
         for _ in 0..<1_000 {
             let least: LSN = isReadOnly ? lsn : max(lsn, engine.appliedLSN)
             if let transaction = Transaction(node.store, atLeast: least, readByteCountMax: limit) { return transaction }
-            guard mayBlock else { throw .wouldBlock }
+            guard mayBlock else { throw .mustOffload }
             try engine.waitUntilApplied(max(least, catalog.view.lsn), mayBlock: true)
             catalog.waitForRename()
         }
@@ -115,7 +115,7 @@ struct TransactionCommands: RequestHandler {
             table[number] = nil
             return outcome
         } catch {
-            if !error.isWouldBlock { table[number] = nil }
+            if !error.isDeferral { table[number] = nil }
             throw error
         }
     }
@@ -135,7 +135,7 @@ struct TransactionCommands: RequestHandler {
         guard transaction.workspace.hasWrites else { return try commitWithoutRecord() }
         if replicationState.isClosed { try executor.admitter.admitWrite(&call) }
         let byteCount: Int = transaction.workspace.writes.byteCount + transaction.readByteCount
-        if !mayBlock && byteCount > BatchWriteCommand.inlineBatchByteCountMax { throw .wouldBlock }
+        if !mayBlock && byteCount > BatchWriteCommand.inlineBatchByteCountMax { throw .mustOffload }
         try checkPressure()
         try call.applyWriteConcern(fields, node)
         try checkLeadership()

@@ -10,7 +10,7 @@ import NexaWire
 extension VectorSearchCommand {
     func explainSearch(_ call: inout Call, _ options: VectorOptions, _ session: Session) throws(DocumentError) -> Outcome {
         let spec = try searchSpec(&call, options, session)
-        let collection: Collection = try existingCollection(session)
+        let collection: Collection = try existingCollection(call, session)
         let search = try worker.makeVectorSearch(collection, spec)
         var exact: VectorSearch?
         if options.isChecked {

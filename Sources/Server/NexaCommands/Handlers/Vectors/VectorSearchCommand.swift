@@ -19,18 +19,19 @@ struct VectorSearchCommand: RequestHandler {
     func vectorSearch(
         _ call: inout Call, _ payload: Bytes, _ session: Session, _ output: OutputBytes
     ) throws(DocumentError) -> Outcome {
-        if !mayBlock, fields.raw(.vector) == nil || !executor.takeSpareTime() { throw .wouldBlock }
+        if !mayBlock, fields.raw(.vector) == nil || !executor.takeSpareTime() { throw .mustOffload }
         var spec = try searchSpec(&call, VectorOptions(fields, payload), session)
         spec.mayBlock = mayBlock
-        guard let collection = try collection(session, create: false, missing: "Missing 'collection' or 'vector' field") else {
+        guard let collection = try collection(call, session, create: false, missing: "Missing 'collection' or 'vector' field")
+        else {
             return try respondNoResults(spec, call, session, output)
         }
-        if !mayBlock, collection.vectorIndex(where: { _ in true }) == nil || spec.isExact { throw .wouldBlock }
+        if !mayBlock, collection.vectorIndex(where: { _ in true }) == nil || spec.isExact { throw .mustOffload }
         let search = try worker.makeVectorSearch(collection, spec)
         logWarnings(of: search, spec.metric, in: collection)
         if mayBlock { return .continuing(VectorSearching(search: search, collection: collection)) }
         guard search.isShort, try search.step(budget: StepBudget(nanoseconds: Self.shortSearchNanoseconds)) == .done else {
-            throw .wouldBlock
+            throw .mustOffload
         }
         try respondToSearch(search, collection, call, session, output)
         return .responded(hold: search.lsn, commitCount: 0)

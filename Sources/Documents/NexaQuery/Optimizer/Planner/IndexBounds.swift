@@ -1,0 +1,144 @@
+import NexaDocumentModel
+import NexaDocuments
+
+/// Where in an index the matches of a filter have entries.
+///
+///     index (city, age, plan)   {"city": {"$in": ["Rome", "Oslo"]}, "age": {"$gte": 18}, "plan": 2}
+///
+///     intervals   "Oslo" 18... · "Rome" 18...
+///     residual    plan 2
+struct IndexBounds: Equatable, Sendable {
+    /// The most intervals that several fields are expanded to. Further fields are residual.
+    static let intervalCountMax = 1_000
+    private static let intervalByteCountMax = 1 << 20
+
+    /// Of encoded entries, in the order of the index; none touches another.
+    private(set) var intervals = [ValueRange(value: [])]
+    /// The leading fields that the intervals bound.
+    private(set) var boundCount = 0
+    /// The leading fields that have one value in each interval.
+    private(set) var pointCount = 0
+    /// The bounds of later fields, by their position and in the order of the index. A scan tests
+    /// them on each entry and seeks past the entries that cannot pass (`EntryFilter`).
+    private(set) var residual: [(field: Int, ranges: [ValueRange])] = []
+    /// Fields that have the same value in all entries within the bounds.
+    private(set) var constant = IndexFields()
+    /// Fields in which each document within the bounds is known to have one value.
+    private(set) var scalar = IndexFields()
+    /// Every document with an entry within the bounds matches the filter.
+    private(set) var isExact = false
+    /// The number of values of `alternative` that give different bounds.
+    private(set) var alternativeCount = 1
+    /// That of the index.
+    let collation: Collation
+    /// The query has the same collation, so strings are in its order.
+    let sharesCollation: Bool
+
+    static func == (left: IndexBounds, right: IndexBounds) -> Bool {
+        left.intervals == right.intervals && left.residual.elementsEqual(right.residual, by: ==)
+    }
+
+    /// Nil if documents that may match have no entry in the index.
+    ///
+    /// - Parameters:
+    ///   - alternative: which of several conditions on an array bounds it.
+    ///   - hasArrays: whether a field of a multikey index may have an array as its value, given the
+    ///     values of the fields before it. Called only where the answer matters.
+    init?(
+        _ index: PlannedIndex, _ filter: FilterBounds, _ requirements: PlanRequirements, alternative: Int = 0,
+        hasArrays: (_ field: Int, _ prefixes: [ValueRange]) throws(DocumentError) -> Bool = { _, _ in true }
+    ) throws(DocumentError) {
+        (collation, sharesCollation) = (index.collation, filter.collation.agrees(with: index.collation))
+        let filter = filter.inIndex(with: index.collation)
+        if let needed = index.filter, !filter.implies(needed) { return nil }
+        var bounded = IndexFields()
+        var skipsMissing = false
+        var mayTestEntries = !index.hasCutValues && requirements.optimizations.contains(.skipScan)
+        for (field, key) in index.keys.enumerated() {
+            let path = key.path.text
+            if key.isSpherical {
+                // Documents without a point have no entry.
+                let regions = filter.regions.filter { $0.path == path }.map(\.values)
+                guard let first = regions.first else { return nil }
+                _ = extend(field, by: (index.isMultikey ? first : regions.reduce(first) { $0.intersection($1) }).ranges)
+                mayTestEntries = false
+                continue
+            }
+            var multiplicity: Multiplicity = index.isMultikey ? .many : .one
+            if index.isMultikey, pointCount == field, filter.dependsOnMultiplicity(of: path) || requirements.names(key.path),
+                try !hasArrays(field, intervals)
+            {
+                multiplicity = key.path.segmentCount == 1 ? .one : .onePerElement
+            }
+            if multiplicity == .one { scalar.insert(field) }
+            if key.path == requirements.distinctPath { skipsMissing = true }
+            let alternatives = filter.values(at: path, multiplicity)
+            guard var values = alternatives.first else { continue }
+            if alternativeCount == 1, alternatives.count > 1 {
+                (values, alternativeCount) = (alternatives[alternative], alternatives.count)
+            }
+            if index.isSparse, values.intersection(.missing).isEmpty || filter.requiresField(at: path) { skipsMissing = true }
+            let ranges = key.isDescending ? values.ranges.reversed().map(\.inverted) : values.ranges
+            if ranges.isEmpty {
+                (intervals, boundCount) = ([], max(1, boundCount))
+            } else if !extend(field, by: ranges) {
+                guard mayTestEntries else { continue }
+                residual.append((field, ranges))
+            }
+            bounded.insert(field)
+            if ranges.count == 1, ranges[0].isPoint { constant.insert(field) }
+        }
+        if index.isSparse && !skipsMissing { return nil }
+        var given = index.filter
+        if index.isSparse, index.keys.count == 1 {
+            given = given ?? FilterBounds(unknownWith: collation)
+            given?.conditions.append(.exists(at: index.keys[0].path.text))
+        }
+        isExact =
+            index.index != nil
+            && filter.isDecided(given: given) { [scalar] path in
+                index.keys.indices.first { bounded.contains($0) && index.keys[$0].path.text == path }
+                    .map { scalar.contains($0) ? .one : .many }
+            }
+    }
+
+    /// Adds the next field to the intervals; false if the fields before it have no single values.
+    private mutating func extend(_ field: Int, by ranges: [ValueRange]) -> Bool {
+        guard pointCount == field else { return false }
+        if field > 0, intervals.count > 1 || ranges.count > 1 {
+            func byteCount(_ ranges: [ValueRange]) -> Int {
+                ranges.reduce(0) { $0 + 48 + $1.lower.bytes.count + $1.upper.bytes.count }
+            }
+            guard ranges.count == 1 || intervals.count * ranges.count <= Self.intervalCountMax,
+                byteCount(intervals) * ranges.count + byteCount(ranges) * intervals.count <= Self.intervalByteCountMax
+            else { return false }
+        }
+        intervals = field == 0 ? ranges : intervals.flatMap { interval in ranges.map { $0.behind(interval.lower.bytes) } }
+        boundCount = field + 1
+        if ranges.allSatisfy(\.isPoint) { pointCount = boundCount }
+        return true
+    }
+
+    /// The part in one interval, where more fields are constant.
+    func restricted(to interval: ValueRange) -> IndexBounds {
+        var part = self
+        (part.intervals, part.constant) = ([interval], constant.union(count: pointCount))
+        return part
+    }
+
+    /// The encoded value of a constant field.
+    func value(of field: Int, in index: PlannedIndex) -> [UInt8] {
+        if let ranges = residual.first(where: { $0.field == field })?.ranges { return ranges[0].lower.bytes }
+        return intervals[0].lower.bytes.withUnsafeBytes { Array(index.value(of: field, in: $0)) }
+    }
+
+    /// Whether there is at most one entry: the index is unique, and all its fields are constant.
+    func isSingle(_ index: PlannedIndex) -> Bool {
+        intervals.isEmpty || (index.isUnique && pointCount == index.keys.count && intervals.count == 1)
+    }
+
+    /// Whether a document may have several entries within the bounds.
+    func mayRepeat(_ index: PlannedIndex) -> Bool {
+        !index.keys.indices.allSatisfy { scalar.contains($0) || constant.contains($0) } && index.isMultikey
+    }
+}
