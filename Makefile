@@ -1,5 +1,5 @@
 # The two commands of a newcomer are `make run` and `make test`; `make help` lists the rest.
-# One build configuration serves both the node and the tests: release, so that what is tested is what runs.
+# The suites test the release build, which is what runs. ONLY= uses the incremental, checked build.
 
 SWIFT  ?= swift
 SETUP  := Tests/scripts/setup.sh
@@ -16,7 +16,7 @@ BENCHMARKS := backups deployed growth http import indexes mixed replicas replica
 PIP_text    := tantivy==0.27.0
 PIP_vectors := numpy faiss-cpu hnswlib
 
-.PHONY: help help-all setup build dev run test test-all test-rest test-kubernetes e2e bench $(BENCHMARKS:%=bench-%) bench-counts bench-clients cluster failover docs-swift lint generate format freeze-release package package-test asan tsan ubsan fuzz kernels differential differential-work soak clean
+.PHONY: help help-all setup build dev run test test-all test-rest test-mutations test-kubernetes e2e bench $(BENCHMARKS:%=bench-%) bench-counts bench-clients cluster failover docs-swift lint generate format freeze-release package package-test asan tsan ubsan fuzz kernels differential differential-work soak clean
 
 # `make help` describes the targets marked ## and only names those marked #:, to fit 24 lines of 100 columns.
 describe = awk -F':.*$(1) ' '/^[a-z0-9-]+:.*$(1) /{printf "  %-$(2)s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -37,8 +37,8 @@ setup: ## Install the missing libraries of docs/dependencies.md with apt
 build: setup ## Build the release binary
 	@$(BUILD) --product nexadb
 
-dev: setup ## Build an unoptimized node with assertions, .build/debug/nexadb; incremental
-	@Tests/scripts/debug.sh node
+dev: setup ## Build the checked node with all assertions, .build/debug/nexadb; incremental
+	@Tests/scripts/checked.sh --product nexadb
 
 run: build ## Build and start a node on ./data (DATA=dir for another place, ARGS=flags)
 	@exec $(NEXADB) serve --data-dir $(DATA) $(ARGS)
@@ -52,14 +52,17 @@ failover: build ## The same nodes under writes, with kill -9 for the leader
 test: ## Swift tests, simulations, released data, core end-to-end cases (ONLY=stage or test)
 	@$(TEST) core $(only)
 
-test-all: ## Also linters, the debug build, fuzzers, other clients, the console, packages
+test-all: ## Also linters, the checked build, fuzzers, other clients, the console, packages
 	@$(TEST) all $(only)
 
 test-rest: #: What test-all adds to test
 	@$(TEST) rest
 
+test-mutations: #: Check that `make test` catches each fault of Tests/Mutations (ARGS=--help)
+	@$(SETUP) test && Tests/Mutations/run.py $(ARGS)
+
 e2e: #: Only the end-to-end tests (Python, real clients)
-	@$(TEST) all e2e
+	@export NEXA_BUILD=$${NEXA_BUILD:-release}; $(TEST) all e2e
 
 bench-counts: build ## Instructions, allocations and system calls per request, against the baseline
 	@$(SETUP) counts && .venv-e2e/bin/python Tests/bench/counts.py $(ARGS)
@@ -90,9 +93,9 @@ test-kubernetes: build #: The Helm chart on a real control plane and kubelet, in
 docs-swift: build #: The API reference of the Swift client, with DocC, into .build/docs/swift
 	@$(BUILD) --target NexaClient && clients/swift/docs.sh
 
-lint: build ## The style of Swift and Python; the links, files and flags that the docs name
+lint: ## The style of Swift and Python; the links, files and flags that the docs name
 	@Tests/scripts/lint.sh
-	@$(SETUP) test && .venv-e2e/bin/python -m pytest -q Tests/e2e/test_documented_names.py
+	@$(TEST) core test_documented_names.py
 
 freeze-release: build #: Keep what this version stores and offers as a release that later ones are checked against (NAME=...)
 	@$(SETUP) package released-programs && Tests/Released/freeze.sh $(or $(NAME),$(shell git rev-parse --short HEAD))

@@ -24,12 +24,16 @@ mapfile -t programs < <(git grep -lE '^#!.*python' -- ':!*.py' ':!clients/python
 check "swift format" "${SWIFT:-swift}" format lint --strict --recursive Package.swift Sources Tests clients/bench/swift clients/swift/examples
 check "ruff" "$ruff" check --quiet --output-format concise --config Tests/ruff.toml --exclude clients/python . "${programs[@]}"
 check "mypy" env MYPYPATH=Tests/e2e "$mypy" --strict --no-error-summary --cache-dir .venv-lint/mypy-cache Tests/scripts/generate.py Tests/scripts/requestgen \
-    Tests/scripts/{layers,results,selection,stage_table,test}.py Tests/bench/counts.py cluster/grafana/dashboard.py clients/java/tools/blocking.py
+    Tests/scripts/{ci,ci_plan,layers,results,runner,selection,stage_table,test}.py Tests/Mutations/run.py cluster/grafana/dashboard.py clients/java/tools/blocking.py
+# The rig that it imports is test code, which has no annotations.
+check "mypy of bench-counts" env MYPYPATH=Tests/e2e "$mypy" --strict --no-error-summary --cache-dir .venv-lint/mypy-cache \
+    --follow-imports=silent Tests/bench/counts.py Tests/bench/counts_rig
 # Debian's ESLint 6 cannot parse ES2020.
 check "deno lint" env DENO_NO_UPDATE_CHECK=1 "$deno" lint --quiet --compact --config Tests/console/deno.json Sources/Server/NexaConsole/Assets
 check "tsc" tsc --project Tests/console
 check "Python client" clients/python/lint.sh
 check "layers" Tests/scripts/layers.py
+check "mutations" Tests/Mutations/run.py --check
 check "generated files" Tests/scripts/generate.py --check
 check "generated dashboard" cluster/grafana/dashboard.py --check
 check "links and names of files" Tests/scripts/names.py

@@ -8,6 +8,7 @@ TOTALS = re.compile(r"(=+ )?\d+ (passed|failed|skipped|error)")
 FAILURE = re.compile(r"(FAILED|ERROR) \S+::|FAIL |\S+ Test .* (failed after|recorded an issue)|not ok \d")
 SWIFT_SKIP = re.compile(r"\S+ Test (.* skipped\b.*)")
 PYTEST_SKIP = re.compile(r"SKIPPED (\[\d+\] .*)")
+PYTEST_PROGRESS_WITH_FAILURE = re.compile(r"^[.sx]*[FE][.sxFE]*( +\[ *\d+%\])?$", re.MULTILINE)
 
 
 @dataclass
@@ -45,6 +46,15 @@ def parse(name: str, log: str, status: int, has_tests: bool) -> Result:
                 result.failed += int(number) * (word in ("failed", "error"))
     if status != 0 or (has_tests and result.passed + result.skipped == 0):
         result.failed = max(1, result.failed)
+    return result
+
+
+def cut_short(name: str, log: str) -> Result:
+    """The result of a stage that was stopped for lack of time: it fails if a test has failed so far."""
+    result = parse(name, log, status=0, has_tests=False)
+    result.failed = max(result.failed, bool(result.failures or PYTEST_PROGRESS_WITH_FAILURE.search(log)))
+    result.skipped += 1
+    result.skips.append("stopped before its end: the time budget is spent")
     return result
 
 

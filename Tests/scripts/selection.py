@@ -8,17 +8,13 @@ from pathlib import Path
 from typing import NamedTuple
 
 import stage_table as stages
-from stage_table import Stage
+from stage_table import ROOT, Stage
 
-ROOT = Path(__file__).resolve().parents[2]
-#: Single tests of these targets run in the debug build, which is incremental by file.
-DEBUG_TARGETS = {"NexaStorageTests", "NexaReplicationTests", "NexaDocumentsTests"}
 PYTEST = (".venv-e2e/bin/python", "-m", "pytest", "-q", "-rfEs")
 #: The commands for single tests that differ from their stage's. Selectors are appended.
 COMMANDS = {
     "swift": stages.swift(),
     "client-swift": stages.swift(),
-    "swift-debug": ("Tests/scripts/debug.sh",),
     "end-to-end-core": PYTEST,
     "end-to-end": PYTEST,
     "console": PYTEST,
@@ -27,7 +23,8 @@ COMMANDS = {
 #: Names for several stages.
 GROUPS = {
     "e2e": ("end-to-end-core", "end-to-end", "exclusive"),
-    "released": ("released-data", "released-programs"),
+    "released": ("released-data", "released-surface", "released-programs"),
+    "swift-debug": ("checked-swift",),
 }
 
 
@@ -37,6 +34,7 @@ class Test(NamedTuple):
     stage: str
     names: tuple[str, ...]
     selector: tuple[str, ...]
+    targets: tuple[str, ...] = ()
 
 
 def file_names(path: Path) -> tuple[str, ...]:
@@ -46,17 +44,15 @@ def file_names(path: Path) -> tuple[str, ...]:
 def swift_tests() -> Iterator[Test]:
     """`--filter` takes a regular expression over `Module.Suite/function(arguments)`."""
     for module in sorted(ROOT.glob("Tests/*Tests")):
-        is_debug = module.name in DEBUG_TARGETS
-        stage = "swift-debug" if is_debug else "client-swift" if module.name == "NexaClientTests" else "swift"
-        target = ("--target", module.name) if is_debug else ()
-        yield Test(stage, (module.name,), (*target, "--filter", rf"^{module.name}\."))
+        stage = "client-swift" if module.name == "NexaClientTests" else "swift"
+        yield Test(stage, (module.name,), ("--filter", rf"^{module.name}\."), (module.name,))
         for path in sorted(module.rglob("*.swift")):
             text = path.read_text()
             functions = re.findall(r"@Test\b.*?\bfunc (\w+)", text, re.DOTALL)
             for suite in re.findall(r"\b(?:struct|class|enum|extension) (\w+Tests)\b", text):
-                yield Test(stage, (suite,), (*target, "--filter", rf"[./]{suite}/"))
+                yield Test(stage, (suite,), ("--filter", rf"[./]{suite}/"), (module.name,))
             for function in functions:
-                yield Test(stage, (function,), (*target, "--filter", rf"[./]{function}\("))
+                yield Test(stage, (function,), ("--filter", rf"[./]{function}\("), (module.name,))
 
 
 def python_tests(stage: str, folder: str, start: Path) -> Iterator[Test]:
@@ -105,9 +101,9 @@ def select(name: str) -> list[Stage]:
     selected: dict[str, Stage] = {}
     for test in dict.fromkeys(test for test in tests if plain in test.names):
         whole = stages.ALL[test.stage]
-        command = selected[test.stage].command if test.stage in selected else COMMANDS.get(test.stage, whole.command)
+        stage = selected.get(test.stage) or dataclasses.replace(whole, command=COMMANDS.get(test.stage, whole.command))
         selector = (part + bracket + case for part in test.selector)
-        selected[test.stage] = dataclasses.replace(whole, command=(*command, *selector))
+        selected[test.stage] = dataclasses.replace(stage, command=(*stage.command, *selector), targets=stage.targets + test.targets)
     if not selected:
         raise LookupError(describe_choices(name, [*stages.ALL, *GROUPS], tests))
     return list(selected.values())

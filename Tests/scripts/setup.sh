@@ -138,10 +138,12 @@ group_clients() {
     [ -z "${NEXA_SOAK:-}" ] || want_packages go-staticcheck
 }
 
-group_released_programs() {
-    group_clients
+group_released_surface() {
+    group_launcher
     environment .venv-e2e Tests/Released/requirements-surface.txt
 }
+
+group_released_programs() { for group in clients released_surface; do "group_$group"; done; }
 
 group_round_trips() { for group in python_client clients browser; do "group_$group"; done; }
 

@@ -1,11 +1,17 @@
 """The stages of `make test` and `make test-all`, and the decision of which to start."""
 import os
 from collections.abc import Collection, Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from pathlib import Path
 
 CORES = len(os.sched_getaffinity(0))
 #: One more than there are cores, because most tests also wait for nodes and disks.
 SLOTS = min(CORES + 1, 8)
+ROOT = Path(__file__).resolve().parents[2]
+SWIFT_TESTS = ".build/release/nexadbPackageTests.xctest"
+#: These examine the release build itself, or run programs that only it has.
+RELEASE_ONLY = {"freed-arrays", "packages", "released-programs", "round-trips"}
+NEED_SWIFT_CLIENT = {"client-swift", "released-programs", "round-trips"}
 
 
 @dataclass(frozen=True)
@@ -22,13 +28,26 @@ class Stage:
     slots: int = 1
     #: False for a build, which passes by its exit status and reports no tests.
     has_tests: bool = True
+    #: The Swift test targets that it runs, if not all; the checked build leaves out the others.
+    targets: tuple[str, ...] = ()
 
 
 def swift(*arguments: str) -> tuple[str, ...]:
     """Not through `swift test`, which would lock .build against other builds."""
     scale = os.environ.get("NEXA_TEST_SCALE", "small")
-    return ("env", f"NEXA_TEST_SCALE={scale}", ".build/release/nexadbPackageTests.xctest",
+    return ("env", f"NEXA_TEST_SCALE={scale}", SWIFT_TESTS,
             "--testing-library", "swift-testing", "--no-parallel", *arguments)
+
+
+def checked(stage: Stage) -> Stage:
+    """The same stage against the checked build, or against NEXADB_BIN if that is set."""
+    if "build" not in stage.needs or stage.name in RELEASE_ONLY:
+        return stage
+    node = os.path.abspath(os.environ.get("NEXADB_BIN") or ROOT / ".build/debug/nexadb")
+    slow = ("NEXA_TURN_MILLISECONDS=10000", "NEXA_RESPONSE_SECONDS=150")
+    command = (word.replace("release", "debug") if word == SWIFT_TESTS else word for word in stage.command)
+    return replace(stage, command=("env", f"NEXADB_BIN={node}", *slow, *command),
+                   needs=tuple("checked-build" if name == "build" else name for name in stage.needs))
 
 
 def client(name: str, *programs: str) -> list[Stage]:
@@ -46,8 +65,9 @@ VECTOR_SUITES = r"\.(Code|VectorCache|VectorIndexModel|VectorIndexSearch)Tests/"
 CRASH_SWEEPS = r"\.(Snapshot|Truncation)Tests/(aCrashAtAnyCall|aCopyThatIsReady)"
 BUILD_NODE = ("Tests/scripts/release.sh", "build", "--product", "nexadb")
 BUILD_TESTS = ("Tests/scripts/release.sh", "build", "--build-tests")
-#: Its command depends on the other stages: see `build_command`.
+#: Their commands depend on the other stages: see `with_builds`.
 BUILD = Stage("build", BUILD_NODE, (), "build", slots=SLOTS - 1, has_tests=False)
+CHECKED_BUILD = Stage("checked-build", ("Tests/scripts/checked.sh",), (), "build", slots=SLOTS - 1, has_tests=False)
 
 # Stages start in this order as slots become free, so long ones come first.
 
@@ -64,14 +84,16 @@ CORE = [
 
 #: What `make test-all` adds.
 REST = [
-    Stage("end-to-end", ("Tests/e2e/run.sh", "--shared"), setup="e2e", slots=SLOTS - 1),
+    Stage("end-to-end", ("Tests/e2e/run.sh", "--shared", "--junit-xml=.build/test-logs/end-to-end.xml"), setup="e2e", slots=SLOTS - 1),
     *client("rust", "cargo"),
     Stage("fuzz-smoke", ("Tests/Fuzz/run.sh", os.environ.get("FUZZ_SECONDS", "2")), (), "build"),
     *client("java", "javac"),
     *client("go", "go"),
     Stage("lint", ("Tests/scripts/lint.sh",), (), "lint", ("tsc",)),
     # After the others that need no build: it waits for SwiftPM's lock while the release build runs.
-    Stage("swift-debug", ("Tests/scripts/debug.sh", "--skip", f"{VECTOR_SUITES}|{CRASH_SWEEPS}"), (), "build"),
+    CHECKED_BUILD,
+    checked(Stage("checked-swift", swift("--skip", f"{VECTOR_SUITES}|{CRASH_SWEEPS}"),
+                  targets=("NexaStorageTests", "NexaReplicationTests", "NexaDocumentsTests", "NexaServerTests"))),
     Stage("spark", ("clients/python/test-spark.sh",), setup="spark", programs=("java",)),
     Stage("console", ("Tests/console/run.sh",), setup="browser", programs=("chromium",)),
     Stage("released-programs", ("Tests/Released/check.sh", "programs"),
@@ -83,9 +105,10 @@ REST = [
     Stage("packages", ("Tests/packages/quick.sh",), setup="debian", programs=("dh", "lintian")),
     Stage("freed-arrays", ("Tests/scripts/freed_arrays.py", ".build/release/nexadb"),
           programs=("x86_64-linux-gnu-objdump",)),
+    Stage("released-surface", ("Tests/Released/check.sh", "surface"), setup="released_surface"),
     Stage("swift-vectors", swift("--filter", VECTOR_SUITES)),
     Stage("client-swift", swift("--filter", CLIENT_TESTS, "--skip", "RoundTripDriver")),
-    Stage("exclusive", ("Tests/e2e/run.sh", "--exclusive"), setup="e2e", slots=SLOTS),
+    Stage("exclusive", ("Tests/e2e/run.sh", "--exclusive", "--junit-xml=.build/test-logs/exclusive.xml"), setup="e2e", slots=SLOTS),
 ]
 
 ALL = {stage.name: stage for stage in CORE + REST}
@@ -102,16 +125,35 @@ def with_needs(stages: Iterable[Stage]) -> list[Stage]:
 
 
 def build_command(plan: Collection[Stage], has_node: bool) -> tuple[str, ...]:
-    """The cheapest build that serves these stages."""
+    """The cheapest release build that serves these stages."""
     names = {stage.name for stage in plan}
-    has_swift_tests = any(".xctest" in word for stage in plan for word in stage.command)
-    if names & {"client-swift", "round-trips"} or (has_swift_tests and "released-programs" in names):
+    has_swift_tests = any(SWIFT_TESTS in stage.command for stage in plan)
+    if names & NEED_SWIFT_CLIENT and (has_swift_tests or "round-trips" in names):
         return ("env", "NEXA_BENCHMARKS=1", "NEXA_RELEASED_PROGRAMS=1", *BUILD_TESTS)
     if "released-programs" in names:
         return ("env", "NEXA_RELEASED_PROGRAMS=1", "Tests/scripts/release.sh", "build")
     if has_swift_tests:
         return ("env", "NEXA_WITHOUT_CLIENT=1", *BUILD_TESTS)
     return ("true",) if has_node else BUILD_NODE
+
+
+def checked_build_command(plan: Collection[Stage], has_node: bool) -> tuple[str, ...]:
+    """The same for the checked build."""
+    swift_stages = [stage for stage in plan if any(".xctest" in word for word in stage.command)]
+    if not swift_stages:
+        return ("true",) if has_node else (*CHECKED_BUILD.command, "--product", "nexadb")
+    needs_node = any(stage not in swift_stages or stage.name == "client-swift" for stage in plan)
+    targets = ",".join(sorted({target for stage in swift_stages for target in stage.targets}))
+    only = [f"NEXA_TEST_TARGETS={targets}"] if all(stage.targets for stage in swift_stages) else []
+    return ("env", *only, *CHECKED_BUILD.command, *(["--build-tests"] if needs_node else ["--product", "nexadbPackageTests"]))
+
+
+def with_builds(stages: Iterable[Stage], has_node: bool) -> list[Stage]:
+    """Adds what the stages need, with the cheapest builds."""
+    plan = with_needs(stages)
+    commands = {BUILD.name: build_command, CHECKED_BUILD.name: checked_build_command}
+    return [replace(stage, command=commands[stage.name]([each for each in plan if stage.name in each.needs], has_node))
+            if stage.name in commands else stage for stage in plan]
 
 
 def next_stage(pending: Iterable[Stage], passed: Collection[str], free_slots: int) -> Stage | None:
