@@ -36,7 +36,7 @@ def source(name: str) -> Path:
 
 
 def mutated_sources() -> dict[Path, str]:
-    texts = {Path("Sources/Engine/NexaSystem/Planted.swift"): SWITCH}
+    texts = {Path("Sources/Engine/NexaSystem", "Planted.swift"): SWITCH}
     for number, (name, mutation) in enumerate(MUTATIONS.items()):
         path = source(name)
         text = texts.get(path) or (ROOT / path).read_text() + "import NexaSystem\n"

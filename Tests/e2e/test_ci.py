@@ -15,8 +15,8 @@ sys.path.append(str(ROOT / "Tests/scripts"))
 import ci  # noqa: E402
 import ci_plan  # noqa: E402
 import results  # noqa: E402
-import runner  # noqa: E402
 import selection  # noqa: E402
+import stage_runner  # noqa: E402
 import stage_table as stages  # noqa: E402
 from ci_plan import Commit  # noqa: E402
 
@@ -96,9 +96,9 @@ def test_reverting_a_fix_selects_its_test(commit, job):
 
 
 def test_the_deadline_stops_stages_and_reports_them(tmp_path, monkeypatch):
-    monkeypatch.setattr(runner, "LOGS", tmp_path)
+    monkeypatch.setattr(stage_runner, "LOGS", tmp_path)
     plan = [stages.Stage("endless", ("sleep", "infinity"), ()), stages.Stage("next", ("true",), ("endless",))]
-    done = runner.run(plan, is_verbose=False, deadline=time.monotonic() + 0.3)
+    done = stage_runner.run(plan, is_verbose=False, deadline=time.monotonic() + 0.3)
     assert [(each.name, each.failed, each.skipped) for each in done] == [("endless", 0, 1), ("next", 0, 1)]
 
 

@@ -18,7 +18,7 @@ from xml.etree import ElementTree
 
 import ci_plan
 import results
-import runner
+import stage_runner
 import stage_table as stages
 from ci_plan import Commit
 from stage_table import ROOT, Stage
@@ -57,7 +57,7 @@ def read_costs() -> dict[str, float]:
 
 def measured_costs(some: Collection[Stage]) -> dict[str, float]:
     """Of the last run in which each stage passed."""
-    files = {stage: runner.LOGS / f"{stage.name}.seconds" for stage in some}
+    files = {stage: stage_runner.LOGS / f"{stage.name}.seconds" for stage in some}
     return {stage.name: float(file.read_text()) * stage.slots for stage, file in files.items() if file.exists()}
 
 
@@ -67,7 +67,7 @@ def record() -> None:
     for name in END_TO_END:
         # The first stage runs one more worker than it has slots.
         weight = stages.SLOTS if name == "exclusive" else stages.ALL[name].slots / stages.SLOTS
-        for case in ElementTree.parse(runner.LOGS / f"{name}.xml").iter("testcase"):
+        for case in ElementTree.parse(stage_runner.LOGS / f"{name}.xml").iter("testcase"):
             costs[f"Tests/e2e/{case.attrib['classname'].partition('.')[0]}.py"] += float(case.attrib["time"]) * weight
     rows = "".join(f"{name}\t{seconds:.0f}\n" for name, seconds in sorted(costs.items()))
     COSTS.write_text(f"# Seconds of one slot, from `Tests/scripts/ci.py --record`.\n{rows}")
@@ -122,12 +122,12 @@ def main() -> int:
 
     chosen = fitting(reasons)
     if not arguments.plan:
-        if not runner.set_up(to_stages(chosen)):
+        if not stage_runner.set_up(to_stages(chosen)):
             return 1
         chosen = fitting(chosen)  # Installing may have taken minutes.
     for reason in dict.fromkeys(reasons.values()):
         show(f"Runs: {reason}", [job for job in chosen if reasons[job] == reason])
-    done = [] if arguments.plan else runner.run(to_stages(chosen), is_verbose=False, deadline=deadline)
+    done = [] if arguments.plan else stage_runner.run(to_stages(chosen), is_verbose=False, deadline=deadline)
     for result in done:
         result.failed = max(result.failed, result.skipped * (result.name in ci_plan.ALWAYS))
     left = [job for job in reasons if job not in chosen]
@@ -139,4 +139,4 @@ def main() -> int:
 
 
 if __name__ == "__main__":
-    runner.exit_with(main)
+    stage_runner.exit_with(main)

@@ -24,7 +24,7 @@ mapfile -t programs < <(git grep -lE '^#!.*python' -- ':!*.py' ':!clients/python
 check "swift format" "${SWIFT:-swift}" format lint --strict --recursive Package.swift Sources Tests clients/bench/swift clients/swift/examples
 check "ruff" "$ruff" check --quiet --output-format concise --config Tests/ruff.toml --exclude clients/python . "${programs[@]}"
 check "mypy" env MYPYPATH=Tests/e2e "$mypy" --strict --no-error-summary --cache-dir .venv-lint/mypy-cache Tests/scripts/generate.py Tests/scripts/requestgen \
-    Tests/scripts/{ci,ci_plan,layers,results,runner,selection,stage_table,test}.py Tests/Mutations/run.py cluster/grafana/dashboard.py clients/java/tools/blocking.py
+    Tests/scripts/{ci,ci_plan,layers,results,stage_runner,selection,stage_table,test}.py Tests/Mutations/run.py cluster/grafana/dashboard.py clients/java/tools/blocking.py
 # The rig that it imports is test code, which has no annotations.
 check "mypy of bench-counts" env MYPYPATH=Tests/e2e "$mypy" --strict --no-error-summary --cache-dir .venv-lint/mypy-cache \
     --follow-imports=silent Tests/bench/counts.py Tests/bench/counts_rig

@@ -11,8 +11,8 @@ import sys
 import time
 
 import results
-import runner
 import selection
+import stage_runner
 import stage_table as stages
 
 SUITES = {"core": stages.CORE, "rest": stages.REST, "all": stages.CORE + stages.REST}
@@ -30,10 +30,10 @@ def main(suite: str, only: str = "") -> int:
     if build == "checked":
         selected = [stages.checked(stage) for stage in selected if stage.has_tests or only]
     plan = stages.with_builds(selected, has_node=bool(os.environ.get("NEXADB_BIN")))
-    if not runner.set_up(plan):
+    if not stage_runner.set_up(plan):
         return 1
     started = time.monotonic()
-    done = runner.run(plan, is_verbose=bool(only))
+    done = stage_runner.run(plan, is_verbose=bool(only))
     print("\n".join(["", "Summary", *results.summary(done, time.monotonic() - started), ""]))
     if suite == "core" and not only:
         print(f"`make test-all` also runs: {', '.join(stage.name for stage in stages.REST if stage.has_tests)}")
@@ -42,4 +42,4 @@ def main(suite: str, only: str = "") -> int:
 
 
 if __name__ == "__main__":
-    runner.exit_with(lambda: main(*sys.argv[1:]))
+    stage_runner.exit_with(lambda: main(*sys.argv[1:]))
