@@ -13,7 +13,6 @@ import NexaResources
 import NexaStorage
 import NexaSystem
 import NexaTelemetry
-import NexaTransactions
 import NexaWire
 import Synchronization
 
@@ -55,7 +54,6 @@ package final class PoolTask: @unchecked Sendable {
     package private(set) var state = TaskState.ready
     package private(set) var lane: RequestPools.Lane
     package private(set) var order: TaskOrder
-    package private(set) var session: Session
     package private(set) var wait = WaitState()
     package internal(set) var meter = TaskMeter()
     /// Its entry in LIST_OPERATIONS; nil for a point request.
@@ -68,23 +66,12 @@ package final class PoolTask: @unchecked Sendable {
     /// A chunk came back: it counts as a stream until it ends.
     package private(set) var isStream = false
     package private(set) var credit = StreamCredit()
-    /// The payload failed to inflate, so later input on the connection cannot be trusted.
-    package private(set) var isBroken = false
+    package var session: Session { execution.session }
+    package var isBroken: Bool { execution.isBroken }
 
-    private var payload: RequestPayload
-    private var isValidated: Bool
+    private var execution: TaskExecution
     /// Documents that are prefetched with its own in its first turn.
     private var upcoming: UpcomingKeys?
-    private var work: LongWork?
-    /// The transaction in which `work` runs, or ran before it was restarted.
-    private var transaction: OpenTransaction?
-    /// What its response waits for besides local durability.
-    private var concern: PendingConcern?
-    /// `Engine.pinGeneration` at the first turn, or at the last `releasePins`.
-    private var pinGeneration: UInt64?
-    private var sliceCount: Int = 0
-    /// `Executor.accessVersion` before the request was last authorized.
-    private var authorizedVersion: UInt64 = 0
     private let ending = Atomic<UInt8>(Ending.none.rawValue)
     /// When it first went to the pool, in `MonotonicClock`: its time limit counts from then.
     private var submittedAt: UInt64 = 0
@@ -119,12 +106,12 @@ package final class PoolTask: @unchecked Sendable {
         self.floor = floor
         self.streamID = streamID
         self.arrival = arrival
-        self.session = session
-        self.isValidated = isValidated
         self.inputClaim = inputClaim
         self.order = order
         self.upcoming = upcoming
-        self.payload = RequestPayload(payload, inflatedByteCount: inflatedByteCount, storage: storage)
+        execution = TaskExecution(
+            RequestPayload(payload, inflatedByteCount: inflatedByteCount, storage: storage), isValidated: isValidated,
+            session: session)
         meter.isSampled = isSampled
         upcomingCount = upcoming?.keys.count ?? 0
         payloadByteCount = inflatedByteCount ?? payload.count
@@ -198,7 +185,7 @@ package final class PoolTask: @unchecked Sendable {
     /// What the response in `output` takes with it to the connection's queue.
     package func handOverResponse() -> (claim: BufferClaim?, concern: PendingConcern?) {
         invariant(state != .inPool, "no pool thread writes to a response that is being queued")
-        return (outputClaim.take(), concern.take())
+        return (outputClaim.take(), execution.concern.take())
     }
 
     // MARK: Streams
@@ -230,7 +217,7 @@ package final class PoolTask: @unchecked Sendable {
     /// Frees what a stream does not need while it waits for its client.
     private func idle() {
         output.removeAll(keepingCapacity: false)
-        rows?.park()
+        execution.rows?.park()
         context.finish()
     }
 
@@ -269,7 +256,7 @@ package final class PoolTask: @unchecked Sendable {
 
     private func dropOutput() {
         output.removeAll(keepingCapacity: false)
-        concern = nil
+        execution.concern = nil
     }
 
     package func claim(for kind: BufferBudget.Kind) -> BufferClaim? { kind == .input ? inputClaim : outputClaim }
@@ -309,7 +296,7 @@ package final class PoolTask: @unchecked Sendable {
         _ = ending.compareExchange(expected: Ending.none.rawValue, desired: reason.rawValue, ordering: .acquiringAndReleasing)
     }
 
-    private var endingError: DocumentError? {
+    var endingError: DocumentError? {
         switch Ending(rawValue: ending.load(ordering: .acquiring)) ?? .none {
         case .none: nil
         case .cancelled: context.cancellationError
@@ -328,22 +315,22 @@ package final class PoolTask: @unchecked Sendable {
         let (start, diskStart): (UInt64, UInt64) = (MonotonicClock.nanoseconds(), DiskWait.nanoseconds)
         executor.errorCode = nil
         // Long work may have made progress, and cannot start again.
-        context.defersCostlyPatterns = lane == .largeWrite && work == nil && type != .importToon
+        context.defersCostlyPatterns = lane == .largeWrite && execution.work == nil && type != .importToon
         let own = executor.worker.context
         executor.worker.context = context
         defer { executor.worker.context = own }
         operation?.update { $0.state = .running }
         resumeClock()
-        if pinGeneration == nil { pinGeneration = executor.engine.pinGeneration }
+        execution.trackPins(of: executor.engine)
         if let upcoming = upcoming.take(), !isEnding { upcoming.keys.load(into: executor.engine) }
-        let turn = run(executor, othersWait: othersWait)
+        let turn = execution.run(self, executor, othersWait: othersWait)
         operation?.update { status in
             status.state = turn.state
-            work?.operation.report(to: &status)
+            execution.work?.operation.report(to: &status)
         }
         measure(turn, executor, start: start, diskStart: diskStart)
-        if case .finished = turn { work = nil }
-        if turn != .chunk || othersWait() { releasePins(executor) }
+        if case .finished = turn { execution.dropWork() }
+        if turn != .chunk || othersWait() { execution.releasePins(executor) }
         switch turn {
         case .chunk, .spooled: context.deadline = .max
         case .finished, .outgrown: context.finish()
@@ -358,160 +345,8 @@ package final class PoolTask: @unchecked Sendable {
         if context.deadline == .max, let limitNanoseconds { context.deadline = MonotonicClock.nanoseconds() &+ limitNanoseconds }
     }
 
-    private func run(_ executor: Executor, othersWait: () -> Bool) -> Turn {
-        let call = Call(type: type, requestID: requestID, wantsToken: wantsToken, isSlowed: false, floor: floor, wait: wait)
-        /// Made by the first step, after `begin` may have changed the session.
-        var slice: OperationSlice?
-        while true {
-            if !type.isWrite { executor.engine.noteReadSlice() }
-            let frameStart = output.byteCount
-            do throws(DocumentError) {
-                let revoked = try revocation(executor)
-                if let error = endingError ?? revoked {
-                    guard let operation = work?.operation, operation.hasPartialResult,
-                        case .responded(let hold, let count) = operation.respondToCancellation(slice ?? makeSlice(executor, call))
-                    else { throw error }
-                    return .finished(hold: hold, commitCount: count)
-                }
-                guard let work else {
-                    try inflate()
-                    if let turn = begin(executor) { return turn }
-                    continue
-                }
-                if slice == nil { slice = makeSlice(executor, call) }
-                switch try step(work, &slice!) {
-                case .paused:
-                    wait.endAdmission()
-                    slice!.call.wait.endAdmission()
-                    try context.settle()
-                    if othersWait() { return .again }
-                    // A request that runs alone keeps its iterator for some 300 ms.
-                    sliceCount += 1
-                    if sliceCount % 64 == 0 { releasePins(executor) }
-                    operation?.update { work.operation.report(to: &$0) }
-                case .chunk:
-                    try context.settle()
-                    context.mode = .committed
-                    return spooling == .due ? .spooled : .chunk
-                case .responded(let hold, let commitCount): return .finished(hold: hold, commitCount: commitCount)
-                }
-            } catch {
-                output.truncate(to: frameStart)
-                if error.code == .cancelled, work?.operation.hasPartialResult == true { continue }
-                if error.deferral == .wait { return slice?.call.requestWait.map(Turn.waiting) ?? yieldForMemory() }
-                if error.deferral == .offload, canLeaveLane { return .outgrown }
-                // Earlier writes of this request, or the state that an error reveals, may not be
-                // durable yet, so the response waits for the WAL. `appliedLSN` can be below the
-                // request's own commits while another thread is still applying an earlier one.
-                let hold = work != nil && type.isWrite ? executor.engine.newestLSN : 0
-                if hold > 0 { concern = nil }
-                abortTransaction(error)
-                executor.fail(work?.operation.fail(with: error) ?? error, session, requestID: requestID, into: output)
-                return .finished(hold: hold, commitCount: hold > 0 ? 1 : 0)
-            }
-        }
-    }
-
-    /// The error of long work whose user has lost the right to it; checked before every slice. It
-    /// ends the work like a cancellation, so a change by filter reports its progress.
-    private func revocation(_ executor: Executor) throws(DocumentError) -> DocumentError? {
-        let version = executor.accessVersion
-        guard work != nil, version != authorizedVersion else { return nil }
-        do throws(DocumentError) {
-            try executor.reauthorize(type, payload.bytes, &session, collectionID: meter.collectionID)
-        } catch {
-            // A report of progress would give the new name of a moved collection.
-            if error.code == .noSuchCollection { throw error }
-            return error
-        }
-        authorizedVersion = version
-        return nil
-    }
-
-    /// Neither a paused request nor the thread that ran it may pin a flushed memtable or a large
-    /// block.
-    private func releasePins(_ executor: Executor) {
-        let generation: UInt64 = executor.engine.pinGeneration
-        guard generation != pinGeneration else { return }
-        pinGeneration = generation
-        work?.releaseIterators()
-        executor.releaseViews()
-    }
-
-    private func makeSlice(_ executor: Executor, _ call: Call) -> OperationSlice {
-        OperationSlice(executor: executor, call: call, session: session, output: output, streamID: streamID)
-    }
-
-    private var rows: RowStream? { work?.operation as? RowStream }
-
-    private func step(_ work: LongWork, _ slice: inout OperationSlice) throws(DocumentError) -> OperationStep {
-        func step(in transaction: Transaction?) throws(DocumentError) -> OperationStep {
-            slice.call.transaction = transaction
-            defer { slice.call.transaction = nil }
-            guard spooling == .due else { return try work.step(&slice) }
-            return try rows?.spool() == false ? .paused : .chunk
-        }
-        guard let transaction else { return try step(in: nil) }
-        slice.call.wantsToken = false
-        let statements = Statements(executor: slice.executor)
-        let result = try statements.run(in: transaction, type, step)
-        if case .responded = result { return .responded(hold: 0) }
-        return result
-    }
-
-    /// A write has failed outside its handler, so its transaction must not commit without it.
-    package func abortTransaction(_ cause: DocumentError) {
-        guard type.isWrite, let table = session.transactions else { return }
-        if order.mayBeInTransaction && transaction == nil { return table.abortAll(cause) }
-        (transaction ?? order.transactionNumber.flatMap { table[$0] })?.abort(cause)
-        if type == .commit, let number = order.transactionNumber { table[number] = nil }
-    }
-
-    /// Whether another lane takes what this one has to offload.
-    private var canLeaveLane: Bool { context.mode == .inline || (context.isCostly && lane == .largeWrite) }
-
-    private func yieldForMemory() -> Turn {
-        assert(context.mustWait, "a request waits for an event or for work memory")
-        // A read restarts, so that it pins nothing while it waits. A change by filter keeps its
-        // progress.
-        if !type.isWrite || work?.operation.isRestartable == true { work = nil }
-        output.removeAll(keepingCapacity: false)
-        return .waitingForMemory
-    }
-
-    private func inflate() throws(DocumentError) {
-        do throws(WireError) { try payload.inflate() } catch {
-            isBroken = true
-            throw DocumentError(error)
-        }
-    }
-
-    /// Executes the request; nil when it continues as `work`.
-    private func begin(_ executor: Executor) -> Turn? {
-        var pending: PendingConcern?
-        authorizedVersion = executor.accessVersion
-        let outcome = executor.execute(
-            type: type, requestID: requestID, wantsToken: wantsToken, payload: payload.bytes,
-            isValidated: isValidated, session: &session, floor: floor, wait: wait, task: operation == nil ? nil : self,
-            into: output, concern: &pending)
-        isValidated = true
-        (meter.collectionID, meter.parts) = (executor.collectionID, type == .ping ? QueryParts() : executor.queryParts)
-        concern = pending
-        switch outcome {
-        case .responded(let hold, let commitCount): return .finished(hold: hold, commitCount: commitCount)
-        case .work(let work):
-            (self.work, context.defersCostlyPatterns) = (work, false)
-            transaction = work.transaction
-            return nil
-        case .wait(let wait): return .waiting(wait)
-        case .waitForMemory: return yieldForMemory()
-        case .offload: if canLeaveLane { return .outgrown }
-        case .disconnect, .cancel, .credit, .replicate, .logIn, .subscribe, .unsubscribe: break
-        }
-        let error = DocumentError(.internal, "\(type.name) cannot be served by the work pool")
-        executor.fail(error, session, requestID: requestID, into: output)
-        return .finished(hold: 0, commitCount: 0)
-    }
+    var isSpooling: Bool { spooling == .due }
+    func endAdmission() { wait.endAdmission() }
 
     /// Called by the executor once the request's fields are known.
     func parsed(database: String, collection: String, limitNanoseconds limit: UInt64?) {
@@ -524,7 +359,7 @@ package final class PoolTask: @unchecked Sendable {
     /// The error of a request whose deadline has passed while it waited for memory; nil: it has
     /// progress to report instead.
     package var memoryTimeout: DocumentError? {
-        guard work?.operation.hasPartialResult != true else { return nil }
+        guard execution.work?.operation.hasPartialResult != true else { return nil }
         let limit = context.accountant.policy.capacity
         return DocumentError(
             type.isWrite ? .overloaded : .timeout,
@@ -533,16 +368,15 @@ package final class PoolTask: @unchecked Sendable {
     }
 
     /// A task that is not in the pool holds no flushed memtable either.
-    package func releasePins(_ engine: Engine) {
-        let generation: UInt64 = engine.pinGeneration
-        if generation != pinGeneration { work?.releaseIterators() }
-        pinGeneration = generation
-    }
+    package func releasePins(_ engine: Engine) { _ = execution.releaseIterators(engine) }
+
+    /// A write has failed outside its handler, so its transaction must not commit without it.
+    package func abortTransaction(_ cause: DocumentError) { execution.abortTransaction(of: self, cause) }
 
     /// Frees the operators of a request whose connection has closed. On a pool thread, since that
     /// can take milliseconds.
     package func discard() {
-        work = nil
+        execution.dropWork()
         context.finish()
     }
 }
