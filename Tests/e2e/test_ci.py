@@ -20,8 +20,8 @@ import stage_runner  # noqa: E402
 import stage_table as stages  # noqa: E402
 from ci_plan import Commit  # noqa: E402
 
-#: What two cores have after a `make test` of 22 minutes, if tests take 1.4 times as long as recorded.
-SLOW_BUDGET = 27 * 60 * 3 * ci.UTILIZATION / 1.4
+#: What two cores have after a `make test` of 22 minutes, if tests take twice as long as recorded.
+SLOW_BUDGET = 27 * 60 * 3 * ci.UTILIZATION / 2
 in_git = pytest.mark.skipif(not (ROOT / ".git").exists(), reason="not a git checkout")
 
 
