@@ -120,19 +120,21 @@ extension DocumentWorker {
         let microseconds = store.clock.microseconds()
         changes.removeAll()
         if let note { IdempotentWriter(self).record(note, outcome: .none, at: microseconds, options) }
-        return try withLatch(hash, options) { () throws(DocumentError) in
+        @inline(__always)
+        func deleteLatched() throws(DocumentError) -> LSN? {
             if collection.isDropped { throw Self.dropped(collection) }
-            let found = try stored(engineKey, hash: hash, at: .max, mayBlock: options.mayBlock, transaction: options.transaction)
-            guard
-                let stored = try present(
-                    found, engineKey, in: collection, mayBlock: options.mayBlock, transaction: options.transaction)
-            else { return nil }
+            let (mayBlock, transaction) = (options.mayBlock, options.transaction)
+            let found = try stored(engineKey, hash: hash, at: .max, mayBlock: mayBlock, transaction: transaction)
+            guard let stored = try present(found, engineKey, in: collection, mayBlock: mayBlock, transaction: transaction) else {
+                return nil
+            }
             if let expected = options.ifMatch, stored.lsn != expected {
                 throw Self.conflict(stored.key, expected: expected, actual: stored.lsn)
             }
-            try changes.delete(engineKey, in: collection, stored, at: microseconds, transaction: options.transaction)
+            try changes.delete(engineKey, in: collection, stored, at: microseconds, transaction: transaction)
             return try commitWrites(options)
         }
+        return try withLatch(hash, options, deleteLatched)
     }
 
     /// The document that the original request stored, rebuilt from the retry's identical bytes.

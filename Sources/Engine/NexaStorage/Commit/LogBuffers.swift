@@ -87,6 +87,7 @@ package struct LogBuffers {
     }
 
     /// The place of the next record; `prepare` has returned true. The buffer stays until the record is marked filled.
+    @inline(__always)
     package mutating func reserve(
         _ byteCount: Int, lsn: LSN, needsSync: Bool
     ) -> (buffer: Unmanaged<LogBuffer>, place: UnsafeMutableRawPointer) {

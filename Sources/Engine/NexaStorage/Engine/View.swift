@@ -30,6 +30,7 @@ final class MemTableSlot: Sendable {
         return promised + table.byteCount + byteCount <= table.capacity
     }
 
+    @inline(__always)
     func promise(_ byteCount: Int, for lsn: LSN) {
         invariant(lsn >= firstLSN && lastLSN.load(ordering: .relaxed) == 0, "a batch goes to the one open memtable")
         promised.add(byteCount, ordering: .relaxed)

@@ -7,10 +7,16 @@
 /// Stops the process unless `holds`. Unlike `precondition`, it prints `statement` in release builds.
 @inlinable @inline(__always)
 package func invariant(_ holds: Bool, _ statement: StaticString, file: StaticString = #fileID, line: UInt = #line) {
-    if !holds { invariantViolated(statement.description, file: file, line: line) }
+    if !holds { invariantViolated(literal: statement, file: file, line: line) }
 }
 
+/// Keeps the conversion to a string out of the callers, so that they stay small enough to inline.
 @inline(never) @usableFromInline
+func invariantViolated(literal: StaticString, file: StaticString, line: UInt) -> Never {
+    invariantViolated(literal.description, file: file, line: line)
+}
+
+@inline(never)
 package func invariantViolated(_ statement: String, file: StaticString = #fileID, line: UInt = #line) -> Never {
     fatalError("invariant violated: \(statement)", file: file, line: line)
 }

@@ -3,36 +3,38 @@
 
 import NexaSystem
 
-/// What only advances, except when the log is truncated or replaced.
+/// What the invariants of a node speak of.
 struct NodeProgress {
-    private let epoch: Epoch
-    private let durable: LSN
-    private let committed: LSN
-    private let isChangingLog: Bool
+    let epoch: Epoch
+    let end: LSN
+    let durable: LSN
+    let applied: LSN
+    let committed: LSN
+    let phase: FollowerState.Phase
+    let role: NodeRole
+    let hasOwnVote: Bool
 
-    @inline(__always)
-    init(_ node: borrowing ReplicaNode) {
-        epoch = node.vote.epoch
-        durable = node.log.durable
-        committed = node.log.committed
-        isChangingLog = node.following.isChangingLog
-    }
-
-    /// `node` is the state after the event.
-    @inline(__always)
-    func check(_ node: borrowing ReplicaNode) {
-        // The simulator has to detect its planted bugs by their consequences.
-        guard node.setup.rules == .all else { return }
-        invariant(node.vote.epoch >= epoch, "the epoch never decreases")
-        invariant(node.log.durable <= node.log.end, "the durable LSN is within the log")
-        invariant(node.log.applied <= node.log.end, "the applied LSN is within the log")
-        invariant(node.log.committed <= node.log.end, "the commit point is within the log")
-        if !isChangingLog {
-            invariant(node.log.durable >= durable, "the durable LSN never decreases")
-            invariant(node.log.committed >= committed, "the commit point never decreases")
+    func check(after before: NodeProgress) {
+        invariant(epoch >= before.epoch, "the epoch never decreases")
+        invariant(durable <= end, "the durable LSN is within the log")
+        invariant(applied <= end, "the applied LSN is within the log")
+        invariant(committed <= end, "the commit point is within the log")
+        if before.phase != .truncating, before.phase != .installing {
+            invariant(durable >= before.durable, "the durable LSN never decreases")
+            invariant(committed >= before.committed, "the commit point never decreases")
         }
-        guard node.role == .leader else { return }
-        invariant(node.vote.leader == node.setup.id, "a leader has voted for itself")
-        invariant(node.log.committed <= max(committed, node.log.durable), "a leader commits only what its own disk has")
+        guard case .leader = role else { return }
+        invariant(hasOwnVote, "a leader has voted for itself")
+        invariant(committed <= max(before.committed, durable), "a leader commits only what its own disk has")
+    }
+}
+
+extension ReplicaNode {
+    /// `mutating`, because Swift would otherwise copy the whole node for the call.
+    @inline(__always)
+    mutating func progress() -> NodeProgress {
+        NodeProgress(
+            epoch: vote.epoch, end: log.end, durable: log.durable, applied: log.applied, committed: log.committed,
+            phase: following.phase, role: role, hasOwnVote: vote.leader == setup.id)
     }
 }

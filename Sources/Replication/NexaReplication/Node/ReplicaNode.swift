@@ -170,8 +170,7 @@ package struct ReplicaNode: Sendable {
         allowForPause(until: now)
         self.now = max(self.now, now)
         guard role != .failed else { return stepFailed(event, into: &effects) }
-        let progress = NodeProgress(self)
-        defer { progress.check(self) }
+        let before = progress()
         switch event {
         case .tick: tick(into: &effects)
         case .host(let state):
@@ -224,6 +223,8 @@ package struct ReplicaNode: Sendable {
         case .membersPersisted(let members): membersPersisted(members, into: &effects)
         case .stop: shutDown(ReplicationStop(.shutdown), into: &effects)
         }
+        // The simulator has to detect its planted bugs by their consequences.
+        if setup.rules.rawValue == SafetyRules.all.rawValue { progress().check(after: before) }
     }
 
     mutating func nextSession() -> SessionID {
