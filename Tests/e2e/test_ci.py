@@ -65,6 +65,11 @@ def test_a_test_that_once_changed_with_a_file_is_touched_by_it():
     assert set(ci_plan.relevance({"one", "two", "three"}, {"a.swift", "three"}, {}, history)) == {"one", "three"}
 
 
+def test_a_module_of_the_rig_touches_its_importers():
+    touched = ci.with_importers(["Tests/e2e/rig/s3.py"])
+    assert "Tests/e2e/test_backup_s3.py" in touched and "Tests/e2e/test_geo.py" not in touched
+
+
 @in_git
 def test_subjects_name_what_exists_and_cover_the_sources():
     paths, names = ci.git("ls-files").splitlines(), [ci_plan.short_name(job) for job in ci.JOBS]

@@ -6,6 +6,7 @@ the last commit that passed; by default both are estimated from the times of the
 """
 import argparse
 import os
+import re
 import subprocess
 import sys
 import textwrap
@@ -29,7 +30,9 @@ SUBJECTS: dict[str, str] = tomllib.loads((ROOT / ".ci/subjects.toml").read_text(
 END_TO_END = ("end-to-end", "exclusive")
 FILES = sorted(path.relative_to(ROOT).as_posix() for path in ROOT.glob("Tests/e2e/test_*.py"))
 BUILDS = {name for stage in stages.REST for name in stage.needs}
-JOBS = [stage.name for stage in stages.REST if stage.name not in (*END_TO_END, *BUILDS)] + FILES
+#: Of equally urgent jobs, those that need fewer builds come first.
+JOBS = FILES + [stage.name for stage in sorted(stages.REST, key=lambda stage: (len(stage.needs), "checked-build" in stage.needs))
+                if stage.name not in (*END_TO_END, *BUILDS)]
 #: After `make test`, the stage `build` has work only for jobs that need the Swift client.
 NEEDS = {stage.name: [name for name in stage.needs if name != "build" or stage.name in stages.NEED_SWIFT_CLIENT]
          for stage in stages.REST}
@@ -47,6 +50,13 @@ def read_history() -> list[Commit]:
     log = git("log", "--reverse", "--first-parent", "--no-renames", "--name-only", "--format=%x00%ct")
     entries = (entry.splitlines() for entry in log.split("\0")[1:])
     return [Commit(int(lines[0]), tuple(filter(None, lines[1:]))) for lines in entries]
+
+
+def with_importers(changed: Collection[str]) -> set[str]:
+    """Adds the end-to-end files that import a changed module of the rig."""
+    modules = "|".join(found[1] for path in changed if (found := re.match(r"Tests/e2e/rig/(\w+)", path)))
+    statement = re.compile(rf"^from rig(\.| import .*\b)({modules})\b", re.MULTILINE)
+    return {*changed, *(file for file in FILES if modules and statement.search((ROOT / file).read_text()))}
 
 
 def read_costs() -> dict[str, float]:
@@ -114,7 +124,7 @@ def main() -> int:
         sys.exit("CI chooses its tests from the history, and this clone is shallow: run `git fetch --unshallow`")
     history, costs, base = read_history(), read_costs(), os.environ.get("NEXA_CI_BASE")
     changed = git("diff", "--name-only", "--no-renames", base, "--").splitlines() if base else ci_plan.recent_paths(history)
-    scores = ci_plan.relevance(set(JOBS), arguments.changed or changed, SUBJECTS, history)
+    scores = ci_plan.relevance(set(JOBS), with_importers(arguments.changed or changed), SUBJECTS, history)
     reasons = ci_plan.prioritize(JOBS, scores, setting("NEXA_CI_RUN", ci_plan.run_number(history)))
 
     def fitting(jobs: Collection[str]) -> list[str]:
