@@ -29,10 +29,10 @@ def chosen(scores, number, budget=SLOW_BUDGET):
     return ci_plan.fit(ci_plan.prioritize(ci.JOBS, scores, number), ci.NEEDS, ci.read_costs(), budget)
 
 
-@pytest.mark.parametrize("first", range(5))
-def test_five_runs_cover_every_job_whatever_changed(first, rng):
+@pytest.mark.parametrize("first", range(3))
+def test_three_runs_cover_every_job_whatever_changed(first, rng):
     scores = Counter({job: rng.randrange(1, 2000) for job in ci.JOBS})
-    assert {job for number in range(first, first + 5) for job in chosen(scores, number)} == set(ci.JOBS)
+    assert {job for number in range(first, first + 3) for job in chosen(scores, number)} == set(ci.JOBS)
 
 
 def test_all_jobs_together_are_test_rest():
@@ -96,7 +96,7 @@ def test_reverting_a_fix_selects_its_test(commit, job):
     except subprocess.CalledProcessError:
         pytest.skip("the clone lacks this commit")
     scores = ci_plan.relevance(set(ci.JOBS), [path for path in paths if not re.search(r"(?i)test|\.md$", path)], ci.SUBJECTS, [])
-    for number in range(5):
+    for number in range(3):
         assert job in [ci_plan.short_name(each) for each in chosen(scores, number) if scores[each]]
 
 

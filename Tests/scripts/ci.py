@@ -123,6 +123,8 @@ def main() -> int:
     if git("rev-parse", "--is-shallow-repository").strip() == "true":
         sys.exit("CI chooses its tests from the history, and this clone is shallow: run `git fetch --unshallow`")
     history, costs, base = read_history(), read_costs(), os.environ.get("NEXA_CI_BASE")
+    if base and subprocess.run(["git", "cat-file", "-e", f"{base}^{{commit}}"], stderr=subprocess.DEVNULL).returncode:
+        sys.exit(f"NEXA_CI_BASE must name a commit of this clone, not {base!r}")
     changed = git("diff", "--name-only", "--no-renames", base, "--").splitlines() if base else ci_plan.recent_paths(history)
     scores = ci_plan.relevance(set(JOBS), with_importers(arguments.changed or changed), SUBJECTS, history)
     reasons = ci_plan.prioritize(JOBS, scores, setting("NEXA_CI_RUN", ci_plan.run_number(history)))

@@ -12,14 +12,15 @@ from fnmatch import fnmatchcase
 from typing import NamedTuple
 
 ALWAYS = ("lint", "released-surface", "freed-arrays")
-#: The stages of each share, together if they need the same build. End-to-end files go by hash.
+#: The stages of each share, together if they need the same build. With three shares, six runs
+#: cover all of them even if every second run repeats its predecessor's.
 SHARES = (
     ("checked-swift",),
-    ("client-swift", "round-trips", "released-programs"),
-    ("client-go", "client-java", "client-rust", "client-javascript"),
-    ("fuzz-smoke", "swift-vectors"),
-    ("spark", "console", "packages"),
+    ("client-swift", "client-go", "client-java", "client-rust", "round-trips", "released-programs"),
+    ("client-javascript", "fuzz-smoke", "swift-vectors", "spark", "console", "packages"),
 )
+#: End-to-end files go to these by hash; the checked build fills the first share by itself.
+FILE_SHARES = (1, 2)
 #: The commits of one push are assumed to span at most this long.
 PUSH_SECONDS = 3 * 3600
 #: A commit with more files, such as a renaming, says nothing about which test covers which source.
@@ -46,7 +47,8 @@ def recent_paths(history: Sequence[Commit]) -> set[str]:
 
 
 def share(job: str) -> int:
-    return next((number for number, names in enumerate(SHARES) if job in names), zlib.crc32(job.encode()) % len(SHARES))
+    by_hash = FILE_SHARES[zlib.crc32(job.encode()) % len(FILE_SHARES)]
+    return next((number for number, names in enumerate(SHARES) if job in names), by_hash)
 
 
 def short_name(job: str) -> str:
