@@ -66,7 +66,7 @@ def test_a_test_that_once_changed_with_a_file_is_touched_by_it():
 
 
 def test_a_module_of_the_rig_touches_its_importers():
-    touched = ci.with_importers(["Tests/e2e/rig/s3.py"])
+    touched = ci.with_importers(["Tests/e2e/rig/s3/__init__.py"])
     assert "Tests/e2e/test_backup_s3.py" in touched and "Tests/e2e/test_geo.py" not in touched
 
 

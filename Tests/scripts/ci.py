@@ -90,11 +90,13 @@ def slowdown(costs: Mapping[str, float]) -> float:
 
 
 def to_stages(jobs: Collection[str]) -> list[Stage]:
-    """The stages that always run start first, so the deadline does not cut them short."""
+    """The stages that always run start first, so the deadline does not cut them short. `exclusive`
+    follows, or it would be the one to lose its turn every time."""
     files = " ".join(job for job in jobs if job in FILES)
     chosen = [replace(stage, command=("env", f"NEXA_E2E_FILES={files}", *stage.command)) if stage.name in END_TO_END else stage
               for stage in stages.REST if stage.name in jobs or (files and stage.name in END_TO_END)]
-    plan = stages.with_builds(sorted(chosen, key=lambda stage: stage.name not in ci_plan.ALWAYS), has_node=True)
+    chosen.sort(key=lambda stage: (stage.name not in ci_plan.ALWAYS, stage.name != "exclusive"))
+    plan = stages.with_builds(chosen, has_node=True)
     return sorted(plan, key=lambda stage: stage.name != "build")
 
 
