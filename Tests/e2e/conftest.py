@@ -4,6 +4,7 @@ import random
 import subprocess
 import time
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
@@ -15,6 +16,7 @@ from rig.archive import Repository
 from rig.certificates import Authority
 from rig.gateway import Http
 from rig.plain import PlainClient, connect
+from rig.ports import free_ports
 from rig.scale import IS_SOAK, scaled
 from rig.slow_disk import loaded, slow  # noqa: F401
 
@@ -132,6 +134,21 @@ def proxied(tmp_path, rng):
     for each in made:
         each.kill()
         each.proxy.close()
+
+
+@pytest.fixture
+def throttled(rng):
+    """`throttled(node).port` leads to the node at 2 MB/s. An import saves its position and draws its
+    progress after 0.2 s, by when a fast machine has otherwise finished."""
+    proxy = rig_proxy.Proxy(rng)
+    proxy.way(rig_proxy.CLIENT, "node").bytes_per_second = 2_000_000
+
+    def front(node):
+        (port,) = free_ports(1)
+        proxy.front("node", port, node.port)
+        return SimpleNamespace(port=port)
+    yield front
+    proxy.close()
 
 
 @pytest.fixture

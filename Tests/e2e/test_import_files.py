@@ -76,7 +76,7 @@ def test_places_in_a_file_of_another_encoding_are_those_of_its_bytes(node, name,
 
 @pytest.mark.parametrize("encoding, flags", [("utf-16", ()), ("shift_jis", ("--encoding", "shift_jis"))])
 @pytest.mark.parametrize("is_pipe", [False, True], ids=["file", "pipe"])
-def test_an_import_of_another_encoding_goes_on_after_a_kill(make_node, name, tmp_path, rng, encoding, flags, is_pipe):
+def test_an_import_of_another_encoding_goes_on_after_a_kill(make_node, throttled, name, tmp_path, rng, encoding, flags, is_pipe):
     node = make_node().start()
     file, state = tmp_path / "in.csv", tmp_path / "state"
     count = 60_000
@@ -84,7 +84,7 @@ def test_an_import_of_another_encoding_goes_on_after_a_kill(make_node, name, tmp
     options = [name, "-" if is_pipe else file, "--format", "csv", "--state", state, "--batch-size", "20", *flags]
     with open(file, "rb") as data:
         cat = subprocess.Popen(["cat"], stdin=data, stdout=subprocess.PIPE) if is_pipe else None
-        running = Running(node, *options, **({"stdin": cat.stdout} if cat else {}))
+        running = Running(throttled(node), *options, **({"stdin": cat.stdout} if cat else {}))
         assert running.reaches(state, rng.randrange(file.stat().st_size // 4)) and running.kill_after(0), "too fast to be killed"
         if cat:
             cat.kill()

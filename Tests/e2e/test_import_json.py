@@ -153,7 +153,7 @@ def test_an_export_comes_back_with_maps_that_look_like_types(node, name, tmp_pat
 
 
 @pytest.mark.parametrize("form", ["in.json", "in.jsonl"])
-def test_an_import_goes_on_within_a_list_and_between_maps_of_several_lines(node, name, tmp_path, rng, form):
+def test_an_import_goes_on_within_a_list_and_between_maps_of_several_lines(node, throttled, name, tmp_path, rng, form):
     file, count = tmp_path / form, 40_000
     if form == "in.json":
         file.write_text('{"meta": {"n": 1}, "users": [' + ", ".join(f'{{"u": {{"n": {n}}}}}' for n in range(count)) + '], "total": 5}')
@@ -162,7 +162,7 @@ def test_an_import_goes_on_within_a_list_and_between_maps_of_several_lines(node,
         file.write_text("".join(f'{{\n  "n": {n}\n}}\n' for n in range(count)))
         options = [name, file]
     options += ["--batch-size", "20", "--connections", "2"]
-    running = Running(node, *options)
+    running = Running(throttled(node), *options)
     assert running.reaches(tmp_path / f"{form}.import-state", 1000) and running.kill_after(rng.uniform(0, 0.05)), "too fast to be killed"
     result = summary(node, *options)
     assert result["documents_this_run"] < count and result["written"] + result["present"] == count, result

@@ -50,7 +50,7 @@ def test_a_name_is_given_to_bytes_that_are_on_disk_and_is_on_disk_itself(node, n
             assert mine[here + 1][0] == "fsync" and f"<{tmp_path}>" in mine[here + 1][1], mine
 
 
-def test_an_import_that_is_killed_goes_on_and_has_every_line_once(make_node, name, tmp_path, rng, report):
+def test_an_import_that_is_killed_goes_on_and_has_every_line_once(make_node, throttled, name, tmp_path, rng, report):
     node = make_node().start()
     file = tmp_path / "in.jsonl"
     write_lines(file, DOCUMENTS)
@@ -58,7 +58,7 @@ def test_an_import_that_is_killed_goes_on_and_has_every_line_once(make_node, nam
     options = [name, file, *(["--batch-size", "20", "--connections", "2"] if DOCUMENTS < 1_000_000 else [])]
     state, kills = tmp_path / "in.jsonl.import-state", 0
     for _ in range(KILLS):
-        running = Running(node, *options)
+        running = Running(throttled(node) if DOCUMENTS < 1_000_000 else node, *options)
         running.reaches(state, position(state) + file.stat().st_size * 0.3 / KILLS)
         kills += running.kill_after(rng.uniform(0, 0.1))
     assert kills == KILLS, "too fast to be killed"
@@ -74,17 +74,16 @@ def test_an_import_that_is_killed_goes_on_and_has_every_line_once(make_node, nam
            f"in {time.monotonic() - began:.1f} s")
 
 
-def test_repeats_beyond_the_memory_of_the_node_double_nothing(make_node, name, tmp_path, rng):
+def test_repeats_beyond_the_memory_of_the_node_double_nothing(make_node, throttled, name, tmp_path, rng):
     """The node has forgotten the names of the batches when the import goes on; somebody else's document is told from our own."""
     node = make_node("node", "--op-id-window", "1s").start()
     file = tmp_path / "in.jsonl"
-    # More than a quick machine writes before it is killed.
     count = 240_000
     write_lines(file, count)
     options = [name, file, "--batch-size", "100", "--on-error", "continue"]
     with PlainClient(node.port) as client:
         client.create(name, {"_id": f"own{count - 3}", "n": "somebody else's"})
-    running = Running(node, *options)
+    running = Running(throttled(node), *options)
     assert running.reaches(tmp_path / "in.jsonl.import-state", 0)
     assert running.kill_after(rng.uniform(0.02, 0.1))
     forget(node)
@@ -204,7 +203,7 @@ def test_a_node_that_is_killed_is_waited_for(make_node, name, tmp_path, rng, rep
     node = make_node("node", "--port", str(free_ports(1)[0])).start()
     file = tmp_path / "in.jsonl"
     write_lines(file, DOCUMENTS)
-    running = Running(node, name, file, "--batch-size", "200", "--retry-for", "60")
+    running = Running(node, name, file, "--batch-size", "200" if DOCUMENTS >= 1_000_000 else "20", "--retry-for", "60")
     assert running.reaches(tmp_path / "in.jsonl.import-state", 0)
     for _ in range(2):
         time.sleep(rng.uniform(0.1, 0.4))
@@ -216,10 +215,10 @@ def test_a_node_that_is_killed_is_waited_for(make_node, name, tmp_path, rng, rep
     report(f"import through two kills of the node: {out.strip()}")
 
 
-def test_ctrl_c_ends_cleanly_and_the_same_command_goes_on(node, name, tmp_path):
+def test_ctrl_c_ends_cleanly_and_the_same_command_goes_on(node, throttled, name, tmp_path):
     file = tmp_path / "in.jsonl"
     write_lines(file, 100_000)
-    running = Running(node, name, file, "--batch-size", "50")
+    running = Running(throttled(node), name, file, "--batch-size", "50")
     state = tmp_path / "in.jsonl.import-state"
     assert running.reaches(state, 0)
     running.process.send_signal(signal.SIGINT)
@@ -375,10 +374,10 @@ def test_an_import_of_csv_that_did_not_begin_can_be_repeated(node, name, tmp_pat
     assert summary(node, *options)["written"] == 1 and rejects.read_text() == ""
 
 
-def test_an_input_that_becomes_shorter_is_not_all_in(node, name, tmp_path):
+def test_an_input_that_becomes_shorter_is_not_all_in(node, throttled, name, tmp_path):
     file, state = tmp_path / "in.jsonl", tmp_path / "in.jsonl.import-state"
     write_lines(file, 40_000)
-    running = Running(node, name, file, "--batch-size", "20", "--connections", "1")
+    running = Running(throttled(node), name, file, "--batch-size", "20", "--connections", "1")
     assert running.reaches(state, 0)
     running.process.send_signal(signal.SIGSTOP)
     os.truncate(file, file.stat().st_size * 3 // 4)
@@ -457,10 +456,10 @@ def test_an_export_to_a_symbolic_link_writes_what_it_leads_to(node, name, tmp_pa
         assert '"a"' in target.read_text() and not target.is_symlink() and link.is_symlink() and chain.is_symlink()
 
 
-def test_two_imports_do_not_share_a_state_file(node, name, tmp_path):
+def test_two_imports_do_not_share_a_state_file(node, throttled, name, tmp_path):
     file = tmp_path / "in.jsonl"
     write_lines(file, 100_000)
-    first = Running(node, name, file, "--batch-size", "20")
+    first = Running(throttled(node), name, file, "--batch-size", "20")
     state = tmp_path / "in.jsonl.import-state"
     wait_until(state.exists, "the state file", every=0.001)
     second = load(node, name, file, "--batch-size", "20", code=2)
@@ -477,13 +476,13 @@ def test_an_import_sent_to_a_follower_goes_to_the_leader(cluster, name, tmp_path
     numbers(two[0], name, 2000)
 
 
-def test_a_bar_is_drawn_at_a_terminal_and_lines_elsewhere_when_asked(node, name, tmp_path):
+def test_a_bar_is_drawn_at_a_terminal_and_lines_elsewhere_when_asked(node, throttled, name, tmp_path):
     file = tmp_path / "in.jsonl"
     write_lines(file, 100_000)
     assert load(node, name, file).stderr == ""
     here, there = pty.openpty()
     fcntl.ioctl(there, termios.TIOCSWINSZ, struct.pack("HHHH", 24, 60, 0, 0))
-    with subprocess.Popen([str(BINARY), "import", "--port", str(node.port), name + "_2", str(file), "--batch-size", "50"],
+    with subprocess.Popen([str(BINARY), "import", "--port", str(throttled(node).port), name + "_2", str(file), "--batch-size", "50"],
                           stdout=subprocess.PIPE, stderr=there, stdin=subprocess.DEVNULL, env=environment()) as running:
         os.close(there)
         shown = b""
