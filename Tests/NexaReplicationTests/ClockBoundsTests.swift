@@ -46,4 +46,16 @@ import Testing
         let expiry = Int64(bench.now) + bench.node.clockBounds.expiryOffset(own: 86_400_000_000)
         #expect((60_000_000...70_000_000).contains(expiry))
     }
+
+    @Test func theFirstVoteResponsesCorrectAClockThatIsSecondsAhead() {
+        var bench = Bench("a", of: ["a", "b", "c"])
+        for name in ["b", "c"] {
+            var response = bench.reply(of: name, epoch: 0, isGranted: false, isPreVote: true)
+            response.report = NodeReport(name: name, address: "\(name):1", formatCount: 0)
+            response.report?.clock = 60_000_000...60_000_000
+            bench.tell(.peer(NodeID(name: name), .voteResponse(response)), after: 10_000)
+        }
+        let time = Int64(bench.now) + bench.node.clockBounds.offset(own: 63_000_000 - Int64(bench.now))
+        #expect((60_000_000...60_100_000).contains(time))
+    }
 }

@@ -1,6 +1,7 @@
 """Random histories on a cluster that fails, has wrong clocks and is forked while it archives, restored to random moments."""
 import contextlib
 import random
+import re
 import shutil
 import threading
 import time
@@ -189,6 +190,9 @@ class Faults:
 
     def __init__(self, history, repository, knobs, directory, rng):
         self.history, self.repository, self.knobs, self.directory, self.rng = history, repository, knobs, directory, rng
+        #: Such a node can lead before it has heard both other clocks. The archive then records a
+        #: jump, and a restore to a time that the clock showed twice is refused.
+        self.has_restarted_with_wrong_clock = False
 
     def wait_writes(self, count):
         count += len(self.history.moments)
@@ -201,6 +205,7 @@ class Faults:
         self.knobs[node.name][1] = self.rng.choice([-1, 1]) * self.rng.choice([5, 3600, 10**8])
         self.wait_writes(15)
         if self.rng.random() < 0.5:
+            self.has_restarted_with_wrong_clock = True
             node.kill()
             node.start()
             self.wait_writes(15)
@@ -246,6 +251,16 @@ def check(link, expected, ticker, is_by_time):
         acknowledged = sum(end < expected.time - expected.margin for _, end in ticker.periods)
         assert acknowledged <= len(ticks) <= sum(begin <= expected.time + expected.margin for begin, _ in ticker.periods)
     return stored
+
+
+def offered_lsn(refusal, expected, moments):
+    """Of the positions that a refusal offers, the one between the moment's known neighbors."""
+    known = [each for each in moments if each.lsn]
+    low = max((each.lsn for each in known if each.time <= expected.time), default=0)
+    high = min((each.lsn for each in known if each.time > expected.time), default=2**64)
+    fitting = [lsn for lsn in map(int, re.findall(r"--to-lsn (\d+)", refusal)) if low <= lsn < high]
+    assert fitting, (low, high, refusal)
+    return fitting[-1]
 
 
 @pytest.fixture(params=["directory", "s3"])
@@ -294,10 +309,13 @@ def test_random_moments_of_a_history_with_faults(repository, make_node, tmp_path
             target = ("--to", moment(expected.time)) if is_by_time else ("--to-lsn", expected.lsn)
             node = make_node("restored", "--memory", "128MiB")
             ran = repository.run("restore", node.data, *target)
-            if ran.returncode:
-                assert ran.returncode == 4 and f"--epoch {epoch} " in ran.stderr, ran.stderr
+            if ran.returncode == 4 and f"--epoch {epoch} " in ran.stderr:
                 refusals += 1
-                repository.ok("restore", node.data, *target, "--epoch", epoch)
+                ran = repository.run("restore", node.data, *target, "--epoch", epoch)
+            if ran.returncode == 4 and "the clock " in ran.stderr and more.has_restarted_with_wrong_clock:
+                target = ("--to-lsn", offered_lsn(ran.stderr, expected, history.moments))
+                ran = repository.run("restore", node.data, *target, "--epoch", epoch)
+            assert ran.returncode == 0, ran.stderr
             with node, Link(node) as link:
                 stored = check(link, expected, ticker, is_by_time)
                 assert node.stop() == 0

@@ -27,7 +27,12 @@ extension ReplicaNode {
         recordInSurvey(response, into: &effects)
         guard let member = configuration.member(peer), response.epoch != PeerSurvey.epoch || vote.epoch == PeerSurvey.epoch
         else { return }
-        if let report = response.report, report.name == member.name { record(report, transit: setup.options.campaignTimeout) }
+        if let report = response.report, report.name == member.name {
+            // A response to this process is not older than the process. The transit time widens the
+            // peer's clock interval, which is all that a leader has right after a restart.
+            let ageMax = response.incarnation == setup.incarnation ? now - startedAt : .max
+            record(report, transit: min(ageMax, setup.options.campaignTimeout))
+        }
         switch state {
         case .follower where response.isPreVote: followerHandlePreVoteResponse(response, into: &effects)
         case .preCandidate(let preVote) where response.isPreVote:
