@@ -31,9 +31,10 @@ extension NodeProblem {
                 + "independent with `nexadb cluster detach`"
         case .notAdmitted(let names):
             "this member does not vote or count toward commits until the other members have confirmed it"
-                + (names.isEmpty ? "" : "; no response from \(names.joined(separator: ", ")) has reached its member address")
-                + ". If it has moved, run `nexadb cluster readdress`; if it is a copy, `nexadb cluster detach`; if those members "
-                + "are gone, `nexadb promote --accept-loss` on the leader or the newest member"
+                + (names.isEmpty ? "" : "; no response from \(names.joined(separator: ", ")) has reached this member's address")
+                + ". First start any stopped member, and check that all have the same `members`. If this one has moved, run "
+                + "`nexadb cluster readdress`; if it is a copy, `nexadb cluster detach`; if the others are gone for good, "
+                + "`nexadb promote --accept-loss` on the leader or the newest member"
         case .noLeader(let time): "no leader has been heard for \(time / 1_000_000) s"
         case .clockSkew(let skew):
             "the clock is \(skew.magnitude / 1_000_000) s \(skew > 0 ? "ahead of" : "behind") the other members' clocks"

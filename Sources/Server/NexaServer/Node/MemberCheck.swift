@@ -88,7 +88,8 @@ struct MemberCheck: Sendable {
         throw StartError(
             "refusing to start, because a node named \(own.name) already runs at \(member.address).\n"
                 + "To add a replica, give this node its own node-name and a follow setting.\n"
-                + "To make a copy an independent node, run: nexadb cluster detach \(node.configuration.dataDirectory)")
+                + "To make a copy an independent node, remove its cluster settings and run: "
+                + "nexadb cluster detach \(node.configuration.dataDirectory)")
     }
 
     /// Checks again once the node listens, so that nodes that start together also learn each other's
