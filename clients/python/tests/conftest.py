@@ -19,8 +19,8 @@ from rig import node as rig_node  # noqa: E402
 
 SEED = int(os.environ.get("NEXA_TEST_SEED") or time.time_ns() % 1_000_000_007)
 
-#: test-spark.sh runs these, in an environment with pyspark.
-collect_ignore = ["spark"]
+#: Other scripts run these, in environments with the packages that they need.
+collect_ignore = ["langchain", "odms", "spark"]
 
 
 def pytest_report_header():
