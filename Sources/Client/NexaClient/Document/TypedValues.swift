@@ -92,10 +92,9 @@ public struct UUIDValue: Sendable, Hashable, Codable, LosslessStringConvertible,
 public struct ObjectID: Sendable, Hashable, Codable, LosslessStringConvertible, ExtensionValue {
     public let bytes: [UInt8]
 
-    /// A new one.
+    /// A new one, greater than all that this process has created before.
     public init() {
-        let seconds = UInt32(truncatingIfNeeded: Int64(Date().timeIntervalSince1970))
-        bytes = withUnsafeBytes(of: seconds.bigEndian) { Array($0) } + (0..<8).map { _ in UInt8.random(in: .min ... .max) }
+        bytes = ObjectIDSequence.next(at: UInt32(truncatingIfNeeded: Int64(Date().timeIntervalSince1970)))
     }
 
     /// From 24 hexadecimal digits.

@@ -97,7 +97,7 @@ extension RelaxedJSON {
     private static func random(_ count: Int) -> [UInt8] { (0..<count).map { _ in UInt8.random(in: .min ... .max) } }
 
     private static func newObjectID() -> TypedValue {
-        .objectID(withUnsafeBytes(of: UInt32(truncatingIfNeeded: now / 1000).bigEndian) { Array($0) } + random(8))
+        .objectID(ObjectIDSequence.next(at: UInt32(truncatingIfNeeded: now / 1000)))
     }
 
     /// Version 4 of RFC 9562.

@@ -63,7 +63,14 @@ export function patternJson(token) {
 const randomHex = (count) =>
   [...crypto.getRandomValues(new Uint8Array(count))].map((byte) => byte.toString(16).padStart(2, "0")).join("");
 
-const newObjectId = () => Math.floor(Date.now() / 1000).toString(16).padStart(8, "0") + randomHex(8);
+let lastObjectId = 0n;
+
+/** The ids of one page ascend: each second has a random start, from which they count up. */
+function newObjectId() {
+  const seconds = BigInt(Math.floor(Date.now() / 1000));
+  lastObjectId = seconds > lastObjectId >> 64n ? seconds << 64n | BigInt(`0x${randomHex(8)}`) >> 1n : lastObjectId + 1n;
+  return lastObjectId.toString(16).padStart(24, "0");
+}
 
 /** Version 4 of RFC 9562. */
 const newUuid = () => randomHex(16).replace(/^(.{12}).(...)(.)/,
