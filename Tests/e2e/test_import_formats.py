@@ -173,6 +173,15 @@ def test_cells_keep_their_types(node, name, tmp_path):
     assert [(d["value"], type(d["value"])) for d in dump(node, name)] == [(value, type(value)) for _, value in cases]
 
 
+def test_a_column_of_mixed_types_gets_a_warning(node, name, tmp_path):
+    rows = row(text("sku"), text("price")) + "".join(
+        row(sku, price) for sku, price in [(text("mug"), cell("8.0999999999999996")), (text("pot"), text("n/a")), ("<c/>", cell(3))])
+    file = workbook(tmp_path / "in.xlsx", {"a": rows})
+    (warning,) = load(node, name, file).stderr.splitlines()
+    assert "column 'price' has mixed types: 2 numbers" in warning and '1 string (first "n/a" on line 3)' in warning
+    assert load(node, name, file, "--types", "price=string").stderr == ""
+
+
 def test_backslashes_in_entry_names_and_unnamed_columns(node, name, tmp_path):
     plain = workbook(tmp_path / "plain.xlsx", {"a": row("<c/>", text("city")) + row(cell(0), text("Oslo"), cell(3))})
     with zipfile.ZipFile(plain) as source, zipfile.ZipFile(tmp_path / "in.xlsx", "w") as target:

@@ -31,12 +31,15 @@ struct DelimitedEncoder {
     private let naming: (fieldCount: Int, options: String)
     private let columns: [Column]
     private let hasRawCells: Bool
+    /// The columns whose cells bring their own types, as JSON.
+    private let isSelfTyped: [Bool]
     /// Nil if the documents are flat.
     private let layout: ColumnLayout?
     private let field = OutputBytes()
     private let row = Row()
 
-    init(_ input: InputPlan, columns: [String]) {
+    init(_ input: InputPlan, columns: [String], isSheet: Bool = false) {
+        isSelfTyped = columns.map { isSheet && input.types[$0] == nil }
         delimiter = input.delimiter
         skipsSpaces = input.skipsSpaces
         skipsEmpty = input.skipsEmpty
@@ -154,12 +157,13 @@ struct DelimitedEncoder {
         if type == .string { return output.writeString(bytes: cell.bytes) }
         let start: Int = output.byteCount
         try type.write(cell, column: columns[column].name, forms, into: output)
-        guard type == .auto || type == .double else { return }
+        guard type == .auto || type == .double || isSelfTyped[column] else { return }
         var value = MessagePackReader(output.bytes, position: start)
         switch value.nextKind {
         case .bool: row.kinds.append((column, .boolean))
-        case .string where !cell.bytes.isEmpty: row.kinds.append((column, .string))
+        case .string where !cell.bytes.isEmpty && output.byteCount > start + 1: row.kinds.append((column, .string))
         case .int: row.kinds.append((column, .number))
+        case .float where isSelfTyped[column]: row.kinds.append((column, .number))
         case .float:
             row.kinds.append((column, .number))
             if type == .auto && NumberText.mayBeCode(cell.bytes.trimmed) { row.kinds.append((column, .exponent)) }

@@ -93,7 +93,7 @@ struct RecordEncoder {
 
     /// Adds the record that was encoded last to the census of its batch.
     func count(_ index: Int, of batch: RecordBatch) {
-        delimited.count(index, of: batch)
+        if let sheet { sheet.count(index, of: batch) } else { delimited.count(index, of: batch) }
         for kind in log.kinds { batch.outcome.findings.conversions[kind] += 1 }
     }
 

@@ -29,7 +29,7 @@ final class SheetEncoder {
         self.columns = columns
         hasDates = Array(repeating: false, count: columns.count)
         types = columns.map { input.types[$0] }
-        delimited = DelimitedEncoder(plan, columns: columns)
+        delimited = DelimitedEncoder(plan, columns: columns, isSheet: true)
     }
 
     func encode(_ record: UnsafeRawBufferPointer, into output: OutputBytes) throws(RecordProblem) {
@@ -49,6 +49,9 @@ final class SheetEncoder {
         for _ in count..<max(count, columns.count) { row.appendU8(Self.comma) }
         try delimited.encode(row.bytes, into: output)
     }
+
+    /// Adds the row that was encoded last to the census of its batch.
+    func count(_ index: Int, of batch: RecordBatch) { delimited.count(index, of: batch) }
 
     /// The commas that give a row a field for each column.
     static func padding(of row: [UInt8], columnCount: Int) -> [UInt8] {
