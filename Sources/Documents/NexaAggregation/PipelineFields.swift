@@ -4,7 +4,7 @@ import NexaWire
 /// Follows the server's own fields through the stages of a pipeline while they are compiled.
 struct PipelineFields {
     /// The computed fields that the stages read. Documents enter the pipeline with them.
-    private(set) var computed: ComputedFields = []
+    private(set) var computed: ComputedFields
     /// The names of the fields that hold server times in the rows at this stage.
     private(set) var timeNames = FilterSubject.storedTimeNames
     /// The computed fields that can still reach a stage.
@@ -13,7 +13,9 @@ struct PipelineFields {
     private var readsRoot = false
     private let shape: DocumentShape
 
-    init(_ shape: DocumentShape) { (self.shape, available) = (shape, ComputedFields(availableIn: shape)) }
+    init(_ shape: DocumentShape) {
+        (self.shape, available, computed) = (shape, ComputedFields(availableIn: shape), ComputedFields(impliedBy: shape))
+    }
 
     /// What a `$match` at this stage is evaluated on.
     var rows: FilterSubject { FilterSubject(computedFields: available, times: .named(timeNames)) }

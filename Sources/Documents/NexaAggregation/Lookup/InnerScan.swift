@@ -32,7 +32,8 @@ final class InnerScan: RowSource {
         _ collection: Collection?, _ filter: CompiledFilter, computing computed: ComputedFields, for first: Stage? = nil,
         _ source: PipelineSource, _ work: WorkClock
     ) {
-        (self.collection, self.filter, self.computed, self.source, self.work) = (collection, filter, computed, source, work)
+        (self.collection, self.filter, self.source, self.work) = (collection, filter, source, work)
+        self.computed = computed.union(ComputedFields(impliedBy: source.shape))
         sort = first as? SortStage
         neededCount = (first as? SortStage)?.neededCount ?? (first as? LimitStage)?.count
     }

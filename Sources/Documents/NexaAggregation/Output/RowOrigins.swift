@@ -21,8 +21,9 @@ final class RowOrigins {
 
     /// Nil if all rows are written as they are.
     init?(_ rows: Aggregation, rewriting rewritten: Collection?, _ engine: Engine) {
-        guard !rows.computed.isEmpty || rewritten != nil else { return nil }
-        (collections, computed, self.rewritten, self.engine) = (rows.origins, rows.computed, rewritten, engine)
+        computed = rows.computed.subtracting(.withoutTimes)
+        guard !computed.isEmpty || rewritten != nil else { return nil }
+        (collections, self.rewritten, self.engine) = (rows.origins, rewritten, engine)
         snapshot = rows.source.snapshot!
         buffer = RowBuffer(rows.context)
     }

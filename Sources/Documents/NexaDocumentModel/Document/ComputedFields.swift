@@ -11,11 +11,18 @@ package struct ComputedFields: OptionSet, Sendable {
     package static var id: ComputedFields { ComputedFields(rawValue: 1) }
     /// `_rev`, the LSN of the last write.
     package static var revision: ComputedFields { ComputedFields(rawValue: 2) }
+    /// No field, but the removal of the server's times. It excludes the other members.
+    package static var withoutTimes: ComputedFields { ComputedFields(rawValue: 4) }
 }
 
 extension ComputedFields {
     /// The fields that the requests of a dialect can name.
-    package init(availableIn shape: DocumentShape) { self = shape.contains(.addsID) ? [.id, .revision] : .revision }
+    package init(availableIn shape: DocumentShape) {
+        self = shape.contains(.dropsTimes) ? [] : shape.contains(.addsID) ? [.id, .revision] : .revision
+    }
+
+    /// What every document needs on its way into an expression, whichever fields that names.
+    package init(impliedBy shape: DocumentShape) { self = shape.contains(.dropsTimes) ? .withoutTimes : [] }
 
     /// The field at this path; empty for any other path.
     @inline(__always)
@@ -87,6 +94,11 @@ extension ComputedFields {
         let output = buffer ?? OutputBytes()
         buffer = output
         output.removeAll()
+        if contains(.withoutTimes) {
+            assert(self == .withoutTimes, "a connection that hides the times computes no field")
+            document.appendWithoutTimes(to: output, addsRevision: false)
+            return output.bytes
+        }
         output.writeMapHeader(walk.fieldCount + missing.rawValue.nonzeroBitCount)
         output.append(UnsafeRawBufferPointer(rebasing: document.bytes[walk.bodyStart...]))
         if missing.contains(.id) {

@@ -1,4 +1,5 @@
 import NexaSystem
+import NexaWire
 
 /// Makes the ids of documents that come without one: 16 characters that sort by the time of their making.
 ///
@@ -33,16 +34,20 @@ package final class DocumentIDGenerator: Sendable {
     package struct Run {
         fileprivate var milliseconds: UInt64
         fileprivate var low: UInt64
+        fileprivate let makesObjectIDs: Bool
 
-        /// Writes the next id, 16 bytes, to the start of `target`.
-        package mutating func writeNext(to target: UnsafeMutableRawPointer) {
+        /// Writes the next key to the start of `target`, and returns its length: at most 16 bytes.
+        @discardableResult
+        package mutating func writeNext(to target: UnsafeMutableRawPointer) -> Int {
+            defer { (milliseconds, low) = DocumentIDGenerator.successor(milliseconds, low, by: 1) }
+            if makesObjectIDs { return DocumentIDGenerator.writeObjectID(milliseconds: milliseconds, low: low, to: target) }
             DocumentIDGenerator.write(milliseconds: milliseconds, low: low, to: target)
-            (milliseconds, low) = DocumentIDGenerator.successor(milliseconds, low, by: 1)
+            return DocumentIDGenerator.byteCount
         }
     }
 
     /// Reserves `count` consecutive ids, all greater than every id given out before.
-    package func reserve(_ count: Int) -> Run {
+    package func reserve(_ count: Int, asObjectIDs: Bool = false) -> Run {
         precondition(count > 0)
         let now = UInt64(max(0, clock.microseconds() / 1000))
         return lock.withLock {
@@ -53,7 +58,7 @@ package final class DocumentIDGenerator: Sendable {
                 let next = Self.successor(state.milliseconds, state.low, by: 1)
                 state = State(milliseconds: next.0, low: next.1)
             }
-            let run = Run(milliseconds: state.milliseconds, low: state.low)
+            let run = Run(milliseconds: state.milliseconds, low: state.low, makesObjectIDs: asObjectIDs)
             let last = Self.successor(state.milliseconds, state.low, by: UInt64(count - 1))
             state = State(milliseconds: last.0, low: last.1)
             return run
@@ -63,6 +68,15 @@ package final class DocumentIDGenerator: Sendable {
     private static func successor(_ milliseconds: UInt64, _ low: UInt64, by step: UInt64) -> (UInt64, UInt64) {
         let sum = low + step
         return (milliseconds + (sum >> lowBits), sum & lowMask)
+    }
+
+    /// The same number as the key of an ObjectId: 32 bits of seconds, 16 of milliseconds, and `low`.
+    @inline(never)
+    private static func writeObjectID(milliseconds: UInt64, low: UInt64, to target: UnsafeMutableRawPointer) -> Int {
+        target.storeBytes(of: DocumentKey.objectIDTag, as: UInt8.self)
+        target.storeBytes(of: UInt32(truncatingIfNeeded: milliseconds / 1000).bigEndian, toByteOffset: 1, as: UInt32.self)
+        target.storeBytes(of: ((milliseconds % 1000) << 48 | low).bigEndian, toByteOffset: 5, as: UInt64.self)
+        return 13
     }
 
     private static func write(milliseconds: UInt64, low: UInt64, to target: UnsafeMutableRawPointer) {

@@ -10,6 +10,7 @@ extension DocumentView {
         {
             return
         }
+        if shape.contains(.dropsTimes) { return appendWithoutTimes(to: output, addsRevision: shape.contains(.addsRevision)) }
         let addsID = shape.contains(.addsID) && !flags.contains(.ownID)
         let dropsVector = shape.contains(.dropsVector) && flags.contains(.vector)
         let addsRevision = shape.contains(.addsRevision)
@@ -52,6 +53,20 @@ extension DocumentView {
             return rest + bytes.count - 1
         }
         return true
+    }
+
+    /// Copies the two runs around the server's times. A row that an index has covered may lack them.
+    @inline(never)
+    func appendWithoutTimes(to output: OutputBytes, addsRevision: Bool) {
+        guard let walk = FieldWalk(bytes) else { return output.append(bytes) }
+        let times: Range<Int> = StoredLayout(bytes)?.timeEntries ?? bytes.count..<bytes.count
+        output.writeMapHeader(walk.fieldCount - (times.isEmpty ? 0 : 2) + (addsRevision ? 1 : 0))
+        output.append(UnsafeRawBufferPointer(rebasing: bytes[walk.bodyStart..<times.lowerBound]))
+        output.append(UnsafeRawBufferPointer(rebasing: bytes[times.upperBound...]))
+        if addsRevision {
+            output.writeString("_rev")
+            output.writeUInt(lsn)
+        }
     }
 
     private func vectorEntry() -> Range<Int> {

@@ -56,7 +56,10 @@ public struct DocumentShape: OptionSet, Sendable {
     @inlinable public static var dropsVector: DocumentShape { DocumentShape(rawValue: 2) }
     /// Add `_rev` (the request asked with `rev: true`).
     @inlinable public static var addsRevision: DocumentShape { DocumentShape(rawValue: 4) }
+    /// Leave `_created_at` and `_updated_at` out (the feature `verbatim`).
+    @inlinable public static var dropsTimes: DocumentShape { DocumentShape(rawValue: 8) }
 
     @inlinable public static var plain: DocumentShape { addsID }
     @inlinable public static var envelope: DocumentShape { dropsVector }
+    @inlinable public static var verbatim: DocumentShape { dropsTimes }
 }

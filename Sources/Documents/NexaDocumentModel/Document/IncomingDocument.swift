@@ -57,6 +57,19 @@ package struct IncomingDocument {
         if !ownIDValue.isEmpty, droppedCount > 0 { echoed.insert(beginsAsResponse ? [.id, .leadingID] : .id) }
     }
 
+    /// For the feature `verbatim`, where no field may vanish. A pipeline that rewrites a collection
+    /// `keepsCreationTime`, and has put it back into its rows.
+    @inline(never)
+    package mutating func takeVerbatim(keepsCreationTime: Bool) throws(DocumentError) {
+        (isMarker, markerDimensions, echoed) = (false, nil, echoed.intersection(.revision))
+        for index in 0..<droppedCount {
+            var reader = MessagePackReader(bytes, position: dropped[index].lowerBound)
+            guard let name = try? reader.readStringBytes(), !name.elementsEqual("_id".utf8) else { continue }
+            if keepsCreationTime, name.elementsEqual("_created_at".utf8) { continue }
+            throw StoredLayout.reservedName(name.text, .badRequest)
+        }
+    }
+
     /// Whether the first fields are those of a response with a computed `id`, in their order.
     private var beginsAsResponse: Bool {
         guard droppedCount == 3, areEqual(ownIDValue, idValue), var walk = FieldWalk(bytes) else { return false }

@@ -25,6 +25,9 @@ package struct StoredLayout {
     /// Offset of the 26 bytes of `_updated_at`.
     package var updatedAtOffset: Int { userFieldsStart - TimestampFormatter.byteCount }
 
+    /// The entries of both times.
+    var timeEntries: Range<Int> { userFieldsStart - 2 * Self.timestampFieldByteCount..<userFieldsStart }
+
     /// Finds the parts of a stored document; nil if it is not laid out as drawn: damage.
     @inline(__always)
     package init?(_ document: UnsafeRawBufferPointer) {
@@ -51,6 +54,14 @@ package struct StoredLayout {
         DocumentError(
             .corruption, "The stored document '\(document.key.idText)' does not have the layout of a document; run `nexadb check`"
         )
+    }
+
+    /// With the feature `verbatim`, a program's own field of such a name would be dropped or
+    /// confused with the server's.
+    package static func reservedName(_ name: String, _ code: ErrorCode) -> DocumentError {
+        DocumentError(
+            code, "The top-level field '\(name)' is reserved for the server: use another name",
+            details: [.init("path", .string(name))])
     }
 
     // MARK: Writing

@@ -36,7 +36,8 @@ extension UpdateFields {
         try program.budget.reserve(.program, Self.pipelineByteCount)
         do throws(DocumentError) {
             let compiled: any UpdatePipeline = try pipelineCompiler.compile(
-                stages, shape: usesIDField ? .addsID : [], now: pipelineTime, collation: program.collation, context)
+                stages, shape: program.isVerbatim ? .verbatim : usesIDField ? .addsID : [], now: pipelineTime,
+                collation: program.collation, context)
             pipeline = LoadedPipeline(stages: compiled, key: key, usesIDField: usesIDField)
         } catch {
             throw failure(error)
@@ -126,7 +127,7 @@ extension UpdateFields {
                 try Self.checkID(walk.value, key)
                 continue
             }
-            if walk.isNamed("_created_at") || walk.isNamed("_updated_at") { continue }
+            if try program.ignores(walk.name) { continue }
             if let old, walk.isNamed("_rev"), ComputedFields.isRevision(walk.entry, of: old) { continue }
             if walk.isNamed("id") {
                 if computesID, DocumentKey.isKey(key, of: walk.value) { continue }

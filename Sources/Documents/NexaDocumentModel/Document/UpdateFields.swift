@@ -60,10 +60,10 @@ package struct UpdateFields {
     /// operators, for invalid operators, and for another `_id`. `filter` is the one that found the document, which `$` in a path
     /// needs; its bytes are not kept.
     package mutating func load(
-        _ updates: UnsafeRawBufferPointer, key: UnsafeRawBufferPointer, usesIDField: Bool, filter: UnsafeRawBufferPointer = .none,
-        collation: Collation = .binary
+        _ updates: UnsafeRawBufferPointer, key: UnsafeRawBufferPointer, usesIDField: Bool, isVerbatim: Bool = false,
+        filter: UnsafeRawBufferPointer = .none, collation: Collation = .binary
     ) throws(DocumentError) {
-        program.collation = collation
+        (program.collation, program.isVerbatim) = (collation, isVerbatim)
         fields.removeAll(keepingCapacity: true)
         if !slots.isEmpty { slots.removeAll(keepingCapacity: true) }
         vectorValue = .none
@@ -92,7 +92,7 @@ package struct UpdateFields {
                     try Self.checkID(walk.value, key)
                     continue
                 }
-                if walk.isNamed("_created_at") || walk.isNamed("_updated_at") { continue }
+                if try program.ignores(walk.name) { continue }
             case UInt8(ascii: "v") where walk.isNamed("vector"): vectorValue = walk.value
             case UInt8(ascii: "i") where walk.isNamed("id"):
                 // A document read in the plain dialect carries `id`; writing it back must not make it a field of its own.

@@ -86,7 +86,7 @@ extension FilterCompiler {
             let name = try key(&copy)
             switch FilterOperator(name) {
             case .and, .or, .nor, .text: break
-            default: if name.first == UInt8(ascii: "$") { operatorCount += 1 }
+            default: if name.isOperatorName { operatorCount += 1 }
             }
             _ = try value(&copy)
         }

@@ -140,6 +140,7 @@ extension FilterCompiler {
         program.expressions = conditions
         conditions.members.append((number, isRequired, ExpressionBounds()))
         program.computedFields.formUnion(fields.intersection(subject.computedFields))
+        if subject.hidesTimes, number != ExpressionCondition.joinNumber { program.computedFields.insert(.withoutTimes) }
         let node: Int = begin(NEXA_FILTER_EXPRESSION)
         program.nodes[node].operand = number
         end(node)

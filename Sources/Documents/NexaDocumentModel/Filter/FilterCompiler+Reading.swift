@@ -23,7 +23,7 @@ extension FilterCompiler {
         var operatorCount = 0
         let count = try mapHeader(&copy)
         for _ in 0..<count {
-            if try key(&copy).first == UInt8(ascii: "$") { operatorCount += 1 }
+            if try key(&copy).isOperatorName { operatorCount += 1 }
             _ = try value(&copy)
         }
         guard operatorCount == 0 || operatorCount == count else { throw mixed(path) }
@@ -33,7 +33,7 @@ extension FilterCompiler {
     package static func beginsWithOperator(_ map: UnsafeRawBufferPointer) -> Bool {
         var reader = MessagePackReader(map)
         guard let count = try? reader.readMapHeader(), count > 0, let first = try? reader.readStringBytes() else { return false }
-        return first.first == UInt8(ascii: "$")
+        return first.isOperatorName
     }
 
     /// What counts as true where an operator takes a flag: everything but false, nil and zero.

@@ -70,7 +70,7 @@ package struct FilterCompiler {
         for _ in 0..<(try mapHeader(&reader)) {
             try checkNodeCount()
             let name = try key(&reader)
-            if name.first != UInt8(ascii: "$") {
+            if !name.isOperatorName {
                 try compileField(try path(name), &reader, depth: depth, bindsKey: bindsKey)
             } else if name.elementsEqual("$text".utf8) {
                 guard text == nil else { throw refuse(name, "may occur only once in a filter") }
@@ -123,6 +123,9 @@ package struct FilterCompiler {
     private mutating func compileField(
         _ path: FilterPath, _ reader: inout MessagePackReader, depth: Int, bindsKey: Bool
     ) throws(DocumentError) {
+        if subject.hidesTimes, searches.count == 0, subject.holdsTime(at: path.name) {
+            throw StoredLayout.reservedName(path.name.text, .badFilter)
+        }
         noteComputedField(path.name)
         if try holdsOperators(reader, path) {
             try compileOperators(path, &reader, depth: depth, bindsKey: bindsKey)

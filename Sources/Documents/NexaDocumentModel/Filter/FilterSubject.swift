@@ -6,6 +6,8 @@ package struct FilterSubject {
     package var computedFields: ComputedFields = []
     /// Which fields hold server times: strings in the format of `TimestampFormatter`.
     package var times = Times.none
+    /// The documents have server times, but the request cannot see them.
+    package private(set) var hidesTimes = false
     package var collation: Collation = .binary
     /// What `$text` searches; nil: it is refused.
     package var text: (any TextSchemaSource)?
@@ -47,6 +49,7 @@ extension FilterSubject {
     /// Stored documents, as a request sees them whose responses have this shape.
     package init(documents shape: DocumentShape, text: (any TextSchemaSource)? = nil) {
         self.init(computedFields: ComputedFields(availableIn: shape), times: .stored, text: text, geo: .all)
+        hidesTimes = shape.contains(.dropsTimes)
     }
 
     package func holdsTime(at path: UnsafeRawBufferPointer) -> Bool {

@@ -19,7 +19,7 @@ package struct ArrayAddition {
 
     init(_ operand: UnsafeRawBufferPointer, _ operation: UpdateOperator, _ path: UnsafeRawBufferPointer) throws(DocumentError) {
         guard var walk = FieldWalk(operand), walk.fieldCount > 0, walk.next(),
-            walk.name.first == UInt8(ascii: "$") || (operation == .push && findValue("$each", in: operand) != nil)
+            walk.name.isOperatorName || (operation == .push && findValue("$each", in: operand) != nil)
         else {
             (body, count) = (operand, 1)
             return

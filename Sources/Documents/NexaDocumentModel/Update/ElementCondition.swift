@@ -35,7 +35,7 @@ enum ElementCondition {
         }
         var isCondition: Bool = FilterCompiler.isRegex(operand)
         if var walk = FieldWalk(operand) {
-            isCondition = walk.next() && walk.name.first == UInt8(ascii: "$")
+            isCondition = walk.next() && walk.name.isOperatorName
             if isCondition, walk.isNamed("$and") || walk.isNamed("$or") || walk.isNamed("$nor") { isCondition = false }
         } else if !isCondition {
             self = .equal(try ValueSet([operand], collation, budget))

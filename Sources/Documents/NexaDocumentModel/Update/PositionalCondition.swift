@@ -85,7 +85,7 @@ package struct PositionalCondition {
     private mutating func addCondition(
         _ condition: UnsafeRawBufferPointer, _ path: UnsafeRawBufferPointer
     ) throws(DocumentError) {
-        guard var walk = FieldWalk(condition), walk.next(), walk.name.first == UInt8(ascii: "$") else {
+        guard var walk = FieldWalk(condition), walk.next(), walk.name.isOperatorName else {
             conditions.append((try CompiledFilter.compile(condition: condition, path: path, collation: collation), .any))
             return
         }

@@ -63,7 +63,14 @@ extension UpdateProgram {
             if !DocumentKey.isKey(key, of: value) { insertsOtherID = true }
             return true
         }
-        return Self.isNamed(path, "_created_at") || Self.isNamed(path, "_updated_at")
+        return try ignores(path)
+    }
+
+    /// Whether `name` is one of the server's times, which a write cannot set.
+    func ignores(_ name: UnsafeRawBufferPointer) throws(DocumentError) -> Bool {
+        guard Self.isNamed(name, "_created_at") || Self.isNamed(name, "_updated_at") else { return false }
+        if isVerbatim { throw StoredLayout.reservedName(name.text, .badUpdate) }
+        return true
     }
 
     private static func isNamed(_ text: UnsafeRawBufferPointer, _ name: StaticString) -> Bool {
@@ -180,7 +187,7 @@ extension UpdateProgram {
     }
 
     private static func hasPositionalSegment(_ path: UnsafeRawBufferPointer) -> Bool {
-        path.split(separator: UInt8(ascii: ".")).contains { $0.first == UInt8(ascii: "$") }
+        path.split(separator: UInt8(ascii: ".")).contains(where: \.isOperatorName)
     }
 
     private static func checkFirst(
@@ -197,7 +204,7 @@ extension UpdateProgram {
         _ name: UnsafeRawBufferPointer, below parent: Int, behind front: Slice<UnsafeRawBufferPointer>,
         _ operation: UpdateOperator, _ path: UnsafeRawBufferPointer
     ) throws(DocumentError) -> Step {
-        if name[0] == UInt8(ascii: "$") {
+        if name.isOperatorName || (front.isEmpty && name[0] == UInt8(ascii: "$")) {
             let isFirst = front.isEmpty
             if !isFirst, Self.isNamed(name, "$[]") { return .everyElement }
             if !isFirst, name.count > 3, name[1] == UInt8(ascii: "["), name[name.count - 1] == UInt8(ascii: "]") {

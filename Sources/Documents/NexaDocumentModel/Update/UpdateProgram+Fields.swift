@@ -28,7 +28,9 @@ extension UpdateProgram {
         case .inc, .mul:
             try calculate(operation, node, old)
         case .currentDate:
-            let (seconds, rest) = microseconds.quotientAndRemainder(dividingBy: 1_000_000)
+            // BSON has only milliseconds, and a value that was read must match itself in a filter.
+            let now: Int64 = isVerbatim ? microseconds / 1000 * 1000 : microseconds
+            let (seconds, rest) = now.quotientAndRemainder(dividingBy: 1_000_000)
             let time = Timestamp(
                 seconds: rest < 0 ? seconds - 1 : seconds, nanoseconds: UInt32(rest < 0 ? rest + 1_000_000 : rest) * 1000)
             time.body.withUnsafeBytes { output.writeExt(type: -1, $0) }

@@ -78,6 +78,7 @@ struct UpdateProgram {
     var requestFilter = UnsafeRawBufferPointer.none
     /// Of the operators that compare values.
     var collation: Collation = .binary
+    var isVerbatim = false
 
     // MARK: While it is applied
 

@@ -21,7 +21,7 @@ struct BatchGuard {
         _ source: UnsafeRawBufferPointer, on document: DocumentView?, key: UnsafeRawBufferPointer, in collection: Collection,
         _ options: WriteOptions
     ) throws(DocumentError) {
-        let filter = try compile(source, shape: options.usesIDField ? .plain : .envelope, in: collection, options)
+        let filter = try compile(source, shape: options.shape, in: collection, options)
         guard let document else { throw Self.failure(key, "does not exist") }
         let work =
             (Int(filter.program.node_count) + filter.patternSize + (filter.text == nil ? 0 : Self.textWork))

@@ -102,7 +102,7 @@ package struct BatchWriter {
             throw DocumentError(
                 .tooLarge, "A batch has at most \(BatchRequest.itemCountMax) items, not \(count): send several batches")
         }
-        if count > 0 { scratch.ids = worker.store.ids.reserve(count) }
+        if count > 0 { scratch.ids = worker.store.ids.reserve(count, asObjectIDs: request.options.isVerbatim) }
         // A stored document has about 128 bytes more than its item, and the record has a compressed copy.
         try worker.budget.expect(scratch.plan.byteCount(forItems: count) + 2 * (list.count + 192 * count))
         try worker.budget.reserve(.plan, scratch.plan.byteCount(forItems: count))
@@ -119,7 +119,7 @@ package struct BatchWriter {
                     try planDocument(incoming, .create, nil, request.collection, index, request.options)
                 } else if isDocuments {
                     // Throws the reason why this is no document.
-                    _ = try IncomingDocument(bytes, usesIDField: request.options.usesIDField)
+                    _ = try IncomingDocument(bytes, request.options)
                 } else {
                     try planOperation(bytes, index, request)
                 }
@@ -134,7 +134,7 @@ package struct BatchWriter {
     @inline(__always)
     private func nextDocument(_ reader: inout MessagePackReader, _ options: WriteOptions) -> IncomingDocument? {
         let rest = UnsafeRawBufferPointer(rebasing: reader.bytes[reader.position...])
-        guard let next = try? IncomingDocument(rest, usesIDField: options.usesIDField, isAlone: false) else { return nil }
+        guard let next = try? IncomingDocument(rest, options, isAlone: false) else { return nil }
         reader = MessagePackReader(reader.bytes, position: reader.position + next.bytes.count)
         return next
     }
@@ -163,7 +163,7 @@ package struct BatchWriter {
             try planDocument(incoming, .restore, operation.key, target, index, options)
         case .create, .put:
             if target == nil { throw Self.withoutCollection }
-            let incoming = try IncomingDocument(operation.data, usesIDField: options.usesIDField)
+            let incoming = try IncomingDocument(operation.data, options)
             if incoming.isMarker, !operation.filter.isEmpty {
                 throw BatchOperation.bad("filters", "A marker document is not stored, so it takes no 'filters'")
             }
@@ -234,7 +234,7 @@ package struct BatchWriter {
         if kind == .update {
             item.body = operation.updates
             try worker.updateFields.load(
-                item.body, key: operation.key, usesIDField: options.usesIDField, filter: operation.filter)
+                item.body, key: operation.key, options, filter: operation.filter)
             item.undeclaredDimensions = try worker.checkVector(worker.updateFields.vectorValue, in: collection, options)
         }
         scratch.plan.append(item, engineKey: worker.engineKey(collection, operation.key), isGenerated: false)
@@ -305,7 +305,7 @@ package struct BatchWriter {
             try put(item, engineKey, in: collection, replacing: earlier)
         case .update:
             try worker.updateFields.load(
-                item.body, key: DocumentWorker.documentKey(engineKey), usesIDField: item.options.usesIDField,
+                item.body, key: DocumentWorker.documentKey(engineKey), item.options,
                 filter: item.guardIndex.map { scratch.plan.guards[Int($0)] } ?? .none)
             let earlier = try guarded(item, engineKey, &guards)
             guard let place = try worker.putMerged(engineKey, earlier, of: collection, item.options) else {

@@ -27,13 +27,13 @@ extension DocumentWorker {
     private func create(
         _ collection: Collection, _ document: UnsafeRawBufferPointer, _ options: WriteOptions, _ note: OperationNote?
     ) throws(DocumentError) -> WriteResult {
-        let incoming = try IncomingDocument(document, usesIDField: options.usesIDField)
+        let incoming = try IncomingDocument(document, options)
         let given = try incoming.givenKey(idScratch, allowsNull: options.usesIDField)
         let engineKey: UnsafeRawBufferPointer
         if given.count > 0 {
             engineKey = self.engineKey(collection, given)
         } else {
-            var run = store.ids.reserve(1)
+            var run = store.ids.reserve(1, asObjectIDs: options.isVerbatim)
             engineKey = self.engineKey(collection, &run)
         }
         let hash = announcedHash(engineKey)
@@ -143,7 +143,7 @@ extension DocumentWorker {
     ) throws(DocumentError) -> WriteResult {
         guard NameRules.isValidKey(remembered.outcome) else { throw IdempotentWriter.damagedRecord }
         let engineKey = engineKey(collection, remembered.outcome)
-        let incoming = try IncomingDocument(document, usesIDField: options.usesIDField)
+        let incoming = try IncomingDocument(document, options)
         stamp(remembered.microseconds)
         changes.removeAll()
         let flags = incoming.collectRuns(replacing: nil, showsID: options.usesIDField, into: &changes.splice)

@@ -32,7 +32,7 @@ extension DocumentWorker {
         guard NameRules.isValidKey(key) else { return nil }
         let engineKey = engineKey(collection, key)
         let hash = announcedHash(engineKey)
-        try updateFields.load(updates, key: key, usesIDField: options.usesIDField)
+        try updateFields.load(updates, key: key, options)
         stampNow()
         if let dimensions = try checkVector(updateFields.vectorValue, in: collection, options) {
             changes.removeAll()
@@ -41,7 +41,7 @@ extension DocumentWorker {
             }
             guard isFound else { return nil }
             try declareVectors(dimensions, in: collection, options)
-            try updateFields.load(updates, key: key, usesIDField: options.usesIDField)
+            try updateFields.load(updates, key: key, options)
         }
         changes.removeAll()
         if let note { IdempotentWriter(self).record(note, outcome: .none, options) }

@@ -184,8 +184,8 @@ package final class DocumentWorker {
     /// The engine's key with the next id of a run.
     package func engineKey(_ collection: Collection, _ run: inout DocumentIDGenerator.Run) -> UnsafeRawBufferPointer {
         collection.writePrefix(to: keyMemory)
-        run.writeNext(to: keyMemory + Collection.prefixByteCount)
-        return UnsafeRawBufferPointer(start: keyMemory, count: Collection.prefixByteCount + DocumentIDGenerator.byteCount)
+        let count: Int = run.writeNext(to: keyMemory + Collection.prefixByteCount)
+        return UnsafeRawBufferPointer(start: keyMemory, count: Collection.prefixByteCount + count)
     }
 
     /// The document's key within an engine's key.

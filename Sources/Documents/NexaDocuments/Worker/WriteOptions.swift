@@ -8,6 +8,9 @@ package struct WriteOptions: Sendable {
     package var durability = Durability.disk
     /// Take `id` as the key of a new document that has no `_id` (plain dialect).
     package var usesIDField = false
+    /// The feature `verbatim`: the server's times are refused instead of dropped, there are no
+    /// marker documents, and generated keys are ObjectIds.
+    package var isVerbatim = false
     /// UPDATE of a key that does not exist creates the document.
     package var upserts = false
     /// A new document of a batch keeps the `_created_at` that it brings, if that is a past server time.
@@ -21,6 +24,29 @@ package struct WriteOptions: Sendable {
     @Borrowed package var transaction: Transaction?
 
     package init() {}
+
+    /// How filters see documents.
+    var shape: DocumentShape { isVerbatim ? .verbatim : usesIDField ? .plain : .envelope }
+}
+
+extension IncomingDocument {
+    @inline(__always)
+    package init(_ document: UnsafeRawBufferPointer, _ options: WriteOptions, isAlone: Bool = true) throws(DocumentError) {
+        try self.init(document, usesIDField: options.usesIDField, isAlone: isAlone)
+        if options.isVerbatim { try takeVerbatim(keepsCreationTime: options.keepsCreationTime) }
+    }
+}
+
+extension UpdateFields {
+    @inline(__always)
+    package mutating func load(
+        _ updates: UnsafeRawBufferPointer, key: UnsafeRawBufferPointer, _ options: WriteOptions,
+        filter: UnsafeRawBufferPointer = .none, collation: Collation = .binary
+    ) throws(DocumentError) {
+        try load(
+            updates, key: key, usesIDField: options.usesIDField, isVerbatim: options.isVerbatim, filter: filter,
+            collation: collation)
+    }
 }
 
 /// What a write did. The bytes are valid until the next call on the worker.

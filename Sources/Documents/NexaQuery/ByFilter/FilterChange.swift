@@ -233,7 +233,7 @@ package final class FilterChange {
         }
         if !isRead {
             try updates!.load(
-                spec.body, key: key, usesIDField: spec.options.usesIDField, filter: spec.filter, collation: spec.collation)
+                spec.body, key: key, spec.options, filter: spec.filter, collation: spec.collation)
         }
         isRead = isSameForAll && updates!.usesOperators
         return try body(&updates!)

@@ -42,7 +42,7 @@ extension FilterWriter {
                 return worker.engineKey(request.collection, key)
             }
         } else {
-            var run = worker.store.ids.reserve(1)
+            var run = worker.store.ids.reserve(1, asObjectIDs: spec.options.isVerbatim)
             engineKey = worker.engineKey(request.collection, &run)
         }
         let indexVersion = worker.store.catalog.indexVersion
@@ -100,7 +100,7 @@ extension FilterWriter {
     ) throws(DocumentError) -> Range<Int> {
         let spec = request.spec
         if spec.action == .replace {
-            let incoming = try IncomingDocument(spec.body, usesIDField: spec.options.usesIDField)
+            let incoming = try IncomingDocument(spec.body, spec.options)
             if incoming.idValue.count > 0 { try UpdateFields.checkID(incoming.idValue, DocumentWorker.documentKey(engineKey)) }
             let flags = incoming.collectRuns(replacing: nil, showsID: spec.options.usesIDField, into: &worker.changes.splice)
             return try worker.changes.put(
@@ -118,7 +118,7 @@ extension FilterWriter {
         }
         let base = try document(of: seed, DocumentWorker.documentKey(engineKey))
         try worker.updateFields.load(
-            spec.body, key: base.key, usesIDField: spec.options.usesIDField, filter: spec.filter, collation: spec.collation)
+            spec.body, key: base.key, spec.options, filter: spec.filter, collation: spec.collation)
         try worker.updateFields.merge(into: base, isNew: true, at: worker.nowMicroseconds, splice: &worker.changes.splice)
         return try worker.changes.put(
             engineKey, in: request.collection, replacing: nil, flags: worker.updateFields.flags(merging: base.flags),
@@ -133,10 +133,10 @@ extension FilterWriter {
         return try key.span.withUnsafeBytes { key throws(DocumentError) -> [UInt8]? in
             try IncomingDocument.checkKey(key)
             let base: DocumentView = try document(of: seed, key)
-            try worker.updateFields.load(spec.body, key: .none, usesIDField: spec.options.usesIDField, collation: spec.collation)
+            try worker.updateFields.load(spec.body, key: .none, spec.options, collation: spec.collation)
             let result: UnsafeRawBufferPointer = try worker.updateFields.runPipeline(onNew: base, key: named == nil ? .none : key)
             if let named { return named }
-            return try IncomingDocument(result, usesIDField: spec.options.usesIDField).copyOfGivenKey()
+            return try IncomingDocument(result, spec.options).copyOfGivenKey()
         }
     }
 

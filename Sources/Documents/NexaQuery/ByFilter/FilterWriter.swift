@@ -33,9 +33,9 @@ package struct FilterWriter {
                 DocumentKey.key(of: id, scratch: worker.idScratch)
                 ?? UnsafeRawBufferPointer(start: other.utf8Start, count: other.utf8CodeUnitCount)
             try worker.updateFields.load(
-                spec.body, key: key, usesIDField: spec.options.usesIDField, filter: spec.filter, collation: spec.collation)
+                spec.body, key: key, spec.options, filter: spec.filter, collation: spec.collation)
         case .replace:
-            _ = try IncomingDocument(spec.body, usesIDField: false)
+            _ = try IncomingDocument(spec.body, spec.options)
             if FilterCompiler.beginsWithOperator(spec.body) {
                 throw DocumentError(
                     .badUpdate, "'data' must be a whole document: put operators in 'updates'", details: [.init("field", "data")])

@@ -136,7 +136,7 @@ struct UpsertSeed {
                 for part in ArrayAddition.elements(of: walk.value) ?? [] { collect(part, isImplied: isImplied, into: &fields) }
             } else if walk.isNamed("$or") {
                 if let part = onlyValue(of: walk.value) { collect(part, isImplied: true, into: &fields) }
-            } else if walk.name.first == UInt8(ascii: "$") {
+            } else if walk.name.isOperatorName {
                 continue
             } else if FilterCompiler.beginsWithOperator(walk.value) {
                 collect(operators: walk.value, on: walk.name, isImplied: isImplied, into: &fields)

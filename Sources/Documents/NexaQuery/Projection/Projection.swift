@@ -104,8 +104,19 @@ package final class Projection {
         if shape.contains(.dropsVector), !isIncluding, !operatorPaths.contains(where: { $0.text.elementsEqual("vector".utf8) }) {
             root.set("vector", .drop)
         }
+        if shape.contains(.dropsTimes) {
+            for path in paths + operatorPaths {
+                let name = String(decoding: path.name(0), as: UTF8.self)
+                if FilterSubject.storedTimeNames.contains(name) { throw StoredLayout.reservedName(name, .badRequest) }
+            }
+            if !isIncluding {
+                root.set("_created_at", .drop)
+                root.set("_updated_at", .drop)
+            }
+        }
         (self.root, self.isIncluding, self.operators) = (root, isIncluding, operators)
-        named = isIncluding ? Self.computedFields(paths).union(Self.computedFields(operatorPaths)) : []
+        let included: ComputedFields = Self.computedFields(paths).union(Self.computedFields(operatorPaths))
+        named = isIncluding ? included.intersection(ComputedFields(availableIn: shape)) : []
         allowsID =
             named.contains(.id) || (keepsID && !root.nodes.contains { $0.action == .drop && $0.name.elementsEqual("id".utf8) })
     }

@@ -52,6 +52,9 @@ package final class DistinctQuery: TriedRead {
     {
         self.context = context
         path = try FieldPath(request: spec.field, field: "field")
+        if spec.shape.contains(.dropsTimes), FilterSubject(documents: spec.shape).holdsTime(at: spec.field) {
+            throw StoredLayout.reservedName(spec.field.text, .badRequest)
+        }
         var memory = MemoryReservation(context, for: "The filter")
         let filter = try CompiledFilter.compile(
             spec.filter, shape: spec.shape, text: collection, collation: spec.collation, reserving: &memory)

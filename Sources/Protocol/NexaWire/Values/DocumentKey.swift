@@ -22,7 +22,7 @@ package struct DocumentKey: Hashable, Sendable {
     package static let extensionBound: [UInt8] = [uuidTag]
 
     private static var uuidTag: UInt8 { 0xF8 }
-    private static var objectIDTag: UInt8 { 0xF9 }
+    package static var objectIDTag: UInt8 { 0xF9 }
     private static var zeroTag: UInt8 { 0x89 }
 
     package let bytes: [UInt8]

@@ -43,7 +43,8 @@ extension RequestHandler {
     func writeOptions(_ call: Call, _ session: Session) throws(DocumentError) -> WriteOptions {
         var options = WriteOptions()
         options.durability = call.durability(try fields.durability(default: node.durability))
-        options.usesIDField = session.writer.usesIDField
+        options.isVerbatim = session.features.contains(.verbatim)
+        options.usesIDField = session.writer.usesIDField && !options.isVerbatim
         options.mayBlock = mayBlock
         options.transaction = call.transaction
         if fields.has(.upsert) { options.upserts = try fields.flag(.upsert) ?? false }

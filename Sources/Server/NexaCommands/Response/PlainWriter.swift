@@ -24,7 +24,7 @@ enum PlainWriter {
 
     @inline(__always)
     static func writeStored(_ result: WriteResult, shape: DocumentShape, _ output: OutputBytes) {
-        if result.isGone { return writeID(result.document.key, output) }
+        if result.isGone { return writeID(result.document.key, shape: shape, output) }
         result.document.append(to: output, shape: shape)
     }
 
@@ -54,9 +54,10 @@ enum PlainWriter {
     }
 
     /// Stands in for a document that no longer exists, or that exceeds the frame limit.
-    static func writeID(_ key: Bytes, _ output: OutputBytes) {
-        output.writeMapHeader(2)
-        for name: StaticString in ["id", "_id"] {
+    static func writeID(_ key: Bytes, shape: DocumentShape, _ output: OutputBytes) {
+        let names: [StaticString] = shape.contains(.verbatim) ? ["_id"] : ["id", "_id"]
+        output.writeMapHeader(names.count)
+        for name in names {
             output.writeString(name)
             output.writeID(key: key)
         }

@@ -37,12 +37,14 @@ package struct Features: OptionSet, Sendable {
     /// For `nexadb backup restore --into`: batches take stored documents, and CONNECT returns the
     /// node's history.
     package static let restore = Features(rawValue: 2048)
+    /// In the plain dialect: documents have only `_id` and the program's own fields.
+    package static let verbatim = Features(rawValue: 4096)
 
     /// All that this node knows, by the names of the protocol.
     package static let names: [(name: StaticString, feature: Features)] = [
         ("request_id", .requestID), ("token", .token), ("lz4", .lz4), ("stream", .stream), ("compact", .compact),
         ("duplicate", .duplicate), ("op_id", .opID), ("guard", .batchGuard), ("traceparent", .traceparent),
-        ("transactions", .transactions), ("collation", .collation), ("restore", .restore),
+        ("transactions", .transactions), ("collation", .collation), ("restore", .restore), ("verbatim", .verbatim),
     ]
 }
 
@@ -96,5 +98,5 @@ package struct Session: Sendable {
     package var takesDuplicateFrames: Bool { writer.sendsDuplicateFrames || features.contains(.duplicate) }
 
     /// The default form of documents in responses.
-    package var shape: DocumentShape { writer.shape }
+    package var shape: DocumentShape { features.contains(.verbatim) ? .verbatim : writer.shape }
 }

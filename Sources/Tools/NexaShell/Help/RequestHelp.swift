@@ -1027,7 +1027,7 @@ enum RequestHelp {
                 Default: envelope.
             features?: array<string>
                 Any of request_id, token, lz4, stream, compact, duplicate, op_id, guard,
-                traceparent, transactions, collation and restore.
+                traceparent, transactions, collation, verbatim and restore.
             database?: string
                 The default database of the connection.
             username?: string

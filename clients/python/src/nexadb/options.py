@@ -72,6 +72,8 @@ class ClientOptions:
     max_frame_bytes: int = 64 << 20
     #: Traces and metrics with OpenTelemetry, which has to be installed.
     telemetry: bool = False
+    #: Documents have only `_id` and the program's own fields, and `id` is an ordinary field.
+    verbatim: bool = False
 
     def __post_init__(self) -> None:
         if not self.hosts:

@@ -94,7 +94,7 @@ package struct Conjunct {
     private static func rename(_ filter: Bytes, by lineage: Lineage, into output: OutputBytes) {
         output.writeMapHeader(FieldWalk(filter)?.fieldCount ?? 0)
         filter.forEachField { field in
-            if field.name.isOperator {
+            if field.name.isOperatorName {
                 output.writeString(bytes: field.name)
                 output.writeArrayHeader(field.value.elements.count)
                 field.value.forEachElement { rename($0, by: lineage, into: output) }
@@ -111,7 +111,7 @@ package struct Conjunct {
 
     private mutating func inspect(filter: Bytes) {
         filter.forEachField { field in
-            if !field.name.isOperator {
+            if !field.name.isOperatorName {
                 paths.append(PathText(field.name))
                 inspect(condition: field.value)
             } else if field.isNamed("$and") || field.isNamed("$or") || field.isNamed("$nor") {
@@ -130,7 +130,7 @@ package struct Conjunct {
         if FilterCompiler.isRegex(condition) { comparesByValue = false }
         condition.forEachElement { inspect(condition: $0) }
         condition.forEachField { field in
-            if field.name.isOperator, !Self.comparisons.contains(field.name.text) { comparesByValue = false }
+            if field.name.isOperatorName, !Self.comparisons.contains(field.name.text) { comparesByValue = false }
             // These fail on a geometry that is not supported.
             if field.name.starts(with: "$geo".utf8) { isMovable = false }
             inspect(condition: field.value)

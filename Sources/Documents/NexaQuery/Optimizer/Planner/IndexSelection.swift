@@ -21,7 +21,7 @@ extension MatchScan {
         let distinct = request.firstOf.reduce(ComputedFields(path: request.distinctPath?.text ?? [])) {
             $0.union(ComputedFields(path: $1.text))
         }
-        let fields = filter.computedFields.union(ordered.union(distinct).intersection(filter.availableFields))
+        let fields = filter.computedFields.union(ordered).union(distinct).intersection(filter.availableFields)
         if fields.isEmpty {
             try self.init(store, collection, filter, request, bounds: nil, keyRange: filter.keyRange)
             return

@@ -160,7 +160,9 @@ struct WriteByFilterCommands: RequestHandler {
             change.appendDocument(to: output, isInTransaction: call.transaction != nil)
             if isTooLarge(mark, output) {
                 output.truncate(to: start)
-                (progress.upsertedKey ?? progress.lastKey).withUnsafeBytes { PlainWriter.writeID($0, output) }
+                (progress.upsertedKey ?? progress.lastKey).withUnsafeBytes {
+                    PlainWriter.writeID($0, shape: session.shape, output)
+                }
             }
         }
         end(mark, session, output)

@@ -95,7 +95,7 @@ struct WriteCommands: RequestHandler {
             // its id.
             if session.writer.limitsDocumentSize, isTooLarge(mark, output) {
                 output.truncate(to: mark.payloadOffset)
-                PlainWriter.writeID(result.document.key, output)
+                PlainWriter.writeID(result.document.key, shape: shape, output)
             }
         } else {
             output.writeID(key: result.document.key)

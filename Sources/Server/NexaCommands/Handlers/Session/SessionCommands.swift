@@ -21,6 +21,7 @@ struct SessionCommands: RequestHandler {
         var agreed = Session()
         agreed.dialect = try dialect()
         agreed.features = try features()
+        if agreed.dialect != .plain { agreed.features.remove(.verbatim) }
         if let database = try fields.text(.database), !database.isEmpty {
             guard NameRules.isValidName(database) else { throw DocumentError.badName("database") }
             agreed.database = Array(database)

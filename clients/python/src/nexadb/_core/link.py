@@ -13,7 +13,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any, Generic, TypeVar, cast
 
-from ..errors import ConnectionError, ProtocolError, server_error
+from ..errors import ConnectionError, ProtocolError, ServerError, server_error
 from ..options import ClientOptions
 from . import lz4
 from .calls import COMPACT_HEADS, Begin, Call, Position, payload, timeouts
@@ -156,6 +156,8 @@ class Link(Generic[W]):
         features = ["request_id", "token", "stream", "compact", "duplicate", "op_id", "guard", "traceparent", "transactions", "collation"]
         if options.compress == "lz4" and lz4.IS_AVAILABLE:
             features.append("lz4")
+        if options.verbatim:
+            features.append("verbatim")
         fields: dict[str, Any] = {
             "client": options.app_name or "nexadb-python",
             "version": "2",
@@ -183,6 +185,8 @@ class Link(Generic[W]):
             raise ProtocolError(f"the response to CONNECT has the unexpected type 0x{kind:02x}")
         info = ServerInfo.of(decode(body))
         granted = info.features
+        if self.options.verbatim and "verbatim" not in granted:
+            raise ServerError("UNSUPPORTED", "the node is too old for the option verbatim, which nexadb.pymongo uses: upgrade it")
         self.told(info)
         self.has_ids, self.has_compact = "request_id" in granted, "compact" in granted
         self.has_tokens, self.has_streams = "token" in granted, "stream" in granted
