@@ -1,4 +1,5 @@
 """What the tests of the packages share. They use what `make package` left in .build/packages, and nothing else of the checkout runs."""
+import os
 import re
 import subprocess
 import sys
@@ -7,7 +8,7 @@ from pathlib import Path
 import pytest
 
 ROOT = Path(__file__).resolve().parents[2]
-PACKAGES = ROOT / ".build/packages"
+PACKAGES = Path(os.environ.get("PACKAGE_FOLDER", ROOT / ".build/packages"))
 LICENCE = (ROOT / "LICENSE").read_text()
 sys.path.insert(0, str(ROOT / "Tests/e2e"))
 

@@ -6,7 +6,7 @@ import time
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
-PACKAGES = ROOT / ".build/packages"
+PACKAGES = Path(os.environ.get("PACKAGE_FOLDER", ROOT / ".build/packages"))
 
 
 class Machine:

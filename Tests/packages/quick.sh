@@ -1,9 +1,10 @@
 #!/usr/bin/env bash
-# Makes the Debian package, the portable archive and the Helm chart, and looks at what is in them. `make package-test` installs them.
+# Makes the Debian package, the portable archive, the Helm chart and the server's wheel and npm package,
+# and looks at what is in them. `make package-test` installs them.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 Tests/scripts/setup.sh debian
 # Quickly packed, and larger for that.
 export DPKG_DEB_COMPRESSOR_LEVEL=0
-cluster/packaging/package.sh debian archive chart
-exec .venv-e2e/bin/python -m pytest -q -c Tests/e2e/pytest.ini Tests/packages/test_contents.py
+cluster/packaging/package.sh debian archive chart server
+exec .venv-e2e/bin/python -m pytest -q -c Tests/e2e/pytest.ini Tests/packages/test_{contents,server_contents}.py

@@ -120,7 +120,7 @@ def test_the_clients_declare_and_hold_the_licence():
 
 def test_the_chart_holds_the_files_that_its_folder_links_to():
     folder = ROOT / "cluster/chart"
-    with tarfile.open(package("nexadb-*.tgz")) as archive:
+    with tarfile.open(package("nexadb-[0-9]*.tgz")) as archive:
         packed = {member.name: archive.extractfile(member).read() for member in archive if member.isfile()}
     assert packed == {f"nexadb/{path.relative_to(folder)}": path.read_bytes() for path in folder.rglob("*") if path.is_file()}
 

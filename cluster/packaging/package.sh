@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Makes packages of the built binary and of the clients, in .build/packages: package.sh [debian] [archive] [image] [chart] [python]
-# [javascript] [go] [java] [rust], without a word all of them. NEXADB_BIN names another binary, PACKAGE_VERSION another version.
+# Makes packages of the built binary and of the clients, in .build/packages: package.sh [debian] [archive] [image] [chart] [server]
+# [python] [javascript] [go] [java] [rust], without a word all of them. NEXADB_BIN names another binary, PACKAGE_VERSION another version.
 # SHA256SUMS lists every package in the folder, including those of earlier runs.
 set -euo pipefail
 shopt -s extglob
@@ -11,14 +11,14 @@ out=${PACKAGE_FOLDER:-$root/.build/packages}
 work=$out/work
 cd "$root"
 if [ $# = 0 ]; then
-    set -- debian archive chart python javascript go java rust
+    set -- debian archive chart server python javascript go java rust
     if [ "$(id -u)" = 0 ]; then set -- "$@" image; else echo "without the container image, which takes root: package.sh image" >&2; fi
 fi
 # The same sources make the same packages.
 SOURCE_DATE_EPOCH=$(git log -1 --format=%ct 2>/dev/null || date +%s)
 export SOURCE_DATE_EPOCH
 
-# What the Debian package, the archive and the image have in common, as it lies on a system.
+# What the packages of the node have in common, as it lies on a system.
 lay_out() {
     local tree=$work/tree
     [ -x "$binary" ] || { echo "package.sh: $binary is missing: make build" >&2; return 1; }
@@ -27,6 +27,8 @@ lay_out() {
     version=${PACKAGE_VERSION:-$version$(git log -1 --format=+git%cd.%h --date=format:%Y%m%d%H%M%S 2>/dev/null || true)}
     rm -rf "$tree"
     mkdir -p "$tree"/{etc/nexadb,usr/bin,usr/share/{man/man1,man/man5,doc/nexadb,bash-completion/completions,zsh/vendor-completions,fish/vendor_completions.d}}
+    # The newest symbol that the program asks the C library for says how old that may be.
+    glibc=$(objdump -T "$binary" | grep -oP 'GLIBC_\K[0-9.]+' | sort -uV | tail -1)
     strip -o "$tree/usr/bin/nexadb" "$binary"
     "$here/manual.py" "$binary" "$tree/usr/share/man/man1"
     "$here/settings.py" "$binary" "$tree/etc/nexadb"
@@ -70,10 +72,7 @@ make_archive() {
     cp LICENSE "$target/share/doc/nexadb"
     cp "$target/share/doc/nexadb"/{LICENSE,NOTICES} "$target"
     cp cluster/systemd/nexadb.service "$target"
-    # The newest symbol that the program asks the C library for says how old that may be.
-    local needed
-    needed=$(objdump -T "$binary" | grep -o 'GLIBC_[0-9.]*' | sort -uV | tail -1)
-    sed "s/@GLIBC@/${needed#GLIBC_}/; s/@MACHINE@/$(uname -m)/" "$here/install.sh" >"$target/install.sh"
+    sed "s/@GLIBC@/$glibc/; s/@MACHINE@/$(uname -m)/" "$here/install.sh" >"$target/install.sh"
     chmod 755 "$target/install.sh"
     tar --sort=name --owner=0 --group=0 --numeric-owner --mtime="@$SOURCE_DATE_EPOCH" -C "$work" -c "$name" | gzip -n >"$out/$name.tar.gz"
     rm -rf "$target"
@@ -103,9 +102,15 @@ make_image() {
 
 # A chart is a tar archive of its folder, so Helm is not needed. The alert rules and the dashboard are links.
 make_chart() {
-    rm -f "$out"/nexadb-*.tgz
+    rm -f "$out"/nexadb-[0-9]*.tgz
     tar --sort=name --owner=0 --group=0 --numeric-owner --mtime="@$SOURCE_DATE_EPOCH" --dereference --transform 's,^chart,nexadb,' \
         -C cluster -c chart | gzip -n >"$out/nexadb-$(sed -n 's/^version: //p' cluster/chart/Chart.yaml).tgz"
+}
+
+# The node for pip and for npm.
+make_server() {
+    rm -f "$out"/nexadb_server-*.whl "$out"/nexadb-server-*.tgz
+    "$here/server.py" "$work/tree" "$version" "$glibc" "$out"
 }
 
 make_python() {
@@ -127,7 +132,7 @@ make_rust() { clients/rust/package.sh "$out"; }
 mkdir -p "$work"
 # A run that fails leaves no checksums.
 rm -f "$out/SHA256SUMS"
-case " $* " in *" debian "* | *" archive "* | *" image "*) lay_out ;; esac
+case " $* " in *" debian "* | *" archive "* | *" image "* | *" server "*) lay_out ;; esac
 for product; do "make_$product"; done
 (cd "$out" && sha256sum nexa* | LC_ALL=C sort -k 2 >SHA256SUMS)
 ls -sh1 "$out" | grep -v -e '^total' -e ' work$'
