@@ -13,6 +13,7 @@
 const { Encoder } = require('./msgpack/encoder');
 const { toOperation } = require('./batch');
 const { checkMap, checkKey } = require('./names');
+const { limitArguments, warnIgnored } = require('./ignored');
 const { none, noOptions, checkOptions } = require('./request');
 const { BulkWriteError, OverloadedError, ClosedError, ValidationError } = require('./errors');
 
@@ -59,6 +60,7 @@ class BulkWriter {
     ) {
       if (!Number.isSafeInteger(value) || value < least) throw new ValidationError(`${name} must be an integer from ${least}`);
     }
+    if (options.ordered && options.concurrency > 1) warnIgnored('The option concurrency of bulk', 'the writer is ordered');
     if (this.#options.ordered) this.#options.concurrency = 1;
     this.#next = this.#checkpoint = startAt;
   }
@@ -243,6 +245,8 @@ class BulkWriter {
     while (this.#settled.delete(this.#checkpoint)) this.#checkpoint++;
   }
 }
+
+limitArguments(BulkWriter, { 0: 'flush close abandon', 1: 'insert put add', 2: 'delete', 3: 'update' });
 
 if (Symbol.asyncDispose) {
   BulkWriter.prototype[Symbol.asyncDispose] = async function dispose() {

@@ -9,6 +9,7 @@ const { NexaError, ValidationError } = require('./errors');
 const { checkMap, isKey } = require('./names');
 const { checkTarget, checkUpdate, updatesOf } = require('./filter');
 const { noOptions, checkOptions } = require('./request');
+const { warnOptions } = require('./ignored');
 const { withKey } = require('./batch');
 
 const FIELDS = new Map([
@@ -57,6 +58,7 @@ function isByKey({ name, filter, own }) {
 /** The operation of a batch for a write by key. The other conditions of its filter are a guard. */
 function toItem({ name, document, filter, change, own }) {
   if (name === 'insertOne') return { op: 'create', data: document };
+  warnOptions(`${name} in bulkWrite`, own, ['sort'], 'the _id selects the document');
   const { _id: key, ...filters } = filter;
   const guard = Object.keys(filters).length === 0 ? {} : { filters };
   if (name === 'replaceOne') return { op: 'put', data: withKey(change.data, key), upsert: own.upsert ?? false, ...guard };

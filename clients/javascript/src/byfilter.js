@@ -11,6 +11,7 @@
 const { ServerError, ProtocolError, CancelledError, NexaError } = require('./errors');
 const { checkText } = require('./names');
 const { checkUpdate } = require('./filter');
+const { toSort } = require('./sort');
 const { Type } = require('./wire/protocol');
 
 /**
@@ -88,7 +89,7 @@ class ByFilter {
     const known = ['size', 'sort', 'projection', 'token', 'hint', 'collation'];
     const answer = await this.#read('page', Type.QUERY, collection, options, known, (writer) => {
       writer.filters(filter).page(token ?? true).limit(size);
-      writer.sort(sort).projection(projection).hint(hint).collation(collation);
+      writer.sort(toSort(sort)).projection(projection).hint(hint).collation(collation);
     });
     // An older node ignores the field `page` and returns an ordinary result.
     if (Array.isArray(answer)) throw tooOld('pages of a query');
@@ -119,7 +120,7 @@ class ByFilter {
       if (change?.updates !== undefined) checkUpdate(change.updates, options.ignoreUndefined === true);
       writer.filters(filter);
       if (change !== null) writer.updates(change.updates).data(change.data);
-      writer.return(returnDocument).sort(sort).projection(projection);
+      writer.return(returnDocument).sort(toSort(sort)).projection(projection);
       // A delete has no such field, and the node rejects it: it must not be dropped here.
       writer.writer.value('upsert', upsert);
       writer.hint(hint).collation(collation);

@@ -9,8 +9,10 @@
 
 const { EventEmitter } = require('node:events');
 const { parseAddress, readHost, formatHost, INSECURE } = require('./address');
-const { defaults, checkOptions: checkClientOptions } = require('./options');
-const { targetsOf, greetingOf, tlsSettings } = require('./settings');
+const { defaults, checkReadPreference, checkOptions: checkClientOptions } = require('./options');
+const { targetsOf, greetingOf, tlsSettings, warnUnused } = require('./settings');
+const { limitArguments, warnIgnored, warnOptions, warnSurplus, warnUnlessObject } = require('./ignored');
+const { toSort } = require('./sort');
 const { Dispatcher } = require('./dispatcher');
 const { Operation } = require('./operation');
 const { RequestWriter, none, noOptions, readOptions, writeOptions, checkOptions, checkTimeout, checkRevision } = require(
@@ -26,6 +28,7 @@ const { VectorSearch } = require('./vectorsearch');
 const { ByFilter } = require('./byfilter');
 const { Indexes, checkPipeline } = require('./indexes');
 const { Collection } = require('./collection');
+const { Db } = require('./database');
 const { Cursor } = require('./cursor');
 const { ChangeStream } = require('./watch');
 const { BulkWriter, BULK_OPTIONS } = require('./bulk');
@@ -35,6 +38,17 @@ const { Transaction, TransactionCollection, refuseOthers } = require('./transact
 const { ValidationError } = require('./errors');
 
 const nodeOptions = new Set(['signal', 'timeoutMS', 'traceparent']);
+/** Requests that concern no single database. */
+const WITHOUT_DATABASE = new Set([
+  Type.PING,
+  Type.STATUS,
+  Type.LIST_DATABASES,
+  Type.CREATE_USER,
+  Type.ALTER_USER,
+  Type.DELETE_USER,
+  Type.LIST_USERS,
+  Type.CHANGE_PASSWORD,
+]);
 
 class NexaClient extends EventEmitter {
   #targets;
@@ -63,8 +77,11 @@ class NexaClient extends EventEmitter {
       this.#attempt = address;
       this.#writer = options.#writer;
       this.options = options.options;
+      this.database = options.database;
       return;
     }
+    warnSurplus('new NexaClient', arguments, 2);
+    if (address instanceof URL) address = address.href;
     this.#writer = new RequestWriter();
     const given = typeof address === 'string' ? { ...options, uri: address } : { ...address, ...options };
     const { uri, host, port, hosts, username, password, apiKey, database, ...rest } = given;
@@ -86,6 +103,7 @@ class NexaClient extends EventEmitter {
         apiKey,
       }),
     };
+    warnUnused(address, options, this.#settings);
   }
 
   // Life
@@ -111,6 +129,10 @@ class NexaClient extends EventEmitter {
   async disconnect(options = none) {
     // `process.on('SIGTERM', db.close.bind(db))` passes the name of the signal.
     if (typeof options === 'object') checkOptions(options, noOptions, ['graceMS']);
+    if (typeof options !== 'string') {
+      if (options !== false) warnUnlessObject('disconnect', options);
+      warnSurplus('NexaClient.disconnect', arguments, 1);
+    }
     const { graceMS = 2_000 } = options;
     await Promise.all([...this.#streams].map((stream) => stream.close()));
     const dispatcher = this.#open();
@@ -118,8 +140,8 @@ class NexaClient extends EventEmitter {
   }
 
   /** Same as `disconnect`. */
-  close(options) {
-    return this.disconnect(options);
+  close(...given) {
+    return this.disconnect(...given);
   }
 
   get isConnected() {
@@ -252,7 +274,14 @@ class NexaClient extends EventEmitter {
    * @returns {Promise<{ids: Key[], count: number, errors?: {index: number, code: string, error: string}[]}>}
    */
   batchWrite(collection, items, options = none) {
-    if (Array.isArray(collection)) return this.batchWrite(undefined, collection, { operations: true, ...items });
+    if (Array.isArray(collection)) {
+      warnUnlessObject('batchWrite', items);
+      warnSurplus('NexaClient.batchWrite', arguments, 2);
+      return this.batchWrite(undefined, collection, { operations: true, ...items });
+    }
+    if (options?.ordered === false && options.atomic !== false) {
+      warnIgnored('ordered: false', 'insertMany, batchWrite without atomic: false, and transactions write all or nothing');
+    }
     const known = ['operations', 'atomic', 'ordered'];
     return this.#write('batchWrite', Type.BATCH_WRITE, collection, options, known, (writer, operation) => {
       if (!Array.isArray(items)) throw new ValidationError('A batch must be an array');
@@ -318,6 +347,8 @@ class NexaClient extends EventEmitter {
   async transaction(body, options = none) {
     if (typeof body !== 'function') throw new ValidationError('A transaction must be a function');
     checkOptions(options, noOptions, TRANSACTION_OPTIONS);
+    checkReadPreference(options.readPreference);
+    if (options.readOnly) warnOptions('transaction', options, ['w', 'wtimeoutMS', 'durability'], 'it is read-only');
     if (options.signal !== undefined && options.signal !== null) checkSignal(options.signal);
     const commit = (number, isWrite) => {
       const writer = this.#writer.start();
@@ -379,13 +410,17 @@ class NexaClient extends EventEmitter {
   }
 
   createDatabase(database, options = none) {
-    return this.#write('createDatabase', Type.CREATE_DATABASE, undefined, { ...options, database }, [], () => {
-      checkName(database, 'database');
-    });
+    return this.#writeDatabase('createDatabase', Type.CREATE_DATABASE, database, options);
   }
 
   dropDatabase(database, options = none) {
-    return this.#write('dropDatabase', Type.DROP_DATABASE, undefined, { ...options, database }, [], () => {
+    return this.#writeDatabase('dropDatabase', Type.DROP_DATABASE, database, options);
+  }
+
+  #writeDatabase(name, type, database, options) {
+    warnUnlessObject(name, options);
+    if (options?.database !== database) warnOptions(name, options, ['database'], 'the first argument replaces it');
+    return this.#write(name, type, undefined, { ...options, database }, [], () => {
       checkName(database, 'database');
     });
   }
@@ -466,6 +501,7 @@ class NexaClient extends EventEmitter {
    * @returns {Promise<object>} the index as in `listIndexes`
    */
   createIndex(collection, keys, options = none) {
+    warnUnlessObject('createIndex', options);
     return this.#indexes.create(collection, keys, options);
   }
 
@@ -484,6 +520,7 @@ class NexaClient extends EventEmitter {
 
   /** The plan of a query, and how many documents it examined. */
   explain(collection, filters = none, options = none) {
+    warnUnlessObject('explain', options);
     return this.#indexes.explain(collection, filters, options);
   }
 
@@ -525,6 +562,11 @@ class NexaClient extends EventEmitter {
   }
 
   // Objects that use these methods
+
+  /** A database with the methods of MongoDB's `Db`; by default that of the client. @param {string} [name] */
+  db(name = this.database) {
+    return new Db(this.#attempt?.handle ?? this, name);
+  }
 
   /** A collection with an API similar to MongoDB's. */
   collection(name, options = none) {
@@ -602,9 +644,10 @@ class NexaClient extends EventEmitter {
       'wtimeoutMS',
       'database',
       'ignoreUndefined',
+      'traceparent',
     ]);
-    const { timeoutMS, durability, w, wtimeoutMS, database, ...more } = options;
-    const common = { timeoutMS, durability, w, wtimeoutMS, database };
+    const { timeoutMS, durability, w, wtimeoutMS, database, traceparent, ...more } = options;
+    const common = { timeoutMS, durability, w, wtimeoutMS, database, traceparent };
     const send = (items, { ordered, hasGuards }) =>
       this.#write('bulk', Type.BATCH_WRITE, collection, common, [], (writer, operation) => {
         operation.hasGuards = hasGuards;
@@ -640,6 +683,7 @@ class NexaClient extends EventEmitter {
       if (this.#attempt !== null) return this.#statement(writer, operation, options);
       const concern = options.readConcern ?? this.options.readConcern;
       if (concern !== undefined && !STRICT.has(type)) writer.text('read_concern', concern);
+      checkReadPreference(options.readPreference);
       operation.readPreference = options.readPreference ?? this.options.readPreference;
       operation.maxStalenessMS = (options.maxStalenessSeconds ?? this.options.maxStalenessSeconds) * 1000;
       return this.#finish(writer, operation, options);
@@ -717,10 +761,22 @@ class NexaClient extends EventEmitter {
     if (collection !== undefined) {
       writer.text('collection', collection === this.#lastName ? collection : this.#lastName = checkName(collection));
     } else if (!WITHOUT_COLLECTION.has(type)) checkName(collection);
-    if (options.database !== undefined) writer.text('database', checkName(options.database, 'database'));
+    if (options.database === undefined) return;
+    if (WITHOUT_DATABASE.has(type)) warnIgnored('The option database', 'this call concerns the whole node');
+    writer.text('database', checkName(options.database, 'database'));
   }
 }
 
+limitArguments(NexaClient, {
+  1: `connect ping listDatabases listCollections databaseStats status listOperations slowQueries collectionLoad compact
+      listUsers db`,
+  2: `transaction createCollection alterCollection describeCollection dropCollection collectionStats createDatabase dropDatabase
+      killOperation listIndexes alterUser deleteUser collection watch bulk`,
+  3: `create get getMany delete query count batchWrite vectorSearch vectorSearchMany explainVectorSearch textSearch
+      explainTextSearch renameCollection createIndex alterIndex dropIndex explain createUser changePassword find aggregate
+      materialize`,
+  4: 'update hybridSearch explainHybridSearch',
+});
 refuseOthers(NexaClient);
 
 if (Symbol.asyncDispose) {
@@ -738,7 +794,7 @@ function writeQuery(writer, filters, options) {
     }
     writer[name](value);
   }
-  writer.sort(options.sort).projection(options.projection).hint(options.hint).collation(options.collation);
+  writer.sort(toSort(options.sort)).projection(options.projection).hint(options.hint).collation(options.collation);
 }
 
 function toDocument(document) {

@@ -8,13 +8,19 @@
  */
 
 const { types } = require('node:util');
-const { checkName, checkMap, checkKey } = require('./names');
+const { checkName, checkMap, checkKey, checkText } = require('./names');
 const { checkFilter, checkTarget, checkUpdate, updatesOf, keyOf } = require('./filter');
 const { readOptions, writeOptions, checkOptions, checkObject } = require('./request');
+const { ValidationError } = require('./errors');
+const { limitArguments, warnOptions, warnUnlessObject } = require('./ignored');
 const { withKey } = require('./batch');
 const { toWrite, isByKey, toItem, writeEach } = require('./bulkwrite');
 const { tooOld } = require('./byfilter');
 const { FindFirst, refusedByAll } = require('./findfirst');
+
+const BY_KEY = 'the _id selects the document';
+const RESULT_OPTIONS = ['returnDocument', 'projection'];
+const NO_DOCUMENT = 'it returns no document, unlike the findOneAnd methods';
 
 class Collection {
   #client;
@@ -28,6 +34,10 @@ class Collection {
     this.name = checkName(name);
     this.#older = new FindFirst(client, name);
     this.#common = database === undefined ? {} : { database };
+  }
+
+  get collectionName() {
+    return this.name;
   }
 
   // Reading
@@ -45,8 +55,10 @@ class Collection {
     const key = keyOf(filter);
     if (key !== undefined && projection === undefined && collation === undefined && hint === undefined) {
       checkFilter(filter);
+      if (sort !== undefined) warnOptions('findOne', options, ['sort'], BY_KEY);
       return this.#client.get(this.name, key, this.#with(common));
     }
+    if (options.limit !== 1) warnOptions('findOne', options, ['limit'], 'it returns one document');
     const all = this.#with({ ...common, sort, projection, hint, collation, limit: 1 });
     const [document] = await this.#client.query(this.name, filter, all);
     return document ?? null;
@@ -54,6 +66,11 @@ class Collection {
 
   countDocuments(filter = {}, options = {}) {
     return this.#client.count(this.name, filter, this.#with(options));
+  }
+
+  /** The number of all documents. It is exact. */
+  async estimatedDocumentCount(options = {}) {
+    return this.countDocuments({}, options);
   }
 
   /** The distinct values of a field or dotted path, sorted; for arrays, their elements. */
@@ -72,6 +89,7 @@ class Collection {
 
   /** All pages in order, starting with the first or after `token`. */
   async *pages(filter = {}, options = {}) {
+    warnUnlessObject('pages', options);
     let { token } = options;
     do {
       const page = await this.page(filter, { ...options, token });
@@ -136,9 +154,11 @@ class Collection {
     if (key !== undefined && !options.upsert && options.collation === undefined) {
       // The fastest request for one document. It writes even if nothing changes.
       const { sort, upsert, hint, collation, ...common } = checkObject(options);
+      if (sort !== undefined || hint !== undefined) warnOptions('updateOne', options, ['sort', 'hint'], BY_KEY);
       const count = await this.#client.update(this.name, key, updates, this.#with(common)) === null ? 0 : 1;
       return withModified({ matchedCount: count, upsertedId: null }, count);
     }
+    warnOptions('updateOne', options, RESULT_OPTIONS, NO_DOCUMENT);
     return this.#byFilter.orElse(
       async () => resultOf(await this.#byFilter.changeOne('updateOne', this.name, filter, { updates }, this.#with(options))),
       () => this.#older.updateOne(filter, updates, this.#with(options)),
@@ -161,8 +181,10 @@ class Collection {
     const ownKey = types.isMap(document) ? document.get('_id') : document._id;
     // The request has no way to set the key of a new document without also changing the key of an existing one.
     if (options.upsert && ownKey !== undefined && keyOf(filter) === undefined) {
+      warnOptions('replaceOne', options, ['hint'], 'an upsert of a document with its own _id chooses the index itself');
       return this.#older.replaceOne(filter, document, this.#with(options));
     }
+    warnOptions('replaceOne', options, RESULT_OPTIONS, NO_DOCUMENT);
     const change = { data: withKey(document, undefined) };
     return this.#byFilter.orElse(
       async () => resultOf(await this.#byFilter.changeOne('replaceOne', this.name, filter, change, this.#with(options))),
@@ -175,8 +197,10 @@ class Collection {
     const key = keyOf(filter);
     if (key !== undefined && options.collation === undefined) {
       const { sort, hint, collation, ...common } = checkObject(options);
+      if (sort !== undefined || hint !== undefined) warnOptions('deleteOne', options, ['sort', 'hint'], BY_KEY);
       return { deletedCount: await this.#client.delete(this.name, key, this.#with(common)) ? 1 : 0 };
     }
+    warnOptions('deleteOne', options, RESULT_OPTIONS, NO_DOCUMENT);
     return this.#byFilter.orElse(async () => {
       const { deleted } = await this.#byFilter.changeOne('deleteOne', this.name, filter, null, this.#with(options));
       return { deletedCount: deleted };
@@ -233,6 +257,36 @@ class Collection {
   /** Creates an index, or returns it if the same index exists. @returns {Promise<object>} the index as in `listIndexes` */
   createIndex(keys, options = {}) {
     return this.#client.createIndex(this.name, keys, this.#with(options));
+  }
+
+  /**
+   * Creates indexes one after the other, and stops at the first failure.
+   * @param {object[]} indexes `{key, ...options}`, with the options of `createIndex`
+   * @returns {Promise<string[]>} their names
+   */
+  async createIndexes(indexes, options = {}) {
+    checkOptions(options, writeOptions, ['wait']);
+    if (!Array.isArray(indexes) || indexes.some((index) => index?.key === undefined)) {
+      throw new ValidationError('createIndexes takes an array of {key, ...options}', { details: { field: 'key' } });
+    }
+    const names = [];
+    for (const { key, ...own } of indexes) names.push((await this.createIndex(key, { ...options, ...own })).name);
+    return names;
+  }
+
+  /** Whether all these indexes exist. @param {string | string[]} names */
+  async indexExists(names, options = {}) {
+    const wanted = [names].flat().map((name) => checkText(name, 'name'));
+    const existing = await this.listIndexes(options);
+    return wanted.every((name) => existing.some((index) => index.name === name));
+  }
+
+  /** Drops all indexes, one after the other. */
+  async dropIndexes(options = {}) {
+    checkOptions(options, writeOptions, []);
+    const { durability, w, wtimeoutMS, ...common } = options;
+    for (const { name } of await this.listIndexes({ ...common, readPreference: 'primary' })) await this.dropIndex(name, options);
+    return true;
   }
 
   alterIndex(name, options = {}) {
@@ -315,6 +369,14 @@ class Collection {
     });
   }
 }
+
+limitArguments(Collection, {
+  1: 'estimatedDocumentCount watch bulk listIndexes dropIndexes describe alter drop stats',
+  2: `find findOne countDocuments page pages vectorSearch vectorSearchMany explainVectorSearch textSearch explainTextSearch
+      insertOne insertMany deleteOne deleteMany findOneAndDelete bulkWrite createIndex createIndexes indexExists alterIndex
+      dropIndex explain aggregate materialize rename`,
+  3: 'distinct hybridSearch explainHybridSearch updateOne updateMany replaceOne findOneAndUpdate findOneAndReplace',
+});
 
 /** The result of changing one document. */
 function resultOf({ matched, modified, upserted_id: upsertedId = null }) {

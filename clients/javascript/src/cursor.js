@@ -12,6 +12,8 @@
  */
 
 const { CancelledError, ValidationError } = require('./errors');
+const { limitArguments } = require('./ignored');
+const { withDirection } = require('./sort');
 const { none, noOptions, checkOptions } = require('./request');
 
 const CHUNKS_AHEAD = 2;
@@ -35,6 +37,8 @@ class Cursor {
   /** The chunks that the node was allowed to send and that were not read to their end. */
   #allowed = CHUNKS_AHEAD;
   #creditedAt = 0;
+  /** The functions of `map`, in order. */
+  #transforms = [];
 
   /**
    * @param {(overrides: object, stream: object, resolve: Function, reject: Function) => object} begin
@@ -58,8 +62,12 @@ class Cursor {
 
   // Options, before the first document
 
-  sort(sort) {
-    return this.#set('sort', sort);
+  sort(sort, direction) {
+    return this.#set('sort', withDirection(sort, direction));
+  }
+
+  hint(hint) {
+    return this.#set('hint', hint);
   }
 
   limit(limit) {
@@ -82,6 +90,14 @@ class Cursor {
     return this.#set('batchSize', batchSize);
   }
 
+  /** Makes this cursor return `transform(document)` in place of each document. @param {Function} transform */
+  map(transform) {
+    if (typeof transform !== 'function') throw new ValidationError('map takes a function');
+    if (this.#state !== 'new') throw new ValidationError('map cannot be called after the cursor has started');
+    this.#transforms.push(transform);
+    return this;
+  }
+
   #set(name, value) {
     if (this.#state !== 'new') throw new ValidationError(`${name} cannot be called after the cursor has started`);
     this.#overrides[name] = value;
@@ -92,12 +108,43 @@ class Cursor {
 
   /** The next document, or null at the end. */
   next() {
+    if (this.#transforms.length === 0) return this.#read();
+    return this.#read().then((document) => (document === null ? null : this.#transformed(document)));
+  }
+
+  /** Whether there is another document. It waits for one, and leaves it for `next`. */
+  async hasNext() {
+    return this.#chunks.length > 0 || await this.#wait(true) !== null;
+  }
+
+  /** Calls and awaits `visit` for each document, until it returns false. Then closes the cursor. @param {Function} visit */
+  async forEach(visit) {
+    if (typeof visit !== 'function') throw new ValidationError('forEach takes a function');
+    for await (const document of this) {
+      if (await visit(document) === false) break;
+    }
+  }
+
+  #transformed(document) {
+    try {
+      return this.#transforms.reduce((value, transform) => transform(value), document);
+    } catch (error) {
+      this.close();
+      throw error;
+    }
+  }
+
+  #read() {
     const document = this.#taken();
-    if (document !== undefined) return Promise.resolve(document);
+    return document === undefined ? this.#wait(false) : Promise.resolve(document);
+  }
+
+  /** Resolves to the next document that arrives, or to null at the end. @param {boolean} peeks leaves it in its chunk */
+  #wait(peeks) {
     if (this.#state === 'ended' || this.#state === 'closed') return Promise.resolve(null);
     if (this.#state === 'failed') return Promise.reject(this.#error);
     return new Promise((resolve, reject) => {
-      this.#waiters.push({ resolve, reject });
+      this.#waiters.push({ resolve, reject, peeks });
       if (this.#state === 'new') this.#start();
       else this.#watch();
     });
@@ -132,9 +179,12 @@ class Cursor {
   }
 
   [Symbol.asyncIterator]() {
-    const step = (document) => (document === null ? { value: undefined, done: true } : { value: document, done: false });
+    const step = (document) => {
+      if (document === null) return { value: undefined, done: true };
+      return { value: this.#transforms.length === 0 ? document : this.#transformed(document), done: false };
+    };
     return {
-      next: () => this.next().then(step),
+      next: () => this.#read().then(step),
       return: async (value) => {
         await this.close();
         return { value, done: true };
@@ -224,7 +274,7 @@ class Cursor {
 
   #serve() {
     while (this.#waiters.length > 0) {
-      const document = this.#taken();
+      const document = this.#waiters[0].peeks ? this.#chunks[0]?.[this.#index] : this.#taken();
       if (document !== undefined) this.#waiters.shift().resolve(document);
       else if (this.#state === 'ended') this.#waiters.shift().resolve(null);
       else break;
@@ -240,6 +290,12 @@ class Cursor {
     if (operation.deadline !== 0) operation.dispatcher.deadlines.watch(operation.deadline);
   }
 }
+
+limitArguments(Cursor, {
+  0: 'next hasNext close',
+  1: 'hint limit skip project collation batchSize map forEach toArray',
+  2: 'sort',
+});
 
 if (Symbol.asyncDispose) {
   Cursor.prototype[Symbol.asyncDispose] = function dispose() {

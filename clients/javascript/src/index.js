@@ -7,6 +7,7 @@
 
 const { NexaClient } = require('./client');
 const { Collection } = require('./collection');
+const { Db } = require('./database');
 const { Cursor } = require('./cursor');
 const { BulkWriter } = require('./bulk');
 const { ChangeStream } = require('./watch');
@@ -14,23 +15,25 @@ const { parseAddress } = require('./address');
 const { encode, decode, Extension, Timestamp, bigintsAsText } = require('./msgpack');
 const { Decimal128, ObjectId, UUID } = require('./msgpack/typed');
 const { fromBytes } = require('./vector');
+const { limited } = require('./ignored');
 const { errorFromAnswer, ...errors } = require('./errors');
 
 module.exports = Object.assign(NexaClient, {
   NexaClient,
+  Db,
   Collection,
   Cursor,
   BulkWriter,
   ChangeStream,
-  parseAddress,
-  encode,
-  decode,
+  parseAddress: limited('parseAddress', parseAddress, 1),
+  encode: limited('encode', encode, 1),
+  decode: limited('decode', decode, 2),
   Extension,
   Timestamp,
   Decimal128,
   ObjectId,
   UUID,
-  bigintsAsText,
-  vectorFromBytes: fromBytes,
+  bigintsAsText: limited('bigintsAsText', bigintsAsText, 2),
+  vectorFromBytes: limited('vectorFromBytes', fromBytes, 1),
   ...errors,
 });

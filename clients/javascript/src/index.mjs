@@ -3,6 +3,7 @@ import nexaclient from './index.js';
 export default nexaclient;
 export const {
   NexaClient,
+  Db,
   Collection,
   Cursor,
   BulkWriter,

@@ -4,6 +4,8 @@
 
 const { ValidationError } = require('./errors');
 const { checkMap, checkText } = require('./names');
+const { warnOptions } = require('./ignored');
+const { toSort } = require('./sort');
 const { Type } = require('./wire/protocol');
 
 /** How long the node may wait for a build before it reports the progress. The node's own limit is shorter. */
@@ -55,6 +57,7 @@ class Indexes {
       ...options
     },
   ) {
+    if (filters) warnOptions('createIndex', { partialFilterExpression }, ['partialFilterExpression'], 'filters replaces it');
     filters ??= partialFilterExpression;
     if (typeof keys !== 'string' && !Array.isArray(keys)) checkMap(keys, 'The keys of an index');
     if (filters !== undefined) checkMap(filters, 'The filter of an index');
@@ -96,7 +99,7 @@ class Indexes {
   explain(collection, filter, { sort, projection, limit, skip, hint, collation, ...options }) {
     const known = ['sort', 'projection', 'limit', 'skip', 'hint', 'collation'];
     return this.#read('explain', Type.EXPLAIN, collection, options, known, (writer) => {
-      writer.filters(filter).sort(sort).projection(projection);
+      writer.filters(filter).sort(toSort(sort)).projection(projection);
       writer.limit(limit).skip(skip).hint(hint).collation(collation);
     });
   }

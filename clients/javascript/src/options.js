@@ -3,6 +3,7 @@
 /** The options of a client with their names, valid values and defaults. They are the same in all clients. */
 
 const { ConfigurationError } = require('./errors');
+const { warnIgnored } = require('./ignored');
 const { suggestion } = require('./spelling');
 
 const TIME_MAX = 2_147_483_647;
@@ -151,4 +152,10 @@ function checkOptions(given) {
   return options;
 }
 
-module.exports = { defaults, readOption, checkOptions, unknownOption };
+/** Warns about the read preference of a call if it is none of the modes. */
+function checkReadPreference(preference) {
+  if (preference === undefined || preference === null || READ_PREFERENCES.includes(preference)) return;
+  warnIgnored('An unknown readPreference', `any node may serve the read; use one of ${READ_PREFERENCES.join(', ')}`);
+}
+
+module.exports = { defaults, readOption, checkOptions, checkReadPreference, unknownOption };

@@ -8,6 +8,7 @@ const { readHost } = require('./address');
 const { encode } = require('./msgpack');
 const { DEFAULT_PORT } = require('./wire/protocol');
 const { ConfigurationError } = require('./errors');
+const { warnOptions, warnUnlessObject } = require('./ignored');
 const { unknownOption } = require('./options');
 const { version } = require('../package.json');
 
@@ -83,4 +84,18 @@ function tlsSettings(options) {
   };
 }
 
-module.exports = { targetsOf, greetingOf, tlsSettings };
+/** Warns about arguments of the constructor that others override or make inapplicable. `settings` are the resulting ones. */
+function warnUnused(address, options, settings) {
+  const call = 'new NexaClient';
+  const given = typeof address === 'string' ? options : { ...address, ...options };
+  if (typeof address === 'string') warnOptions(call, options, ['uri'], 'the first argument replaces it');
+  else warnUnlessObject(call, address);
+  warnUnlessObject(call, options);
+  if (given?.hosts !== undefined) warnOptions(call, given, ['host', 'port'], 'hosts replaces it');
+  if (settings.greeting.username === undefined) warnOptions(call, given, ['password'], 'there is no username');
+  if (settings.tls !== null) return;
+  const files = ['tlsCAFile', 'tlsCertFile', 'tlsKeyFile', 'tlsServerName'];
+  warnOptions(call, settings, settings.tlsInsecure ? [...files, 'tlsInsecure'] : files, 'TLS is off; set tls: true');
+}
+
+module.exports = { warnUnused, targetsOf, greetingOf, tlsSettings };

@@ -9,7 +9,7 @@
 const { Collection } = require('./collection');
 const { ServerError } = require('./errors');
 
-const READS = ['get', 'getMany', 'query', 'find', 'count', 'aggregate', 'explain', 'collection'];
+const READS = ['get', 'getMany', 'query', 'find', 'count', 'aggregate', 'explain', 'collection', 'db'];
 const WRITES = ['create', 'update', 'delete', 'batchWrite'];
 const COLLECTION_WRITE = /^(insert|update|replace|delete|findOneAnd|bulkWrite)/;
 

@@ -12,6 +12,8 @@
 const { Connection } = require('./connection');
 const { Type } = require('./wire/protocol');
 const { backOff } = require('./topology/selection');
+const { limitArguments, warnOptions } = require('./ignored');
+const { checkReadPreference } = require('./options');
 const { checkOptions } = require('./request');
 const errors = require('./errors');
 
@@ -84,6 +86,8 @@ class ChangeStream {
    */
   constructor(client, settings, dispatcher, collection, options, onEnd) {
     checkOptions(options, known, []);
+    checkReadPreference(options.readPreference);
+    if (options.resumeAfter !== undefined) warnOptions('watch', options, ['startAfter'], 'resumeAfter replaces it');
     this.#client = client;
     this.#settings = settings;
     this.#dispatcher = dispatcher;
@@ -317,6 +321,8 @@ class ChangeStream {
     for (const waiter of this.#waiters.splice(0)) waiter.reject(error);
   }
 }
+
+limitArguments(ChangeStream, { 0: 'ready next tryNext close' });
 
 if (Symbol.asyncDispose) {
   ChangeStream.prototype[Symbol.asyncDispose] = function dispose() {

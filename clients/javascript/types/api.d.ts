@@ -184,7 +184,10 @@ export type Fields<T = AnyDocument> = string extends keyof T ? AnyDocument : Par
 
 export type Direction = 1 | -1;
 type SortName<T> = string extends keyof T ? string : Path<T> | keyof Stored;
-export type Sort<T = AnyDocument> = SortName<T> | `-${SortName<T>}` | { [P in SortName<T>]?: Direction } | readonly (readonly [SortName<T>, Direction])[];
+export type Sort<T = AnyDocument> = Keys<T, SortDirection> | readonly (SortName<T> | `-${SortName<T>}`)[]
+  | readonly [SortName<T>, SortDirection] | ReadonlyMap<SortName<T>, SortDirection>;
+export type SortDirection = Direction | 'asc' | 'desc' | 'ascending' | 'descending';
+type Keys<T, D> = SortName<T> | `-${SortName<T>}` | { [P in SortName<T>]?: D } | readonly (readonly [SortName<T>, D])[];
 export type Projection<T = AnyDocument> = readonly SortName<T>[]
   | { [P in SortName<T> | `${SortName<T>}.$`]?: 0 | 1 | { $slice: number | readonly [skip: number, count: number] } | { $elemMatch: AnyDocument } };
 
@@ -338,7 +341,7 @@ export interface PageOptions<T = AnyDocument> extends ReadOptions, HintOption {
 export interface Page<D = AnyDocument> { documents: D[]; next: Uint8Array | null }
 
 /** The fields of an index with their directions, in order; a name without a direction is ascending. */
-export type IndexKeys<T = AnyDocument> = Sort<T> | { [P in SortName<T>]?: Direction | '2dsphere' }
+export type IndexKeys<T = AnyDocument> = Keys<T, Direction> | { [P in SortName<T>]?: Direction | '2dsphere' }
   | readonly (readonly [SortName<T>, Direction | '2dsphere'])[];
 
 export interface IndexOptions<T = AnyDocument> extends WriteOptions {
@@ -682,6 +685,8 @@ export class NexaClient {
 
   collection<T extends object = AnyDocument>(name: string, options?: { database?: string }): Collection<T>;
   bulk<T extends object = AnyDocument>(collection: string, options?: BulkOptions): BulkWriter<T>;
+  /** A database with the methods of MongoDB's `Db`; by default that of the client. */
+  db(name?: string): Db;
   watch<T extends object = AnyDocument>(collection?: string, options?: WatchOptions): ChangeStream<T>;
 
   /**
@@ -727,9 +732,12 @@ export class NexaClient {
 export class Collection<T extends object = AnyDocument> {
   private constructor();
   readonly name: string;
+  readonly collectionName: string;
   find(filter?: Filter<T>, options?: FindOptions<T>): Cursor<WithId<T>>;
   findOne(filter?: Filter<T>, options?: Omit<QueryOptions<T>, 'limit' | 'skip'>): Promise<WithId<T> | null>;
   countDocuments(filter?: Filter<T>, options?: ReadOptions & HintOption): Promise<number>;
+  /** The number of all documents. It is exact. */
+  estimatedDocumentCount(options?: ReadOptions): Promise<number>;
   /** The distinct values of a field or dotted path, sorted; for arrays, their elements. */
   distinct<P extends SortName<T>>(field: P, filter?: Filter<T>, options?: ReadOptions & HintOption & { limit?: number }): Promise<DistinctValue<T, P>[]>;
   page(filter?: Filter<T>, options?: PageOptions<T>): Promise<Page<WithId<T>>>;
@@ -766,6 +774,10 @@ export class Collection<T extends object = AnyDocument> {
   createIndex(keys: IndexKeys<T> | TextIndexKeys<T>, options?: IndexOptions<T>): Promise<IndexDescription>;
   alterIndex(name: string, options: AlterIndexOptions): Promise<AnyDocument>;
   dropIndex(name: string, options?: WriteOptions): Promise<AnyDocument>;
+  /** Creates indexes one after the other, and resolves to their names. */
+  createIndexes(indexes: readonly ({ key: IndexKeys<T> | TextIndexKeys<T> } & IndexOptions<T>)[], options?: WriteOptions & { wait?: boolean }): Promise<string[]>;
+  indexExists(names: string | readonly string[], options?: ReadOptions): Promise<boolean>;
+  dropIndexes(options?: WriteOptions): Promise<true>;
   listIndexes(options?: ReadOptions): Promise<IndexDescription[]>;
   /** Runs the query and returns its plan and cost. */
   explain(filter?: Filter<T>, options?: QueryOptions<T>): Promise<Explanation>;
@@ -794,6 +806,7 @@ export interface TransactionOptions extends Omit<WriteOptions, 'database' | 'ign
 export interface Transaction
   extends Pick<NexaClient, 'create' | 'get' | 'getMany' | 'update' | 'delete' | 'query' | 'find' | 'count' | 'aggregate' | 'explain' | 'batchWrite'> {
   collection<T extends object = AnyDocument>(name: string, options?: { database?: string }): TransactionCollection<T>;
+  db(name?: string): { readonly databaseName: string; collection<T extends object = AnyDocument>(name: string): TransactionCollection<T> };
 }
 
 export type TransactionCollection<T extends object = AnyDocument> = Omit<
@@ -844,6 +857,8 @@ export type BulkWriteOperation<T = AnyDocument> =
 export class Cursor<D = AnyDocument> implements AsyncIterable<D> {
   private constructor();
   sort(sort: Sort): this;
+  sort(path: string, direction: SortDirection): this;
+  hint(hint: string): this;
   collation(collation: Collation): this;
   limit(limit: number): this;
   skip(skip: number): this;
@@ -852,11 +867,33 @@ export class Cursor<D = AnyDocument> implements AsyncIterable<D> {
   readonly isClosed: boolean;
   /** The next document, or null at the end. */
   next(): Promise<D | null>;
+  /** Whether there is another document. It waits for one, and leaves it for `next`. */
+  hasNext(): Promise<boolean>;
+  /** Calls and awaits `visit` for each document, until it returns false. */
+  forEach(visit: (document: D) => unknown): Promise<void>;
+  /** Makes this cursor return `transform(document)` in place of each document. */
+  map<R>(transform: (document: D) => R): Cursor<R>;
   /** All remaining documents. It fails if there are more than `limit`. */
   toArray(options?: { limit?: number }): Promise<D[]>;
   close(): Promise<void>;
   [Symbol.asyncIterator](): AsyncIterator<D, undefined>;
   [Symbol.asyncDispose](): Promise<void>;
+}
+
+/** One database of a client, from `client.db(name)`. */
+export class Db {
+  private constructor();
+  readonly databaseName: string;
+  collection<T extends object = AnyDocument>(name: string): Collection<T>;
+  collections(options?: Omit<ReadOptions, 'database'>): Promise<Collection[]>;
+  listCollections(filter?: { name?: string }, options?: Omit<ReadOptions, 'database'> & { nameOnly?: true }): Cursor<{ name: string; type: 'collection' }>;
+  createCollection<T extends object = AnyDocument>(name: string, options?: Omit<ValidationOptions, 'database'>): Promise<Collection<T>>;
+  renameCollection<T extends object = AnyDocument>(name: string, to: string, options?: Omit<RenameOptions, 'database'>): Promise<Collection<T>>;
+  /** Resolves to whether it existed, as does `dropDatabase`. */
+  dropCollection(name: string, options?: Omit<WriteOptions, 'database'>): Promise<boolean>;
+  dropDatabase(options?: Omit<WriteOptions, 'database'>): Promise<boolean>;
+  stats(options?: Omit<ReadOptions, 'database'>): Promise<AnyDocument>;
+  watch<T extends object = AnyDocument>(options?: Omit<WatchOptions, 'database'>): ChangeStream<T>;
 }
 
 export interface BulkOptions extends Omit<WriteOptions, 'signal'> {
@@ -980,8 +1017,15 @@ export class Decimal128 extends Extension {
 
 /** MongoDB's ObjectId, from 24 hexadecimal digits, from 12 bytes, or new. */
 export class ObjectId extends Extension {
-  constructor(value?: string | Uint8Array);
+  constructor(value?: string | Uint8Array | ObjectId);
+  /** Whether the value is an ObjectId, 24 hexadecimal digits or 12 bytes. */
+  static isValid(value: unknown): boolean;
+  static createFromHexString(hex: string): ObjectId;
+  /** The least ObjectId of a second since 1970, for range queries. */
+  static createFromTime(seconds: number): ObjectId;
   getTimestamp(): Date;
+  toHexString(): string;
+  toString(encoding?: 'hex' | 'base64'): string;
   equals(other: unknown): boolean;
   toJSON(): string;
 }
@@ -989,6 +1033,7 @@ export class ObjectId extends Extension {
 /** A UUID, from its text, from 16 bytes, or random. */
 export class UUID extends Extension {
   constructor(value?: string | Uint8Array);
+  toString(encoding?: 'hex' | 'base64'): string;
   equals(other: unknown): boolean;
   toJSON(): string;
 }

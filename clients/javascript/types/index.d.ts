@@ -24,6 +24,7 @@ declare namespace NexaClient {
   export import Fields = api.Fields;
   export import Direction = api.Direction;
   export import Sort = api.Sort;
+  export import SortDirection = api.SortDirection;
   export import Projection = api.Projection;
   export import ReadPreference = api.ReadPreference;
   export import ReadConcern = api.ReadConcern;
@@ -60,6 +61,7 @@ declare namespace NexaClient {
   export import CollectionLoad = api.CollectionLoad;
   export import Compaction = api.Compaction;
   export import HostDescription = api.HostDescription;
+  export import Db = api.Db;
   export import Collection = api.Collection;
   export import Transaction = api.Transaction;
   export import TransactionCollection = api.TransactionCollection;

@@ -2,6 +2,7 @@
 
 /** MessagePack as two functions, for use without a client. */
 
+const { warnIgnored } = require('../ignored');
 const { Encoder } = require('./encoder');
 const { Decoder } = require('./decoder');
 const { Extension, Timestamp, bigintsAsText } = require('./values');
@@ -19,7 +20,16 @@ function encode(value) {
  * @param {{bigints?: 'auto' | 'bigint' | 'number'}} [options]
  */
 function decode(bytes, options) {
+  // `buffers.map(decode)` passes an index.
+  if (options !== undefined && !Array.isArray(arguments[2]) && !areOptions(options)) {
+    warnIgnored('An option of decode', "there is only bigints: 'auto', 'bigint' or 'number'");
+  }
   return new Decoder(options).decode(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength));
+}
+
+function areOptions(options) {
+  const { bigints = 'auto', textKeys: _, ...unknown } = options ?? {};
+  return typeof options === 'object' && ['auto', 'bigint', 'number'].includes(bigints) && Object.keys(unknown).length === 0;
 }
 
 module.exports = { encode, decode, Encoder, Decoder, Extension, Timestamp, bigintsAsText };

@@ -2,8 +2,10 @@
 
 /** UUIDs, ObjectIds, decimals and regular expressions as MessagePack extensions (docs/reference/protocol.md). */
 
-const { randomBytes, randomUUID } = require('node:crypto');
+const { randomUUID } = require('node:crypto');
 const { inspect } = require('node:util');
+const { limitArguments, warnIgnored, warnSurplus } = require('../ignored');
+const { nextObjectId } = require('./objectid');
 const { Extension } = require('./values');
 
 const TYPE = { uuid: 96, objectId: 97, decimal: 98, regex: 99 };
@@ -24,9 +26,19 @@ class TypedValue extends Extension {
   }
 }
 
+function isIdentifier(value, count) {
+  if (typeof value === 'string') return value.length === 2 * count && /^[0-9a-f]*$/i.test(value);
+  return ArrayBuffer.isView(value) && value.length === count;
+}
+
+/** The bytes of an id in the encoding that `toString` was given; undefined for its usual text. */
+function encoded(id, encoding) {
+  if (encoding === 'hex' || encoding === 'base64') return id.data.toString(encoding);
+  if (encoding !== undefined) warnIgnored(`The encoding of ${id.constructor.name}.toString`, "it must be 'hex' or 'base64'");
+}
+
 function identifier(value, count, name) {
-  if (typeof value === 'string' && value.length === 2 * count && /^[0-9a-f]*$/i.test(value)) return Buffer.from(value, 'hex');
-  if (ArrayBuffer.isView(value) && value.length === count) return Buffer.from(value);
+  if (isIdentifier(value, count)) return Buffer.from(value, 'hex');
   throw new RangeError(`${name} must be ${2 * count} hexadecimal digits or ${count} bytes`);
 }
 
@@ -34,18 +46,40 @@ class UUID extends TypedValue {
   /** @param {string | Uint8Array} [value] without it, a random one */
   constructor(value = randomUUID()) {
     super(TYPE.uuid, identifier(typeof value === 'string' ? value.replaceAll('-', '') : value, 16, 'a UUID'));
+    warnSurplus('new UUID', arguments, 1);
   }
 
-  toString() {
-    return this.data.toString('hex').replace(/^(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-');
+  toString(encoding) {
+    return encoded(this, encoding) ?? this.data.toString('hex').replace(/^(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-');
   }
 }
 
 class ObjectId extends TypedValue {
-  /** @param {string | Uint8Array} [value] without it, a new one */
+  /** @param {string | Uint8Array | ObjectId} [value] without it, a new one that is greater than the earlier ones */
   constructor(value) {
-    super(TYPE.objectId, value === undefined ? randomBytes(12) : identifier(value, 12, 'an ObjectId'));
-    if (value === undefined) this.data.writeUInt32BE(Math.floor(Date.now() / 1000) >>> 0);
+    const given = value instanceof ObjectId ? value.data : value;
+    super(TYPE.objectId, given === undefined ? nextObjectId() : identifier(given, 12, 'an ObjectId'));
+    warnSurplus('new ObjectId', arguments, 1);
+  }
+
+  /** Whether the value is an ObjectId, 24 hexadecimal digits or 12 bytes. */
+  static isValid(value) {
+    return value instanceof ObjectId || isIdentifier(value, 12);
+  }
+
+  /** @param {string} hex */
+  static createFromHexString(hex) {
+    return new ObjectId(String(hex));
+  }
+
+  /** The least ObjectId of a second, for range queries. @param {number} seconds since 1970 */
+  static createFromTime(seconds) {
+    if (typeof seconds !== 'number' || !(seconds >= 0 && seconds < 2 ** 32)) {
+      throw new RangeError('the time of an ObjectId must be seconds since 1970, below 2^32');
+    }
+    const bytes = Buffer.alloc(12);
+    bytes.writeUInt32BE(Math.floor(seconds));
+    return new ObjectId(bytes);
   }
 
   /** The second of its creation. */
@@ -53,8 +87,12 @@ class ObjectId extends TypedValue {
     return new Date(this.data.readUInt32BE(0) * 1000);
   }
 
-  toString() {
+  toHexString() {
     return this.data.toString('hex');
+  }
+
+  toString(encoding) {
+    return encoded(this, encoding) ?? this.data.toString('hex');
   }
 }
 
@@ -96,6 +134,7 @@ class Decimal128 extends TypedValue {
     super(TYPE.decimal, Buffer.concat([DECIMAL_MARKER], 20));
     this.data.writeBigUInt64LE(BigInt.asUintN(64, bits), 4);
     this.data.writeBigUInt64LE(bits >> 64n, 12);
+    warnSurplus('new Decimal128', arguments, 1);
   }
 
   toString() {
@@ -115,6 +154,10 @@ class Decimal128 extends TypedValue {
     return exponent === 0 ? sign + digits : `${sign}${padded.slice(0, exponent)}.${padded.slice(exponent)}`;
   }
 }
+
+limitArguments(UUID, { 1: 'equals toString' });
+limitArguments(ObjectId, { 0: 'getTimestamp toHexString', 1: 'equals toString isValid createFromHexString createFromTime' });
+limitArguments(Decimal128, { 0: 'toString', 1: 'equals' });
 
 /** Undefined if a flag changes what matches in a way that the node lacks. `g` and `d` do not. */
 function regexToExtension(regex) {

@@ -4,6 +4,8 @@
  * MessagePack values without a JavaScript type: extensions, and timestamps with a higher precision or larger range than `Date`.
  */
 
+const { limitArguments, warnSurplus } = require('../ignored');
+
 /** An extension value, which is stored and returned unchanged. */
 class Extension {
   /** @param {number} type -128 to 127 @param {Uint8Array} data */
@@ -11,6 +13,7 @@ class Extension {
     if (!Number.isInteger(type) || type < -128 || type > 127) throw new RangeError('an extension type must be from -128 to 127');
     this.type = type;
     this.data = data;
+    warnSurplus('new Extension', arguments, 2);
   }
 }
 
@@ -24,6 +27,7 @@ class Timestamp {
     if (typeof seconds !== 'bigint' && !Number.isSafeInteger(seconds)) throw new RangeError('seconds must be an integer');
     this.seconds = seconds;
     this.nanoseconds = nanoseconds;
+    warnSurplus('new Timestamp', arguments, 2);
   }
 
   /** The nearest earlier `Date`; invalid if it is outside the range of `Date`. */
@@ -31,6 +35,8 @@ class Timestamp {
     return new Date(Number(this.seconds) * 1000 + Math.floor(this.nanoseconds / 1e6));
   }
 }
+
+limitArguments(Timestamp, { 0: 'toDate' });
 
 /**
  * For `JSON.stringify`, which does not support BigInt: converts it to a string. As a number, it would lose its last digits in

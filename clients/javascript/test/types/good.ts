@@ -144,3 +144,11 @@ export async function keys(db: NexaClient): Promise<void> {
   await places.find({ loc: { $near: { $geometry: { type: 'Point', coordinates: [12.5, 41.9] }, $maxDistance: 500 } } }).toArray();
   await places.countDocuments({ loc: { $geoWithin: { $centerSphere: [[12.5, 41.9], 0.01] } } });
 }
+
+// The calls of MongoDB's driver.
+{
+  const users = new NexaClient().db('shop').collection<User>('users');
+  const indexes: string[] = await users.createIndexes([{ key: { email: 1 }, unique: true }]);
+  const names = users.find({}, { sort: ['age', 'desc'] }).sort('age', -1).hint(indexes[0] ?? 'none').map((user) => user.name);
+  if (await names.hasNext()) await names.forEach((name) => name.length > 0);
+}
