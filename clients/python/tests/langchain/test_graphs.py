@@ -44,6 +44,7 @@ def test_a_graph_is_interrupted_and_resumed_through_leader_kills(make_cluster, f
         for each in killed:
             each.start()
             cluster.settle(cluster.wait_leader())
+            cluster.wait(each.votes, "a restarted member that votes")
         killed[:] = [cluster.wait_leader()]
         killed[0].kill()
 
