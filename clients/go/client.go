@@ -34,6 +34,7 @@ import (
 	"context"
 	"crypto/rand"
 	"sort"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -52,6 +53,7 @@ type Client struct {
 	session      session
 	inFlight     atomic.Int64
 	transactions atomic.Uint64
+	warned       sync.Map // the ignored options that were logged
 }
 
 // Connect returns a client for a connection string, once a node has responded. See ParseConfig.
@@ -134,6 +136,7 @@ func (c *Client) Do(ctx context.Context, command Command, fields M, result any, 
 		}
 		r.set(name, fields[name])
 	}
+	r.returnsDocument = fields["return"] != nil
 	r.hasGuard = command == CommandBatchWrite && fields["operations"] != nil
 	payload, err := r.with(opts).do(ctx)
 	if err != nil || result == nil {

@@ -93,7 +93,8 @@ type Config struct {
 	// TraceParent, if set, returns the W3C traceparent of the span in a context, or "". The node's
 	// spans then continue that trace.
 	TraceParent func(ctx context.Context) string
-	// Logf receives warnings about dangerous settings. The default is log.Printf.
+	// Logf receives warnings about dangerous settings and about options that have no effect. The
+	// default is log.Printf.
 	Logf func(format string, args ...any)
 }
 

@@ -62,6 +62,7 @@ func (c *Collection[T]) FindOneAndDelete(ctx context.Context, filter M, opts ...
 }
 
 func findAndModify[T any](ctx context.Context, r *request, opts []Option) (document T, err error) {
+	r.returnsDocument = true
 	if find(opts, "return") == nil {
 		r.set("return", "before")
 	}

@@ -44,6 +44,8 @@ type request struct {
 	// hasCollation keeps the request from a node that would ignore the field.
 	hasCollation bool
 	isInsert     bool // an unset key of "data" is generated
+	// returnsDocument is set for a write by filter that responds with the document.
+	returnsDocument bool
 
 	place    *streamPlace // nil unless it waits for a stream
 	deadline time.Time    // zero for none
@@ -163,6 +165,9 @@ func (r *request) with(opts []Option) *request {
 		default:
 			r.preference = preference
 		}
+	}
+	if r.client != nil && r.err == nil {
+		r.warnIgnored(opts)
 	}
 	r.fallBackOn(r.defaults)
 	if r.client != nil {

@@ -47,6 +47,8 @@ type script struct {
 	calls    chan *call
 	refuses  atomic.Bool // logins
 	refusals atomic.Int32
+	// passesAll also hands the test STATUS and PING.
+	passesAll bool
 }
 
 func play(t *testing.T, hostsAndOptions string) *script {
@@ -71,7 +73,10 @@ func (s *script) serve(socket net.Conn, role string) {
 		} else if header[7]&flagRequestID != 0 {
 			c.id, body = body[:4], body[4:]
 		}
-		if err := codec.Decode(body, &c.fields); err != nil {
+		if body[0]&0xf0 == 0x90 {
+			// A compact request is an array.
+			c.fields = M{"compact": body}
+		} else if err := codec.Decode(body, &c.fields); err != nil {
 			panic(err)
 		}
 		switch {
@@ -80,7 +85,7 @@ func (s *script) serve(socket net.Conn, role string) {
 			c.fail("UNAUTHENTICATED")
 		case c.command == commandConnect:
 			c.succeed(M{"node_id": role, "role_in_cluster": role, "epoch": 1, "features": c.fields["features"]})
-		case c.command == CommandStatus || c.command == CommandPing || c.command == commandCancel:
+		case (c.command == CommandStatus || c.command == CommandPing) && !s.passesAll || c.command == commandCancel:
 			c.succeed(M{})
 		default:
 			s.calls <- c

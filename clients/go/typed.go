@@ -25,7 +25,8 @@ type D = codec.D
 // An E is a field of a D.
 type E = codec.E
 
-// NewObjectID returns a unique ObjectID that begins with the current second.
+// NewObjectID returns a unique ObjectID that begins with the current second. It is greater than
+// every earlier one of this process, even if the clock is set back.
 func NewObjectID() ObjectID { return codec.NewObjectID() }
 
 // ParseDecimal reads a number such as "9.99" or "1E+3". It refuses one that 34 digits cannot hold.

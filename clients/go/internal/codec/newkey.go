@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"fmt"
 	"reflect"
-	"sync/atomic"
 	"time"
 )
 
@@ -13,9 +12,10 @@ import (
 const sampleKey = "01hzx3k9v7q2m4ts"
 
 var (
-	// objectIDSeed is the five bytes that identify this process, and the start of the counter.
-	objectIDSeed  = random(make([]byte, 8))
-	objectIDCount atomic.Uint32
+	// objectIDSeed is the five bytes that identify this process.
+	objectIDSeed = random(make([]byte, 5))
+	// The counter starts below 2^23, which leaves at least as many ids for each second.
+	objectIDs = Sequence{FirstCounter: binary.BigEndian.Uint32(random(make([]byte, 4))) >> 9}
 )
 
 func random(b []byte) []byte {
@@ -27,8 +27,9 @@ func random(b []byte) []byte {
 
 // NewObjectID returns the current second, a random value of the process and a counter.
 func NewObjectID() (id ObjectID) {
-	binary.BigEndian.PutUint32(id[8:], binary.BigEndian.Uint32(objectIDSeed[4:])+objectIDCount.Add(1))
-	binary.BigEndian.PutUint32(id[:], uint32(time.Now().Unix()))
+	seconds, counter := objectIDs.Next(uint32(time.Now().Unix()))
+	binary.BigEndian.PutUint32(id[8:], counter)
+	binary.BigEndian.PutUint32(id[:], seconds)
 	copy(id[4:9], objectIDSeed)
 	return id
 }

@@ -6,7 +6,6 @@ import java.security.SecureRandom;
 import java.time.Instant;
 import java.util.HexFormat;
 import java.util.Locale;
-import java.util.concurrent.atomic.AtomicInteger;
 import java.util.regex.Pattern;
 
 /**
@@ -18,7 +17,8 @@ public record ObjectId(String hex) implements Serializable {
     private static final Pattern DIGITS = Pattern.compile("[0-9a-fA-F]{24}");
     private static final HexFormat HEX = HexFormat.of();
     private static final String PROCESS = HEX.toHexDigits(new SecureRandom().nextLong(), 10);
-    private static final AtomicInteger COUNTER = new AtomicInteger(new SecureRandom().nextInt());
+    /** The counter starts below 2^23, which leaves at least as many ids for each second. */
+    private static final ObjectIdSequence SEQUENCE = new ObjectIdSequence(new SecureRandom().nextInt(1 << 23));
 
     /** Checks the digits and converts them to lower case. */
     public ObjectId {
@@ -29,13 +29,15 @@ public record ObjectId(String hex) implements Serializable {
     }
 
     /**
-     * Returns a new ObjectId.
+     * Returns an ObjectId that is greater than every earlier one of this process, even if the clock
+     * is set back.
      *
      * @return the current second, a random value of this process and a counter
      */
     public static ObjectId generate() {
-        return new ObjectId(HEX.toHexDigits(Instant.now().getEpochSecond(), 8) + PROCESS
-                + HEX.toHexDigits(COUNTER.incrementAndGet(), 6));
+        long number = SEQUENCE.next(Instant.now().getEpochSecond());
+        return new ObjectId(
+                HEX.toHexDigits(number >>> ObjectIdSequence.COUNTER_BITS, 8) + PROCESS + HEX.toHexDigits(number, 6));
     }
 
     /**

@@ -45,6 +45,7 @@ record Scope(Session session, String database, Settings settings, Transaction.At
     <R> CompletableFuture<R> start(RequestType type, Supplier<Document> fields, Call.Sender<R> sender) {
         Supplier<Call<R>> call = () -> {
             Document all = fields.get();
+            session.ignoredOptions.check(type, all);
             // Where the field is required, or absent means all databases, it has no default.
             boolean isScoped = type.access != RequestType.Access.NONE || all.containsKey("collection");
             if (isScoped && !database.equals(session.database) && !type.required.contains("database")) {

@@ -15,6 +15,7 @@ final class Session {
     final Settings defaults;
     final String database;
     final int maxQueue;
+    final IgnoredOptions ignoredOptions = new IgnoredOptions();
     final AtomicInteger inFlight = new AtomicInteger();
     /** The source of transaction numbers and operation ids. */
     final AtomicLong counter = new AtomicLong();
