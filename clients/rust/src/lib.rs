@@ -40,6 +40,7 @@ mod macros;
 mod net;
 mod options;
 mod scalars;
+mod sequence;
 mod typed;
 mod uri;
 mod value;

@@ -8,6 +8,7 @@ use std::time::UNIX_EPOCH;
 
 use serde::{de, Deserialize, Deserializer, Serialize, Serializer};
 
+use crate::sequence::Sequence;
 use crate::{Binary, Error, Value};
 
 /// Converts to `Value` and implements Serde, given `to_ext` and `from_ext`.
@@ -114,17 +115,26 @@ pub(crate) fn note_process() {
 
 impl ObjectId {
     /// Returns a new ObjectId: the current second, a random value of this process and a counter.
+    /// It is greater than every earlier one of this process, even if the clock is set back.
     /// A forked process gets its own value when it creates a client.
     pub fn generate() -> Self {
-        static PROCESS: LazyLock<([u8; 5], AtomicU32)> =
-            LazyLock::new(|| (random(), u32::from_be_bytes(random()).into()));
+        // The counter starts below 2^23, which leaves at least as many ids for each second.
+        static PROCESS: LazyLock<(u32, [u8; 5], Sequence)> = LazyLock::new(|| {
+            (std::process::id(), random(), Sequence::new(u32::from_be_bytes(random()) >> 9))
+        });
+        let (first_pid, value, sequence) = &*PROCESS;
         let seconds = UNIX_EPOCH.elapsed().unwrap_or_default().as_secs() as u32;
+        let number = sequence.next(seconds).to_be_bytes();
         let mut bytes = [0; 12];
-        bytes[..4].copy_from_slice(&seconds.to_be_bytes());
-        bytes[4..9].copy_from_slice(&PROCESS.0);
-        let pid = PID.load(Ordering::Relaxed).to_be_bytes();
+        bytes[..4].copy_from_slice(&number[1..5]);
+        bytes[4..9].copy_from_slice(value);
+        // The first client of a process must not change its value.
+        let pid = match PID.load(Ordering::Relaxed) {
+            0 => first_pid.to_be_bytes(),
+            pid => pid.to_be_bytes(),
+        };
         bytes[5..9].iter_mut().zip(pid).for_each(|(byte, part)| *byte ^= part);
-        bytes[9..].copy_from_slice(&PROCESS.1.fetch_add(1, Ordering::Relaxed).to_be_bytes()[1..]);
+        bytes[9..].copy_from_slice(&number[5..]);
         Self(bytes)
     }
 }

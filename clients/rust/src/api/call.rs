@@ -10,8 +10,8 @@ use std::time::Duration;
 use serde::de::DeserializeOwned;
 use serde::Serialize;
 
-use super::by_filter;
 use super::scope::Scope;
+use super::{by_filter, ignored};
 use crate::exec::command::{Command, Mode, Response};
 use crate::net::time::Deadline;
 use crate::wire::{codec, scan};
@@ -84,6 +84,7 @@ impl<T> Call<T> {
 }
 
 fn send(scope: Scope, mut command: Command) -> BoxFuture<Result<Reply>> {
+    ignored::check(&command);
     Box::pin(async move {
         let deadline = Deadline::after(command.timeout);
         let response = match command.is_resumable {
@@ -128,6 +129,7 @@ macro_rules! builder {
         impl<T> $name<T> {
             $($(#[$help])*
             pub fn $setter(self, value: $type) -> Self {
+                $crate::api::ignored::check_replacement(&self.0.command, $field);
                 Self(self.0.with($field, &value))
             })*
 

@@ -8,6 +8,7 @@ pub mod call;
 pub mod client;
 pub mod collection;
 pub mod cursor;
+pub(crate) mod ignored;
 mod indexes;
 pub mod pipeline;
 mod query;

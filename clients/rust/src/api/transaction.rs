@@ -131,6 +131,12 @@ impl TransactionBuilder {
         if !self.read_only && self.preference.is_some_and(|it| it != ReadPreference::Primary) {
             return Err(Error::invalid("only a read-only transaction takes a read preference"));
         }
+        if self.read_only && self.write_concern.is_some() {
+            super::ignored::warn("write_concern", "the transaction is read-only");
+        }
+        if self.read_only && self.durability.is_some() {
+            super::ignored::warn("durability", "the transaction is read-only");
+        }
         let preference = match self.read_only && options.read_concern != ReadConcern::Linearizable {
             true => self.preference.unwrap_or(options.read_preference),
             false => ReadPreference::Primary,

@@ -188,6 +188,9 @@ impl<T: 'static> IntoFuture for Watch<T> {
 
     fn into_future(self) -> Self::IntoFuture {
         let mut subscription = self.subscription;
+        if subscription.token.is_some() && subscription.after.is_some() {
+            super::ignored::warn("after", "resume_after replaces it");
+        }
         Box::pin(async move {
             let token = subscription.open().await?;
             Ok(ChangeStream {

@@ -11,6 +11,7 @@ mod faults;
 mod hostile;
 mod isolation;
 mod keys;
+mod options;
 mod round_trip;
 mod scripted;
 mod streams;

@@ -18,9 +18,9 @@ use crate::transactions::run;
 /// A leader that records requests and gives prepared responses. One with a `code` is an error, and
 /// one with `silent` is not sent. One with `late` waits for a second connection.
 #[derive(Default)]
-struct Script {
+pub struct Script {
     responses: Mutex<VecDeque<(RequestType, Document)>>,
-    requests: Mutex<Vec<(u8, Document)>>,
+    pub requests: Mutex<Vec<(u8, Document)>>,
     is_stalled: AtomicBool,
 }
 
@@ -39,7 +39,7 @@ impl Script {
         let mut responses = self.responses.lock().unwrap();
         match responses.iter().position(|it| it.0 as u8 == kind) {
             Some(index) => responses.remove(index).unwrap().1,
-            None => greeting(&["op_id", "transactions", "traceparent"]),
+            None => greeting(&["op_id", "transactions", "traceparent", "collation"]),
         }
     }
 
@@ -70,7 +70,7 @@ fn greeting(optional: &[&str]) -> Document {
     doc! {"features": features, "role_in_cluster": "leader", "op_id_window_s": 600}
 }
 
-async fn scripted(options: &str) -> (Client, Collection, Arc<Script>) {
+pub async fn scripted(options: &str) -> (Client, Collection, Arc<Script>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let client = client_of(&listener.local_addr().unwrap().to_string(), options);
     let script = Arc::<Script>::default();
