@@ -24,6 +24,7 @@ def root(tmp_path_factory):
     base, folder = PACKAGES / "work/runtimes.tar", tmp_path_factory.mktemp("root")
     subprocess.run([ROOT / "cluster/packaging/base.sh", base, "nodejs,npm,python3-venv"], check=True, timeout=900)
     subprocess.run(["tar", "-xf", base, "-C", folder], check=True)
+    (folder / "etc/hosts").write_text("127.0.0.1 localhost\n")
     yield folder
     shutil.rmtree(folder)
 
