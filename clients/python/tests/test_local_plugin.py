@@ -48,7 +48,7 @@ def run(tmp_path, source, *arguments, binary=BINARY):
 
 
 def run_tests(tmp_path, source, *arguments, **options):
-    return run(tmp_path, source, "-m", "pytest", "-p", "nexadb.pytest_plugin", "-W", "error", *arguments, **options)
+    return run(tmp_path, source, "-m", "pytest", "-p", "pytest_nexadb", "-W", "error", *arguments, **options)
 
 
 def test_the_manuals_tests_pass_with_xdist(tmp_path):

@@ -1,7 +1,8 @@
 """Fixtures for an application's tests. pytest loads this module through its entry point.
 
 It has no hooks, options or autouse fixtures, so it starts nothing until a test asks. Each worker
-of pytest-xdist is a session, and so has its own node.
+of pytest-xdist is a session, and so has its own node. It lies outside the package `nexadb`, whose
+import would slow down every run of pytest.
 """
 
 from __future__ import annotations
