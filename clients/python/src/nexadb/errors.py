@@ -21,7 +21,7 @@
         IncompleteWriteError           a change of many documents stopped before the end; `__cause__` is the reason
 
 `ConnectionError`, `TimeoutError` and `PermissionError` are subclasses of Python's errors with the same names.
-`ConversionWarning` is a warning, not a `NexaError`.
+`ConversionWarning` and `IgnoredArgumentWarning` are warnings, not errors.
 """
 
 from __future__ import annotations
@@ -236,7 +236,11 @@ class SchemaError(NexaError, ValueError):
 
 
 class ConversionWarning(UserWarning):
-    """The write of a data frame changes the type of values or keys."""
+    """The write of a data frame, a dataclass or a model changes the type of values or keys."""
+
+
+class IgnoredArgumentWarning(UserWarning):
+    """An argument has no effect in this call."""
 
 
 class BulkWriteError(NexaError):

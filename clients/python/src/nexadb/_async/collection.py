@@ -10,6 +10,7 @@ from .._core import requests
 from .._core.arguments import (
     batch_call,
     checked_key,
+    checked_preference,
     document_of,
     documents_of,
     named,
@@ -19,6 +20,7 @@ from .._core.arguments import (
     packed_keys,
     packed_update,
     row_of,
+    watch_fields,
 )
 from .._core.messages import NOT_FOUND
 from ..errors import ConversionWarning
@@ -54,7 +56,7 @@ class AsyncCollection(AsyncText[T]):
             self.database,
             read=self._read if read_concern is None else {**self._read, "read_concern": read_concern},
             write={**self._write, **{name: value for name, value in write.items() if value is not None}},
-            preference=read_preference or self._preference,
+            preference=checked_preference(read_preference) if read_preference else self._preference,
             timeout_ms=self._timeout_ms if timeout_ms is None else timeout_ms,
         )
 
@@ -62,23 +64,25 @@ class AsyncCollection(AsyncText[T]):
 
     async def insert_one(self, document: T) -> T:
         """Stores a document and returns it with its key."""
-        call = self._call(requests.create(packed_document(document)))
+        call = self._call(requests.create(packed_document(self._shape.inserted(document))))
         return self._shape.of(document_of(await self._result(call)))
 
     async def insert_many(self, documents: Iterable[T]) -> list[Any]:
         """Stores all documents or none in one request, and returns their keys. For more than one frame use `bulk_writer`."""
-        call = batch_call(self._runner, self.name, documents, None, self._write, self.database)
+        call = batch_call(self._runner, self.name, self._shape.all_inserted(documents), None, self._write, self.database)
         return list(document_of(await self._result(call))["ids"])
 
     async def update(self, key: Key, updates: Update, *, upsert: bool = False, if_match: int | None = None) -> T | None:
         """Replaces the given fields and returns the updated document, or None if it does not exist (without `upsert`)."""
         options: requests.UpdateOptions = {"upsert": upsert or None, "if_match": if_match}
-        reply = await self._runner.run(self._call(requests.update(packed_key(key), packed_update(updates), options)), self._timeout_ms)
+        reply = await self._runner.run(
+            self._call(requests.update(packed_key(key), packed_update(self._shape.updates(updates)), options)), self._timeout_ms
+        )
         return None if reply[0] == NOT_FOUND else self._shape.of(document_of(self._runner.engine.result(reply)))
 
     async def put(self, key: Key, document: T) -> None:
         """Stores a document, and replaces it if the key exists."""
-        operation = {"op": "put", "key": checked_key(key), "data": document}
+        operation = {"op": "put", "key": checked_key(key), "data": self._shape.replacement(document)}
         await self._result(batch_call(self._runner, self.name, None, [operation], self._write, self.database))
 
     async def delete(self, key: Key, *, if_match: int | None = None) -> bool:
@@ -99,6 +103,7 @@ class AsyncCollection(AsyncText[T]):
             batch_ms=batch_ms,
             options=self._write,
             timeout_ms=self._timeout_ms,
+            shape=self._shape,
         )
 
     async def insert_frame(
@@ -234,20 +239,14 @@ class AsyncCollection(AsyncText[T]):
         heartbeat_ms: int = 10_000,
     ) -> AsyncChangeStream[T]:
         """The committed changes of this collection."""
-        fields = {
-            "collection": self.name,
-            "database": self.database,
-            "operations": None if operations is None else list(operations),
-            "resume_after": resume_after,
-            "after": None if after is None else list(after),
-        }
+        fields = {"collection": self.name, "database": self.database, **watch_fields(operations, resume_after, after)}
         return AsyncChangeStream(self._runner, fields, heartbeat_ms, self._shape, self._preference)
 
     # The collection itself
 
     async def stats(self) -> Document:
-        call = self._runner.engine.call(requests.collection_stats(), named("collection", self.name), database=self.database)
-        return document_of(await self._result(call))
+        named("collection", self.name)
+        return document_of(await self._result(self._call(requests.collection_stats())))
 
     async def describe(self) -> Document:
         """The options of the collection: `validator`, `validation_level` and `dimensions`, if it has them."""

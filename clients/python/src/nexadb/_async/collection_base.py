@@ -7,7 +7,7 @@ from typing import Any, Generic, TypeVar
 
 from .._core import requests
 from .._core.calls import Call
-from .._core.messages import WRITES
+from .._core.messages import UNRETRYABLE_WRITES, WRITES
 from .._core.typed import Shape
 from ..options import ReadPreference
 from .runner import Runner
@@ -41,7 +41,7 @@ class AsyncCollectionBase(Generic[T]):
 
     def _call(self, message: requests.Message) -> Call:
         kind, values, options, names = message
-        defaults = self._write if kind in WRITES else self._read
+        defaults = self._write if kind in WRITES or kind in UNRETRYABLE_WRITES else self._read
         if defaults:
             message = kind, values, {**defaults, **options} if options else defaults, names
         return self._runner.call(message, self.name, database=self.database, preference=self._preference)

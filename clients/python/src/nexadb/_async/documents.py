@@ -8,6 +8,7 @@ from typing import Any, TypeVar, overload
 from .._core import requests
 from .._core.arguments import (
     batch_call,
+    checked_preference,
     document_of,
     documents_of,
     packed_document,
@@ -19,6 +20,7 @@ from .._core.arguments import (
 from .._core.codec import decode
 from .._core.engine import Engine
 from .._core.messages import NOT_FOUND, SUCCESS
+from .._core.notices import ignored
 from .._core.typed import Shape
 from ..options import Durability, ReadConcern, ReadPreference, WriteConcern
 from ..types import Collation, Document, Filter, Key, Projection, Sort, Update
@@ -66,7 +68,8 @@ class AsyncDocuments:
     ) -> Document | None:
         """The document with this key, or None. `rev` adds its revision as `_rev`."""
         options: requests.ReadOptions | None = {"rev": rev, "read_concern": read_concern} if rev or read_concern else None
-        reply = await self._runner.read(collection, packed_key(key), options, database, read_preference, timeout_ms)
+        preference = read_preference and checked_preference(read_preference)
+        reply = await self._runner.read(collection, packed_key(key), options, database, preference, timeout_ms)
         if reply[0] == SUCCESS:
             return document_of(decode(reply[2]))
         return None if reply[0] == NOT_FOUND else document_of(self._engine.result(reply))
@@ -86,7 +89,7 @@ class AsyncDocuments:
             requests.multi_read(packed_keys(keys), {"read_concern": read_concern}),
             collection,
             database=database,
-            preference=read_preference,
+            preference=read_preference and checked_preference(read_preference),
         )
         found: list[Document | None] = list(documents_of(self._engine.result(await self._runner.run(call, timeout_ms))))
         return found
@@ -162,7 +165,12 @@ class AsyncDocuments:
             "collation": collation,
             "read_concern": read_concern,
         }
-        call = self._runner.call(requests.query(packed_filter(filters), options), collection, database=database, preference=read_preference)
+        call = self._runner.call(
+            requests.query(packed_filter(filters), options),
+            collection,
+            database=database,
+            preference=read_preference and checked_preference(read_preference),
+        )
         return await self._runner.documents(call, timeout_ms)
 
     def find(
@@ -194,7 +202,12 @@ class AsyncDocuments:
             "collation": collation,
             "read_concern": read_concern,
         }
-        call = self._runner.call(requests.query(packed_filter(filters), options), collection, database=database, preference=read_preference)
+        call = self._runner.call(
+            requests.query(packed_filter(filters), options),
+            collection,
+            database=database,
+            preference=read_preference and checked_preference(read_preference),
+        )
         return AsyncCursor(self._runner, call, timeout_ms, Shape[Document](None))
 
     async def count(
@@ -213,7 +226,7 @@ class AsyncDocuments:
             requests.count(packed_filter(filters), {"hint": hint, "collation": collation, "read_concern": read_concern}),
             collection,
             database=database,
-            preference=read_preference,
+            preference=read_preference and checked_preference(read_preference),
         )
         return int(document_of(self._engine.result(await self._runner.run(call, timeout_ms)))["count"])
 
@@ -239,7 +252,9 @@ class AsyncDocuments:
             "collation": collation,
             "read_concern": read_concern,
         }
-        call = self._runner.call(requests.aggregate(options), collection, database=database, preference=read_preference)
+        call = self._runner.call(
+            requests.aggregate(options), collection, database=database, preference=read_preference and checked_preference(read_preference)
+        )
         return AsyncCursor(self._runner, call, timeout_ms, Shape[Document](None))
 
     async def batch_write(
@@ -267,7 +282,9 @@ class AsyncDocuments:
             "wtimeout_ms": wtimeout_ms,
             "durability": durability,
         }
-        call = batch_call(self._runner, collection, documents, operations, options, database)
+        if atomic and not ordered:
+            ignored("ordered=False", "an atomic batch writes all items or none; pass atomic=False to continue after an error")
+        call = batch_call(self._runner, collection, documents, operations, options, database, is_verbatim=self._engine.options.verbatim)
         return document_of(self._engine.result(await self._runner.run(call, timeout_ms)))
 
     # Collections
@@ -280,4 +297,4 @@ class AsyncDocuments:
 
     def collection(self, name: str, shape: type[Any] | None = None, *, database: str | None = None) -> AsyncCollection[Any]:
         """A collection. `shape` is the type of its documents: a TypedDict, a dataclass or a pydantic model."""
-        return self._collection(self._runner, name, Shape(shape), database)
+        return self._collection(self._runner, name, Shape(shape, is_verbatim=self._engine.options.verbatim), database)

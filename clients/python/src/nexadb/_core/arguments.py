@@ -6,22 +6,25 @@ import logging
 from collections.abc import Iterable, Mapping
 from dataclasses import fields
 from numbers import Integral
-from typing import Any, Protocol, TypeGuard, cast
+from typing import Any, Protocol, TypeGuard, cast, get_args
 from uuid import UUID
 
 from ..errors import ConfigurationError, ProtocolError, invalid, suggestion
 from ..objectid import ObjectId
-from ..options import DEFAULT_PORT, ClientOptions
+from ..options import DEFAULT_PORT, ClientOptions, ReadPreference
 from ..types import Key
 from ..uri import ipv6_host, parse_uri
 from . import requests
+from .bson_values import bson_name, preference_name
 from .calls import Call
-from .codec import encode, replacement
+from .codec import encode, fields_of, replacement
 from .conditions import check_operations, packed_conditions
 from .generated_keys import with_key
+from .notices import ignored
 
 log = logging.getLogger("nexadb")
 _EMPTY_MAP = encode({})
+_PREFERENCES = get_args(ReadPreference)
 
 
 def packed_document(data: object) -> bytes:
@@ -62,6 +65,8 @@ def checked_key(key: object) -> Key:
     # numpy's integers, which the rows of a data frame have, are no `int`.
     if isinstance(key, Integral) and not isinstance(key, bool):
         return int(key)
+    if bson_name(type(key)) == "ObjectId":
+        return ObjectId(cast("Any", key).binary)
     raise invalid(f"a key must be a str, an int, a uuid.UUID or a nexadb.ObjectId, not {type(key).__name__}", "key")
 
 
@@ -78,9 +83,27 @@ def named(what: str, name: str | None) -> str:
     return name
 
 
+def checked_preference(preference: object) -> ReadPreference:
+    """Also accepts a `pymongo.ReadPreference`."""
+    name = preference if isinstance(preference, str) else preference_name(preference)
+    if name not in _PREFERENCES and ":" not in name:
+        ignored(f"read_preference={name!r}", f"it is read as 'secondary'{suggestion(name, _PREFERENCES)}")
+    return cast(ReadPreference, name)
+
+
 def packed_filter(filters: Mapping[str, Any] | None) -> bytes:
     """Encodes the filter of a read. Only None stands for no filter: "", 0 and [] are errors."""
     return _EMPTY_MAP if filters is None else packed_conditions(filters)
+
+
+def watch_fields(operations: Iterable[str] | None, resume_after: bytes | None, after: tuple[int, int] | None) -> dict[str, Any]:
+    if resume_after is not None and after is not None:
+        ignored("after", "the change stream starts at resume_after")
+    return {
+        "operations": None if operations is None else list(operations),
+        "resume_after": resume_after,
+        "after": None if after is None else list(after),
+    }
 
 
 def documents_of(value: Any) -> list[dict[str, Any]]:
@@ -135,6 +158,12 @@ class CallFactory(Protocol):
     def call(self, message: requests.Message, collection: str | None = None, *, database: str | None = None) -> Call: ...
 
 
+def _verbatim(document: object) -> object:
+    """A replacement on a `verbatim` connection, which has no computed `id`."""
+    fields = fields_of(document)
+    return document if fields is None else fields
+
+
 def batch_call(
     engine: CallFactory,
     collection: str,
@@ -142,6 +171,8 @@ def batch_call(
     operations: Iterable[Mapping[str, Any]] | None,
     options: requests.BatchWriteOptions,
     database: str | None,
+    *,
+    is_verbatim: bool = False,
 ) -> Call:
     if (documents is None) == (operations is None):
         raise invalid("specify either documents or operations", "documents")
@@ -149,7 +180,7 @@ def batch_call(
         return engine.call(requests.batch_write(encode([with_key(each) for each in documents]), options), collection, database=database)
     items = list(operations or ())
     has_guards = check_operations(items)
-    for action, prepare in (("put", replacement), ("create", with_key)):
+    for action, prepare in (("put", _verbatim if is_verbatim else replacement), ("create", with_key)):
         items = [{**each, "data": prepare(each["data"])} if each.get("op") == action and "data" in each else each for each in items]
     call = engine.call(requests.batch_write_operations(encode(items), options), collection, database=database)
     call.has_guards = has_guards

@@ -27,6 +27,7 @@ import msgpack
 from ..errors import NexaError, ProtocolError, invalid
 from ..precise import PreciseDateTime
 from ..vector import Vector, float32_bytes, is_array
+from .bson_values import equivalent
 from .extensions import REGEX, from_extension, to_extension
 
 try:
@@ -47,7 +48,7 @@ UNDECLARED_FIELDS = "_nexadb_undeclared"
 def timestamp(moment: datetime) -> msgpack.Timestamp:
     """Uses integers only: `Timestamp.from_datetime` rounds through a float in msgpack 1.0 and 1.1."""
     if moment.tzinfo is None:
-        raise TypeError("a datetime needs a time zone, for example datetime.now(timezone.utc)")
+        raise TypeError("a datetime needs a time zone, for example datetime.now(timezone.utc); a typed collection stores a naive one as text")
     microseconds = (moment - _EPOCH) // timedelta(microseconds=1)
     seconds, rest = divmod(microseconds, 1_000_000)
     # A pandas.Timestamp is a datetime with nanoseconds.
@@ -104,7 +105,7 @@ def _plain(value: object) -> object:
         return dict(cast("Mapping[object, object]", value))
     if isinstance(value, int):
         raise TypeError("an integer must fit in 64 bits")
-    raise TypeError(f"a document cannot hold a {type(value).__name__}")
+    return equivalent(value)
 
 
 def replacement(document: object) -> object:

@@ -35,6 +35,8 @@ def check_options(options: Mapping[str, Any]) -> None:
     """Checks the filter and the pipeline among options that were encoded without an error."""
     if "filters" in options:
         _check_filter(options["filters"], "filters")
+    if not isinstance(options.get("hint", ""), str):
+        raise invalid("'hint' must be a string: the name of an index, as list_indexes shows it", "hint")
     if "pipeline" in options:
         _check_clauses(options["pipeline"], "pipeline")
 
@@ -65,7 +67,8 @@ def check_operations(operations: Iterable[Mapping[str, Any]]) -> bool:
     has_guards = False
     for operation in operations:
         if not _is_map(operation):
-            raise invalid(f"an operation must be a map, not a {type(operation).__name__}", "operations")
+            name = type(operation).__name__
+            raise invalid(f"an operation must be a map, not a {name}: InsertOne, UpdateOne and the like are for bulk_write", "operations")
         if not _OPERATION_FIELDS.issuperset(operation):
             name = next(str(each) for each in operation if each not in _OPERATION_FIELDS)
             raise invalid(f"{name!r} is not a field of an operation{suggestion(name, _OPERATION_FIELDS)}", name)

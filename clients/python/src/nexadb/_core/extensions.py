@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import re
 from decimal import Decimal
-from typing import cast
+from typing import Any, cast
 from uuid import UUID
 
 from ..objectid import ObjectId
+from .bson_values import bson_name, regex_body
 
 _UUID, _OBJECT_ID, _DECIMAL, REGEX = 96, 97, 98, 99
 _DECIMAL_MARKER = b"d128"
@@ -39,7 +40,17 @@ def to_extension(value: object) -> tuple[int, bytes] | None:
         if not isinstance(pattern.pattern, str):
             raise TypeError("a regular expression must be a str pattern, not bytes")
         return REGEX, f"{pattern.pattern}\0{_options(cast('re.Pattern[str]', pattern))}".encode()
-    return None
+    # Every class of `bson` that is a BSON type has this attribute.
+    return _from_bson(value) if hasattr(value, "_type_marker") else None
+
+
+def _from_bson(value: Any) -> tuple[int, bytes] | None:
+    name = bson_name(type(value))
+    if name == "ObjectId":
+        return _OBJECT_ID, value.binary
+    if name == "Decimal128":
+        return _DECIMAL, _DECIMAL_MARKER + value.bid
+    return (REGEX, regex_body(value)) if name == "Regex" else None
 
 
 def from_extension(code: int, data: bytes) -> object | None:

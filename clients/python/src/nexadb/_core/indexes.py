@@ -5,8 +5,10 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
+from ..errors import invalid
 from ..types import Document, Filter, IndexKeys
 from . import requests
+from .bson_values import bson_name
 
 
 def index_fields(
@@ -39,6 +41,8 @@ def index_fields(
 def _keys(keys: IndexKeys, is_text: bool) -> Any:
     if isinstance(keys, Mapping):
         return keys
+    if any(bson_name(type(each)) == "IndexModel" for each in (keys if isinstance(keys, (list, tuple)) else [keys])):
+        raise invalid("PyMongo's IndexModel is not supported: pass its keys and options to create_index", "keys")
     if not is_text:
         return keys if isinstance(keys, str) else [key if isinstance(key, str) else list(key) for key in keys]
     # A node without text indexes ignores the option `text`, but refuses these keys.

@@ -1,125 +1,185 @@
-"""Converts documents to a class of the user. The other direction is part of the codec."""
+"""`Shape`: converts between the documents of a collection and the user's dataclass or pydantic model.
+
+An instance is written only after its stored form has been read back and compared with it, so no
+option, serializer or annotation can change a value unnoticed.
+"""
 
 from __future__ import annotations
 
-import collections.abc
 import dataclasses
 import functools
-import types
 import typing
-from collections.abc import Callable
+from collections.abc import Callable, Iterable, Mapping
 from typing import Any, Generic, TypeVar, cast
 
-from ..errors import ConfigurationError
-from .codec import UNDECLARED_FIELDS
+from ..errors import ConfigurationError, ConversionWarning, NexaError, invalid
+from .annotations import KEY_NAMES, declared_fields, is_model, is_record, is_root_model, members
+from .codec import decode, encode, fields_of
+from .generated_keys import generated_key
+from .notices import warn_once
+from .typed_check import SERVER_FIELDS, differences
+from .typed_records import record_of
+from .typed_writing import SCALARS, stored_record
 
 T = TypeVar("T")
-#: Converts a stored value to an annotated type. A value of another shape is returned unchanged.
-Converter = Callable[[Any], Any]
-
-_ARRAYS = (list, tuple, collections.abc.Sequence, collections.abc.MutableSequence)
-_MAPS = (dict, collections.abc.Mapping, collections.abc.MutableMapping)
 
 
 class Shape(Generic[T]):
-    def __init__(self, shape: type[T] | None):
-        self._make = _maker(shape)
+    def __init__(self, shape: type[T] | None, *, is_verbatim: bool = False):
+        self._shape: Any = shape
+        self._is_verbatim = is_verbatim
+        kind: Any = typing.get_origin(shape) or shape
+        #: None if documents are written as they are given.
+        self._kind: Any = kind if is_record(kind) else None
+        self._make: Any = _reader(shape) if self._kind else getattr(kind, "model_validate", None)
+        if self._make is None and kind is not None and dict not in getattr(kind, "__mro__", ()):
+            raise ConfigurationError(f"{getattr(kind, '__name__', kind)} is neither a TypedDict nor a dataclass nor a pydantic model")
 
     def of(self, document: dict[str, Any]) -> T:
         return cast(T, document if self._make is None else self._make(document))
 
+    def inserted(self, document: object) -> object:
+        """The document for an insert, with a generated key if its class declares the type of one."""
+        if self._kind is None or not is_record(cast("Any", type(document))):
+            return document
+        fields = self._fields(document)
+        return fields | generated_key(cast("Any", type(document)), fields, self._is_verbatim)
 
-def _maker(shape: type[Any] | None) -> Converter | None:
-    if shape is None or issubclass(shape, dict):
-        return None
-    validate = getattr(shape, "model_validate", None)
-    if validate is not None:
-        return cast(Converter, validate)
-    if dataclasses.is_dataclass(shape):
-        return functools.partial(_instance, shape)
-    raise ConfigurationError(f"{shape.__name__} is neither a TypedDict nor a dataclass nor a pydantic model")
+    def all_inserted(self, documents: Iterable[object]) -> Iterable[object]:
+        return documents if self._kind is None else map(self.inserted, documents)
+
+    def replacement(self, document: object) -> object:
+        """The document for a put or replacement. `codec.replacement` explains `_updated_at`, which `verbatim` refuses."""
+        if self._kind is None or not is_record(cast("Any", type(document))):
+            fields = fields_of(document) if self._is_verbatim else None
+            return document if fields is None else fields
+        fields = self._fields(document)
+        return fields | {"_updated_at": None} if "id" in fields and not self._is_verbatim else fields
+
+    def updates(self, updates: Any) -> Any:
+        """An update whose dataclasses and models have the form that they have within a document."""
+        if self._kind is None:
+            return updates
+        if is_record(cast("Any", type(updates))):
+            return self._fields(updates)
+        try:
+            return _with_stored_records(updates)
+        except (TypeError, RecursionError) as error:
+            raise invalid(f"the update cannot be stored: {error}", "updates") from error
+
+    def _fields(self, document: Any) -> dict[str, Any]:
+        kind = cast("Any", type(document))
+        try:
+            value = stored_record(document, is_document=True)
+        except NexaError:
+            raise
+        except (TypeError, ValueError, RecursionError) as error:
+            raise invalid(f"this {kind.__name__} cannot be stored: {error}", "data") from error
+        fields = cast("dict[str, Any]", value) if isinstance(value, dict) else {"root": value}
+        if isinstance(document, self._kind) and not (_is_transparent(kind) and _is_flat(document, fields)):
+            _check(document, fields, self._make if kind is self._kind else _reader(kind))
+        if isinstance(extra := getattr(document, "__pydantic_extra__", None) or getattr(document, "root", None), _OwnFields):
+            fields = {name: each for name, each in extra.server.items() if name == "_id"} | fields
+        # A new document may have no key yet.
+        return {name: each for name, each in fields.items() if each is not None or name not in KEY_NAMES}
 
 
-def _instance(shape: Any, fields: dict[str, Any]) -> Any:
-    declared = _fields(shape).items()
-    return shape(**{name: convert(fields[name]) if convert else fields[name] for name, convert in declared if name in fields})
+def _with_stored_records(value: Any) -> Any:
+    kind = cast("Any", type(value))
+    if kind is dict:
+        return {name: _with_stored_records(each) for name, each in value.items()}
+    if kind in (list, tuple):
+        return [_with_stored_records(each) for each in value]
+    return stored_record(value) if is_record(kind) else value
 
 
 @functools.lru_cache(maxsize=1024)
-def _fields(shape: Any) -> dict[str, Converter | None]:
-    """The arguments of a dataclass. Resolved on first use, so that classes may refer to each other."""
-    return {each.name: _converter(field_annotation(shape, each)) for each in dataclasses.fields(shape) if each.init}
+def _is_transparent(kind: Any) -> bool:
+    """Whether a class returns scalars as they were given, so that an instance of scalars needs no check."""
+    is_generated = not (is_model(kind) or hasattr(kind, "__post_init__") or hasattr(kind, "__pydantic_fields__"))
+    return is_generated and kind.__dataclass_params__.init and not getattr(kind, "__parameters__", ()) and not record_of(kind).converters
 
 
-def field_annotation(shape: Any, field: dataclasses.Field[Any]) -> Any:
-    """Resolves one field by itself: another may name a class that only the type checker imports."""
-    owner: type[Any] = next(each for each in shape.__mro__ if field.name in getattr(each, "__annotations__", ()))
-    alone = type("_Field", (), {"__annotations__": {"value": field.type}, "__module__": owner.__module__})
-    classes = {name: each for name, each in vars(owner).items() if isinstance(each, type)}
+def _is_flat(document: Any, fields: dict[str, Any]) -> bool:
+    return all(type(getattr(document, name, ())) in SCALARS for name in fields)
+
+
+def _check(document: Any, fields: dict[str, Any], read: Any) -> None:
+    name = type(document).__name__
+    returned = decode(encode(fields))
     try:
-        return typing.get_type_hints(alone, localns={**classes, owner.__name__: owner})["value"]
-    except (NameError, AttributeError, TypeError):
-        return Any
+        copy = read(returned)
+    except (TypeError, ValueError) as error:
+        raise invalid(f"this {name} cannot be stored, because it could not be read back: {_reason(error)}", "data") from error
+    for path, cause, keeps_data in differences(document, copy):
+        if not keeps_data:
+            raise invalid(f"the value of '{path}' in this {name} cannot be stored: {cause}", path)
+        field = path.partition(".")[0]
+        warn_once(ConversionWarning, f"in the field '{field}' of {name}, {cause}")
 
 
-def _converter(annotation: Any) -> Converter | None:
-    """None if the annotation contains no dataclass or model, so that other fields cost nothing."""
-    origin, arguments = typing.get_origin(annotation), typing.get_args(annotation)
-    if dataclasses.is_dataclass(shape := origin or annotation):
-        return functools.partial(_nested, shape)
-    if isinstance(shape, type) and hasattr(shape, "model_validate"):
-        return functools.partial(_model, shape)
-    converters = [_converter(each) for each in arguments]
-    if not any(converters):
-        return None
-    if origin in (typing.Union, types.UnionType):
-        return functools.partial(_first, [each for each in converters if each])
-    if origin in _MAPS and converters[-1]:
-        return functools.partial(_map, converters[-1])
-    if origin is tuple and arguments[-1] is not ...:
-        return functools.partial(_tuple, converters)
-    return functools.partial(_array, tuple if origin is tuple else list, converters[0]) if origin in _ARRAYS and converters[0] else None
+def _reason(error: Any) -> str:
+    """pydantic's own text contains the values, which may be secret."""
+    if not hasattr(error, "errors"):
+        return str(error)
+    return "; ".join(f"{'.'.join(map(str, each['loc']))}: {each['msg']}" for each in error.errors()[:5])
 
 
-def _nested(shape: Any, value: Any) -> Any:
-    """An instance keeps the fields that its class lacks, so that writing it back loses none."""
-    if type(value) is not dict:
-        return value
-    fields = cast("dict[str, Any]", value)
-    declared = dataclasses.fields(shape)
-    missing = dataclasses.MISSING
-    if any(each.init and each.name not in fields and each.default is missing is each.default_factory for each in declared):
-        return fields
-    instance = _instance(shape, fields)
-    if undeclared := fields.keys() - {each.name for each in declared}:
-        if not hasattr(instance, "__dict__"):
-            return fields
-        vars(instance)[UNDECLARED_FIELDS] = {name: each for name, each in fields.items() if name in undeclared}
-    return instance
+class _OwnFields(dict[str, Any]):
+    """The extra fields of a model, or its root. The server's fields can be looked up, but are no items.
+
+    So the model equals the one that was written, and `model.id` still returns its key.
+    """
+
+    server: Mapping[str, Any] = {}
+
+    def __missing__(self, name: str) -> Any:
+        return self.server[name]
+
+    def __contains__(self, name: object) -> bool:
+        return super().__contains__(name) or name in self.server
+
+    def __bool__(self) -> bool:
+        """pydantic looks for an attribute only in extra fields that are true."""
+        return True
+
+    def get(self, name: str, default: Any = None, /) -> Any:
+        return self[name] if name in self else default  # noqa: SIM401
 
 
-def _model(shape: Any, value: Any) -> Any:
-    try:
-        return shape.model_validate(value) if type(value) is dict else value
-    except ValueError:
-        return cast(Any, value)
+def _reader(shape: Any) -> Any:
+    build = record_of(shape).build
+    return functools.partial(_read_model, shape, build) if is_model(shape) else build
 
 
-def _first(converters: list[Converter], value: Any) -> Any:
-    """The first member of a union that fits, and among dataclasses one that declares every field."""
-    results = [result for convert in converters if (result := convert(value)) is not value]
-    return min(results, key=lambda each: UNDECLARED_FIELDS in getattr(each, "__dict__", ()), default=value)
+@functools.lru_cache(maxsize=1024)
+def _hidden_fields(kind: Any) -> frozenset[str]:
+    """The server's fields that a model must not get: it would refuse them, or take them for data."""
+    fields = declared_fields(kind)
+    if is_root_model(kind):
+        roots = [each for each in members(fields["root"].annotation) if is_record(each)]
+        return frozenset[str].intersection(*map(_hidden_fields, roots)) if roots else SERVER_FIELDS | {"id"}
+    hidden = SERVER_FIELDS | {"id"} if getattr(kind, "model_config", {}).get("extra") in ("allow", "forbid") else {"id"} & fields.keys()
+    return frozenset(hidden) - {name for each in fields.values() for name in each.accepted}
 
 
-def _map(convert: Converter, value: Any) -> Any:
-    return {name: convert(each) for name, each in cast("dict[str, Any]", value).items()} if type(value) is dict else value
+def _read_model(kind: Any, build: Callable[[Any], Any], document: dict[str, Any]) -> Any:
+    if not (hidden := _hidden_fields(kind)):
+        return build(document)
+    # A response has a computed `id` first, and a stored one after `_id`.
+    is_computed = next(iter(document), None) == "id" and document["id"] == document.get("_id", dataclasses.MISSING)
+    server = {name: document[name] for name in hidden if name in document and (name != "id" or is_computed)}
+    fields = {name: each for name, each in document.items() if name not in server}
+    is_wrapped = is_root_model(kind) and fields.keys() == {"root"} and not _is_map_root(kind)
+    model = build(fields["root"] if is_wrapped else fields)
+    attribute = "root" if is_root_model(kind) else "__pydantic_extra__"
+    if server and type(own := getattr(model, attribute)) is dict:
+        own = _OwnFields(cast("dict[str, Any]", own))
+        own.server = server
+        object.__setattr__(model, attribute, own)
+    return model
 
 
-def _array(kind: Converter, convert: Converter, value: Any) -> Any:
-    return kind(map(convert, cast("list[Any]", value))) if type(value) is list else value
-
-
-def _tuple(converters: list[Converter | None], value: Any) -> Any:
-    if type(value) is not list or len(elements := cast("list[Any]", value)) != len(converters):
-        return cast(Any, value)
-    return tuple(convert(each) if convert else each for convert, each in zip(converters, elements, strict=True))
+def _is_map_root(kind: Any) -> bool:
+    kinds = [typing.get_origin(each) or each for each in members(declared_fields(kind)["root"].annotation)]
+    return all(not is_root_model(each) if is_record(each) else isinstance(each, type) and issubclass(each, Mapping) for each in kinds)

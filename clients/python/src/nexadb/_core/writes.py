@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-from dataclasses import dataclass, field
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field, fields
 from typing import Any, NamedTuple, Union
 
 from ..errors import BulkWriteError, IncompleteWriteError, NexaError, ServerError, invalid
@@ -11,7 +11,9 @@ from ..types import Collation, Filter, Sort, Update, UpdateResult
 from . import requests
 from .arguments import packed_document, packed_replacement, packed_update
 from .batching import BulkItemError, BulkResult
+from .bson_values import bson_name
 from .by_filter import packed_target
+from .typed import Shape
 
 _INSERT_COUNT_MAX = 1000
 _INSERT_BYTES_MAX = 1 << 20
@@ -68,6 +70,10 @@ class DeleteMany:
 
 
 Write = Union[InsertOne, UpdateOne, UpdateMany, ReplaceOne, DeleteOne, DeleteMany]
+_WRITES = (InsertOne, UpdateOne, UpdateMany, ReplaceOne, DeleteOne, DeleteMany)
+_UNTYPED = Shape[Any](None)
+#: The attributes of PyMongo's operations, where they are not our names with an underscore.
+_PYMONGO_ATTRIBUTES = {"filters": "_filter", "updates": "_doc", "document": "_doc"}
 
 
 class Change(NamedTuple):
@@ -78,15 +84,16 @@ class Change(NamedTuple):
     is_delete: bool = False
 
 
-def steps_of(operations: Iterable[object]) -> list[Change | list[bytes]]:
+def steps_of(operations: Iterable[object], shape: Shape[Any] = _UNTYPED) -> list[Change | list[bytes]]:
     """Encodes all operations, so that an invalid one stops the list before its first write. Consecutive inserts share a step."""
     steps: list[Change | list[bytes]] = []
     size = 0
-    for operation in operations:
+    for given in operations:
+        operation = given if isinstance(given, _WRITES) else _from_pymongo(given)
         if not isinstance(operation, InsertOne):
-            steps.append(_change_of(operation))
+            steps.append(_change_of(operation, shape))
             continue
-        document = packed_document(operation.document)
+        document = packed_document(shape.inserted(operation.document))
         size += len(document)
         if steps and isinstance(last := steps[-1], list) and len(last) < _INSERT_COUNT_MAX and size <= _INSERT_BYTES_MAX:
             last.append(document)
@@ -96,17 +103,35 @@ def steps_of(operations: Iterable[object]) -> list[Change | list[bytes]]:
     return steps
 
 
-def _change_of(write: object) -> Change:
+def _from_pymongo(operation: object) -> Write:
+    name = bson_name(type(operation))
+    kind = next((each for each in _WRITES if each.__name__ == name), None)
+    if kind is None:
+        given = type(operation).__name__
+        raise invalid(f"an operation must be a write model such as nexadb.InsertOne or nexadb.UpdateOne, not a {given}", "operations")
+    if getattr(operation, "_namespace", None):
+        raise invalid(f"nexadb.{name} has no namespace: call bulk_write of that collection", "namespace")
+    arguments: dict[str, Any] = {
+        each.name: getattr(operation, _PYMONGO_ATTRIBUTES.get(each.name, f"_{each.name}"), None) for each in fields(kind)
+    }
+    if array_filters := getattr(operation, "_array_filters", None):
+        if not isinstance(arguments["updates"], Mapping):
+            raise invalid("an update pipeline takes no array_filters", "array_filters")
+        arguments["updates"] = {**arguments["updates"], "$arrayFilters": array_filters}
+    return kind(**arguments)
+
+
+def _change_of(write: UpdateOne | UpdateMany | ReplaceOne | DeleteOne | DeleteMany, shape: Shape[Any] = _UNTYPED) -> Change:
     if isinstance(write, (DeleteOne, DeleteMany)):
         message = requests.delete_by_filter(packed_target(write.filters), {"hint": write.hint, "collation": write.collation})
         return Change(message, isinstance(write, DeleteMany), is_delete=True)
-    if not isinstance(write, (UpdateOne, UpdateMany, ReplaceOne)):
-        raise invalid(f"an operation must be a write model such as InsertOne or UpdateOne, not a {type(write).__name__}", "operations")
     sort = None if isinstance(write, UpdateMany) else write.sort
     options: requests.UpdateByFilterOptions = {"sort": sort, "upsert": write.upsert or None, "hint": write.hint, "collation": write.collation}
     if isinstance(write, ReplaceOne):
-        return Change(requests.update_by_filter_data(packed_target(write.filters), packed_replacement(write.document), options))
-    message = requests.update_by_filter(packed_target(write.filters), packed_update(write.updates), options)
+        return Change(
+            requests.update_by_filter_data(packed_target(write.filters), packed_replacement(shape.replacement(write.document)), options)
+        )
+    message = requests.update_by_filter(packed_target(write.filters), packed_update(shape.updates(write.updates)), options)
     return Change(message, isinstance(write, UpdateMany))
 
 

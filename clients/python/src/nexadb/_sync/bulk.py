@@ -16,6 +16,7 @@ from .._core.codec import encode
 from .._core.conditions import packed_conditions
 from .._core.engine import clock
 from .._core.process import detect_fork
+from .._core.typed import Shape
 from ..errors import BulkWriteError, ClosedError
 from ..types import Filter, Key, Update
 from .beside import Beside, Lock
@@ -47,7 +48,9 @@ class BulkWriter(Generic[T]):
         batch_ms: int,
         options: Mapping[str, Any],
         timeout_ms: int | None,
+        shape: Shape[T] | None = None,
     ):
+        self._shape = shape or Shape[T](None)
         self.result = BulkResult()
         self._runner, self._collection, self._database = runner, collection, database
         self._options: Any = {**options, "atomic": False, "ordered": ordered}
@@ -69,18 +72,18 @@ class BulkWriter(Generic[T]):
         return self.result.acknowledged
 
     def insert(self, document: T) -> None:
-        self._add(packed_document(document), is_document=True)
+        self._add(packed_document(self._shape.inserted(document)), is_document=True)
 
     def put(self, key: Key, document: T, *, filters: Filter | None = None, if_match: int | None = None) -> None:
         """Stores a document, and replaces it if the key exists.
 
         `filters` and `if_match` are conditions on the stored document. If it does not meet them, the item fails with CONFLICT.
         """
-        fields = _PUT + packed_key(key) + _DATA + packed_replacement(document)
+        fields = _PUT + packed_key(key) + _DATA + packed_replacement(self._shape.replacement(document))
         self._add(self._guarded(b"\x83" + fields, filters, if_match))
 
     def update(self, key: Key, updates: Update, *, upsert: bool = False, filters: Filter | None = None, if_match: int | None = None) -> None:
-        item = encode({"op": "update", "key": checked_key(key), "updates": updates, "upsert": upsert})
+        item = encode({"op": "update", "key": checked_key(key), "updates": self._shape.updates(updates), "upsert": upsert})
         self._add(self._guarded(item, filters, if_match))
 
     def delete(self, key: Key, *, filters: Filter | None = None, if_match: int | None = None) -> None:

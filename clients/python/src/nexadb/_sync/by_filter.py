@@ -42,7 +42,7 @@ class ByFilter(CollectionBase[T]):
         With `upsert`, if no document matches, one is created from the equality conditions of the filter and the updates.
         """
         options: requests.UpdateByFilterOptions = {"sort": sort, "upsert": upsert or None, "hint": hint, "collation": collation}
-        return self._change_one(requests.update_by_filter(packed_target(filters), packed_update(updates), options))
+        return self._change_one(requests.update_by_filter(packed_target(filters), packed_update(self._shape.updates(updates)), options))
 
     def replace_one(
         self,
@@ -56,7 +56,9 @@ class ByFilter(CollectionBase[T]):
     ) -> UpdateResult:
         """Replaces the first matching document; its key stays the same."""
         options: requests.UpdateByFilterOptions = {"sort": sort, "upsert": upsert or None, "hint": hint, "collation": collation}
-        return self._change_one(requests.update_by_filter_data(packed_target(filters), packed_replacement(document), options))
+        return self._change_one(
+            requests.update_by_filter_data(packed_target(filters), packed_replacement(self._shape.replacement(document)), options)
+        )
 
     def delete_one(self, filters: Filter, *, sort: Sort | None = None, hint: str | None = None, collation: Collation | None = None) -> bool:
         """Deletes the first matching document. Returns whether there was one."""
@@ -68,7 +70,7 @@ class ByFilter(CollectionBase[T]):
         filters: Filter,
         updates: Update,
         *,
-        return_document: Literal["before", "after"] = "before",
+        return_document: Literal["before", "after"] | bool = "before",
         sort: Sort | None = None,
         projection: Projection | None = None,
         upsert: bool = False,
@@ -77,14 +79,14 @@ class ByFilter(CollectionBase[T]):
     ) -> T | None:
         """Same as `update_one`, but returns the document before or after the change; None if there is none."""
         options = _find_options(return_document, sort, projection, upsert, hint, collation)
-        return self._find_and_change(requests.update_by_filter(packed_target(filters), packed_update(updates), options))
+        return self._find_and_change(requests.update_by_filter(packed_target(filters), packed_update(self._shape.updates(updates)), options))
 
     def find_one_and_replace(
         self,
         filters: Filter,
         document: T,
         *,
-        return_document: Literal["before", "after"] = "before",
+        return_document: Literal["before", "after"] | bool = "before",
         sort: Sort | None = None,
         projection: Projection | None = None,
         upsert: bool = False,
@@ -93,7 +95,9 @@ class ByFilter(CollectionBase[T]):
     ) -> T | None:
         """Same as `replace_one`, but returns the document before or after the change; None if there is none."""
         options = _find_options(return_document, sort, projection, upsert, hint, collation)
-        return self._find_and_change(requests.update_by_filter_data(packed_target(filters), packed_replacement(document), options))
+        return self._find_and_change(
+            requests.update_by_filter_data(packed_target(filters), packed_replacement(self._shape.replacement(document)), options)
+        )
 
     def find_one_and_delete(
         self,
@@ -133,7 +137,9 @@ class ByFilter(CollectionBase[T]):
         there.
         """
         message = requests.update_by_filter(
-            packed_target(filters), packed_update(updates), {"upsert": upsert or None, "hint": hint, "collation": collation}
+            packed_target(filters),
+            packed_update(self._shape.updates(updates)),
+            {"upsert": upsert or None, "hint": hint, "collation": collation},
         )
         return self._change_many(message, start_after)
 
@@ -154,7 +160,7 @@ class ByFilter(CollectionBase[T]):
         writes remain. Consecutive inserts share a request, and every other operation is one of its own.
         """
         result = BulkWriteResult()
-        for step in steps_of(operations):
+        for step in steps_of(operations, self._shape):
             try:
                 if isinstance(step, Change):
                     change = self._change_many(step.message, None) if step.is_many else self._change_one(step.message)
@@ -270,6 +276,8 @@ class ByFilter(CollectionBase[T]):
 
 
 def _find_options(
-    which: str, sort: Sort | None, projection: Projection | None, upsert: bool, hint: str | None, collation: Collation | None
+    which: str | bool, sort: Sort | None, projection: Projection | None, upsert: bool, hint: str | None, collation: Collation | None
 ) -> requests.UpdateByFilterOptions:
+    if isinstance(which, bool):  # pymongo.ReturnDocument
+        which = "after" if which else "before"
     return {"return": which, "sort": sort, "projection": projection, "upsert": upsert or None, "hint": hint, "collation": collation}

@@ -9,11 +9,14 @@ from typing import Any, TypeVar
 
 from .._core import requests
 from .._core.arguments import (
+    checked_preference,
     client_options,
     documents_of,
+    watch_fields,
 )
 from .._core.calls import Position, checked_position
 from .._core.engine import Engine
+from .._core.notices import ignored
 from .._core.transaction import TransactionState
 from .._core.typed import Shape
 from .._core.vectors import search
@@ -95,7 +98,11 @@ class NexaClient(Documents, Administration):
         default the client's) limits all attempts together. If the function raises, nothing is committed.
         """
         concern: requests.CommitOptions = {"w": w, "wtimeout_ms": wtimeout_ms, "durability": durability}
-        state = TransactionState(self._engine, read_only, read_preference, concern, timeout_ms, max_attempts)
+        for name in [name for name, value in concern.items() if value is not None] if read_only else ():
+            ignored(name, "a read-only transaction writes nothing")
+        state = TransactionState(
+            self._engine, read_only, read_preference and checked_preference(read_preference), concern, timeout_ms, max_attempts
+        )
         return run_transaction(self._runner, state, lambda runner: function(Transaction(runner, type(self))))
 
     # Searches
@@ -133,7 +140,12 @@ class NexaClient(Documents, Administration):
             "skip": skip,
             "read_concern": read_concern,
         }
-        call = self._engine.call(search(vector, like, limit, options), collection, database=database, preference=read_preference)
+        call = self._engine.call(
+            search(vector, like, limit, options),
+            collection,
+            database=database,
+            preference=read_preference and checked_preference(read_preference),
+        )
         return documents_of(self._engine.result(self._runner.run(call, timeout_ms)))
 
     # Indexes
@@ -180,10 +192,5 @@ class NexaClient(Documents, Administration):
         read_preference: ReadPreference | None = None,
     ) -> ChangeStream[Document]:
         """The committed changes of all collections of a database."""
-        fields = {
-            "database": database,
-            "operations": None if operations is None else list(operations),
-            "resume_after": resume_after,
-            "after": None if after is None else list(after),
-        }
-        return ChangeStream(self._runner, fields, heartbeat_ms, Shape[Document](None), read_preference)
+        fields = {"database": database, **watch_fields(operations, resume_after, after)}
+        return ChangeStream(self._runner, fields, heartbeat_ms, Shape[Document](None), read_preference and checked_preference(read_preference))

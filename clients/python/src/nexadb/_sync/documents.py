@@ -9,6 +9,7 @@ from typing import Any, TypeVar, overload
 from .._core import requests
 from .._core.arguments import (
     batch_call,
+    checked_preference,
     document_of,
     documents_of,
     packed_document,
@@ -20,6 +21,7 @@ from .._core.arguments import (
 from .._core.codec import decode
 from .._core.engine import Engine
 from .._core.messages import NOT_FOUND, SUCCESS
+from .._core.notices import ignored
 from .._core.typed import Shape
 from ..options import Durability, ReadConcern, ReadPreference, WriteConcern
 from ..types import Collation, Document, Filter, Key, Projection, Sort, Update
@@ -67,7 +69,8 @@ class Documents:
     ) -> Document | None:
         """The document with this key, or None. `rev` adds its revision as `_rev`."""
         options: requests.ReadOptions | None = {"rev": rev, "read_concern": read_concern} if rev or read_concern else None
-        reply = self._runner.read(collection, packed_key(key), options, database, read_preference, timeout_ms)
+        preference = read_preference and checked_preference(read_preference)
+        reply = self._runner.read(collection, packed_key(key), options, database, preference, timeout_ms)
         if reply[0] == SUCCESS:
             return document_of(decode(reply[2]))
         return None if reply[0] == NOT_FOUND else document_of(self._engine.result(reply))
@@ -87,7 +90,7 @@ class Documents:
             requests.multi_read(packed_keys(keys), {"read_concern": read_concern}),
             collection,
             database=database,
-            preference=read_preference,
+            preference=read_preference and checked_preference(read_preference),
         )
         found: list[Document | None] = list(documents_of(self._engine.result(self._runner.run(call, timeout_ms))))
         return found
@@ -163,7 +166,12 @@ class Documents:
             "collation": collation,
             "read_concern": read_concern,
         }
-        call = self._runner.call(requests.query(packed_filter(filters), options), collection, database=database, preference=read_preference)
+        call = self._runner.call(
+            requests.query(packed_filter(filters), options),
+            collection,
+            database=database,
+            preference=read_preference and checked_preference(read_preference),
+        )
         return self._runner.documents(call, timeout_ms)
 
     def find(
@@ -195,7 +203,12 @@ class Documents:
             "collation": collation,
             "read_concern": read_concern,
         }
-        call = self._runner.call(requests.query(packed_filter(filters), options), collection, database=database, preference=read_preference)
+        call = self._runner.call(
+            requests.query(packed_filter(filters), options),
+            collection,
+            database=database,
+            preference=read_preference and checked_preference(read_preference),
+        )
         return Cursor(self._runner, call, timeout_ms, Shape[Document](None))
 
     def count(
@@ -214,7 +227,7 @@ class Documents:
             requests.count(packed_filter(filters), {"hint": hint, "collation": collation, "read_concern": read_concern}),
             collection,
             database=database,
-            preference=read_preference,
+            preference=read_preference and checked_preference(read_preference),
         )
         return int(document_of(self._engine.result(self._runner.run(call, timeout_ms)))["count"])
 
@@ -240,7 +253,9 @@ class Documents:
             "collation": collation,
             "read_concern": read_concern,
         }
-        call = self._runner.call(requests.aggregate(options), collection, database=database, preference=read_preference)
+        call = self._runner.call(
+            requests.aggregate(options), collection, database=database, preference=read_preference and checked_preference(read_preference)
+        )
         return Cursor(self._runner, call, timeout_ms, Shape[Document](None))
 
     def batch_write(
@@ -268,7 +283,9 @@ class Documents:
             "wtimeout_ms": wtimeout_ms,
             "durability": durability,
         }
-        call = batch_call(self._runner, collection, documents, operations, options, database)
+        if atomic and not ordered:
+            ignored("ordered=False", "an atomic batch writes all items or none; pass atomic=False to continue after an error")
+        call = batch_call(self._runner, collection, documents, operations, options, database, is_verbatim=self._engine.options.verbatim)
         return document_of(self._engine.result(self._runner.run(call, timeout_ms)))
 
     # Collections
@@ -281,4 +298,4 @@ class Documents:
 
     def collection(self, name: str, shape: type[Any] | None = None, *, database: str | None = None) -> Collection[Any]:
         """A collection. `shape` is the type of its documents: a TypedDict, a dataclass or a pydantic model."""
-        return self._collection(self._runner, name, Shape(shape), database)
+        return self._collection(self._runner, name, Shape(shape, is_verbatim=self._engine.options.verbatim), database)
