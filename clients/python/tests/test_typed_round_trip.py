@@ -22,7 +22,7 @@ from pydantic import AliasChoices, AliasPath, BaseModel, ConfigDict, Field, Root
 from pydantic.alias_generators import to_camel
 from typing_extensions import TypedDict
 
-from nexadb import ConversionWarning, InsertOne, ObjectId, ReplaceOne, ValidationError, Vector
+from nexadb import ConversionWarning, InsertOne, NexaClient, ObjectId, ReplaceOne, ValidationError, Vector
 
 T = TypeVar("T")
 
@@ -356,6 +356,16 @@ def test_an_alias_names_the_key(db, name):
     assert things.insert_one(Keyed(_id=key)) == things.get(key) == Keyed(_id=key)
     later = things.insert_many([Keyed() for _ in range(20)])
     assert [each.id for each in things.find(sort="_id")] == [key, *later]
+
+
+def test_id_is_an_ordinary_field_of_a_verbatim_client(node, name):
+    kind = pydantic.create_model("Numbered", __config__=ConfigDict(extra="forbid"), id=(int | None, None))
+    with NexaClient(host="127.0.0.1", port=node.port, verbatim=True) as db:
+        db.collection(name, kind).put("a", kind(id=1))
+        db.collection(name).put("b", kind(id=1))
+        db.batch_write(name, operations=[{"op": "put", "key": "c", "data": kind(id=1)}])
+        assert db.query(name) == [{"_id": key, "id": 1} for key in "abc"]
+        assert db.collection(name, kind).insert_one(kind()) == kind()
 
 
 def test_stored_forms(db, name):
