@@ -1,8 +1,8 @@
 """Converts a dataclass or pydantic model to values that the codec encodes.
 
-The stored forms are listed in docs/reference.md, "Typed collections". They depend on the value
-alone; `typed_reading` reverses them by the annotation. A model is dumped by pydantic, so that its
-serializers apply, and the dump is walked beside the model to find the class of each nested map.
+The stored forms are listed in clients/python/docs/reference.md, "Typed collections". They depend on
+the value alone; `typed_reading` reverses them by the annotation. A model is dumped by pydantic, so
+that its serializers apply, and the dump is walked beside the model to find each nested map's class.
 """
 
 from __future__ import annotations
