@@ -28,6 +28,28 @@ FILES = [
     "watch.py",
     "runner.py",
 ]
+PYMONGO_FILES = [
+    "client.py",
+    "client_bulk.py",
+    "context.py",
+    "execution.py",
+    "catalog.py",
+    "cursors.py",
+    "reads.py",
+    "writes.py",
+    "point_writes.py",
+]
+#: Each package with the files of its `_async`.
+PACKAGES = {HERE: FILES, HERE / "pymongo": PYMONGO_FILES}
+#: Applied to the files of `nexadb.pymongo` before REPLACED.
+REPLACED_IN_PYMONGO = [
+    (r"\._async\.", "._sync."),
+    (r"\bpymongo\.asynchronous\b", "pymongo.synchronous"),
+    (r"\bAsync(MongoClient|Connection|Generator)\b", r"\1"),
+    (r"\bGenerator\[(.*)\]", r"Generator[\1, None]"),
+    (r"\basynccontextmanager\b", "contextmanager"),
+    (r" *async def aclose.*\n.*\n", ""),
+]
 #: Applied to one file before REPLACED; each must match. Sharing these lines through a method would
 #: add a function call to every request.
 REPLACED_IN = {
@@ -76,13 +98,13 @@ REPLACED = [
 HEADER = "# Written by tools/make_sync.py from _async/{name}: change that file.\n"
 
 
-def made(name: str) -> str:
-    text = (HERE / "_async" / name).read_text()
+def made(package: pathlib.Path, name: str) -> str:
+    text = (package / "_async" / name).read_text()
     for pattern, replacement in REPLACED_IN.get(name, []):
         text, count = re.subn(pattern, replacement, text)
         if not count:
             sys.exit(f"_async/{name} no longer matches {pattern}: update REPLACED_IN in tools/make_sync.py")
-    for pattern, replacement in REPLACED:
+    for pattern, replacement in REPLACED if package == HERE else REPLACED_IN_PYMONGO + REPLACED:
         text = re.sub(pattern, replacement, text)
     text = HEADER.format(name=name) + text
     for step in (["check", "--select=I", "--fix", "-q", "-"], ["format", "-q", "-"]):
@@ -92,13 +114,14 @@ def made(name: str) -> str:
 
 
 def main() -> int:
-    stale = [name for name in FILES if not (HERE / "_sync" / name).exists() or (HERE / "_sync" / name).read_text() != made(name)]
+    texts = {package / "_sync" / name: made(package, name) for package, names in PACKAGES.items() for name in names}
+    stale = [path for path, text in texts.items() if not path.exists() or path.read_text() != text]
     if "--check" in sys.argv:
-        print(f"not as they would be written: {', '.join(stale)}" if stale else "up to date")
+        print(f"not as they would be written: {', '.join(str(path.relative_to(HERE)) for path in stale)}" if stale else "up to date")
         return 1 if stale else 0
-    for name in stale:
-        (HERE / "_sync" / name).write_text(made(name))
-        print("written", name)
+    for path in stale:
+        path.write_text(texts[path])
+        print("written", path.relative_to(HERE))
     return 0
 
 

@@ -161,10 +161,13 @@ class ChangeStream(Generic[T]):
             raise error
         if reply[0] != CHANGE_EVENT:
             return None
-        event = event_of(reply[2], self._shape)
+        event = self._event(reply[2])
         self._failures = 0
         self.resume_token = event.resume_token
         return None if event.operation == "heartbeat" else event
+
+    def _event(self, body: bytes | memoryview) -> ChangeEvent[T]:
+        return event_of(body, self._shape)
 
     def _drop(self) -> None:
         self._sink = None

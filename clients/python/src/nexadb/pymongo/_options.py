@@ -1,0 +1,100 @@
+"""Divides the address and options of a `MongoClient` between PyMongo and the NexaDB client."""
+
+from __future__ import annotations
+
+import re
+import warnings
+from collections.abc import Sequence
+from typing import Any
+
+from pymongo import monitoring
+from pymongo.errors import ConfigurationError
+
+from .. import errors
+from ..options import BY_URI_NAME, ClientOptions
+from ..uri import parse_uri
+
+#: Options of a NexaDB connection string that PyMongo does not know.
+_NATIVE = ("durability", "poolSize", "maxQueue", "compress", "tlsCertFile", "tlsKeyFile")
+#: PyMongo applies these itself, or puts them into its commands. Names are in lower case.
+_PYMONGO = """
+    document_class tz_aware tzinfo type_registry uuidrepresentation unicode_decode_error_handler datetime_conversion connect
+    w wtimeoutms journal fsync readconcernlevel readpreference read_preference maxstalenessseconds timeoutms
+    username password event_listeners server_api driver tls
+""".split()  # noqa: SIM905
+#: By their name in PyMongo: the option of the NexaDB client.
+_RENAMED = {
+    "appname": "app_name",
+    "retryreads": "retry_reads",
+    "retrywrites": "retry_writes",
+    "tlscafile": "tls_ca_file",
+    "tlsinsecure": "tls_insecure",
+    "tlsallowinvalidcertificates": "tls_insecure",
+    "localthresholdms": "local_threshold_ms",
+}
+#: Likewise for those that PyMongo has converted to seconds.
+_SECONDS = {
+    "serverselectiontimeoutms": "server_selection_timeout_ms",
+    "connecttimeoutms": "connect_timeout_ms",
+    "sockettimeoutms": "timeout_ms",
+}
+#: They tune what the NexaDB client does in another way, and cannot change a result.
+_WITHOUT_EFFECT = """
+    maxpoolsize minpoolsize maxidletimems maxconnecting waitqueuetimeoutms heartbeatfrequencyms servermonitoringmode
+    compressors zlibcompressionlevel replicaset authsource directconnection
+""".split()  # noqa: SIM905
+#: `tlsInsecure` sets these.
+_IMPLIED = ("tlsallowinvalidhostnames", "tlsdisableocspendpointcheck")
+
+
+def split(host: str | Sequence[str] | None, keywords: dict[str, Any]) -> tuple[list[str] | None, dict[str, Any]]:
+    """The hosts as PyMongo reads them, and the options that only the NexaDB client has, which are removed from `keywords`."""
+    native = {BY_URI_NAME[name].name: keywords.pop(name) for name in _NATIVE if name in keywords}
+    hosts: list[str] = []
+    for each in [host] if isinstance(host, str) else host or ():
+        if each.startswith("mongodb+srv://"):
+            raise ConfigurationError("NexaDB does not support mongodb+srv:// addresses: list the nodes")
+        scheme = re.match(r"(nexadbs?|mongodb)://", each)
+        if scheme is not None:
+            address, _, query = each[scheme.end() :].partition("?")
+            pairs = [re.sub(r"^readConcern=", "readConcernLevel=", pair) for pair in query.split("&") if pair]
+            pairs = ["readConcernLevel=majority" if pair == "readConcernLevel=committed" else pair for pair in pairs]
+            ours = [pair for pair in pairs if pair.partition("=")[0] in _NATIVE]
+            try:
+                native = {BY_URI_NAME[name].name: value for name, value in parse_uri("nexadb://h?" + "&".join(ours)).options.items()} | native
+            except errors.ConfigurationError as error:
+                raise ConfigurationError(str(error)) from None
+            theirs = [pair for pair in pairs if pair not in ours] + (["tls=true"] if scheme[1] == "nexadbs" else [])
+            each = f"mongodb://{address}" + (("?" if "/" in address else "/?") + "&".join(theirs) if theirs else "")
+        hosts.append(each)
+    return None if host is None else hosts, native
+
+
+def client_options(client: Any, native: dict[str, Any]) -> ClientOptions:
+    """The options of the NexaDB client behind a `MongoClient`, which has validated its own."""
+    given, parsed = client.options._options, client._resolve_srv_info
+    # PyMongo's defaults: operations have no time limit.
+    options: dict[str, Any] = {"timeout_ms": 0, "server_selection_timeout_ms": 30_000, "connect_timeout_ms": 20_000}
+    for key in given:
+        name, value = key.lower(), given[key]
+        if name in _RENAMED:
+            options[_RENAMED[name]] = value
+        elif name in _SECONDS:
+            options[_SECONDS[name]] = round((value or 0) * 1000)
+        elif name == "tlscertificatekeyfile":
+            options["tls_cert_file"] = options["tls_key_file"] = value
+        elif name in _PYMONGO or value is None or value is False or (name in _IMPLIED and given.get("tlsinsecure")):
+            continue
+        elif name in _WITHOUT_EFFECT:
+            warnings.warn(f"the option {given.cased_key(key)} has no effect with NexaDB", stacklevel=3)
+        else:
+            raise ConfigurationError(f"NexaDB does not support the option {given.cased_key(key)}")
+    for listener in client.options.event_listeners:
+        if not isinstance(listener, monitoring.CommandListener):
+            warnings.warn(f"{type(listener).__name__} gets no events with NexaDB: only a CommandListener does", stacklevel=3)
+    options["tls"] = client.options.pool_options._ssl_context is not None
+    options |= {"username": parsed["username"] or None, "password": parsed["password"] or None}
+    try:
+        return ClientOptions(hosts=tuple(sorted(parsed["seeds"])), verbatim=True, **options | native)
+    except errors.ConfigurationError as error:
+        raise ConfigurationError(str(error)) from None
