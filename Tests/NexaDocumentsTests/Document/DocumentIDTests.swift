@@ -7,7 +7,7 @@ struct DocumentIDTests {
         var run = generator.reserve(count)
         return (0..<count).map { _ in
             var bytes = [UInt8](repeating: 0, count: DocumentIDGenerator.byteCount)
-            bytes.withUnsafeMutableBytes { run.writeNext(to: $0.baseAddress!) }
+            _ = bytes.withUnsafeMutableBytes { run.writeNext(to: $0.baseAddress!) }
             return String(decoding: bytes, as: UTF8.self)
         }
     }
