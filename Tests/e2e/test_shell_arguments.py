@@ -58,6 +58,24 @@ def test_an_argument_without_effect_is_an_error(run):
     assert run("db.users.find()").stdout == before
 
 
+@pytest.mark.parametrize(("statement", "option"), [
+    ("db.users.find().limit(1).count()", "'limit'"),
+    ("db.users.insertMany([{}], {ordered: false})", "'ordered: false'"),
+    ("db.users.insertOne({}, {ordered: true})", "'ordered'"),
+    ("db.users.updateOne({_id: 'a'}, {n: 2}, {sort: {n: 1}})", "'sort'"),
+    ("db.users.deleteMany({n: 5}, {projection: {n: 1}})", "'projection'"),
+])
+def test_a_released_option_without_effect_causes_one_warning(run, statement, option):
+    ran = run(statement, statement)
+    assert ran.returncode == 0 and ran.stderr.count(f"warning: {option} has no effect") == 1, ran
+
+
+def test_options_with_an_effect_cause_no_warning(run):
+    ran = run("db.users.find({n: 1}).count()", "db.users.insertMany([{}], {ordered: false, atomic: false})",
+              "db.users.findOneAndUpdate({n: 1}, {n: 2}, {projection: {n: 1}})")
+    assert (ran.returncode, ran.stderr) == (0, "")
+
+
 def test_the_options_of_put_drop_and_write_concern_take_effect(run):
     assert run("db.users.put('a', {n: 2}, {if_match: 1})").returncode == 4
     assert run("db.users.put('new', {}, {upsert: false})").returncode == 4

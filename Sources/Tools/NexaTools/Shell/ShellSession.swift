@@ -17,6 +17,8 @@ struct ShellSession {
     /// See `--keep-types`.
     var keepsTypes = false
     let wrappers = WrapperState()
+    /// Those about ignored arguments that have been printed.
+    var warnings: Set<String> = []
     /// The number of documents that a find shows if it has no limit; nil: all.
     let findLimit: Int64?
     /// The number of documents per page on a terminal.
@@ -62,6 +64,7 @@ struct ShellSession {
 
     /// Returns false if the shell is to end.
     mutating func run(_ command: ShellCommand) throws -> Bool {
+        for warning in command.ignoredArguments where warnings.insert(warning).inserted { Console.note("warning: " + warning) }
         switch command {
         case .exit: return false
         case .help(let topic):
