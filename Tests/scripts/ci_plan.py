@@ -15,9 +15,9 @@ ALWAYS = ("lint", "released-surface", "freed-arrays")
 #: The stages of each share, together if they need the same build. With three shares, six runs
 #: cover all of them even if every second run repeats its predecessor's.
 SHARES = (
-    ("checked-swift",),
+    ("checked-swift", "langchain"),
     ("client-swift", "client-go", "client-java", "client-rust", "round-trips", "released-programs"),
-    ("client-javascript", "fuzz-smoke", "swift-vectors", "spark", "console", "packages"),
+    ("client-javascript", "fuzz-smoke", "swift-vectors", "spark", "console", "packages", "odms"),
 )
 #: End-to-end files go to these by hash; the checked build fills the first share by itself.
 FILE_SHARES = (1, 2)

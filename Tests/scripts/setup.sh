@@ -73,7 +73,7 @@ group_launcher() { environment .venv-e2e Tests/e2e/requirements-core.txt; }
 group_python_client() { environment .venv-clients-python clients/python/requirements-test.txt; }
 
 # `make test-all`.
-group_all() { for group in test lint browser released_programs spark debian; do "group_$group"; done; }
+group_all() { for group in test lint browser released_programs spark odms langchain debian; do "group_$group"; done; }
 
 group_e2e() {
     environment .venv-e2e Tests/e2e/requirements-core.txt
@@ -123,6 +123,10 @@ group_spark() {
     want openjdk-17-jdk-headless command -v javac
     environment .venv-clients-spark clients/python/requirements-spark.txt
 }
+
+group_odms() { environment .venv-clients-odms clients/python/requirements-odms.txt; }
+
+group_langchain() { environment .venv-clients-langchain clients/python/requirements-langchain.txt; }
 
 # The libraries serve where the clients' own registries cannot be reached.
 group_clients() {

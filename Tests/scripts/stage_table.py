@@ -95,6 +95,8 @@ REST = [
     checked(Stage("checked-swift", swift("--skip", f"{VECTOR_SUITES}|{CRASH_SWEEPS}"),
                   targets=("NexaStorageTests", "NexaReplicationTests", "NexaDocumentsTests", "NexaServerTests"))),
     Stage("spark", ("clients/python/test-spark.sh",), setup="spark", programs=("java",)),
+    Stage("odms", ("clients/python/test-odms.sh",), setup="odms"),
+    Stage("langchain", ("clients/python/test-langchain.sh",), setup="langchain"),
     Stage("console", ("Tests/console/run.sh",), setup="browser", programs=("chromium",)),
     Stage("released-programs", ("Tests/Released/check.sh", "programs"),
           ("build", "client-go-build", "client-java-build", "client-rust-build"), "released_programs", ("npm",)),
