@@ -2,6 +2,7 @@
 
 import asyncio
 import gc
+import importlib
 import re
 import socket
 import subprocess
@@ -14,7 +15,7 @@ import gridfs
 import pytest
 from bson import SON, Binary, CodecOptions, DatetimeConversion, DatetimeMS, DBRef, Decimal128, Int64, MinKey, ObjectId, Regex, Timestamp
 from bson.raw_bson import RawBSONDocument
-from nexadb.pymongo.errors import (
+from pymongo.errors import (
     BulkWriteError,
     ConfigurationError,
     DuplicateKeyError,
@@ -23,6 +24,7 @@ from nexadb.pymongo.errors import (
     ServerSelectionTimeoutError,
     WriteError,
 )
+from rig.node import Node
 
 from nexadb import pymongo
 from nexadb.pymongo import InsertOne, MongoClient, ReturnDocument, UpdateOne, _values
@@ -38,6 +40,15 @@ VALUES = {
     "pattern": Regex("^a", "im"),
     "nested": {"empty": {}, "text": "é\U0001f600"},
 }
+
+
+@pytest.fixture(scope="module")
+def node(tmp_path_factory):
+    """Not the shared one, because these tests create a database and large documents."""
+    own = Node(tmp_path_factory.mktemp("pymongo") / "node", "--memory", "256MiB", "--threads", "1")
+    own.start()
+    yield own
+    own.kill()
 
 
 @pytest.fixture
@@ -147,6 +158,7 @@ REFUSED = {
     "Timestamp": lambda items: items.insert_one({"at": Timestamp(1, 1)}),
     "_id": lambda items: items.insert_one({"_id": None}),
     "_created_at": lambda items: items.insert_one({"_created_at": 1}),
+    "MinKey": lambda items: items.with_options(write_concern=pymongo.WriteConcern(w=0)).insert_one({"a": MinKey()}),
     "mapReduce": lambda items: items.database.command("mapReduce", items.name),
     "$project": lambda items: items.watch([{"$project": {"ns": 1}}]),
     "fullDocument.a": lambda items: items.watch([{"$match": {"fullDocument.a": 1}}]),
@@ -163,7 +175,7 @@ def test_what_is_unsupported_is_refused_by_name(items, feature):
 
 def test_options_of_the_client_take_effect_or_are_reported():
     address = "nexadbs://ann:p%40ss@a,b:7/shop?durability=os&appName=till&readConcern=committed&tz_aware=true"
-    with MongoClient(address, serverSelectionTimeoutMS=1500, poolSize=2) as client:
+    with MongoClient(address, serverSelectionTimeoutMS=1500, poolSize=2, localThresholdMS=20) as client:
         options = client._backend.engine.options
         assert (options.hosts, options.username, options.password, options.tls) == ((("a", 6970), ("b", 7)), "ann", "p@ss", True)
         assert (options.durability, options.app_name, options.server_selection_timeout_ms, options.pool_size) == ("os", "till", 1500, 2)
@@ -241,6 +253,19 @@ def test_a_transaction_commits_or_leaves_nothing(client, items):
     assert list(items.find()) == [{"_id": 1, "a": 1}]
 
 
+def test_sessions_that_are_dropped_leave_no_transactions(make_node):
+    node = make_node("node", "--max-transactions", "3")
+    node.start()
+    with MongoClient("127.0.0.1", node.port) as client:
+        for number in range(6):
+            session = client.start_session()
+            session.start_transaction()
+            client.shop.items.insert_one({"_id": number}, session=session)
+            del session
+            gc.collect()
+        assert client.shop.items.count_documents({}) == 0
+
+
 def test_with_transaction_runs_again_after_a_conflict(client, items):
     items.insert_one({"_id": 1, "n": 1})
     seen = []
@@ -271,6 +296,17 @@ def test_watch_reports_and_resumes(items):
     assert (events[3]["ns"], events[3]["documentKey"]) == ({"db": "shop", "coll": items.name}, {"_id": 1})
     with items.watch(resume_after=events[1]["_id"]) as resumed:
         assert list(resumed) == events[2:]
+
+
+def test_time_limits(node, name):
+    with MongoClient("127.0.0.1", node.port, timeoutMS=60_000) as client:
+        client.shop[name].insert_one({"_id": 1})
+    # It accepts connections and never responds.
+    with socket.create_server(("127.0.0.1", 0)) as silent, MongoClient(*silent.getsockname()) as client:
+        for operation in (client.shop.items.find_one, client.shop.items.insert_one):
+            with pytest.raises(pymongo.errors.PyMongoError) as raised, pymongo.timeout(0.05):
+                operation({})
+            assert raised.value.timeout
 
 
 def test_gridfs(items, rng):
@@ -310,3 +346,7 @@ def test_nexadb_imports_without_pymongo():
     ran = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True)
     assert ran.stdout == "imported\n"
     assert "pip install 'nexadb[pymongo]'" in ran.stderr
+
+
+def test_the_submodules_are_those_of_pymongo():
+    assert importlib.import_module("nexadb.pymongo.errors").WriteError is WriteError

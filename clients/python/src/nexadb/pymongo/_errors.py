@@ -11,7 +11,7 @@ from .. import errors as ours
 BAD_VALUE, NAMESPACE_NOT_FOUND, INDEX_NOT_FOUND, CURSOR_NOT_FOUND, NAMESPACE_EXISTS, TIME_LIMIT = 2, 26, 27, 43, 48, 50
 UNKNOWN_ERROR, COMMAND_NOT_FOUND, IMMUTABLE_FIELD, INVALID_OPTIONS, INDEX_CONFLICT, WRITE_CONFLICT = 8, 59, 66, 72, 85, 112
 NOT_SUPPORTED, VALIDATION_FAILURE, NO_SUCH_TRANSACTION, TOO_LARGE, DUPLICATE_KEY = 115, 121, 251, 10334, 11000
-FAILED_TO_PARSE = 9
+FAILED_TO_PARSE, CURSOR_KILLED = 9, 237
 
 _CODES = {
     "BAD_REQUEST": BAD_VALUE,
@@ -50,6 +50,13 @@ def failure(code: int, message: str, **details: Any) -> theirs.OperationFailure:
 
 def unsupported(what: str, code: int = NOT_SUPPORTED) -> theirs.OperationFailure:
     return failure(code, f"NexaDB does not support {what}")
+
+
+def check_supported(response: dict[str, Any]) -> None:
+    """For a response that nobody reads: raises the errors of writes that MongoDB might have accepted."""
+    for error in (response, *response.get("writeErrors", ())):
+        if error.get("code") in (BAD_VALUE, COMMAND_NOT_FOUND, NOT_SUPPORTED):
+            raise failure(error["code"], error["errmsg"])
 
 
 def code_of(error: ours.ServerError) -> int:

@@ -11,8 +11,8 @@ from pymongo.message import _OpMsg
 from ..types import Document
 from ._values import LOSSLESS, Decoder
 
-#: The header, the flags, and the kind of the first section.
-_BODY_OFFSET = 21
+#: The flags follow the header, and the body follows them and its kind.
+_FLAGS_OFFSET, _BODY_OFFSET = 16, 21
 _bson: Any = bson
 
 
@@ -25,6 +25,10 @@ def command_of(message: bytes) -> Document:
         separator = message.index(b"\0", start)
         command[message[start:separator].decode()] = _bson.decode_all(message[separator + 1 : end], LOSSLESS)
     return command
+
+
+def is_unacknowledged(message: bytes) -> bool:
+    return bool(message[_FLAGS_OFFSET] & _OpMsg.MORE_TO_COME)
 
 
 class Response:

@@ -30,7 +30,6 @@ _RENAMED = {
     "tlscafile": "tls_ca_file",
     "tlsinsecure": "tls_insecure",
     "tlsallowinvalidcertificates": "tls_insecure",
-    "localthresholdms": "local_threshold_ms",
 }
 #: Likewise for those that PyMongo has converted to seconds.
 _SECONDS = {
@@ -73,6 +72,8 @@ def split(host: str | Sequence[str] | None, keywords: dict[str, Any]) -> tuple[l
 def client_options(client: Any, native: dict[str, Any]) -> ClientOptions:
     """The options of the NexaDB client behind a `MongoClient`, which has validated its own."""
     given, parsed = client.options._options, client._resolve_srv_info
+    if any(port is None for _, port in parsed["seeds"]):
+        raise ConfigurationError("NexaDB does not support Unix domain sockets")
     # PyMongo's defaults: operations have no time limit.
     options: dict[str, Any] = {"timeout_ms": 0, "server_selection_timeout_ms": 30_000, "connect_timeout_ms": 20_000}
     for key in given:
@@ -81,6 +82,8 @@ def client_options(client: Any, native: dict[str, Any]) -> ClientOptions:
             options[_RENAMED[name]] = value
         elif name in _SECONDS:
             options[_SECONDS[name]] = round((value or 0) * 1000)
+        elif name == "localthresholdms":
+            options["local_threshold_ms"] = round(value)
         elif name == "tlscertificatekeyfile":
             options["tls_cert_file"] = options["tls_key_file"] = value
         elif name in _PYMONGO or value is None or value is False or (name in _IMPLIED and given.get("tlsinsecure")):

@@ -15,7 +15,7 @@ from typing import Any, NoReturn, TypeVar, cast
 import pymongo
 from bson.codec_options import TypeRegistry
 from pymongo import _csot
-from pymongo.errors import DocumentTooLarge, InvalidOperation, NetworkTimeout, OperationFailure, WTimeoutError
+from pymongo.errors import DocumentTooLarge, InvalidOperation, NetworkTimeout, OperationFailure, PyMongoError, WTimeoutError
 from pymongo.helpers_shared import _check_command_response
 from pymongo.synchronous.pool import Connection
 
@@ -23,8 +23,8 @@ from ..._core.topology import LEADING
 from ...errors import NexaError
 from ...options import DEFAULT_PORT, Address
 from ...uri import parse_address
-from .._errors import TIME_LIMIT, translated, unsupported
-from .._messages import Response, command_of
+from .._errors import TIME_LIMIT, check_supported, translated, unsupported
+from .._messages import Response, command_of, is_unacknowledged
 from .._options import client_options, split
 from . import catalog, point_writes
 from .context import Backend
@@ -99,6 +99,8 @@ class _Connection(Connection):
             if error.code == TIME_LIMIT and self.opts.socket_timeout and "maxTimeMS" not in command:
                 raise NetworkTimeout(str(error)) from error
             document = dict(error.details or {})
+        if is_unacknowledged(message):
+            check_supported(document)
         self._response = Response(document, self._backend.decoder)
 
     def receive_message(self, request_id: int | None) -> Any:
@@ -141,7 +143,7 @@ class MongoClient(pymongo.MongoClient[D]):
     # Operations
 
     def _get_topology(self) -> Any:
-        return self._topology
+        """PyMongo's topology stays closed: its monitors would speak MongoDB's protocol to the node."""
 
     def _ensure_session(self, session: Any = None) -> Any:
         return session or self._get_bound_session()
@@ -183,8 +185,10 @@ class MongoClient(pymongo.MongoClient[D]):
         return _lent((_Connection(self), read_preference))
 
     def _close_cursor_now(self, cursor_id: int, address: Any, session: Any = None, conn_mgr: Any = None) -> None:
-        if not self._closed:
+        try:
             self._kill_cursor_impl([cursor_id], address, session, _Connection(self))
+        except PyMongoError:
+            self._close_cursor_soon(cursor_id, address)
 
     def _close_cursor_soon(self, cursor_id: int, address: Any, conn_mgr: Any = None) -> None:
         self._backend.abandoned.append(cursor_id)

@@ -6,7 +6,6 @@ from __future__ import annotations
 import itertools
 import math
 from typing import Any, Protocol
-from weakref import WeakKeyDictionary
 
 from bson import CodecOptions, Int64
 from pymongo import _csot
@@ -40,10 +39,9 @@ class Backend:
         self.runner = Runner(self.engine)
         self.decoder = Decoder(codec_options)
         self.cursors: dict[int, Source] = {}
-        #: Cursors that were garbage collected. A destructor cannot wait, so the next command closes them.
-        self.abandoned: list[int] = []
-        #: The latest transaction of each session.
-        self.transactions: WeakKeyDictionary[Any, AttemptRunner] = WeakKeyDictionary()
+        #: The cursor ids and transactions that were garbage collected. A destructor must not wait
+        #: or take a lock, so the next command ends them.
+        self.abandoned: list[int | AttemptRunner] = []
         self._cursor_ids = itertools.count(1)
 
     def register(self, source: Source) -> Int64:
@@ -56,6 +54,17 @@ class Backend:
         if source is not None:
             source.close()
         return source is not None
+
+    def end_abandoned(self) -> None:
+        while True:
+            try:
+                abandoned = self.abandoned.pop()
+            except IndexError:
+                return
+            if isinstance(abandoned, AttemptRunner):
+                abandoned.release()
+            else:
+                self.close_cursor(abandoned)
 
 
 class Context:

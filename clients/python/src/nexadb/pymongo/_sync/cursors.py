@@ -8,6 +8,7 @@ from typing import Any, cast
 from bson import Int64
 
 from ..._core.calls import Call
+from ..._core.engine import clock
 from ..._core.link import Reply
 from ..._core.messages import ERROR, SUCCESS
 from ..._sync.cursor import Cursor
@@ -16,7 +17,7 @@ from ...errors import ClosedError
 from ...types import ChangeEvent, Document
 from .._changes import Subscription, token_of
 from .._commands import count_in
-from .._errors import CURSOR_NOT_FOUND, failure
+from .._errors import CURSOR_KILLED, CURSOR_NOT_FOUND, failure
 from .context import Context, Source
 
 #: The sizes of MongoDB's batches.
@@ -68,10 +69,11 @@ class Changes(ChangeStream[Any]):
         """Has one change at most, which bounds its size. PyMongo asks for the next without a round trip."""
         self.open()
         events: list[Document] = []
-        change = None if size == 0 else self.next(_AWAIT_MS if wait_ms is None else wait_ms)
-        while change is not None:
+        until = clock() + (_AWAIT_MS if wait_ms is None else wait_ms) / 1000
+        while size != 0 and (change := self.next(max(round((until - clock()) * 1000), 0))) is not None:
             events = self._subscription.events(cast("Document", change.document), self._decoder)
-            change = None if events or self._subscription.is_over else self.next(0)
+            if events or self._subscription.is_over or clock() >= until:
+                break
         return {"documents": events, "postBatchResumeToken": token_of(self.resume_token or b"")}, not self._subscription.is_over
 
 
@@ -102,7 +104,7 @@ def get_more(context: Context) -> Document:
         wait_ms = context.timeout_ms and min(context.timeout_ms, count_in(command, "maxTimeMS") or _AWAIT_MS)
         fields, has_more = source.batch(count_in(command, "batchSize") or None, wait_ms)
     except ClosedError as error:
-        raise failure(CURSOR_NOT_FOUND, str(error)) from None
+        raise failure(CURSOR_KILLED, str(error)) from None
     finally:
         if not has_more:
             context.backend.close_cursor(cursor_id)

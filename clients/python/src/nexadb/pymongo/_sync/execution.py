@@ -8,6 +8,7 @@ from typing import Any, cast
 from pymongo.errors import OperationFailure
 
 from ..._core.engine import clock
+from ..._core.process import detect_fork
 from ..._core.transaction import TransactionState
 from ..._sync.transaction import AttemptRunner
 from ...errors import NexaError, TransactionConflictError, invalid
@@ -28,13 +29,20 @@ class Transaction(AttemptRunner):
 
     def __init__(self, backend: Backend, previous: AttemptRunner | None):
         super().__init__(backend.runner, TransactionState(backend.engine, False, None, {}, None, None))
+        self._abandoned = backend.abandoned
         if previous is not None:
             previous.release()
             if isinstance(conflict := previous.attempt.failure, TransactionConflictError):
                 self._state.retry_token = conflict.details.get("retry")
 
+    def __del__(self) -> None:
+        if not self._is_settled:
+            self._abandoned.append(self)
+
     def release(self) -> None:
-        super().release()
+        # A child process must not abort the transaction of its parent.
+        if self._process == detect_fork():
+            super().release()
         self._is_settled = True
 
     def finish(self, command: Document) -> None:
@@ -58,8 +66,8 @@ class Transaction(AttemptRunner):
 
 def execute(backend: Backend, command: Document, session: object) -> Document:
     """The response, without `ok`. Errors are raised as PyMongo's exceptions."""
-    while backend.abandoned:
-        backend.close_cursor(backend.abandoned.pop())
+    if backend.abandoned:
+        backend.end_abandoned()
     try:
         if "autocommit" in command:
             return _in_transaction(backend, command, session)
@@ -71,10 +79,10 @@ def execute(backend: Backend, command: Document, session: object) -> Document:
         raise translated(error) from error
 
 
-def _in_transaction(backend: Backend, command: Document, session: object) -> Document:
+def _in_transaction(backend: Backend, command: Document, session: Any) -> Document:
+    transaction = getattr(session, "_nexadb_transaction", None)
     if session is not None and command.get("startTransaction"):
-        backend.transactions[session] = Transaction(backend, backend.transactions.get(session))
-    transaction = None if session is None else backend.transactions.get(session)
+        transaction = session._nexadb_transaction = Transaction(backend, transaction)
     if not isinstance(transaction, Transaction):
         raise failure(NO_SUCH_TRANSACTION, "the session has no transaction")
     attempt = transaction.attempt
