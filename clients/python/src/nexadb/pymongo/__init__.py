@@ -1,4 +1,4 @@
-"""PyMongo on NexaDB: `import nexadb.pymongo as pymongo`. See docs/pymongo.md.
+"""PyMongo on NexaDB: `import nexadb.pymongo as pymongo`. See clients/python/docs/pymongo.md.
 
 `MongoClient` and `AsyncMongoClient` are subclasses of PyMongo's. Its databases, collections, cursors
 and sessions run unchanged, and the commands that they build are translated into requests of the
