@@ -21,3 +21,11 @@ impl Sequence {
         self.last.fetch_add(1, Relaxed) + 1
     }
 }
+
+/// The five bytes that identify a process. A forked child inherits `random` and `first_pid`, so
+/// `client_pid` sets it apart: that of the process that last created a client, or else 0.
+pub fn process_value(mut random: [u8; 5], first_pid: u32, client_pid: u32) -> [u8; 5] {
+    let pid = if client_pid == 0 { first_pid } else { client_pid };
+    random[1..].iter_mut().zip(pid.to_be_bytes()).for_each(|(byte, part)| *byte ^= part);
+    random
+}

@@ -8,7 +8,7 @@ use std::time::UNIX_EPOCH;
 
 use serde::{de, Deserialize, Deserializer, Serialize, Serializer};
 
-use crate::sequence::Sequence;
+use crate::sequence::{process_value, Sequence};
 use crate::{Binary, Error, Value};
 
 /// Converts to `Value` and implements Serde, given `to_ext` and `from_ext`.
@@ -127,13 +127,8 @@ impl ObjectId {
         let number = sequence.next(seconds).to_be_bytes();
         let mut bytes = [0; 12];
         bytes[..4].copy_from_slice(&number[1..5]);
-        bytes[4..9].copy_from_slice(value);
-        // The first client of a process must not change its value.
-        let pid = match PID.load(Ordering::Relaxed) {
-            0 => first_pid.to_be_bytes(),
-            pid => pid.to_be_bytes(),
-        };
-        bytes[5..9].iter_mut().zip(pid).for_each(|(byte, part)| *byte ^= part);
+        let pid = PID.load(Ordering::Relaxed);
+        bytes[4..9].copy_from_slice(&process_value(*value, *first_pid, pid));
         bytes[9..].copy_from_slice(&number[5..]);
         Self(bytes)
     }

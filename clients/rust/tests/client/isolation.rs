@@ -76,13 +76,12 @@ async fn a_lookup_that_hangs_delays_no_other_name_and_a_name_is_followed() {
     client.status().await.unwrap();
 }
 
-/// A forked child inherits the random value and the counter, so its id has to set it apart. This
-/// needs a process without an earlier client.
+/// Or they would not ascend. This needs a process without an earlier client.
 #[tokio::test]
-async fn a_client_mixes_the_process_id_into_object_ids() {
+async fn the_first_client_keeps_the_process_value_of_object_ids() {
     if env::var("NEXA_TEST_IS_CHILD").is_err() {
         let mut child = Command::new(env::current_exe().unwrap());
-        child.arg("isolation::a_client_mixes").env("NEXA_TEST_IS_CHILD", "1");
+        child.arg("isolation::the_first_client_keeps").env("NEXA_TEST_IS_CHILD", "1");
         let output = child.output().unwrap();
         return assert!(output.status.success(), "{output:?}");
     }
@@ -90,5 +89,5 @@ async fn a_client_mixes_the_process_id_into_object_ids() {
     let inherited = value();
     // The runtime gets no turn, so the client does not connect.
     client_of("127.0.0.1", "").close();
-    assert_eq!(value() ^ inherited, std::process::id());
+    assert_eq!(value(), inherited);
 }

@@ -171,3 +171,10 @@ fn object_ids_ascend_when_the_counter_wraps_or_the_clock_is_set_back() {
     let expected = [0x09ff_fffe, 0x09ff_ffff, 0x0a00_0000, 0x0a00_0001, 0x0bff_fffe];
     assert_eq!([9, 9, 9, 5, 11].map(|seconds| sequence.next(seconds)), expected);
 }
+
+#[test]
+fn a_forked_process_has_other_object_ids_than_its_parent_and_siblings() {
+    let value = |client_pid| sequence::process_value([1, 2, 3, 4, 5], 100, client_pid);
+    assert_eq!(value(0), value(100));
+    assert!(value(100) != value(101) && value(101) != value(102) && value(100) != value(102));
+}
