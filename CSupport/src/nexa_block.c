@@ -397,7 +397,13 @@ static inline void stand_on_restart(nexa_block_cursor *cursor, uint32_t restart)
     stand_on(cursor, &header);
 }
 
-void nexa_block_cursor_first(nexa_block_cursor *cursor) { stand_on_restart(cursor, 0); }
+/* The first restart is at offset 0 of both sections, so the end of the block is not read. */
+void nexa_block_cursor_first(nexa_block_cursor *cursor) {
+    cursor->ordinal = 0;
+    cursor->value_offset = 0;
+    const header header = read_header(cursor->block, 0);
+    stand_on(cursor, &header);
+}
 
 void nexa_block_cursor_next(nexa_block_cursor *cursor) {
     if (++cursor->ordinal >= cursor->block->entry_count) {

@@ -7,6 +7,7 @@ import NexaTable
 import NexaWorkspace
 
 /// An iterator over user keys. Confined to a thread; keeps its view alive until it is dropped.
+@usableFromInline
 package final class EngineIterator {
     private var view: View
     private let lowerBound: [UInt8]?
@@ -16,7 +17,7 @@ package final class EngineIterator {
     private var merged: UserIterator?
     /// `merged` and its entry, which are used without reference counting.
     private var borrowed: Unmanaged<UserIterator>?
-    private var entry: UnsafeMutablePointer<nexa_entry>!
+    @usableFromInline var entry: UnsafeMutablePointer<nexa_entry>!
     /// All writes up to its position are in the view, so no memtable gets an entry that it would show.
     var isSettled: Bool = false
     /// Nil where the view is not the engine's own.
@@ -53,15 +54,15 @@ package final class EngineIterator {
     /// The iterator is at an entry.
     package var isValid: Bool { borrowed?._withUnsafeGuaranteedRef { $0.isValid } ?? false }
     /// Key of the entry; valid until the iterator moves.
-    package var key: UnsafeRawBufferPointer {
+    @inlinable package var key: UnsafeRawBufferPointer {
         UnsafeRawBufferPointer(start: entry.pointee.key, count: Int(entry.pointee.key_len))
     }
     /// Value of the entry; valid until the iterator moves.
-    package var value: UnsafeRawBufferPointer {
+    @inlinable package var value: UnsafeRawBufferPointer {
         UnsafeRawBufferPointer(start: entry.pointee.value, count: Int(entry.pointee.value_len))
     }
     /// LSN of the write that made the entry.
-    package var lsn: LSN { entry.pointee.lsn }
+    @inlinable package var lsn: UInt64 { entry.pointee.lsn }
     /// Deleted keys that were passed over so far: each costs as much as an entry, until a compaction drops it.
     package var deletedCount: Int { merged?.deletedCount ?? 0 }
 

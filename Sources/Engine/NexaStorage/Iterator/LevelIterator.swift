@@ -19,12 +19,18 @@ package final class LevelIterator: InternalIterator {
     /// Where the current block is.
     private var tableIndex = 0
     private var ordinal = 0
+    /// `tables[tableIndex]` while the cursor is on a block. Threads that scan one table would slow
+    /// each other down by counting references to it.
+    private var attached: Unmanaged<TableReader>?
+    /// Steps from block to block so far.
+    private var stepCount = 0
     /// The next block is prefetched a few lines per entry: all at once would exhaust the processor's
     /// fill buffers and stall it.
     private var ahead = BlockLines.none
     private var lineCountPerEntry = 0
 
-    private static let keyCapacityMin = 256
+    private static var keyCapacityMin: Int { 256 }
+    private static var slotPrefetchCount: Int { 8 }
 
     /// - Parameter tables: in key order, each with all keys below those of the next.
     package init(_ tables: [TableReader], options: TableReadOptions = TableReadOptions()) {
@@ -170,19 +176,29 @@ package final class LevelIterator: InternalIterator {
     // MARK: blocks
 
     private func enterNextBlock() throws(StorageError) {
-        guard let index = tables[tableIndex].index, ordinal + 1 < index.count else { return try enterNextTable() }
+        guard ordinal + 1 < attached!._withUnsafeGuaranteedRef({ $0.index!.count }) else { return try enterNextTable() }
         ordinal += 1
-        try attach(isStep: true)
+        if holdsLargeBlock || !attached!._withUnsafeGuaranteedRef({ attachCached(in: $0, $0.index!) }) {
+            try attach(isStep: true)
+        }
         nexa_block_cursor_first(cursor)
-        if ordinal + 2 < index.count { prefetch(ordinal + 1, then: ordinal + 2, of: index) }
+        attached!._withUnsafeGuaranteedRef { prefetch(in: $0, $0.index!, direction: 1) }
     }
 
     /// Cached blocks are scattered in memory, where the processor cannot predict the next one.
     @inline(__always)
-    private func prefetch(_ next: Int, then later: Int, of index: TableIndex) {
-        let (cache, context): (BlockCache, UInt64) = (tables[tableIndex].cache, tables[tableIndex].footer.fileContext)
-        _ = cache.expect(context: context, offset: index.offset(later))
-        ahead = cache.lines(context: context, offset: index.offset(next))
+    private func prefetch(in table: TableReader, _ index: TableIndex, direction: Int) {
+        func offset(_ distance: Int) -> UInt64 { index.offset(max(0, min(ordinal + direction * distance, index.count - 1))) }
+        let (context, count): (UInt64, Int) = (table.footer.fileContext, Self.slotPrefetchCount)
+        // The slots of a large cache miss the TLB, which stalls even a prefetch. A long scan
+        // therefore asks for several at once, so that the page walks overlap.
+        stepCount += 1
+        if stepCount % count == 0 {
+            for distance in 2..<2 + count { _ = table.cache.expect(context: context, offset: offset(distance)) }
+        } else if stepCount < count {
+            _ = table.cache.expect(context: context, offset: offset(2))
+        }
+        ahead = table.cache.lines(context: context, offset: offset(1))
         lineCountPerEntry = Int(UInt32(ahead.count) / cursor.pointee.block.pointee.entry_count) + 1
         ahead.prefetch(lineCountPerEntry)
     }
@@ -198,7 +214,7 @@ package final class LevelIterator: InternalIterator {
         if keepsValueOnPrev { swap(&pin, &previousPin) }
         try attach(isStep: true, isReverse: true)
         nexa_block_cursor_last(cursor)
-        if ordinal >= 2, let index = tables[tableIndex].index { prefetch(ordinal - 1, then: ordinal - 2, of: index) }
+        attached!._withUnsafeGuaranteedRef { prefetch(in: $0, $0.index!, direction: -1) }
     }
 
     /// Puts the cursor on the block at (tableIndex, ordinal), invalid. The block of a seek is
@@ -207,12 +223,10 @@ package final class LevelIterator: InternalIterator {
         let table = tables[tableIndex]
         guard let index = table.index else { return }
         if holdsLargeBlock, pin.block(context: table.footer.fileContext, offset: index.offset(ordinal)) == nil { releaseValue() }
+        attached = .passUnretained(table)
+        if attachCached(in: table, index) { return }
         let block: UnsafePointer<nexa_block>
-        if let cached = table.cache.find(
-            context: table.footer.fileContext, offset: index.offset(ordinal), promote: options.fillCache, pin: &pin)
-        {
-            block = cached
-        } else if !options.fillCache || (isStep && options.mayBlock && table.bypassesCache(ordinal)) {
+        if !options.fillCache || (isStep && options.mayBlock && table.bypassesCache(ordinal)) {
             guard options.mayBlock else { throw .wouldBlock }
             if options.fillCache { table.cache.countMisses(1) }
             block = try readAhead.block(ordinal, of: index, in: table, isReverse: isReverse, pin: &pin)
@@ -220,6 +234,22 @@ package final class LevelIterator: InternalIterator {
             if options.mayBlock { readAhead.window.willRead(ordinal, of: index, in: table, isReverse: isReverse) }
             block = try table.block(ordinal, of: index, promote: true, mayBlock: options.mayBlock, pin: &pin)
         }
+        attach(block, of: table)
+    }
+
+    /// False if the block is not in the cache.
+    @inline(__always)
+    private func attachCached(in table: TableReader, _ index: TableIndex) -> Bool {
+        guard
+            let block = table.cache.find(
+                context: table.footer.fileContext, offset: index.offset(ordinal), promote: options.fillCache, pin: &pin)
+        else { return false }
+        attach(block, of: table)
+        return true
+    }
+
+    @inline(__always)
+    private func attach(_ block: UnsafePointer<nexa_block>, of table: TableReader) {
         (holdsLargeBlock, isValueReleased) = (pin.isLarge, false)
         keepsValueOnPrev = !holdsLargeBlock
         if holdsLargeBlock { table.cache.largeUseCount.add(1, ordering: .relaxed) }

@@ -65,11 +65,11 @@ package struct CacheSlot: ~Copyable {
             UnsafeRawPointer(bitPattern: restarts.load(ordering: .relaxed)))
     }
 
-    /// The block's first 4 KiB or so; nil if the slot holds another one.
+    /// The block's first 6 KiB at most; nil if the slot holds another one.
     borrowing func lines(context: UInt64, offset: UInt64) -> BlockLines? {
         guard holds(context, offset) else { return nil }
         let first = start.load(ordering: .relaxed)
-        return BlockLines(address: first, count: Int(min(restarts.load(ordering: .relaxed) &- first, 4_608) / 64) + 1)
+        return BlockLines(address: first, count: Int(min(restarts.load(ordering: .relaxed) &- first, 6_144) / 64) + 1)
     }
 
     @inline(__always)
