@@ -42,6 +42,11 @@ static bool compare_leaf(const leaf *l, const uint8_t *value) {
     const uint8_t *const operand = l->filter->pool + l->node->operand;
     const uint8_t *const operand_end = operand + l->node->operand_len;
     const uint32_t op = l->node->op;
+    if ((*value | *operand) < 0x80) return holds(op, *value - *operand);
+    /* Two fixstrs of different lengths. */
+    if (op == NEXA_FILTER_EQ && (uint8_t)((*value ^ 0xa0) | (*operand ^ 0xa0)) < 32 && *value != *operand && l->filter->collation == 0) {
+        return false;
+    }
     mp_head v, o;
     const int class = mp_class_of(value, l->end, &v);
     if (class != mp_class_of(operand, operand_end, &o)) return false;
@@ -417,6 +422,12 @@ static nexa_filter_verdict evaluate_leaf(evaluation *e, uint32_t index) {
     }
     if (node->segment_count > 1 && node->op == NEXA_FILTER_EQ && lacks_string(e, node)) return NEXA_FILTER_NO;
     leaf l = {e->filter, node, e->end, e->place, 0};
+    mp_head h;
+    if (node->segment_count == 1 && e->cache == NULL && mp_read_head(e->doc, e->end, &h) && h.kind == MP_MAP) {
+        /* A top-level field, as in most conditions: no indirect call. */
+        const nexa_segment *const name = &e->filter->segments[node->segment];
+        return visit(&l, mp_entry(h.body, e->end, h.len, e->filter->pool + name->offset, name->len), false) ? NEXA_FILTER_YES : NEXA_FILTER_NO;
+    }
     const mp_walk w = {e->filter->pool, e->end, visit, &l};
     return walk(e, node, &w) ? NEXA_FILTER_YES : NEXA_FILTER_NO;
 }

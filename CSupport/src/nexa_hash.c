@@ -7,7 +7,7 @@
 /* Up to here XXH3 uses no vectors at all, so the choice would only cost. */
 enum { SHORT_INPUT_MAX = 240 };
 
-uint64_t nexa_xxh3_baseline(const void *data, size_t len, uint64_t seed) {
+__attribute__((noinline)) uint64_t nexa_xxh3_baseline(const void *data, size_t len, uint64_t seed) {
     return XXH3_64bits_withSeed(data, len, seed);
 }
 
@@ -19,9 +19,11 @@ int nexa_xxh3_has_avx2(void) {
 #endif
 }
 
-uint64_t nexa_xxh3(const void *data, size_t len, uint64_t seed) {
+__attribute__((flatten)) uint64_t nexa_xxh3(const void *data, size_t len, uint64_t seed) {
+    /* Keys are mostly this short. Inlined for them alone, XXH3 saves no registers. */
+    if (len <= 32) return XXH3_64bits_withSeed(data, len, seed);
     if (len > SHORT_INPUT_MAX && nexa_xxh3_has_avx2()) return nexa_xxh3_avx2(data, len, seed);
-    return XXH3_64bits_withSeed(data, len, seed);
+    return nexa_xxh3_baseline(data, len, seed);
 }
 
 nexa_xxh3_stream *nexa_xxh3_create(uint64_t seed) {

@@ -159,6 +159,9 @@ int nexa_mp_compare(const void *a, size_t a_len, const void *b, size_t b_len) {
     /* Two whole short strings, as most keys are. */
     if (a_len - 1 < 32 && b_len - 1 < 32 && p[0] == 0xA0 + a_len - 1 && q[0] == 0xA0 + b_len - 1)
         return compare_bytes(p + 1, a_len - 1, q + 1, b_len - 1);
+    /* Two fixints, or two timestamps of whole seconds. */
+    if (a_len == 1 && b_len == 1 && (p[0] | q[0]) < 0x80) return sign(p[0] - q[0]);
+    if (a_len == 6 && b_len == 6 && mp_be16(p) == 0xd6ff && mp_be16(q) == 0xd6ff) return sign((int64_t)mp_be32(p + 2) - mp_be32(q + 2));
     return compare(&p, p + a_len, &q, q + b_len, 0, 0);
 }
 

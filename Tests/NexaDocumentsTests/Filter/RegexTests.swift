@@ -21,7 +21,8 @@ struct RegexTests {
             ("a # one\nb", "x", "ab", true),
             ("[]# ]+$", "x", "] #", true), ("[^] ]", "x", "] ", false), ("^[[:alpha:] ]+$", "x", "a b", true),
             ("\\# 1", "x", "#1", true),
-            ("a\u{0}b", "", "a\u{0}b", true),
+            ("a\u{0}b", "", "a\u{0}b", true), ("aab", "", "aaab", true), ("aab", "", "abaa", false), ("abc", "", "ab", false),
+            ("é", "s", "café", true), ("a-b c", "", "a-b c", true), ("ab", "", String(repeating: "a", count: 300) + "b", true),
         ] as [(String, String, String, Bool)])
     func findsTheText(_ pattern: String, _ options: String, _ text: String, _ expected: Bool) throws {
         #expect(try matches(pattern, options, .string(text)) == expected)

@@ -19,7 +19,8 @@ package struct DocumentSplice {
     package init() {}
 
     package mutating func begin() {
-        runs.removeAll(keepingCapacity: true)
+        // For the usual one or two runs, this costs a third of `removeAll`.
+        while !runs.isEmpty { runs.removeLast() }
         runByteCount = 0
         fieldCount = 0
     }

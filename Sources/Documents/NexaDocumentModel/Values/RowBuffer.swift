@@ -8,8 +8,8 @@ package final class RowBuffer {
     private static let slackByteCount: Int = 64
     private static let initialByteCount: Int = 256
 
-    /// Replaced by `reserve` and `release`.
-    package private(set) var output = OutputBytes(capacity: RowBuffer.initialByteCount)
+    /// A constant, so that its use counts no reference. `reserve` and `release` move its bytes.
+    package let output = OutputBytes(capacity: RowBuffer.initialByteCount)
     private var capacity: Int = RowBuffer.initialByteCount
     private var memory: MemoryReservation
 
@@ -31,9 +31,7 @@ package final class RowBuffer {
     private func grow(to needed: Int) throws(DocumentError) {
         let larger = max(needed + Self.initialByteCount, capacity + capacity / 2)
         try memory.grow(to: capacity + larger)
-        let moved = OutputBytes(capacity: larger)
-        moved.append(output.bytes)
-        output = moved
+        output.resize(to: larger)
         capacity = larger
         memory.shrink(to: larger)
     }
@@ -67,7 +65,8 @@ package final class RowBuffer {
 
     @inline(never)
     package func free() {
-        output = OutputBytes(capacity: Self.initialByteCount)
+        output.removeAll()
+        output.resize(to: Self.initialByteCount)
         capacity = Self.initialByteCount
         memory.shrink()
     }

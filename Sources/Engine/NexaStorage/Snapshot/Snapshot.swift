@@ -111,8 +111,8 @@ final class SnapshotList: Sendable {
 
     func unpin(_ lsn: LSN) {
         lock.withLock {
-            guard let count = pins[lsn] else { preconditionFailure("unpinned twice") }
-            pins[lsn] = count == 1 ? nil : count - 1
+            guard let place = pins.index(forKey: lsn) else { preconditionFailure("unpinned twice") }
+            if pins.values[place] == 1 { pins.remove(at: place) } else { pins.values[place] -= 1 }
         }
     }
 

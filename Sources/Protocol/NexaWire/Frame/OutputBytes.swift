@@ -90,15 +90,19 @@ public final class OutputBytes {
         } else {
             let (needed, overflow) = used.addingReportingOverflow(count)
             precondition(!overflow && needed <= Int.max / 2)
-            let larger = max(capacity * 2, needed)
-            let memory = UnsafeMutableRawPointer.allocate(byteCount: larger, alignment: 16)
-            memory.copyMemory(from: base + head, byteCount: used)
-            base.deallocate()
-            base = memory
-            capacity = larger
+            resize(to: max(capacity * 2, needed))
         }
         head = 0
         tail = used
+    }
+
+    /// Moves the bytes into memory of exactly this size.
+    package func resize(to capacity: Int) {
+        precondition(capacity >= byteCount)
+        let memory = UnsafeMutableRawPointer.allocate(byteCount: capacity, alignment: 16)
+        memory.copyMemory(from: base + head, byteCount: byteCount)
+        base.deallocate()
+        state.pointee = State(base: memory, capacity: capacity, tail: byteCount)
     }
 
     /// Forgets all bytes; with `keepingCapacity` false also gives memory beyond the default back.

@@ -48,6 +48,8 @@ extension OutputBytes {
         writeString(bytes: UnsafeRawBufferPointer(start: text.utf8Start, count: text.utf8CodeUnitCount))
     }
 
+    /// A literal takes the overload above, which counts no reference.
+    @_disfavoredOverload
     public func writeString(_ text: String) {
         var text = text
         text.withUTF8 { writeString(bytes: UnsafeRawBufferPointer($0)) }
@@ -55,8 +57,15 @@ extension OutputBytes {
 
     /// A string from its UTF-8 bytes, which the caller has checked.
     public func writeString(bytes: UnsafeRawBufferPointer) {
-        writeStringHeader(bytes.count)
-        append(bytes)
+        guard bytes.count < 32, let source = bytes.baseAddress else {
+            writeStringHeader(bytes.count)
+            return append(bytes)
+        }
+        append(atMost: 1 + bytes.count) { target in
+            target.storeBytes(of: 0xA0 | UInt8(truncatingIfNeeded: bytes.count), as: UInt8.self)
+            (target + 1).copyMemory(from: source, byteCount: bytes.count)
+            return target + 1 + bytes.count
+        }
     }
 
     public func writeStringHeader(_ byteCount: Int) {
