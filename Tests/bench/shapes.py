@@ -38,6 +38,7 @@ OPTIONS = [
     Option("--rounds", ROUNDS, "of which the median counts"),
     Option("--limit", LIMIT_SECONDS, "for a request", metavar="SECONDS"),
     options.MONGOD,
+    options.BASELINE,
 ]
 
 
@@ -77,10 +78,13 @@ class Row(NamedTuple):
     milliseconds: dict[str, list[float]]
     examined: dict[str, str]
 
+    def against(self, peer: str) -> float | None:
+        ours, theirs = (self.milliseconds.get(name) for name in (Nexa.title, peer))
+        return statistics.median(b / a for a, b in zip(ours, theirs, strict=True)) if ours and theirs else None
+
     @property
     def ratio(self) -> float | None:
-        ours, theirs = (self.milliseconds.get(name) for name in (Nexa.title, Mongo.title))
-        return statistics.median(b / a for a, b in zip(ours, theirs, strict=True)) if ours and theirs else None
+        return self.against(Mongo.title)
 
     @property
     def is_slower(self) -> bool:
@@ -89,7 +93,8 @@ class Row(NamedTuple):
     def cells(self) -> list[str]:
         names = list(self.milliseconds)
         times = [f"{statistics.median(each):,.3f}" if each else "over the limit" for each in self.milliseconds.values()]
-        verdict = [f"{figure(self.ratio, ',.2f')}{' **slower**' * self.is_slower}"] * (len(names) > 1)
+        verdict = [f"{figure(self.ratio, ',.2f')}{' **slower**' * self.is_slower}"] * (Mongo.title in names)
+        verdict += [figure(self.against("baseline"), ",.2f")] * ("baseline" in names)
         return [f"`{self.shape.name}`", self.shape.source, f"{self.row_count:,}", *times, *verdict, *(self.examined.get(name, "-") for name in names)]
 
 
@@ -121,9 +126,9 @@ def check(shape: Shape, operations: list[dict], sides: list[Nexa | Mongo], limit
                 continue
             results[side.name], seconds[side.name] = result, min(seconds[side.name], elapsed)
             row_count = max(row_count, len(result) if isinstance(result, list) else result is not None)
-        if len(results) == 2 and (ours := comparable(operation, results[Nexa.title])) != comparable(operation, results[Mongo.title]):
+        if results.keys() >= {Nexa.title, Mongo.title} and (ours := comparable(operation, results[Nexa.title])) != comparable(operation, results[Mongo.title]):
             # MongoDB leaves the order of ties open unless it is asked.
-            if ours != (theirs := comparable(operation, sides[1].result(shape.collection, work.with_ties_by_id(operation), 0))):
+            if ours != (theirs := comparable(operation, sides[-1].result(shape.collection, work.with_ties_by_id(operation), 0))):
                 raise OSError(f"{shape.name}: the results differ\n{operation}\nNexaDB: {str(ours)[:1000]}\nMongoDB: {str(theirs)[:1000]}")
     return int(row_count), seconds
 
@@ -163,6 +168,8 @@ def compare(bench: Bench, size: int, words: str, rounds: int = ROUNDS, limit: in
     if not shapes:
         return [f"No query shape has one of the words {words}.", ""]
     size, sides, rows = max(size, QUICK_DOCUMENTS), [Nexa(bench, mebibytes=MEBIBYTES)], []
+    if bench.options.baseline:
+        sides.append(Nexa(bench, name="baseline", mebibytes=MEBIBYTES))
     if mongod := Mongo.find(bench):
         sides.append(Mongo(bench, program=mongod, mebibytes=MEBIBYTES))
     load(shapes, size, sides)
@@ -170,8 +177,9 @@ def compare(bench: Bench, size: int, words: str, rounds: int = ROUNDS, limit: in
     settle(sides, 300)
     for shape in shapes:
         rows.append(row := measure(shape, size, sides, 1 if bench.quick else rounds, limit))
-        bench.keep({"milliseconds": row.milliseconds, "examined": row.examined}, shape=shape.name, ratio=row.ratio)
-    head = ["shape", "source", "rows", *(f"{side.name}, ms" for side in sides), *["ratio"] * bool(mongod), *(f"{side.name}, work" for side in sides)]
+        bench.keep({"milliseconds": row.milliseconds, "examined": row.examined}, shape=shape.name, ratio=row.ratio, baseline=row.against("baseline"))
+    head = ["shape", "source", "rows", *(f"{side.name}, ms" for side in sides), *["ratio"] * bool(mongod),
+            *["times baseline"] * bool(bench.options.baseline), *(f"{side.name}, work" for side in sides)]
     note = ""
     if ratios := [row.ratio for row in rows if row.ratio]:
         note = (f"Of {len(rows)} shapes, {sum(row.is_slower for row in rows)} are slower than on MongoDB and "
