@@ -1,4 +1,6 @@
 import NexaDocumentModel
+import NexaDocuments
+import NexaQuery
 import NexaWire
 
 /// `$group` and the stages that are built on it, and `$sample`.
@@ -15,7 +17,9 @@ extension PipelineCompiler {
             }
         }
         guard let key else { throw refuse("$group", "needs '_id', the group key; null makes one group") }
-        return GroupStage(key: key, accumulators, byteCountMax: byteCountMax, program, stage: number, work)
+        return GroupStage(
+            key: key, accumulators, byteCountMax: byteCountMax, program, stage: number,
+            isVectorized: source.store.optimizations.contains(.vectorization), work)
     }
 
     /// `{operator: expression}` for the field `name`.

@@ -66,6 +66,13 @@ extension PipelineCompiler {
         if place == .request, plan.scan != nil, stages.first is MatchStage {
             (stages.first { !($0 is MatchStage) } as? SortStage)?.breaksTiesByKey = true
         }
+        // EXPLAIN counts the rows of each stage, which the filter would change.
+        if place == .request, !isExplained, source.store.optimizations.contains(.joinFilter),
+            let start = stages.firstIndex(where: { $0 is LookupStage }),
+            let filter = JoinFilterStage(before: stages[start...], work)
+        {
+            stages.insert(filter, at: start)
+        }
         if plan.retainsKeyOrder { retainsKeyOrder = true }
         if isExplained { explainedPipelines.append(explained) }
         if place == .request { scan = plan.scan } else if place != .facet { joinedScan = plan.scan }

@@ -124,6 +124,35 @@ struct JoinTableTests {
         }
     }
 
+    /// The first join reads a document for each row that reaches it, since its table does not fit.
+    @Test(arguments: [nil, TestHelpers.Mode.inline])
+    func aSelectiveJoinFiltersTheRowsBeforeEarlierOnes(mode: TestHelpers.Mode?) throws {
+        let (test, count) = (try TestStore(), Int64(20_000))
+        let (outer, inner) = (try test.collection(), try test.collection("inner"))
+        let text = MessagePackValue.string(String(repeating: "w", count: 200))
+        func key(_ number: Int64) -> MessagePackValue { number % 5_000 == 4_999 ? [3, 7] : .int(number % 100) }
+        _ = try test.batch(documents: (0..<count).map { ["_id": .int($0), "n": .int($0 % 997), "key": key($0)] }, in: outer)
+        _ = try test.batch(documents: (0..<997).map { ["_id": .int($0), "text": text] }, in: inner)
+        _ = try test.batch(documents: [["_id": 3]], in: try test.collection("few"))
+        func pipeline(local: String, keepsRows: Bool = false) -> MessagePackValue {
+            let unwind: MessagePackValue = ["path": "$p", "preserveNullAndEmptyArrays": .bool(keepsRows)]
+            let last: [MessagePackValue] = [
+                ["$lookup": ["from": "few", "localField": .string(local), "foreignField": "_id", "as": "p"]], ["$unwind": unwind],
+                ["$group": ["_id": nil, "ids": ["$push": "$_id"], "text": ["$max": "$o.text"]]], ["$unset": "text"],
+            ]
+            return .array(Self.join("n", "_id", as: "o", keepsRows: false, isNumbered: false) + last)
+        }
+        func ids(_ pipeline: MessagePackValue) throws -> (ids: [MessagePackValue]?, examinedCount: Int) {
+            let (rows, examinedCount) = try run(pipeline, outer, test, byteCountMax: 100_000, helpers: mode.map(TestHelpers.init))
+            return (try MessagePackValue(decoding: rows)["ids"]?.arrayValue, examinedCount)
+        }
+        let filtered = try ids(pipeline(local: "key"))
+        #expect(filtered.ids == (0..<count).filter { $0 % 100 == 3 || $0 % 5_000 == 4_999 }.map { .int($0) })
+        #expect(filtered.examinedCount < 20_000 + 7_000)
+        #expect(try ids(pipeline(local: "key", keepsRows: true)).ids == (0..<count).map { .int($0) })
+        #expect(try ids(pipeline(local: "o._id")).ids == (0..<count).filter { $0 % 997 == 3 }.map { .int($0) })
+    }
+
     @Test func helpersProbeTheTableInPlaceOfPointReads() throws {
         let test = try TestStore()
         let (outer, inner) = (try test.collection(), try test.collection("inner"))

@@ -25,7 +25,7 @@ final class TestStore {
     init(
         fileSystem: CrashFileSystem = CrashFileSystem(), options: EngineOptions? = nil, idempotency: IdempotencyOptions? = nil,
         vectors: VectorIndexOptions = VectorIndexOptions(), text: TextIndexOptions = TextIndexOptions(), firstID: UInt32 = 1,
-        through wrapper: (any FileSystem)? = nil
+        through wrapper: (any FileSystem)? = nil, optimizations: Optimizations = .all
     ) throws {
         self.fileSystem = fileSystem
         let clock = TestClock(Self.startOfTime)
@@ -38,7 +38,7 @@ final class TestStore {
         ])
         store = try DocumentStore(
             engine: engine, accessMethods: methods, clock: WallClock { clock.microseconds }, age: { clock.age },
-            idempotency: idempotency ?? IdempotencyOptions(), firstID: firstID)
+            idempotency: idempotency ?? IdempotencyOptions(), firstID: firstID, optimizations: optimizations)
         worker = store.makeWorker()
         finder = ValueFinder(store)
     }

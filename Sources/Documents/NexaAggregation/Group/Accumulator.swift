@@ -3,7 +3,7 @@ import NexaWire
 
 /// One field that `$group` computes from the rows of each group.
 struct Accumulator {
-    enum Operation: String {
+    enum Operation: String, BitwiseCopyable {
         case sum = "$sum"
         case avg = "$avg"
         case min = "$min"

@@ -3,9 +3,9 @@ import NexaWire
 /// Rows of a `$group` that wait for their groups. In a table beyond the processor's cache a look-up
 /// misses twice, for the slot and for the group; those of a batch overlap (group prefetching).
 ///
-///     row = [key as a field][each argument as a field]         as `Morsel.appendField` writes them
+/// A row is a record of `GroupStage`.
 struct GroupBatch: ~Copyable {
-    static var countMax: Int { 16 }
+    static var countMax: Int { 32 }
     private static var rowByteCountMax: Int { 256 }
 
     private let bytes: UnsafeMutableRawPointer = .allocate(byteCount: countMax * rowByteCountMax, alignment: 64)

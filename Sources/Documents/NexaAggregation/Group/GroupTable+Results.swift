@@ -6,12 +6,12 @@ extension GroupTable {
     /// Appends the row of a group: `_id` and a field for each accumulator.
     func appendRow(_ group: Group, stage: Int, to row: RowBuffer) throws(DocumentError) {
         try row.reserve()
-        row.output.writeMapHeader(1 + accumulators.count)
+        row.output.writeMapHeader(1 + columns.count)
         row.output.writeString("_id")
         try row.append(key(group))
-        for index in accumulators.indices {
-            try row.append(accumulators[index].name)
-            let (state, operation) = (state(group, index).pointee, accumulators[index].operation)
+        for index in 0..<columns.count {
+            try row.append(name(of: columns[index]))
+            let (state, operation) = (state(group, index).pointee, columns[index].operation)
             switch operation {
             case .count: row.output.writeInt(state.count)
             case .sum:

@@ -20,6 +20,12 @@ final class GroupTable {
         var tag: UInt64
     }
 
+    struct Column: BitwiseCopyable {
+        let operation: Accumulator.Operation
+        fileprivate let nameOffset: Int
+        fileprivate let nameByteCount: Int
+    }
+
     private struct ElementHeader {
         var next: Element?
         let byteCount: Int
@@ -30,7 +36,9 @@ final class GroupTable {
     let work: WorkClock
     let hash: ValueHash
     private let collation: Collation
-    private var operations: FlatList<Accumulator.Operation> = FlatList()
+    /// What is read of each accumulator for every row or group, without reference counting.
+    private(set) var columns = FlatList<Column>()
+    private var names = ByteArena(capacity: 64)
     private let keyOffset: Int
     private var slots = HashSlots()
     /// The elements of all sets of `$addToSet`. Each is preceded by the address of the state that it belongs to.
@@ -50,8 +58,15 @@ final class GroupTable {
         self.work = work
         memory = TableMemory(work.context, for: subject, spillByteCount: spillByteCount)
         keyOffset = MemoryLayout<GroupHeader>.stride + accumulators.count * MemoryLayout<AccumulatorState>.stride
-        for accumulator in accumulators { operations.append(accumulator.operation) }
+        for accumulator in accumulators {
+            let offset = accumulator.name.withUnsafeBytes { names.append($0) }
+            columns.append(Column(operation: accumulator.operation, nameOffset: offset, nameByteCount: accumulator.name.count))
+        }
     }
+
+    /// As MessagePack.
+    @inline(__always)
+    func name(of column: Column) -> ValueBytes { names.bytes(at: column.nameOffset, count: column.nameByteCount) }
 
     func removeAll() {
         slots.removeAll(memory)
@@ -75,12 +90,13 @@ final class GroupTable {
     @inline(__always)
     func prefetchSlot(_ hash: UInt64) { slots.prefetchSlot(hash) }
 
-    /// Prefetches the header and the key of the first group with this hash.
+    /// Prefetches the first group with this hash: its key, and the states if they are few.
     @inline(__always)
-    func prefetchGroup(_ hash: UInt64) {
+    func prefetchGroup(_ hash: UInt64, keyByteCount: Int) {
         guard let group = slots.find(hash, isEqual: { _ in true }) else { return }
+        let end = group + keyOffset + keyByteCount
         nexa_block_prefetch_slot(group)
-        nexa_block_prefetch_slot(group + keyOffset + 8)
+        for line in stride(from: end - 1, to: max(group, end - 320), by: -64) { nexa_block_prefetch_slot(line) }
     }
 
     func find(_ key: ValueBytes) -> Group? { find(key, hash(key)) }
@@ -98,7 +114,7 @@ final class GroupTable {
         let group = start.initializeMemory(
             as: GroupHeader.self, to: GroupHeader(next: nil, keyByteCount: key.count, tag: hash))
         (start + MemoryLayout<GroupHeader>.stride)
-            .initializeMemory(as: AccumulatorState.self, repeating: AccumulatorState(), count: operations.count)
+            .initializeMemory(as: AccumulatorState.self, repeating: AccumulatorState(), count: columns.count)
         (start + keyOffset).copyMemory(from: key.baseAddress!, byteCount: key.count)
         if let last { last.pointee.next = group } else { first = group }
         last = group
@@ -121,13 +137,13 @@ final class GroupTable {
     /// False once `$first` has its value: later rows do not evaluate its expression, which may fail.
     @inline(__always)
     func needsValue(_ accumulator: Int, of group: Group) -> Bool {
-        operations[accumulator] != .first || state(group, accumulator).pointee.count == 0
+        columns[accumulator].operation != .first || state(group, accumulator).pointee.count == 0
     }
 
     @inline(__always)
     func take(_ value: ValueBytes, _ accumulator: Int, of group: Group) throws(DocumentError) {
         let state = state(group, accumulator)
-        let operation = operations[accumulator]
+        let operation = columns[accumulator].operation
         if operation == .sum || operation == .avg, let number = value.smallInteger { return state.pointee.add(Int64(number)) }
         try take(value, operation, state, accumulator, group)
     }

@@ -54,6 +54,13 @@ final class JoinProbe {
         return value.isEmpty ? program.single.null : value
     }
 
+    /// False only if the row has no match.
+    func mayMatch(_ row: ValueBytes) -> Bool {
+        guard let key = key(of: row) else { return true }
+        var cursor = index.find(key)
+        return index.next(&cursor, key) != nil
+    }
+
     /// For a sink that takes all of them at once.
     func pass(matchesOf key: ValueBytes, to sink: Stage) throws(DocumentError) {
         var cursor = index.find(key)
@@ -63,23 +70,23 @@ final class JoinProbe {
         }
     }
 
-    /// Passes on the joined rows. Nil if the row has no match.
+    /// Passes the joined rows to the stage after `unwind`. Nil if the row has no match.
     @inline(__always)
-    func take(_ row: ValueBytes, key: ValueBytes, to sink: Stage) throws(DocumentError) -> Flow? {
+    func take(_ row: ValueBytes, key: ValueBytes, after unwind: Stage) throws(DocumentError) -> Flow? {
         var cursor = index.find(key)
         guard let match = index.next(&cursor, key) else { return nil }
-        let flow = try pass(row, key: key, from: match, &cursor, to: sink)
+        let flow = try pass(row, key: key, from: match, &cursor, after: unwind)
         guard !cursor.isAtEnd else { return flow == .stop ? .stop : .more }
         try held.append(row)
         self.cursor = cursor
         return .stop
     }
 
-    func resume(to sink: Stage) throws(DocumentError) -> Flow {
+    func resume(after unwind: Stage) throws(DocumentError) -> Flow {
         guard var cursor = cursor.take(), let key = key(of: held.bytes) else { return .more }
         defer { if cursor.isAtEnd { held.release() } else { self.cursor = cursor } }
         guard let match = index.next(&cursor, key) else { return .more }
-        return try pass(held.bytes, key: key, from: match, &cursor, to: sink)
+        return try pass(held.bytes, key: key, from: match, &cursor, after: unwind)
     }
 
     func restart() {
@@ -88,13 +95,13 @@ final class JoinProbe {
     }
 
     private func pass(
-        _ row: ValueBytes, key: ValueBytes, from first: ValueBytes, _ cursor: inout JoinTable.Index.Cursor, to sink: Stage
+        _ row: ValueBytes, key: ValueBytes, from first: ValueBytes, _ cursor: inout JoinTable.Index.Cursor, after unwind: Stage
     ) throws(DocumentError) -> Flow {
         var next: ValueBytes? = first
         defer { made.release() }
         while let match = next {
             try join(row, match)
-            if try sink.take(made.bytes) == .stop { return .stop }
+            if try unwind.pass(made.bytes) == .stop { return .stop }
             if try work.isTimeUp(after: made.byteCount) { return .pause }
             next = index.next(&cursor, key)
         }

@@ -1,4 +1,5 @@
 import NexaDocumentModel
+import NexaQuery
 import NexaWire
 
 /// Fills a `JoinTable` with the rows of a scan, and holds its memory. It is the last stage of that

@@ -6,6 +6,11 @@ import NexaWire
 ///
 /// Whenever the table is full, its partial groups are spilled. At the end they are combined one group at a time, and that group's
 /// memory is required.
+///
+/// A row that is not accumulated at once becomes a record of fields, as `Morsel.appendField` writes
+/// them. It has `inputs` only with `IntegerSums`, and unless they are empty it lacks their arguments.
+///
+///     record = [key][inputs][argument] ...
 final class GroupStage: Stage {
     private enum Phase {
         case collecting
@@ -19,6 +24,11 @@ final class GroupStage: Stage {
         case over
     }
 
+    private struct Argument: BitwiseCopyable {
+        let accumulator: Int
+        let node: Int32
+    }
+
     /// Held by `$first` in place of a value that could not be computed. MessagePack does not use this byte.
     private static let failureMark: UInt8 = 0xC1
     /// Fewer groups stay in the processor's cache.
@@ -27,8 +37,11 @@ final class GroupStage: Stage {
     private let program: ExpressionProgram
     private let number: Int
     private let key: Int32
+    private let isKeyConstant: Bool
     private let table: GroupTable
-    private var arguments = FlatList<Int32>()
+    private let sums: IntegerSums?
+    /// Those of all accumulators, and then again those that `sums` leaves out.
+    private var arguments = FlatList<Argument>()
     private let byteCountMax: Int
     private let made: RowBuffer
     private var phase = Phase.collecting
@@ -45,38 +58,49 @@ final class GroupStage: Stage {
 
     init(
         key: Int32, _ accumulators: [Accumulator], byteCountMax: Int, _ program: ExpressionProgram, stage number: Int,
-        _ work: WorkClock
+        isVectorized: Bool = false, _ work: WorkClock
     ) {
         self.key = key
+        isKeyConstant = program.nodes[Int(key)].op == .constant
         self.program = program
         self.number = number
         self.byteCountMax = byteCountMax
         table = GroupTable(accumulators, for: "A group", spillByteCount: byteCountMax, work)
         made = RowBuffer(work.context, for: "A group")
         mayBatch = !accumulators.contains { $0.operation == .first }
+        sums = isVectorized ? IntegerSums(table, program, stage: number) : nil
         super.init(work)
-        for accumulator in accumulators { arguments.append(accumulator.argument) }
+        func add(_ index: Int) { arguments.append(Argument(accumulator: index, node: accumulators[index].argument)) }
+        accumulators.indices.forEach(add)
+        sums?.others.forEach(add)
+    }
+
+    /// The places of the `arguments` that a row with these inputs needs.
+    @inline(__always)
+    private func places(beside inputs: UnsafeRawBufferPointer) -> Range<Int> {
+        inputs.isEmpty ? 0..<table.columns.count : table.columns.count..<arguments.count
     }
 
     override func take(_ row: ValueBytes) throws(DocumentError) -> Flow {
         program.begin(stage: number)
         let value = try program.evaluateInline(key, row)
+        let inputs = try sums?.inputs(of: row) ?? .none
         if isBatched {
-            var fits: Bool = batch.append(field: value)
-            for index in 0..<arguments.count where fits {
-                fits = batch.append(field: try program.evaluateInline(arguments[index], row))
+            var fits: Bool = batch.append(field: value) && (sums == nil || batch.append(field: inputs))
+            for place in places(beside: inputs) where fits {
+                fits = batch.append(field: try program.evaluateInline(arguments[place].node, row))
             }
             if fits { return try endBatchedRow(key: value) }
             try endBatching()
         }
-        let group = try table.group(groupKey(value))
-        for index in 0..<arguments.count where table.needsValue(index, of: group) {
-            try table.take(try argument(index, row), index, of: group)
+        let group = try self.group(of: value)
+        if !inputs.isEmpty { try sums?.take(inputs, of: group) }
+        for place in places(beside: inputs) where table.needsValue(arguments[place].accumulator, of: group) {
+            try table.take(try evaluate(arguments[place], row), arguments[place].accumulator, of: group)
         }
         return endRow()
     }
 
-    /// Writes the key and the arguments of a row as fields.
     private final class Encoder: EncodingStage {
         private let stage: GroupStage
 
@@ -91,14 +115,16 @@ final class GroupStage: Stage {
     private func encode(_ row: ValueBytes, to morsel: Morsel) throws(DocumentError) {
         program.begin(stage: number)
         try morsel.appendField(try program.evaluateInline(key, row))
-        for index in 0..<arguments.count { try morsel.appendField(try program.evaluateInline(arguments[index], row)) }
+        let inputs = try sums?.inputs(of: row) ?? .none
+        if sums != nil { try morsel.appendField(inputs) }
+        for place in places(beside: inputs) { try morsel.appendField(try program.evaluateInline(arguments[place].node, row)) }
     }
 
     override var needsFewBytes: Bool { true }
 
     /// Except for the rounding of sums, which also depends on where a spill divides them.
     override var ignoresOrder: Bool {
-        program.nodes[Int(key)].op == .constant && table.accumulators.allSatisfy { [.sum, .avg, .count].contains($0.operation) }
+        isKeyConstant && table.accumulators.allSatisfy { [.sum, .avg, .count].contains($0.operation) }
     }
 
     override func makeEncoder() -> EncodingStage { Encoder(self) }
@@ -110,8 +136,14 @@ final class GroupStage: Stage {
             if batch.append(row: record) { return try endBatchedRow(key: value) }
             try endBatching()
         }
-        try accumulate(fields, in: table.group(groupKey(value)))
+        try accumulate(fields, in: group(of: value))
         return endRow()
+    }
+
+    @inline(__always)
+    private func group(of key: ValueBytes) throws(DocumentError) -> GroupTable.Group {
+        if isKeyConstant, let only = table.first { return only }
+        return try table.group(groupKey(key))
     }
 
     /// A missing key counts as null.
@@ -121,16 +153,16 @@ final class GroupStage: Stage {
     @inline(__always)
     private func accumulate(_ values: UnsafeRawBufferPointer, in group: GroupTable.Group) throws(DocumentError) {
         var fields: UnsafeRawBufferPointer = values
-        for index in 0..<arguments.count { try table.take(fields.takeField(), index, of: group) }
+        let inputs = sums == nil ? .none : fields.takeField()
+        if !inputs.isEmpty { try sums?.take(inputs, of: group) }
+        for place in places(beside: inputs) { try table.take(fields.takeField(), arguments[place].accumulator, of: group) }
     }
 
     private var isBatched: Bool { mayBatch && table.count >= Self.batchedGroupCountMin }
 
     @inline(__always)
     private func endBatchedRow(key: ValueBytes) throws(DocumentError) -> Flow {
-        let hash: UInt64 = table.hash(groupKey(key))
-        table.prefetchSlot(hash)
-        batch.endRow(hash: hash)
+        batch.endRow(hash: table.hash(groupKey(key)))
         guard batch.count == GroupBatch.countMax else { return .more }
         try drain()
         return endRow()
@@ -144,7 +176,12 @@ final class GroupStage: Stage {
     /// Takes the rows of the batch in their order.
     private func drain() throws(DocumentError) {
         defer { batch.removeAll() }
-        for place in 0..<batch.count { table.prefetchGroup(batch.hash(at: place)) }
+        // A prefetch that misses the TLB stalls; in one loop, the page walks overlap.
+        for place in 0..<batch.count { table.prefetchSlot(batch.hash(at: place)) }
+        for place in 0..<batch.count {
+            var fields: UnsafeRawBufferPointer = batch[place]
+            table.prefetchGroup(batch.hash(at: place), keyByteCount: fields.takeField().count)
+        }
         for place in 0..<batch.count {
             var fields: UnsafeRawBufferPointer = batch[place]
             let value: ValueBytes = fields.takeField()
@@ -162,8 +199,9 @@ final class GroupStage: Stage {
 
     /// After a spill it is not known whether a row is the first of its group, so an error of `$first` is deferred to the merge.
     @inline(__always)
-    private func argument(_ index: Int, _ row: ValueBytes) throws(DocumentError) -> ValueBytes {
-        do throws(DocumentError) { return try program.evaluateInline(arguments[index], row) } catch {
+    private func evaluate(_ argument: Argument, _ row: ValueBytes) throws(DocumentError) -> ValueBytes {
+        do throws(DocumentError) { return try program.evaluateInline(argument.node, row) } catch {
+            let index = argument.accumulator
             guard spilled != nil, error.code == .badRequest, table.accumulators[index].operation == .first else { throw error }
             if failures[index] == nil { failures[index] = error }
             return program.single[Self.failureMark]
@@ -175,6 +213,7 @@ final class GroupStage: Stage {
     override func restart() {
         (phase, position, upcoming, spilled, failures) = (.collecting, nil, nil, nil, [:])
         batch.removeAll()
+        sums?.removeAll()
         table.removeAll()
         table.memory.spillByteCount = byteCountMax
     }
@@ -191,10 +230,12 @@ final class GroupStage: Stage {
         case .collecting, .over: return .more
         case .draining:
             try drain()
+            try sums?.flush()
             (phase, position) = (spilled == nil ? .handingOn : .spilling(isLast: true), table.first)
             table.memory.spillByteCount = nil
             return .more
         case .spilling(let isLast):
+            try sums?.flush()
             while let group = position {
                 made.removeAll()
                 try table.appendRecord(group, to: made)
@@ -216,8 +257,11 @@ final class GroupStage: Stage {
     }
 
     private func handOnGroups() throws(DocumentError) -> Flow {
+        let top = failures.isEmpty ? TopGroups(table, before: next) : nil
         while true {
-            while let group = position {
+            while let start = position {
+                let (group, skippedCount) = top?.skip(from: start) ?? (start, 0)
+                try work.note(128 * skippedCount)
                 if !failures.isEmpty { try throwDeferredFailure(of: group) }
                 made.removeAll()
                 try table.appendRow(group, stage: number, to: made)
@@ -245,7 +289,7 @@ final class GroupStage: Stage {
 
     private func handOn() throws(DocumentError) -> Flow {
         let byteCount = made.byteCount
-        let flow = try next.take(made.bytes)
+        let flow = try pass(made.bytes)
         made.release()
         return try work.isTimeUp(after: byteCount) && flow != .stop ? .pause : flow
     }

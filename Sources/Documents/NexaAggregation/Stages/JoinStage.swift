@@ -91,6 +91,6 @@ class JoinStage: Stage {
 
     private func passRow() throws(DocumentError) -> Flow {
         defer { made.release() }
-        return try next.take(made.bytes)
+        return try pass(made.bytes)
     }
 }

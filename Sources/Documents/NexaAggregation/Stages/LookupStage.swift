@@ -21,7 +21,10 @@ final class LookupStage: JoinStage {
     var remaining = 0.0
     /// The rows so far that no probe has taken.
     private(set) var rowCount = 0
-    private var probe: JoinProbe?
+    private var probe: JoinProbe? { didSet { borrowedProbe = probe.map(Unmanaged.passUnretained) } }
+    /// `probe` and `unwind`, for use without reference counting.
+    private var borrowedProbe: Unmanaged<JoinProbe>?
+    private lazy var borrowedUnwind: Unmanaged<UnwindStage>? = unwind.map(Unmanaged.passUnretained)
     /// Compiles the scan of the build side; nil: no table is to be built, or one has been.
     private var makeScan: (() throws(DocumentError) -> InnerScan)?
     private var builder: JoinTableBuilder?
@@ -46,19 +49,37 @@ final class LookupStage: JoinStage {
     func shareTable(of other: LookupStage) { (probe, isCopy) = (makeProbe(other.probe!.table), true) }
 
     override func take(_ row: ValueBytes) throws(DocumentError) -> Flow {
-        guard let probe else { return try search(row) }
+        guard let borrowedProbe else { return try search(row) }
+        return try borrowedProbe.borrow { probe throws(DocumentError) in try take(row, probing: probe) }
+    }
+
+    /// The top-level field that holds the key of a row.
+    var localName: [UInt8] { key.local.path[0].name }
+
+    /// False if the table is built and has no match for the row.
+    @inline(__always)
+    func mayMatch(_ row: ValueBytes) -> Bool { borrowedProbe?._withUnsafeGuaranteedRef { $0.mayMatch(row) } ?? true }
+
+    @inline(__always)
+    private func take(_ row: ValueBytes, probing probe: JoinProbe) throws(DocumentError) -> Flow {
         guard row.count < RowBuffer.largeByteCount, let value = probe.key(of: row) else {
             if isCopy { throw .mustOffload }
             return try search(row)
         }
-        if let unwind {
-            if let flow = try probe.take(row, key: value, to: unwind.next) ?? (unwind.options.keepsEmpty ? nil : .more) {
-                counter?.count += 1
-                return flow
-            }
-        } else {
+        guard let borrowedUnwind else {
             try probe.pass(matchesOf: value, to: documents)
+            return try handOn(row: row)
         }
+        return try borrowedUnwind.borrow { unwind throws(DocumentError) in
+            guard let flow = try probe.take(row, key: value, after: unwind) ?? (unwind.options.keepsEmpty ? nil : .more) else {
+                return try handOn(row: row)
+            }
+            counter?.count += 1
+            return flow
+        }
+    }
+
+    private func handOn(row: ValueBytes) throws(DocumentError) -> Flow {
         try held.append(row)
         return try handOn()
     }
@@ -150,7 +171,7 @@ final class LookupStage: JoinStage {
 
     override func resume() throws(DocumentError) -> Flow {
         if isBuilding { return try build() }
-        if let probe, probe.isPending { return try probe.resume(to: unwind!.next) }
+        if let probe, probe.isPending { return try probe.resume(after: unwind!) }
         if !isHolding, let queue {
             try queue.removeFirst(into: &held, key.local)
             try readKey()

@@ -16,7 +16,7 @@ final class MatchStage: Stage {
     override var isStateless: Bool { true }
 
     override func take(_ row: ValueBytes) throws(DocumentError) -> Flow {
-        try work.matches(row, filter, &progress) ? try next.take(row) : .more
+        try work.matches(row, filter, &progress) ? try pass(row) : .more
     }
 }
 
@@ -33,7 +33,7 @@ final class SkipStage: Stage {
     override func restart() { remaining = count }
 
     override func take(_ row: ValueBytes) throws(DocumentError) -> Flow {
-        guard remaining > 0 else { return try next.take(row) }
+        guard remaining > 0 else { return try pass(row) }
         remaining -= 1
         return .more
     }
@@ -70,7 +70,7 @@ final class LimitStage: Stage {
     override func take(_ row: ValueBytes) throws(DocumentError) -> Flow {
         guard remaining > 0 else { return .stop }
         remaining -= 1
-        let flow = try next.take(row)
+        let flow = try pass(row)
         return remaining == 0 ? .stop : flow
     }
 }

@@ -52,7 +52,7 @@ final class SortStage: Stage {
     var neededCount: Int? { capacity == .max ? nil : capacity }
 
     override func take(_ row: ValueBytes) throws(DocumentError) -> Flow {
-        if isPassing { return try next.take(row) }
+        if isPassing { return try pass(row) }
         if sorter == nil { sorter = makeSorter() }
         let sorter = sorter!
         var kept = row
@@ -100,6 +100,8 @@ final class SortStage: Stage {
 
     override func makeEncoder() -> EncodingStage { Encoder(makeSorter(), work) }
 
+    var threshold: SortThreshold? { sorter?.threshold }
+
     func copyCutoff() -> SortBound? { sorter?.copyCutoff() }
 
     override func finish() throws(DocumentError) {
@@ -118,7 +120,7 @@ final class SortStage: Stage {
         guard try sorter.resume(work.isTimeUp) else { return .pause }
         guard isInputOver else { return .more }
         while let row = sorter.current?.document.bytes {
-            let flow = try next.take(row)
+            let flow = try pass(row)
             try sorter.advance()
             if flow == .stop { return .stop }
             if try work.isTimeUp(after: row.count) { return .pause }

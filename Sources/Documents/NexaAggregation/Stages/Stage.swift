@@ -17,7 +17,11 @@ enum Flow {
 /// needs all rows first. It gets no more rows until `resume` has handed on the rest. Confined to one thread at a time.
 class Stage {
     /// The stage behind this one; `StageChain` holds both.
-    unowned(unsafe) final var next: Stage!
+    final var next: Stage! {
+        get { successor?.takeUnretainedValue() }
+        set { successor = newValue.map(Unmanaged.passUnretained) }
+    }
+    private var successor: Unmanaged<Stage>?
     final let work: WorkClock
     /// For EXPLAIN: `StageChain` puts it between this stage and the next.
     final var counter: RowCounter?
@@ -26,7 +30,13 @@ class Stage {
 
     init(_ work: WorkClock) { self.work = work }
 
-    func take(_ row: ValueBytes) throws(DocumentError) -> Flow { try next.take(row) }
+    /// Gives a row to `next`, without counting a reference to that.
+    @inline(__always)
+    final func pass(_ row: ValueBytes) throws(DocumentError) -> Flow {
+        try successor!.borrow { next throws(DocumentError) in try next.take(row) }
+    }
+
+    func take(_ row: ValueBytes) throws(DocumentError) -> Flow { try pass(row) }
     /// Takes all rows at once as their number, if the plan says that the scan only counts.
     func take(count: Int) { preconditionFailure("the stage needs rows") }
     /// Tells the stage that no more rows come.
@@ -51,6 +61,20 @@ class Stage {
     func makeEncoder() -> EncodingStage { EncodingStage(work) }
     /// Has the effect of `take` with the row of which the record was made.
     func replay(_ record: UnsafeRawBufferPointer) throws(DocumentError) -> Flow { try take(record) }
+}
+
+extension Unmanaged {
+    /// The caller has to keep the object alive.
+    @inline(__always)
+    func borrow(_ body: (Instance) throws(DocumentError) -> Flow) throws(DocumentError) -> Flow {
+        var failure: DocumentError?
+        let flow: Flow = _withUnsafeGuaranteedRef { object in
+            do throws(DocumentError) { return try body(object) } catch { failure = error }
+            return .stop
+        }
+        if let failure { throw failure }
+        return flow
+    }
 }
 
 /// A stage that makes a new row of each row.
@@ -92,7 +116,7 @@ class RewritingStage: Stage {
     final override func resume() throws(DocumentError) -> Flow {
         isHolding = false
         defer { made.release() }
-        return try next.take(made.bytes)
+        return try pass(made.bytes)
     }
 }
 

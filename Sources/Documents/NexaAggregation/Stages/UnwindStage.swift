@@ -116,12 +116,12 @@ final class UnwindStage: Stage {
     }
 
     private func pass(_ row: ValueBytes, index: Int?) throws(DocumentError) -> Flow {
-        guard let (shape, variable) = options.index else { return try next.take(row) }
+        guard let (shape, variable) = options.index else { return try pass(row) }
         program.begin(stage: number)
         program.variables[variable] =
             try index.map { index throws(DocumentError) in try program.value(index) } ?? program.single.null
         shaped.removeAll()
         try shape.apply(to: row, program, into: shaped)
-        return try next.take(shaped.bytes)
+        return try pass(shaped.bytes)
     }
 }

@@ -1,4 +1,5 @@
 import NexaDocumentModel
+import NexaQuery
 import NexaWire
 
 /// Makes the rows that enter a pipeline from the documents of its scan: it adds their computed

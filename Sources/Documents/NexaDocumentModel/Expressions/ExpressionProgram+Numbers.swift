@@ -174,8 +174,10 @@ extension ExpressionProgram {
         return number
     }
 
-    private func overflow(_ op: ExpressionOperator) -> DocumentError {
-        failure(op, "overflows a 64-bit integer: convert its operands with $toDouble")
+    private func overflow(_ op: ExpressionOperator) -> DocumentError { Self.overflow(op, stage: stage) }
+
+    static func overflow(_ op: ExpressionOperator, stage: Int) -> DocumentError {
+        PipelineError.refuse(stage: stage, op.rawValue, "overflows a 64-bit integer: convert its operands with $toDouble")
     }
 }
 

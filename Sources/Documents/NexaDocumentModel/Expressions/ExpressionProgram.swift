@@ -323,10 +323,11 @@ package final class ExpressionProgram {
     func join(from start: Int, tag: UInt8, count: Int) throws(DocumentError) -> ValueBytes {
         if count == 0 { return single[tag] }
         var byteCount = 5
-        for part in parts[start...] { byteCount += part.count }
+        for place in start..<parts.count { byteCount += parts[place].count }
         let memory = try scratch.allocate(byteCount)
         var end = memory + ContainerHeader.write(tag, count, to: memory)
-        for part in parts[start...] {
+        for place in start..<parts.count {
+            let part = parts[place]
             end.copyMemory(from: part.baseAddress!, byteCount: part.count)
             end += part.count
             try work.note(part.count)

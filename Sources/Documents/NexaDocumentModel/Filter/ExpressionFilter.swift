@@ -52,6 +52,12 @@ package final class ExpressionFilter {
         return try program.evaluate(number, document).isTrue
     }
 
+    /// At least the top-level fields that its expressions read; nil: one reads the whole document.
+    var fields: [[UInt8]]? {
+        let paths = nodes.map { program.nodes[$0] }.filter { $0.op == .path }
+        return paths.contains { $0.count == 0 } ? nil : paths.map { Array(program.name($0.first)) }
+    }
+
     func takeWork() -> Bool {
         defer { lookCount = program.work.lookCount }
         return lookCount != program.work.lookCount

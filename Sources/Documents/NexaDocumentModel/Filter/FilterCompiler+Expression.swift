@@ -25,7 +25,7 @@ package protocol JoinCondition: AnyObject {
 package final class ExpressionCondition {
     /// Set in the number of a geospatial condition.
     private static let geoBit: UInt32 = 1 << 31
-    fileprivate static let joinNumber: UInt32 = geoBit - 1
+    static let joinNumber: UInt32 = geoBit - 1
 
     /// Nil without `$expr`.
     package fileprivate(set) var evaluator: ExpressionFilter?

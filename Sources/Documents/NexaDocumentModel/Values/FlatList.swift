@@ -29,6 +29,8 @@ package struct FlatList<Element: BitwiseCopyable>: ~Copyable {
 
     package mutating func removeAll() { count = 0 }
 
+    package mutating func truncate(to count: Int) { self.count = min(count, self.count) }
+
     private mutating func grow() {
         let larger = UnsafeMutablePointer<Element>.allocate(capacity: 2 * capacity)
         larger.update(from: base, count: count)

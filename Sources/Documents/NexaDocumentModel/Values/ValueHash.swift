@@ -24,7 +24,7 @@ package struct ValueHash {
         if tag == 0xD6, value[1] == 0xFF {
             return mixed(UInt64(UInt32(bigEndian: value.loadUnaligned(fromByteOffset: 2, as: UInt32.self))))
         }
-        return other(value, 0)
+        return tag & 0xF0 == 0x80 ? container(value, 0) : other(value, 0)
     }
 
     package func mixed(_ bits: UInt64) -> UInt64 {
@@ -60,6 +60,26 @@ package struct ValueHash {
         return mixed(mixed(UInt64(truncatingIfNeeded: coefficient)) ^ (number.isNegative ? ~high : high))
     }
 
+    private func container(_ value: ValueBytes, _ depth: Int) -> UInt64 {
+        @inline(__always) func hash(of part: ValueBytes) -> UInt64 {
+            part.isMap || part.isArray ? other(part, depth + 1) : self(part)
+        }
+        guard var fields = FieldWalk(value) else {
+            var (elements, result) = (ElementWalk(value), UInt64(6))
+            while let element = elements.next() { result = mixed(result ^ hash(of: element)) }
+            return result
+        }
+        var result: UInt64 = 7
+        while fields.next() {
+            // A short name and its length fit in a word.
+            let name = fields.name
+            let word =
+                name.count < 8 ? name.reduce(UInt64(1)) { $0 << 8 | UInt64($1) } : nexa_xxh3(name.baseAddress, name.count, seed)
+            result = mixed(result ^ word) &+ hash(of: fields.value)
+        }
+        return mixed(result)
+    }
+
     @inline(never)
     private func other(_ value: ValueBytes, _ depth: Int) -> UInt64 {
         var reader = MessagePackReader(value)
@@ -84,17 +104,7 @@ package struct ValueHash {
                 return mixed(UInt64(bitPattern: time.seconds) ^ UInt64(time.nanoseconds) << 34)
             }
             return nexa_xxh3(bytes.baseAddress, bytes.count, seed &+ UInt64(UInt8(bitPattern: type)))
-        case .array, .map:
-            let isMap = reader.nextKind == .map
-            guard let count = isMap ? try? reader.readMapHeader() : try? reader.readArrayHeader(), depth < Self.depthMax else {
-                return 5
-            }
-            var hash: UInt64 = isMap ? 7 : 6
-            for _ in 0..<(isMap ? 2 * count : count) {
-                guard let part = try? reader.readRawValue() else { break }
-                hash = mixed(hash ^ (part.isMap || part.isArray ? other(part, depth + 1) : self(part)))
-            }
-            return hash
+        case .array, .map: return depth < Self.depthMax ? container(value, depth) : 5
         case .null, .bool, .reserved, nil: return mixed(UInt64(value[0]) << 8)
         }
     }

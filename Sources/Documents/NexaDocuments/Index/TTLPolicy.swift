@@ -65,6 +65,14 @@ package struct TTLFilter {
         ttl.rules.map { ($0.indexID, Timestamp(microseconds: now - $0.seconds * 1_000_000)) }
     }
 
+    /// The top-level fields that `includes` reads; nil: any.
+    package var fields: [[UInt8]]? {
+        let lists = ttl.rules.map { rule in
+            (rule.filter == nil ? [] : rule.filter!.fields).map { $0 + [Array(rule.path.name(0))] }
+        }
+        return lists.contains(nil) ? nil : lists.flatMap { $0! }
+    }
+
     package func includes(_ document: UnsafeRawBufferPointer) -> Bool { !ttl.isExpired(document, at: now) }
 }
 

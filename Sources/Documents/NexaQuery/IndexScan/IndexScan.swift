@@ -7,7 +7,7 @@ import NexaTable
 import NexaWire
 
 /// The documents that an `EntryStream` leads to, at one snapshot. Confined to one thread at a time.
-package final class IndexScan: DocumentSource, SourceDocuments {
+package final class IndexScan: DocumentSource, StoredDocuments {
     let snapshot: Snapshot
     private let engine: Engine
     private let reader: Reader

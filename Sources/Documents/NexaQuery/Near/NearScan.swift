@@ -6,7 +6,7 @@ import NexaWire
 
 /// The candidates of a `$near`, nearest first and each once, at one snapshot. Confined to one thread
 /// at a time.
-final class NearScan: DocumentSource, SourceDocuments {
+final class NearScan: DocumentSource, StoredDocuments {
     private static let largeByteCount: Int = 1024
 
     let snapshot: Snapshot

@@ -41,6 +41,11 @@ package enum Optimization: UInt8, CaseIterable, Sendable {
     case skipScan
     case valueLookup
 
+    // MARK: Execution
+
+    case joinFilter
+    case vectorization
+
     /// In kebab case, such as `filter-pushdown`.
     package var name: String { "\(self)".map { $0.isUppercase ? "-" + $0.lowercased() : String($0) }.joined() }
 }

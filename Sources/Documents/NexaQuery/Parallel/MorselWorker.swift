@@ -43,19 +43,20 @@ final class MorselWorker {
         scan.move(from: morsel.start, to: morsel.end)
         defer { scan.park() }
         try encoder?.begin(morsel)
-        if let documents = try scan.seek() { try read(documents, into: morsel) }
+        if scan.fields == nil { try read(scan, into: morsel) } else { try read(BatchedScan(scan), into: morsel) }
         morsel.rest = scan.remainingRange()?.start ?? morsel.end
     }
 
-    private func read(_ documents: EngineIterator, into morsel: Morsel) throws(DocumentError) {
-        let (scan, filter, ttlFilter, encoder, context) = (scan, filter, ttlFilter, encoder, context)
+    private func read(_ scan: some DocumentSource, into morsel: Morsel) throws(DocumentError) {
+        guard let documents = try scan.seek() else { return }
+        let (filter, ttlFilter, encoder, context) = (filter, ttlFilter, encoder, context)
         var clock = StepClock(Self.budget, deadline: nil)
         var progress = FilterProgress()
         while documents.isValid {
-            let (key, value) = (documents.documentKey, documents.value)
+            let byteCount = documents.byteCount
             // The blocks of large documents are not part of the reservation.
-            guard value.count <= Morsel.byteCountMax / 2 else { throw .mustOffload }
-            guard let view = DocumentView(key: key, value: value, lsn: documents.lsn) else { throw QueryCursor.damage(key) }
+            guard byteCount <= Morsel.byteCountMax / 2 else { throw .mustOffload }
+            guard let view = documents.document else { throw QueryCursor.damage(documents.documentKey) }
             guard let isMatch = try progress.judge(view, by: filter, &clock, context) else { return }
             morsel.scannedCount += 1
             var isFull: Bool = false
@@ -66,7 +67,7 @@ final class MorselWorker {
             }
             try scan.advance(documents)
             if isFull { return }
-            if try clock.isTimeUp(after: value.count, context) { return }
+            if try clock.isTimeUp(after: byteCount, context) { return }
         }
     }
 }

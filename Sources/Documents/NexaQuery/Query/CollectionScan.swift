@@ -19,6 +19,10 @@ final class CollectionScan: DocumentSource {
     private var resumeKey: [UInt8]?
     private var isAtEnd = false
     let isBackward: Bool
+    /// The fields to which its documents are reduced. Once set, it is read only as a `BatchedScan`.
+    var fields: [[UInt8]]?
+    /// The documents that the iterator has passed, but the caller has not.
+    private var batch: DocumentBatch?
 
     /// A scan of the keys in `range`, at the newest of `atLeast` and what is visible now.
     convenience init(_ engine: Engine, _ collection: Collection, range: KeyRange = KeyRange(), atLeast: LSN) {
@@ -45,11 +49,13 @@ final class CollectionScan: DocumentSource {
 
     /// A scan of the same snapshot for another thread. It has no documents until it is moved.
     func copy(_ engine: Engine) -> CollectionScan {
-        CollectionScan(snapshot, engine.makeReader(for: snapshot), isBackward: isBackward)
+        let copy = CollectionScan(snapshot, engine.makeReader(for: snapshot), isBackward: isBackward)
+        copy.fields = fields
+        return copy
     }
 
     /// All documents of the range have been read.
-    var isExhausted: Bool { isAtEnd || iterator?.isValid == false }
+    var isExhausted: Bool { isAtEnd || (batch?.isValid ?? iterator?.isValid) == false }
 
     /// Parks the scan, and returns the keys of the engine that it has yet to read. Nil: there are
     /// none. `start` is the upper bound of a backward scan; either way only the lower one is
@@ -63,7 +69,7 @@ final class CollectionScan: DocumentSource {
     /// Replaces the range by one like that of `remainingRange`.
     func move(from start: [UInt8], to end: [UInt8]) {
         (lower, upper) = isBackward ? (end, start) : (start, end)
-        (iterator, resumeKey, isAtEnd) = (nil, nil, start == end)
+        (iterator, batch, resumeKey, isAtEnd) = (nil, nil, nil, start == end)
     }
 
     /// Opens the iterator at the next document, if it is not open. Nil if there is nothing to read.
@@ -90,15 +96,24 @@ final class CollectionScan: DocumentSource {
         do { if isBackward { try documents.prev() } else { try documents.next() } } catch { throw DocumentError(error) }
     }
 
+    /// As `seek`, for a scan that has `fields`.
+    func seekBatch() throws(DocumentError) -> DocumentBatch? {
+        if let batch { return batch }
+        guard let documents = try seek() else { return nil }
+        batch = DocumentBatch(documents, isBackward: isBackward, fields: fields!)
+        try batch?.load()
+        return batch
+    }
+
     func park() {
         guard let iterator else { return reader.release() }
-        if !iterator.isValid {
+        if isExhausted {
             isAtEnd = true
         } else if isBackward {
-            upper = Array(iterator.key) + [0]
+            upper = Array(batch?.key ?? iterator.key) + [0]
         } else {
-            resumeKey = Array(iterator.key)
+            resumeKey = Array(batch?.key ?? iterator.key)
         }
-        self.iterator = nil
+        (self.iterator, batch) = (nil, nil)
     }
 }

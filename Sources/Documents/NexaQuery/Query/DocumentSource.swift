@@ -7,7 +7,7 @@ import NexaSystem
 ///
 /// A step looks up the kind of source once, and then runs a loop that is compiled for this kind: so more kinds do not make a scan
 /// slower. A new kind needs a case in `MatchScan.Source`. Confined to one thread at a time.
-protocol DocumentSource: AnyObject {
+protocol DocumentSource {
     associatedtype Documents: SourceDocuments
 
     /// The position of the snapshot. It may be above the one that other clients read, so that a client sees its own writes.
@@ -31,9 +31,10 @@ protocol SourceDocuments {
     var isValid: Bool { get }
     /// The text of its `_id`.
     var documentKey: UnsafeRawBufferPointer { get }
-    /// The stored value, which `DocumentView` splits.
-    var value: UnsafeRawBufferPointer { get }
-    var lsn: LSN { get }
+    /// Nil: it is damaged.
+    var document: DocumentView? { get }
+    /// About the size of `document`; also valid if it `isSkipped`.
+    var byteCount: Int { get }
     /// There is no document at this place, and the caller has to `advance`. This occurs only in sources that look up documents
     /// one by one.
     var isSkipped: Bool { get }
@@ -50,7 +51,18 @@ extension SourceDocuments {
     @inline(__always) var needsSort: Bool { false }
 }
 
-extension EngineIterator: SourceDocuments {
+/// Documents as the engine stores them.
+protocol StoredDocuments: SourceDocuments {
+    var value: UnsafeRawBufferPointer { get }
+    var lsn: LSN { get }
+}
+
+extension StoredDocuments {
+    @inline(__always) var document: DocumentView? { DocumentView(key: documentKey, value: value, lsn: lsn) }
+    @inline(__always) var byteCount: Int { value.count }
+}
+
+extension EngineIterator: StoredDocuments {
     @inline(__always) var isSkipped: Bool { false }
     @inline(__always) func takeWork() -> Int { 0 }
     @inline(__always) var documentKey: UnsafeRawBufferPointer { DocumentWorker.documentKey(key) }

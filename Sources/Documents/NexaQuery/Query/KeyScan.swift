@@ -6,7 +6,7 @@ import NexaSystem
 /// The documents whose keys a filter names or an index returns, in key order, at one snapshot.
 /// Each is a point look-up, so Bloom filters apply, and the blocks of the next ones are read
 /// together. Confined to one thread at a time.
-final class KeyScan: DocumentSource, SourceDocuments {
+final class KeyScan: DocumentSource, StoredDocuments {
     /// For `StepClock`: enough to make it read the time.
     private static let searchWork: Int = 256 << 10
 

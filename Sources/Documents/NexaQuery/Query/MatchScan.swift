@@ -26,6 +26,10 @@ package struct MatchScan {
     /// A larger document throws `mustOffload`: an event loop cannot pause within one.
     var documentByteCountMax = Int.max
     var rejectedRanges: IndexRanges?
+    /// `MatchRequest.fields`, if a collection scan may reduce its documents to them.
+    var fields: [[UInt8]]?
+    /// The `readCount` at which `BatchChoice` is asked next.
+    private var batchReviewCount = BatchChoice.firstDocumentCount
     private let ttlFilter: TTLFilter?
     /// Every entry of the source is a match, so they can be counted or skipped without their
     /// documents.
@@ -47,6 +51,9 @@ package struct MatchScan {
         self.ttlFilter = ttlFilter
         self.isCountable = isCountable
     }
+
+    /// Its documents are read through a `DocumentBatch`.
+    package var isBatched: Bool { if case .collection(let scan) = source { scan.fields != nil } else { false } }
 
     /// The documents come in the order that was asked for.
     package var isOrdered: Bool {
@@ -220,12 +227,35 @@ package struct MatchScan {
         _ clock: inout StepClock, _ context: WorkContext, _ body: (DocumentView) throws(DocumentError) -> StepOutcome?
     ) throws(DocumentError) -> StepOutcome {
         if context.parallelism != nil { indexScan?.allowHelpers(context) }
-        return switch source {
-        case .collection(let scan): try each(in: scan, &clock, context, body)
-        case .index(let scan): try each(in: scan, &clock, context, body)
-        case .keys(let scan): try each(in: scan, &clock, context, body)
-        case .near(let scan): try each(nearest: scan, &clock, context, body)
+        switch source {
+        case .collection(let scan):
+            if scan.fields == nil {
+                let outcome = try each(in: scan, &clock, context, body)
+                if scan.fields == nil { return outcome }
+            }
+            return try each(batchedIn: scan, &clock, context, body)
+        case .index(let scan): return try each(in: scan, &clock, context, body)
+        case .keys(let scan): return try each(in: scan, &clock, context, body)
+        case .near(let scan): return try each(nearest: scan, &clock, context, body)
         }
+    }
+
+    @inline(never)
+    private mutating func each(
+        batchedIn scan: CollectionScan, _ clock: inout StepClock, _ context: WorkContext,
+        _ body: (DocumentView) throws(DocumentError) -> StepOutcome?
+    ) throws(DocumentError) -> StepOutcome {
+        try each(in: BatchedScan(scan), &clock, context, body)
+    }
+
+    /// Gives the collection scan its `fields` if that pays for documents like `sample`.
+    @inline(never)
+    private mutating func beginsBatches(sample: ValueBytes) -> Bool {
+        batchReviewCount = fields == nil ? .max : 4 * readCount
+        guard let fields, case .collection(let scan) = source else { return false }
+        scan.fields = BatchChoice.fields(
+            fields, filter, ttlFilter, sample: sample, matchShare: Double(matchedCount) / Double(readCount))
+        return scan.fields != nil
     }
 
     /// Not inlined, so that the loops of other scans do not grow.
@@ -242,7 +272,7 @@ package struct MatchScan {
     /// there are no more documents.
     mutating func next(_ body: (DocumentView) throws(DocumentError) -> Void) throws(DocumentError) -> [UInt8]? {
         switch source {
-        case .collection(let scan): try next(in: scan, body)
+        case .collection(let scan): try scan.fields == nil ? next(in: scan, body) : next(in: BatchedScan(scan), body)
         case .index(let scan): try next(in: scan, body)
         case .keys(let scan): try next(in: scan, body)
         case .near(let scan): try next(in: scan, body)
@@ -256,9 +286,7 @@ package struct MatchScan {
         while documents.isValid && documents.isSkipped { try source.advance(documents) }
         guard documents.isValid else { return nil }
         let key = Array(documents.documentKey)
-        guard let view = DocumentView(key: documents.documentKey, value: documents.value, lsn: documents.lsn) else {
-            throw QueryCursor.damage(documents.documentKey)
-        }
+        guard let view = documents.document else { throw QueryCursor.damage(documents.documentKey) }
         if try filter.evaluate(view), ttlFilter?.includes(view.bytes) ?? true { try body(view) }
         progress = FilterProgress()
         try source.advance(documents)
@@ -281,23 +309,25 @@ package struct MatchScan {
             {
                 return .paused
             }
-            let value = documents.value
-            if try clock.isTimeUp(after: value.count + documents.takeWork(), context) { return .paused }
+            let byteCount = documents.byteCount
+            if try clock.isTimeUp(after: byteCount + documents.takeWork(), context) { return .paused }
             if documents.isSkipped {
                 if documents.needsSort { return .paused }
                 try source.advance(documents)
                 continue
             }
-            if value.count > documentByteCountMax { throw .mustOffload }
-            let key = documents.documentKey
-            guard let view = DocumentView(key: key, value: value, lsn: documents.lsn) else { throw QueryCursor.damage(key) }
+            if byteCount > documentByteCountMax { throw .mustOffload }
+            guard let view = documents.document else { throw QueryCursor.damage(documents.documentKey) }
+            if Documents.self == CollectionScan.self, readCount >= batchReviewCount, beginsBatches(sample: view.bytes) {
+                return .paused
+            }
             guard let isMatch = try isCertain ? true : progress.judge(view, by: filter, &clock, context) else {
                 return .paused
             }
             if documents.isFetched { readCount += 1 }
             var outcome: StepOutcome?
             if isMatch, ttlFilter?.includes(view.bytes) ?? true {
-                if replanning?.admits(key) ?? true {
+                if replanning?.admits(view.key) ?? true {
                     matchedCount += 1
                     outcome = try body(view)
                     // Ends before `advance`, which would look up the next document for nothing.

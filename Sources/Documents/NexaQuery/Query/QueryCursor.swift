@@ -99,7 +99,7 @@ package final class QueryCursor: TriedRead {
         let wantedCount = saturatingSum(saturatingSum(limit, spec.skip), isPage ? 1 : 0)
         request.count = limit == 0 || wantedCount == .max ? nil : wantedCount
         (request.countsOnly, request.skipCount, request.mayReplan) = (limit == 0, spec.skip, true)
-        if collection.hasKeptIndexes, near == nil, !shape.contains(.addsRevision), let fields = projection?.fields {
+        if near == nil, !shape.contains(.addsRevision), let fields = projection?.fields {
             request.fields = fields + sortKeys.map { Array($0.path.name(0)) }
         }
         request.hint = spec.hint

@@ -125,6 +125,8 @@ package final class ExternalSort {
         return cutoff.map { order.compare(values, key: document.key, $0) <= 0 } ?? true
     }
 
+    package var threshold: SortThreshold? { cutoff.map { SortThreshold(order: order, bound: $0) } }
+
     /// A copy of the cutoff for another thread; nil if there is none, or it is large.
     package func copyCutoff() -> SortBound? {
         guard let cutoff, SortBound.byteCount(Array(cutoff.values), key: cutoff.key) <= 4096 else { return nil }

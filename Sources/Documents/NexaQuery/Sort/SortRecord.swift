@@ -135,6 +135,26 @@ struct SortOrder {
     }
 }
 
+/// The cutoff of a sort, for a caller that has the sort values of a row before it builds the row.
+package struct SortThreshold {
+    let order: SortOrder
+    let bound: SortBound
+
+    /// Whether a row whose first sort values are these is certain to sort after the cutoff. A value
+    /// without bytes is unknown.
+    @inline(__always)
+    package func excludes(valueCount: Int, _ value: (Int) -> ValueBytes) -> Bool {
+        for index in 0..<valueCount {
+            let value = value(index)
+            // An array sorts by one of its elements.
+            guard value.count > 0, !value.isArray else { return false }
+            let order = order.compare(.value(value), bound.values[index], at: index)
+            if order != 0 { return order > 0 }
+        }
+        return false
+    }
+}
+
 /// A position in a sort's order: a copy of a document's sort values and key.
 package final class SortBound {
     let values: ContiguousArray<SortValue>

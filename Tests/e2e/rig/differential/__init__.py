@@ -44,7 +44,7 @@ import importlib.util
 from collections.abc import Callable
 from typing import NamedTuple
 
-FAMILIES = ("queries", "updates", "pipelines", "schemas", "reshaping", "expressions", "stages", "types", "ids", "collation", "geo", "bulk", "functions")
+FAMILIES = ("queries", "updates", "pipelines", "schemas", "reshaping", "expressions", "stages", "types", "ids", "collation", "geo", "bulk", "functions", "reports")
 NEW_KEY = "(new key)"
 
 

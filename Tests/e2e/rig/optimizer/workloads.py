@@ -6,10 +6,11 @@ from typing import NamedTuple
 
 from ..differential import Case, compare, families, generate
 from ..differential.queries import flat_document, indexed_operation
+from ..differential.reports import FILLERS
 from .datasets import Dataset
 from .queries import Query, query
 
-FAMILIES = ("queries", "pipelines", "stages", "collation", "types", "ids", "reshaping")
+FAMILIES = ("queries", "pipelines", "stages", "collation", "types", "ids", "reshaping", "reports")
 
 
 class Workload(NamedTuple):
@@ -156,6 +157,9 @@ def rewritable(rng: random.Random, query_count: int) -> Workload:
     # A put would omit an `id` that equals its own key.
     documents = [{**make(rng, rng.choice([n, f"k{n:02}"])), **({"id": rng.choice([n + 1, f"k{n + 1:02}", -1, None])} if rng.random() < share else {})}
                  for n in range(rng.choice([6, 25, 60]))]
+    if len(documents) > 32 and rng.random() < 0.7:
+        # A scan reduces such documents to the fields that the request reads.
+        documents = [{"_id": each["_id"], **dict.fromkeys(FILLERS, 0), **each} for each in documents]
     indexes = generate.indexes(rng, 4) + [{"keys": {"id": 1}}] * (rng.random() < 0.3)
     generator = Rewritable(rng, documents, indexes)
     return Workload({"c": (documents, indexes)}, [generator.query() if rng.random() < 0.75 else generator.find() for _ in range(query_count)], by_value)

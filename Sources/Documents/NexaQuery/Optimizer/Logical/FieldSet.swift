@@ -44,6 +44,11 @@ struct FieldSet {
         if paths?.count ?? 0 > Self.pathCountMax { paths = nil }
     }
 
+    mutating func remove(_ name: PathText) {
+        names?.remove(name)
+        paths = paths?.filter { $0.key.topLevel != name }
+    }
+
     mutating func formUnion(_ other: FieldSet) {
         if let others = other.names { names?.formUnion(others) } else { names = nil }
         if let others = other.paths {

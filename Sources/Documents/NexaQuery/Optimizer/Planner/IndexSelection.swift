@@ -123,6 +123,7 @@ extension MatchScan {
         if case .index(let scan) = source { try cached?.consider(scan, choice.chosen) }
         self.init(source, filter, plan, ttlFilter, isCountable: choice.chosen.isExact && requirements.unreadCount > 0)
         earlierEntryCount = scans.expired?.entryCount ?? 0
+        if store.optimizations.contains(.vectorization) { fields = request.countsOnly ? [] : request.fields }
         begin(request)
         if request.mayReplan, store.optimizations.contains(.replanning) { replanning = Replanning(choice, scans) }
         if request.needsRanges, choice.chosen.isCollectionScan,

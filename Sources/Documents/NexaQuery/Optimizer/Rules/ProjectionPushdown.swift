@@ -8,7 +8,8 @@ import NexaWire
 ///     $lookup {as: "x"}, $sort {a: 1}, $group {_id: "$b"}   ─►   $sort {a: 1} of a and b, $group
 ///
 /// An expression that can fail stays, as in MongoDB, so that a pipeline still reports its bad data.
-/// A field that a node overwrites stays needed before it, because it keeps its position in the row.
+/// A field that a node overwrites keeps its position in the row. So it stays needed before that
+/// node, unless the rows end in a group.
 enum ProjectionPushdown {
     /// A sort is not told of more fields, since it would save little.
     private static let fieldCountMax = 32
@@ -16,7 +17,7 @@ enum ProjectionPushdown {
     /// Returns whether it has removed anything.
     static func apply(_ plan: inout LogicalPlan) -> Bool {
         var needed = FieldSet.all
-        var isChanged = false
+        var (isChanged, showsPositions) = (false, true)
         for index in plan.nodes.indices.reversed() {
             let node = plan.nodes[index]
             if index > 0 { plan.nodes[index - 1].innerFields = nil }
@@ -35,6 +36,7 @@ enum ProjectionPushdown {
             case .map(let assignments?):
                 guard needed.names != nil else { break }
                 let live = assignments.filter { needed.observes($0.name, node.lineage) || !$0.value.isTotal }
+                for assignment in live where !showsPositions && node.replaces(assignment) { needed.remove(assignment.name) }
                 for assignment in live { needed.formUnion(assignment.reads) }
                 if live.isEmpty {
                     plan.nodes.remove(at: index)
@@ -49,7 +51,8 @@ enum ProjectionPushdown {
                 }
                 needed.formUnion(node.reads)
             case .unwind, .window: needed.formUnion(node.reads)
-            case .map(nil), .group, .count, .opaque: needed = node.reads
+            case .map(nil), .opaque: (needed, showsPositions) = (node.reads, true)
+            case .group, .count: (needed, showsPositions) = (node.reads, false)
             }
         }
         plan.scan?.fields = needed.names?.sorted { $0.lexicographicallyPrecedes($1) }
@@ -61,5 +64,20 @@ enum ProjectionPushdown {
             output.writeMapHeader(assignments.count)
             for assignment in assignments { output.append(assignment.entry) }
         }
+    }
+}
+
+extension Node {
+    /// Whether the result of the assignment does not depend on the field's old value, unless it reads that.
+    fileprivate func replaces(_ assignment: Assignment) -> Bool {
+        guard var entry = FieldWalk(assignment.value) else { return isTopLevel(assignment) }
+        // An object of fields is merged into the old value.
+        return entry.next() && entry.name.isOperator && isTopLevel(assignment)
+    }
+
+    private func isTopLevel(_ assignment: Assignment) -> Bool {
+        if assignment.entry.isEmpty { return name == "$lookup" && arrayPath == assignment.name }
+        return UnsafeRawBufferPointer(rebasing: assignment.entry.dropLast(assignment.value.count)).textBytes?.contains(.dot)
+            == false
     }
 }
