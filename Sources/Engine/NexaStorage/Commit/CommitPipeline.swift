@@ -207,7 +207,8 @@ final class CommitPipeline: Sendable {
     @discardableResult
     static func apply(_ payload: UnsafeRawBufferPointer, to table: MemTable, lsn: LSN) -> PrefixMask {
         if payload.count >= runPayloadByteCountMin { return applyInRuns(payload, to: table, lsn: lsn) }
-        let tally = table.tally
+        // All writers share its reference count.
+        let tally = table.borrowedTally
         var counter = BatchCounter()
         var cursor = BatchCursor(payload)
         var written: PrefixMask = []
@@ -218,9 +219,9 @@ final class CommitPipeline: Sendable {
                 ? table.insertRangeTombstone(start: operation.key, end: operation.value, lsn: lsn)
                 : table.insert(kind: operation.kind, key: operation.key, value: operation.value, lsn: lsn)
             invariant(inserted, "a memtable accepts an entry whose space was reserved")
-            if let tally { counter.take(operation, tally) }
+            tally?._withUnsafeGuaranteedRef { counter.take(operation, $0) }
         }
-        if let tally { counter.finish(lsn, tally) }
+        tally?._withUnsafeGuaranteedRef { counter.finish(lsn, $0) }
         return written
     }
 
@@ -233,8 +234,7 @@ final class CommitPipeline: Sendable {
     @inline(never)
     private static func applyInRuns(_ payload: UnsafeRawBufferPointer, to table: MemTable, lsn: LSN) -> PrefixMask {
         withUnsafeTemporaryAllocation(of: nexa_entry.self, capacity: MemTable.runCountMax) { run in
-            // All writers share its reference count.
-            let tally = table.tally.map(Unmanaged.passUnretained)
+            let tally = table.borrowedTally
             var counter = BatchCounter()
             var cursor = BatchCursor(payload)
             var count: Int = 0

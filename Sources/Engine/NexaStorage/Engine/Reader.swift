@@ -67,7 +67,16 @@ package final class Reader {
         case .value(let bytes, let lsn): return StoredValue(bytes: bytes, lsn: lsn)
         case .deleted: return nil
         case .absent:
-            return try view.version.get(key, hash: hash, at: lsn, pin: &pin.pointee, mayBlock: mayBlock && self.mayBlock)
+            let (pin, mayBlock) = (pin, mayBlock && self.mayBlock)
+            var failure: StorageError?
+            let found: StoredValue? = withView { view in
+                do throws(StorageError) {
+                    return try view.version.get(key, hash: hash, at: lsn, pin: &pin.pointee, mayBlock: mayBlock)
+                } catch { failure = error }
+                return nil
+            }
+            if let failure { throw failure }
+            return found
         }
     }
 

@@ -26,12 +26,15 @@ package final class MemTable: @unchecked Sendable {
     private let pool: MemTablePool?
     /// What its batches do to the numbers of keys; nil where keys are not counted.
     let tally: EntryTally?
+    /// The same, for use without reference counting.
+    let borrowedTally: Unmanaged<EntryTally>?
 
     /// A table whose arena has `capacity` bytes; memory is taken as it is used, or from the pool where that has an arena of this
     /// size.
     package init(capacity: Int, id: UInt64, pool: MemTablePool? = nil, counting: EntryCounting? = nil) throws(StorageError) {
         self.pool = pool
         tally = counting.map(EntryTally.init)
+        borrowedTally = tally.map(Unmanaged.passUnretained)
         self.id = id
         if let spare = pool?.take(capacity: capacity) {
             list = spare
