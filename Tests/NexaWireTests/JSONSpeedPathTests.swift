@@ -43,6 +43,39 @@ struct JSONSpeedPathTests {
         }
     }
 
+    @Test func stringsAreEscapedAtEveryLengthAndPlace() {
+        let escapes: [(String, String)] = [
+            ("\"", "\\\""), ("\\", "\\\\"), ("\n", "\\n"), ("\0", "\\u0000"), ("\u{1F}", "\\u001f"), ("\u{7F}", "\\u007f"),
+            (" ", " "), ("~", "~"), ("ü", "ü"), ("", ""),
+        ]
+        let letters: String = "abcdefghijklmnopqrstuvwxyz0123456789"
+        for count in 0...letters.count {
+            for place in 0...count {
+                let (before, after) = (letters.prefix(place), letters.prefix(count).dropFirst(place))
+                for (raw, escaped) in escapes {
+                    let (text, expected) = (before + raw + after, "\"\(before)\(escaped)\(after)\"")
+                    let map = MessagePackValue.map([.init(String(text), .string(String(text)))])
+                    #expect(JSONText.write(map, style: .compact) == "{\(expected):\(expected)}")
+                }
+            }
+        }
+    }
+
+    @Test func aTruncatedShortStringIsAnError() {
+        for bytes in [[0xA3, 0x61, 0x62], [0x81, 0xA2, 0x61], [0x91, 0xBF]] as [[UInt8]] {
+            #expect(throws: MessagePackError.self) { try bytes.withUnsafeBytes { try JSONText.write($0) } }
+        }
+    }
+
+    @Test func integersAreWrittenAsTheStandardLibraryWritesThem() {
+        let powers: [UInt64] = (0...19).map { (0..<$0).reduce(1) { power, _ in power * 10 } }
+        for number in powers.flatMap({ [$0 - 1, $0, $0 + 1] }) + [.max] {
+            #expect(JSONText.write(.uint(number)) == "\(number)")
+            if let signed = Int64(exactly: number) { #expect(JSONText.write(.int(-signed)) == "\(-signed)") }
+        }
+        #expect(JSONText.write(.int(.min)) == "\(Int64.min)")
+    }
+
     @Test func exactTextReadsBackAsTheSameNumber() throws {
         let values: [MessagePackValue] = [
             .float32(0.1), .double(0.1), .ext(-1, Timestamp(seconds: 1 << 40, nanoseconds: 5).body),

@@ -12,9 +12,7 @@ package enum JSONBytes {
         var at = start
         while at &+ 8 <= text.count {
             let word = UInt64(littleEndian: text.loadUnaligned(fromByteOffset: at, as: UInt64.self))
-            var hits = zeros(word ^ (ones &* 0x22)) | zeros(word ^ (ones &* 0x5C)) | ((word &- ones &* 0x20) & ~word)
-            if andDelete { hits |= zeros(word ^ (ones &* 0x7F)) }
-            hits &= highs
+            let hits: UInt64 = specials(in: word, andDelete: andDelete)
             if hits != 0 { return at &+ hits.trailingZeroBitCount / 8 }
             at &+= 8
         }
@@ -24,6 +22,44 @@ package enum JSONBytes {
             at &+= 1
         }
         return at
+    }
+
+    /// Copies `text` if it has no byte that `firstSpecial` with `andDelete` would find. Otherwise
+    /// returns false, with the bytes at `destination` undefined. Overlapping words cover the end,
+    /// so there is no loop over single bytes.
+    @inline(__always)
+    static func copyIfPlain(_ text: UnsafeRawBufferPointer, to destination: UnsafeMutableRawPointer) -> Bool {
+        guard let source: UnsafeRawPointer = text.baseAddress, !text.isEmpty else { return true }
+        @inline(__always)
+        func copy<Word: FixedWidthInteger & BitwiseCopyable>(_ type: Word.Type, at offset: Int) -> UInt64 {
+            let word: Word = source.loadUnaligned(fromByteOffset: offset, as: Word.self)
+            destination.storeBytes(of: word, toByteOffset: offset, as: Word.self)
+            return UInt64(truncatingIfNeeded: word)
+        }
+        let count: Int = text.count
+        let last: UInt64
+        if count >= 8 {
+            var at: Int = 0
+            while at < count &- 8 {
+                guard specials(in: copy(UInt64.self, at: at), andDelete: true) == 0 else { return false }
+                at &+= 8
+            }
+            last = copy(UInt64.self, at: count &- 8)
+        } else if count >= 4 {
+            last = copy(UInt32.self, at: 0) | copy(UInt32.self, at: count &- 4) << 32
+        } else {
+            let three = copy(UInt8.self, at: 0) | copy(UInt8.self, at: count >> 1) << 8 | copy(UInt8.self, at: count &- 1) << 16
+            last = three | (ones &* 0x20) << 24
+        }
+        return specials(in: last, andDelete: true) == 0
+    }
+
+    /// The high bit of the lowest special byte, and of none below it.
+    @inline(__always)
+    private static func specials(in word: UInt64, andDelete: Bool) -> UInt64 {
+        var hits = zeros(word ^ (ones &* 0x22)) | zeros(word ^ (ones &* 0x5C)) | ((word &- ones &* 0x20) & ~word)
+        if andDelete { hits |= zeros(word ^ (ones &* 0x7F)) }
+        return hits & highs
     }
 
     /// The high bit of the lowest byte that is zero, and of none below it.

@@ -118,8 +118,13 @@ private struct Writer {
     let output: OutputBytes
     let style: JSONText.Style
 
+    @inline(__always)
     func write(_ reader: inout MessagePackReader, depth: Int) throws(MessagePackError) {
         guard depth <= nestingDepthMax else { throw MessagePackError(.tooDeep, at: reader.position) }
+        if let text = reader.readFixStringIfPresent() { writeString(text) } else { try writeAny(&reader, depth: depth) }
+    }
+
+    private func writeAny(_ reader: inout MessagePackReader, depth: Int) throws(MessagePackError) {
         switch reader.nextKind {
         case nil: throw MessagePackError(.truncated, at: reader.position)
         case .reserved: throw MessagePackError(.reservedByte, at: reader.position)
@@ -129,11 +134,10 @@ private struct Writer {
         case .bool: append(try reader.readBool() ? "true" : "false")
         case .int:
             if reader.bytes[reader.position] == 0xCF {
-                let number = try reader.readUInt64()
-                writeInteger(String(number), isLarge: number > 1 << 53)
+                writeInteger(try reader.readUInt64(), isNegative: false)
             } else {
                 let number = try reader.readInt64()
-                writeInteger(String(number), isLarge: number.magnitude > 1 << 53)
+                writeInteger(number.magnitude, isNegative: number < 0)
             }
         case .float:
             if reader.bytes[reader.position] == 0xCA {
@@ -171,47 +175,64 @@ private struct Writer {
         output.appendU8(UInt8(ascii: "{"))
         for index in 0..<count {
             separate(index, depth: depth)
-            if index > 0 || !style.marksPlainMaps || !writeMarkedKey(&reader, entryCount: count) { try writeKey(&reader) }
-            append(colon)
+            if index > 0 || !style.marksPlainMaps || !writeMarkedKey(&reader, entryCount: count) {
+                if let key = reader.readFixStringIfPresent() { writeString(key) } else { try writeKey(&reader) }
+            }
+            writeColon()
             try write(&reader, depth: depth + 1)
         }
         if count > 0 { newLine(depth: depth) }
         output.appendU8(UInt8(ascii: "}"))
     }
 
+    @inline(__always)
     private func separate(_ index: Int, depth: Int) {
-        if index > 0 { append(style.indent == nil && !style.isCompact ? ", " : ",") }
-        newLine(depth: depth + 1)
+        if index > 0 {
+            output.appendU8(UInt8(ascii: ","))
+            if style.indent == nil, !style.isCompact { output.appendU8(UInt8(ascii: " ")) }
+        }
+        newLine(depth: depth &+ 1)
     }
 
-    private var colon: StaticString { style.isCompact ? ":" : ": " }
+    @inline(__always)
+    private func writeColon() {
+        output.appendU8(UInt8(ascii: ":"))
+        if !style.isCompact { output.appendU8(UInt8(ascii: " ")) }
+    }
 
     /// The beginning of a map of one key.
     private func openSingle(_ key: StaticString) {
         append("{\"")
         append(key)
         append("\"")
-        append(colon)
+        writeColon()
     }
 
-    private func writeInteger(_ text: String, isLarge: Bool) {
-        let isQuoted = isLarge && style.writesLargeIntegersAsStrings
+    private func writeInteger(_ magnitude: UInt64, isNegative: Bool) {
+        let isQuoted = magnitude > 1 << 53 && style.writesLargeIntegersAsStrings
         if isQuoted { output.appendU8(UInt8(ascii: "\"")) }
-        append(text)
+        if isNegative { output.appendU8(UInt8(ascii: "-")) }
+        output.appendDecimal(magnitude)
         if isQuoted { output.appendU8(UInt8(ascii: "\"")) }
     }
 
+    @inline(__always)
     private func newLine(depth: Int) {
-        guard let indent = style.indent else { return }
+        if let indent = style.indent { newLine(spaceCount: indent * depth) }
+    }
+
+    private func newLine(spaceCount: Int) {
         output.appendU8(UInt8(ascii: "\n"))
-        for _ in 0..<indent * depth { output.appendU8(UInt8(ascii: " ")) }
+        for _ in 0..<spaceCount { output.appendU8(UInt8(ascii: " ")) }
     }
 
     /// Writes the key with `\u0024` in place of the dollar if it is the name of a type; false: it is not, and nothing was
     /// written.
     private func writeMarkedKey(_ reader: inout MessagePackReader, entryCount: Int) -> Bool {
         var behind = reader
-        guard let key = try? behind.readStringBytes(), MongoTypes.isTypeName(key) else { return false }
+        guard let key = behind.readFixStringIfPresent() ?? (try? behind.readStringBytes()), MongoTypes.isTypeName(key) else {
+            return false
+        }
         // Alone, this is the operator of filters.
         if entryCount == 1, key.elementsEqual("$type".utf8) { return false }
         append("\"\\u0024")
@@ -245,19 +266,19 @@ private struct Writer {
             try writeForm(["$date": ["$numberLong": .string(String(milliseconds))]])
         } else if style.forms != .own, let typed = TypedValue(type: type, body: body) {
             if style.forms == .mongoDB, case .uuid = typed { return try writeBinary(body, subtype: "04") }
-            if style.forms == .constructors { return append(typed.constructor) }
+            if style.forms == .constructors { return append(string: typed.constructor) }
             try writeForm(typed.extendedJSON)
         } else if type == -1, let timestamp = Timestamp(body), !style.isExact || timestamp.hasPlainYear {
             openSingle("$date")
             append("\"")
-            append(timestamp.text)
+            timestamp.writeText(into: output)
             append("\"}")
         } else {
             openSingle("$ext")
             openSingle("type")
-            append("\(type)")
+            writeInteger(UInt64(type.magnitude), isNegative: type < 0)
             append(style.isCompact ? ",\"data\"" : ", \"data\"")
-            append(colon)
+            writeColon()
             append("\"")
             Base64.encode(body, into: output)
             append("\"}}")
@@ -279,7 +300,7 @@ private struct Writer {
 
     private func writeFloat(_ number: Double, text: @autoclosure () -> String) {
         if number.isFinite {
-            append(text())
+            append(string: text())
         } else {
             openSingle(style.forms == .mongoDB ? "$numberDouble" : "$double")
             append(number.isNaN ? "\"NaN\"}" : number > 0 ? "\"Infinity\"}" : "\"-Infinity\"}")
@@ -287,6 +308,19 @@ private struct Writer {
     }
 
     func writeString(_ bytes: UnsafeRawBufferPointer) {
+        var isPlain: Bool = false
+        output.append(atMost: bytes.count &+ 2) { start in
+            isPlain = JSONBytes.copyIfPlain(bytes, to: start + 1)
+            guard isPlain else { return start }
+            start.storeBytes(of: UInt8(ascii: "\""), as: UInt8.self)
+            start.storeBytes(of: UInt8(ascii: "\""), toByteOffset: bytes.count &+ 1, as: UInt8.self)
+            return start + bytes.count + 2
+        }
+        if !isPlain { writeEscaped(bytes) }
+    }
+
+    @inline(never)
+    private func writeEscaped(_ bytes: UnsafeRawBufferPointer) {
         output.appendU8(UInt8(ascii: "\""))
         var start = 0
         while true {
@@ -318,7 +352,7 @@ private struct Writer {
         output.append(UnsafeRawBufferPointer(start: text.utf8Start, count: text.utf8CodeUnitCount))
     }
 
-    private func append(_ text: String) {
+    private func append(string text: String) {
         var text = text
         text.withUTF8 { output.append(UnsafeRawBufferPointer($0)) }
     }

@@ -55,15 +55,19 @@ package struct MessagePackReader {
     /// The kind of the next value; nil at the end.
     package var nextKind: MessagePackKind? {
         guard position < bytes.count else { return nil }
-        switch bytes[position] {
-        case 0x00...0x7F, 0xE0...0xFF, 0xCC...0xD3: return .int
-        case 0x80...0x8F, 0xDE, 0xDF: return .map
-        case 0x90...0x9F, 0xDC, 0xDD: return .array
-        case 0xA0...0xBF, 0xD9...0xDB: return .string
+        let tag: UInt8 = bytes[position]
+        // The short forms first: a switch would test its ranges one by one.
+        if Int8(bitPattern: tag) >= -32 { return .int }
+        if tag < 0xC0 { return tag >= 0xA0 ? .string : tag >= 0x90 ? .array : .map }
+        switch tag {
+        case 0xCC, 0xCD, 0xCE, 0xCF, 0xD0, 0xD1, 0xD2, 0xD3: return .int
+        case 0xDE, 0xDF: return .map
+        case 0xDC, 0xDD: return .array
+        case 0xD9, 0xDA, 0xDB: return .string
         case 0xC0: return .null
         case 0xC2, 0xC3: return .bool
-        case 0xC4...0xC6: return .binary
-        case 0xC7...0xC9, 0xD4...0xD8: return .ext
+        case 0xC4, 0xC5, 0xC6: return .binary
+        case 0xC7, 0xC8, 0xC9, 0xD4, 0xD5, 0xD6, 0xD7, 0xD8: return .ext
         case 0xCA, 0xCB: return .float
         default: return .reserved
         }
@@ -167,6 +171,17 @@ package struct MessagePackReader {
         case 0xDB: return try run(headByteCount: 5, count: Int(try peekLength(UInt32.self)))
         default: throw MessagePackError(.wrongType, at: position)
         }
+    }
+
+    /// The bytes of the next value if it is a string of up to 31 bytes, as most are; otherwise
+    /// nothing is read. For loops in which a call for each string is too slow.
+    @inline(__always)
+    mutating func readFixStringIfPresent() -> UnsafeRawBufferPointer? {
+        guard position < bytes.count else { return nil }
+        let (start, count) = (position &+ 1, Int(bytes[position] ^ 0xA0))
+        guard count < 32, count <= bytes.count &- start else { return nil }
+        position = start &+ count
+        return UnsafeRawBufferPointer(start: bytes.baseAddress.unsafelyUnwrapped + start, count: count)
     }
 
     /// A string as a Swift `String` (allocates when longer than 15 bytes).

@@ -50,21 +50,35 @@ package struct Timestamp: Sendable, Hashable {
 
     /// ISO 8601 in UTC with as many decimals (0, 3, 6 or 9) as it takes. Years beyond 0...9999 have a sign, as ISO 8601 wants.
     package var text: String {
+        let output = OutputBytes(capacity: 64)
+        writeText(into: output)
+        return output.withUnsafeBytes { String(decoding: $0, as: UTF8.self) }
+    }
+
+    func writeText(into output: OutputBytes) {
         let rest = seconds % 86400
         let days = seconds / 86400 - (rest < 0 ? 1 : 0)
         let second = Int(rest < 0 ? rest + 86400 : rest)
         let (year, month, day) = Timestamp.civil(days)
-        var result = year < 0 ? "-" : year > 9999 ? "+" : ""
-        result += "\(pad(year.magnitude, 4))-\(pad(month, 2))-\(pad(day, 2))T"
-        result += "\(pad(second / 3600, 2)):\(pad(second / 60 % 60, 2)):\(pad(second % 60, 2))"
-        if nanoseconds % 1_000_000 == 0 {
-            if nanoseconds > 0 { result += ".\(pad(nanoseconds / 1_000_000, 3))" }
-        } else if nanoseconds % 1000 == 0 {
-            result += ".\(pad(nanoseconds / 1000, 6))"
-        } else {
-            result += ".\(pad(nanoseconds, 9))"
+        func write(_ separator: Unicode.Scalar, _ number: Int, digitCount: Int = 2) {
+            output.appendU8(UInt8(ascii: separator))
+            output.appendDecimal(UInt64(number), digitCountMin: digitCount)
         }
-        return result + "Z"
+        if year < 0 || year > 9999 { output.appendU8(year < 0 ? UInt8(ascii: "-") : UInt8(ascii: "+")) }
+        output.appendDecimal(UInt64(year.magnitude), digitCountMin: 4)
+        write("-", month)
+        write("-", day)
+        write("T", second / 3600)
+        write(":", second / 60 % 60)
+        write(":", second % 60)
+        if nanoseconds % 1_000_000 == 0 {
+            if nanoseconds > 0 { write(".", Int(nanoseconds / 1_000_000), digitCount: 3) }
+        } else if nanoseconds % 1000 == 0 {
+            write(".", Int(nanoseconds / 1000), digitCount: 6)
+        } else {
+            write(".", Int(nanoseconds), digitCount: 9)
+        }
+        output.appendU8(UInt8(ascii: "Z"))
     }
 
     /// Whether the year has four digits and no sign, as RFC 3339 requires.
@@ -92,11 +106,6 @@ package struct Timestamp: Sendable, Hashable {
         let dayOfYear = Int64((153 * (month > 2 ? month - 3 : month + 9) + 2) / 5 + day - 1)
         let dayOfEra = yearOfEra * 365 + yearOfEra / 4 - yearOfEra / 100 + dayOfYear
         return era * 146_097 + dayOfEra - 719_468
-    }
-
-    private func pad(_ number: some BinaryInteger, _ width: Int) -> String {
-        let digits = String(number)
-        return String(repeating: "0", count: max(0, width - digits.count)) + digits
     }
 
     private func bigEndian<T: FixedWidthInteger>(_ value: T) -> [UInt8] {
