@@ -30,6 +30,10 @@ let inlined =
             .when(configuration: .release))
     ]
 
+/// An async function runs on its caller's executor. Otherwise each call and return asks the runtime
+/// whether to switch, which costs more than most functions on a request's path.
+let withoutExecutorHops = optimised + [.enableUpcomingFeature("NonisolatedNonsendingByDefault")]
+
 /// For code that never runs per request or per document: it compiles in a third of the time. A
 /// separate job for the module's interface would check its declarations and expand its macros twice.
 let unoptimised =
@@ -235,7 +239,7 @@ let server = folder(
     module("NexaServer", ["NexaCommands", .product(name: "UnixSignals", package: "swift-service-lifecycle")]),
     module(
         "NexaGateway", ["NexaConsole", "NexaServer", .product(name: "HTTPTypes", package: "swift-http-types")],
-        exclude: ["OpenAPI/Parts"]),
+        withoutExecutorHops, exclude: ["OpenAPI/Parts"]),
     module("NexaBackupService", ["NexaBackup", "NexaServer"], unoptimised))
 
 /// What the subcommands do for each document is in the optimised modules.

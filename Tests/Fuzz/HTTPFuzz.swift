@@ -1,5 +1,5 @@
-// What arrives over HTTP: a request's path, parameters, headers, tokens and body, and the responses
-// of etcd, S3 and a trace collector.
+// What arrives over HTTP: whole requests, their path, parameters, headers, tokens and body, and the
+// responses of etcd, S3 and a trace collector.
 
 import HTTPTypes
 import NIOCore
@@ -21,6 +21,13 @@ public func fuzzHTTP(_ data: UnsafePointer<UInt8>, _ count: Int) -> CInt {
     case "p":
         for method in [HTTPRequest.Method.get, .post, .put, .delete] { _ = try? Route(path: input.text, method: method) }
         precondition(PercentCoding.decode(PercentCoding.encode(input.text)[...].utf8) == input.text)
+    case "m":
+        let parser = RequestParser()
+        for read in input.array.split(separator: UInt8(ascii: "|")) {
+            try? Array(read).withUnsafeBytes { try parser.parse($0) }
+            parser.removeParts()
+        }
+        try? parser.finish()
     case "q":
         guard let parameters = try? QueryParameters(input.text) else { break }
         _ = (try? parameters.document(), try? QueryDescription(parameters, json))

@@ -42,7 +42,7 @@ build_whole_module() {
     below[$name]="$whole/$name ${needed[*]}"
     stale "$whole/$name.o" "$folder" "${needed[@]/%/.swiftmodule}" CSupport/include CSupport/*/include || return 0
     echo "building all of $name"
-    [ "$name" != NexaClient ] || features="-enable-upcoming-feature NonisolatedNonsendingByDefault"
+    [[ $name != NexaClient && $name != NexaGateway ]] || features="-enable-upcoming-feature NonisolatedNonsendingByDefault"
     find "$folder" -name '*.swift' | sort | xargs "$swiftc" $whole_flags $features -module-name "$name" \
         -no-emit-module-separately-wmo -emit-module-path "$whole/$name.swiftmodule" -emit-object -o "$whole/$name.o"
     touch "$whole/$name.o"

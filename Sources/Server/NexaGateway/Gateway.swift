@@ -1,6 +1,6 @@
 /// The HTTP/JSON gateway of a node: in the same process, on the same event loops, through the same code as the NEXA port.
 ///
-///     socket ─► GatewayChannel ─► Gateway.respond ─► Exchange (one request) ─► NodeAccess ─► LocalConnection ─► ConnectionHandler
+///     socket ─► HTTPCodec ─► GatewayChannel ─► Gateway.respond ─► Exchange ─► NodeAccess ─► LocalConnection ─► ConnectionHandler
 ///
 /// A request is translated into one of the wire protocol and sent over a connection without a socket; the answer is translated
 /// into JSON. The gateway implements no function of the node again: order, permissions, durability, concerns and time limits
@@ -16,24 +16,16 @@ import NexaSettings
 import NexaSystem
 import NexaWire
 
-/// What the head of a request decides: its id, its arrival time, and whether its body has to be read.
+/// What the metrics and the log record about a request.
 struct Admission {
-    enum Verdict {
-        case serve(Exchange)
-        case answer(Answer)
-        case refuse(Problem)
-    }
-
-    let requestID: String
+    let requestID: RequestID
     let start: UInt64
-    /// The name under which the request is counted in the metrics.
-    var routeName = Route.otherName
-    var verdict: Verdict
+    var routeName: StaticString = Route.otherName
 }
 
-struct Gateway: Sendable {
+final class Gateway: Sendable {
     let node: NodeContext
-    let access: NodeAccess
+    let pools: ConnectionPools
     private let hosts: HostCheck
     private let crossOrigin: CrossOrigin
     private let date = HTTPDate()
@@ -41,108 +33,103 @@ struct Gateway: Sendable {
 
     init(_ node: NexaNode, listensOn host: String) async throws {
         self.node = node.context
-        access = try await NodeAccess(node)
+        pools = try await ConnectionPools(node)
         let configuration = node.context.configuration
         hosts = HostCheck(listensOn: host, allowedHosts: configuration.httpAllowedHosts)
         crossOrigin = CrossOrigin(allowed: configuration.httpCrossOrigin)
     }
 
-    /// The answer to a request; errors become answers too.
-    func respond(to request: Request, _ admission: Admission) async -> Answer {
-        let requestID = admission.requestID
-        var answer: Answer
-        switch admission.verdict {
-        case .answer(let ready): answer = ready
-        case .refuse(let problem): answer = self.answer(to: request, problem, requestID)
-        case .serve(let exchange):
-            do throws(Problem) {
-                answer = try await exchange.answer()
-            } catch var problem {
-                if exchange.json.losesTypes, problem.status == 400 { problem.detail += ". " + RequestJSON.warning }
-                answer = self.answer(to: request, problem, requestID)
+    func admit(_ request: Request) -> Admission {
+        Admission(requestID: requestIDs.id(of: request.headers), start: MonotonicClock.nanoseconds())
+    }
+
+    /// The answer to a request; errors become answers too. Throws only if the connection is lost.
+    func respond(
+        to request: Request, _ admission: inout Admission, _ session: HTTPSession, _ writer: AnswerWriter
+    ) async throws -> Answer {
+        let exchange: Exchange
+        do throws(Problem) {
+            switch try judge(request, session, &admission.routeName) {
+            case .answer(let ready): return ready
+            case .serve(let route): exchange = try Exchange(request, route, session, admission.requestID)
             }
-            if exchange.json.losesTypes { answer.fields[values: .nexaWarning].append(RequestJSON.warning) }
+            try exchange.checkHead()
+        } catch {
+            return answer(to: request, error, admission.requestID)
         }
-        let nanoseconds = MonotonicClock.nanoseconds() &- admission.start
-        answer.fields[.requestID] = requestID
-        answer.fields[.nexaRole] = node.roleInCluster
-        answer.fields[.date] = date.text(at: WallClock.system.microseconds())
-        answer.fields[.serverTiming] = "total;dur=\(nanoseconds / 1_000_000).\(Self.threeDigits(nanoseconds / 1_000 % 1_000))"
-        if !answer.fields.contains(.cacheControl) { answer.fields[.cacheControl] = "no-store" }
-        answer.fields[.xContentTypeOptions] = "nosniff"
-        crossOrigin.addFields(to: &answer)
-        node.http.record(
-            route: admission.routeName, method: request.method.rawValue, status: answer.status, nanoseconds: nanoseconds)
-        if node.logger.logLevel <= .debug { log(request, answer, requestID, nanoseconds) }
+        // Such a client sends its body only after this response, so it is sent only if the head is accepted.
+        if request.expectsContinue { try await writer.writeContinue() }
+        var answer: Answer
+        do throws(Problem) {
+            answer = try await exchange.answer()
+        } catch var problem {
+            if session.state.losesTypes, problem.status == 400 { problem.detail += ". " + RequestJSON.warning }
+            answer = self.answer(to: request, problem, admission.requestID)
+        }
+        if session.state.losesTypes { answer.fields[values: .nexaWarning].append(RequestJSON.warning) }
         return answer
     }
 
-    private func log(_ request: Request, _ answer: Answer, _ requestID: String, _ nanoseconds: UInt64) {
+    /// Counts and logs a request whose response is ready.
+    func record(_ request: Request, _ admission: Admission, status: Int) -> ResponseStamp {
+        let nanoseconds = MonotonicClock.nanoseconds() &- admission.start
+        node.http.record(route: admission.routeName, method: request.method.rawValue, status: status, nanoseconds: nanoseconds)
+        if node.logger.logLevel <= .debug { log(request, status, admission.requestID, nanoseconds) }
+        return ResponseStamp(
+            requestID: admission.requestID, role: node.roleInCluster, date: date.text(at: WallClock.system.microseconds()),
+            nanoseconds: nanoseconds, crossOrigin: crossOrigin.fields)
+    }
+
+    private func log(_ request: Request, _ status: Int, _ requestID: RequestID, _ nanoseconds: UInt64) {
         var metadata: Logger.Metadata = [
-            "method": "\(request.method.rawValue)", "path": "\(request.path)", "status": "\(answer.status)",
-            "microseconds": "\(nanoseconds / 1_000)", "request_id": "\(requestID)",
+            "method": "\(request.method.rawValue)", "path": "\(request.path)", "status": "\(status)",
+            "microseconds": "\(nanoseconds / 1_000)", "request_id": "\(requestID.text)",
         ]
         if let parent = request.headers[.traceParent] { metadata["traceparent"] = "\(parent.prefix(64))" }
         node.logger.debug("HTTP request", metadata: metadata)
     }
 
-    private static func threeDigits(_ number: UInt64) -> String { String("\(1_000 + number)".dropFirst()) }
-
-    /// Decides on a request by its head alone.
-    func admit(_ request: Request, _ channel: any Channel, certifiedUser: String?) -> Admission {
-        var admission = Admission(
-            requestID: requestIDs.id(of: request.headers), start: MonotonicClock.nanoseconds(),
-            verdict: .answer(Answer(status: 200)))
-        do throws(Problem) { try judge(request, channel, certifiedUser, &admission) } catch { admission.verdict = .refuse(error) }
-        return admission
+    private enum Verdict {
+        case serve(Route)
+        case answer(Answer)
     }
 
-    private func judge(_ request: Request, _ channel: any Channel, _ certifiedUser: String?, _ admission: inout Admission)
-        throws(Problem)
-    {
-        guard hosts.accepts(request.head.authority) else {
+    /// Decides on a request by its head alone.
+    private func judge(_ request: Request, _ session: HTTPSession, _ routeName: inout StaticString) throws(Problem) -> Verdict {
+        guard session.hasAcceptedHost(request.headers, by: hosts) else {
             throw Problem(.misdirected, "The Host header must be a loopback name or be listed in http-allowed-hosts")
         }
         if node.isDraining { throw Self.stopping }
-        let path = request.path
-        if request.method == .options, path == "*" {
-            admission.verdict = .answer(Answer(status: 204, fields: [.allow: "GET, HEAD, POST, PUT, PATCH, DELETE, OPTIONS"]))
-            return
+        let isOptions: Bool = request.method == .options
+        if isOptions, request.path == "*" {
+            return .answer(Answer(status: 204, fields: [.allow: "GET, HEAD, POST, PUT, PATCH, DELETE, OPTIONS"]))
         }
         let route: Route
-        do throws(Route.Failure) { route = try Route(path: path, method: request.method) } catch {
+        do throws(Route.Failure) { route = try Route(path: request.pathBytes, method: request.method) } catch {
             guard node.configuration.servesConsole,
-                let console = ConsoleRoute(path: path, method: request.method, accept: request.headers[.accept])
+                let console = ConsoleRoute(path: request.path, method: request.method, accept: request.headers[.accept])
             else { throw Problem(error) }
-            admission.routeName = ConsoleRoute.name
-            admission.verdict = .answer(try console.answer(request.headers))
-            return
+            routeName = ConsoleRoute.name
+            return .answer(try console.answer(request.headers))
         }
-        admission.routeName = route.name
-        if request.method == .options {
-            admission.verdict = .answer(crossOrigin.options(of: route))
-            return
-        }
+        routeName = route.name
+        if isOptions { return .answer(crossOrigin.options(of: route)) }
         guard route.methods.contains(request.method) else { throw .notAllowed(request.method, at: route) }
         try crossOrigin.check(request)
-        let exchange = try Exchange(
-            request, route, channel: channel, access: access, node: node, requestID: admission.requestID,
-            certifiedUser: certifiedUser)
-        try BodyReader(exchange).checkLength()
-        admission.verdict = .serve(exchange)
+        return .serve(route)
     }
 
-    private func answer(to request: Request, _ problem: Problem, _ requestID: String) -> Answer {
-        var answer = Answer(
-            status: problem.status, value: problem.body(instance: request.path, requestID: requestID), type: MediaType.problem
-        )
-        for field in problem.fields { answer.fields[field.name] = field.value }
+    private func answer(to request: Request, _ problem: Problem, _ requestID: RequestID) -> Answer {
+        let body = JSONBody(style: .compact)
+        body.append(problem, instance: request.path, requestID: requestID.text)
+        var answer = Answer(status: problem.status, json: body.output, type: MediaType.problem)
+        answer.fields = problem.fields
         if problem.status == 401 {
             // A Basic challenge would open the browser's login dialog over a page that has its own.
             answer.fields[.wwwAuthenticate] =
                 request.headers.contains(.requestedWith) ? "Bearer realm=\"NexaDB\"" : "Basic realm=\"NexaDB\", charset=\"UTF-8\""
         }
-        if problem.closesConnection { answer.fields[.connection] = "close" }
+        answer.closesConnection = problem.closesConnection
         return answer
     }
 
@@ -156,7 +143,7 @@ struct Gateway: Sendable {
 extension Exchange {
     /// Serves the request according to its route.
     func answer() async throws(Problem) -> Answer {
-        if method == .get || method == .head || method == .delete { try await checkBodyIsEmpty() }
+        if announcesBody, method == .get || method == .head || method == .delete { try await checkBodyIsEmpty() }
         return switch (route, method) {
         case (.live, _): live()
         case (.ready, _): try ready()

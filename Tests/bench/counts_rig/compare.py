@@ -30,7 +30,7 @@ def regressions(before: Mapping[str, Counts], after: Mapping[str, Counts]) -> li
     return found + [
         f"{name}: a READ from memory must not allocate"
         for name, counts in after.items()
-        if name.startswith("read-") and name != "read-uncached" and direction(0, counts["allocations"])
+        if name.startswith(("read-", "http-read")) and name != "read-uncached" and direction(0, counts["allocations"])
     ]
 
 

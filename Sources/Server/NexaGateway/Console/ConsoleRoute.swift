@@ -33,7 +33,7 @@ package enum ConsoleRoute: Equatable, Sendable {
         }
     }
 
-    func answer(_ headers: HTTPFields) throws(Problem) -> Answer {
+    func answer(_ headers: RequestHeaders) throws(Problem) -> Answer {
         switch self {
         // The location is relative, so it is also right behind a proxy that adds a path prefix.
         case .entrance: Answer(status: 302, fields: [.location: String(Self.directory.dropFirst())])
@@ -42,19 +42,19 @@ package enum ConsoleRoute: Equatable, Sendable {
         }
     }
 
-    private static func answer(file path: String, _ headers: HTTPFields) throws(Problem) -> Answer {
+    private static func answer(file path: String, _ headers: RequestHeaders) throws(Problem) -> Answer {
         guard let file = ConsoleFile.all[path] else { throw Problem(.notFound, "The console has no such file") }
         // `no-cache` revalidates each use, so a page never mixes cached files with an upgraded node's.
         // With `no-referrer`, browsers would send `Origin: null` in some same-origin requests.
         var answer = Answer(
             status: 304,
             fields: [
-                .eTag: EntityTag(revision: file.hash).text, .cacheControl: "no-cache",
-                .contentSecurityPolicy: contentSecurityPolicy, .referrerPolicy: "same-origin",
+                .cacheControl: "no-cache", .contentSecurityPolicy: contentSecurityPolicy, .referrerPolicy: "same-origin",
             ])
+        answer.revision = file.hash
         if headers[.ifNoneMatch].flatMap(EntityTag.Condition.init)?.matches(file.hash) == true { return answer }
         answer.status = 200
-        answer.fields[.contentType] = file.mediaType ?? "application/octet-stream"
+        answer.type = file.mediaType ?? "application/octet-stream"
         answer.body = .bytes(file.bytes)
         return answer
     }

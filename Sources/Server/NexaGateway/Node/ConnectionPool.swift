@@ -11,14 +11,27 @@ import NexaServer
 import NexaWire
 
 final class ConnectionPool {
+    /// The idle connections of one identity. An HTTP connection keeps the one that it used last, which
+    /// saves hashing its credentials for each request. `@unchecked Sendable`: confined to the loop.
+    final class Shelf: @unchecked Sendable {
+        let identity: Identity
+        fileprivate var idle: [Idle] = []
+        /// Whether it is in `shelves`. Otherwise it is empty, and may have a listed twin.
+        fileprivate var isListed: Bool = false
+
+        init(_ identity: Identity) { self.identity = identity }
+    }
+
     /// A connection, with the version of the user accounts (`Catalog.usersVersion`) from before it logged in.
     struct Connection: Sendable {
         let client: LocalClient
-        let usersVersion: UInt64
+        fileprivate let shelf: Shelf
+        fileprivate let usersVersion: UInt64
     }
 
-    private struct Idle {
-        let connection: Connection
+    fileprivate struct Idle {
+        let client: LocalClient
+        let usersVersion: UInt64
         let since: NIODeadline
     }
 
@@ -28,7 +41,8 @@ final class ConnectionPool {
 
     private let port: LocalPort
     private let catalog: Catalog
-    private var idle: [Identity: [Idle]] = [:]
+    /// Only identities that have logged in.
+    private var shelves: [Identity: Shelf] = [:]
     private var idleCount = 0
     private var timer: RepeatedTask?
 
@@ -37,33 +51,43 @@ final class ConnectionPool {
         self.catalog = catalog
         let bound = NIOLoopBound(self, eventLoop: port.eventLoop)
         timer = port.eventLoop.scheduleRepeatedTask(initialDelay: Self.idleTime, delay: Self.idleTime) { _ in
-            bound.value.expire()
+            bound.value.close(idleBefore: .now() - Self.idleTime)
         }
     }
 
-    /// An idle connection of `identity`, or a new one that still has to log in.
-    func take(_ identity: Identity, address: SocketAddress?) -> (connection: Connection, isNew: Bool) {
-        while let connection = idle[identity]?.popLast()?.connection {
+    /// The shelf that has the idle connections of the same identity, if there is one.
+    func listed(_ shelf: Shelf) -> Shelf { shelf.isListed ? shelf : shelves[shelf.identity] ?? shelf }
+
+    /// Nil if no connection is idle.
+    func take(from shelf: Shelf, address: SocketAddress?) -> Connection? {
+        while let idle: Idle = shelf.idle.popLast() {
             idleCount -= 1
-            if idle[identity]?.isEmpty == true { idle[identity] = nil }
-            if connection.client.isClosed { continue }
-            if connection.usersVersion == catalog.usersVersion {
-                connection.client.reassign(to: address)
-                return (connection, false)
+            if idle.client.isClosed { continue }
+            if idle.usersVersion == catalog.usersVersion {
+                idle.client.reassign(to: address)
+                return Connection(client: idle.client, shelf: shelf, usersVersion: idle.usersVersion)
             }
-            connection.client.close()
+            idle.client.close()
         }
-        return (open(address: address, certifiedUser: identity.certifiedUser), true)
+        return nil
     }
 
-    func open(address: SocketAddress?, certifiedUser: String? = nil) -> Connection {
+    /// A connection that still has to log in.
+    func open(for shelf: Shelf, address: SocketAddress?) -> Connection {
         let usersVersion = catalog.usersVersion
-        return Connection(client: port.open(address: address, certifiedUser: certifiedUser), usersVersion: usersVersion)
+        let client: LocalClient = port.open(address: address, certifiedUser: shelf.identity.certifiedUser)
+        return Connection(client: client, shelf: shelf, usersVersion: usersVersion)
     }
 
-    func giveBack(_ connection: Connection, of identity: Identity) {
+    func giveBack(_ connection: Connection) {
         guard idleCount < Self.idleCountMax, timer != nil else { return connection.client.close() }
-        idle[identity, default: []].append(Idle(connection: connection, since: .now()))
+        let shelf: Shelf = listed(connection.shelf)
+        if !shelf.isListed {
+            if shelves.count >= 2 * Self.idleCountMax { removeEmptyShelves() }
+            shelves[shelf.identity] = shelf
+            shelf.isListed = true
+        }
+        shelf.idle.append(Idle(client: connection.client, usersVersion: connection.usersVersion, since: .now()))
         idleCount += 1
     }
 
@@ -71,18 +95,20 @@ final class ConnectionPool {
     func close() {
         timer?.cancel()
         timer = nil
-        for one in idle.values.joined() { one.connection.client.close() }
-        idle.removeAll()
-        idleCount = 0
+        close(idleBefore: .distantFuture)
     }
 
-    private func expire() {
-        let limit = NIODeadline.now() - Self.idleTime
-        for (identity, connections) in idle {
-            let kept = connections.filter { $0.since > limit && !$0.connection.client.isClosed }
-            for one in connections where one.since <= limit { one.connection.client.close() }
-            idleCount -= connections.count - kept.count
-            idle[identity] = kept.isEmpty ? nil : kept
+    private func close(idleBefore limit: NIODeadline) {
+        for shelf in shelves.values {
+            for idle in shelf.idle where idle.since <= limit { idle.client.close() }
+            shelf.idle.removeAll { $0.client.isClosed }
         }
+        idleCount = shelves.values.reduce(0) { $0 + $1.idle.count }
+        removeEmptyShelves()
+    }
+
+    private func removeEmptyShelves() {
+        for shelf in shelves.values { shelf.isListed = !shelf.idle.isEmpty }
+        shelves = shelves.filter { $0.value.isListed }
     }
 }

@@ -1,6 +1,5 @@
 /// The credentials in a request's headers. The node checks them when a connection logs in with them.
 
-import HTTPTypes
 import NexaWire
 
 enum Identity: Hashable, Sendable {
@@ -10,7 +9,7 @@ enum Identity: Hashable, Sendable {
     case certificate(user: String)
 
     /// Headers win over the `certifiedUser` of the connection.
-    init(_ fields: HTTPFields, certifiedUser: String? = nil) throws(Problem) {
+    init(_ fields: RequestHeaders, certifiedUser: String? = nil) throws(Problem) {
         if let key = fields[.apiKey] {
             self = .key(key)
             return

@@ -1,92 +1,70 @@
 /// Sends an HTTP request's requests to the node: over a connection with the client's identity, one after the other, with errors
 /// as problems.
 
-import HTTPTypes
 import NIOCore
-import NexaCommands
-import NexaDocuments
 import NexaServer
 import NexaWire
 
-/// The connection pools of all event loops.
-struct NodeAccess: Sendable {
-    private let pools: [ObjectIdentifier: NIOLoopBound<ConnectionPool>]
+/// One for each HTTP connection. `@unchecked Sendable`: confined to its event loop.
+final class NodeAccess: @unchecked Sendable {
+    let departure: DepartureWatch
+    private let pool: ConnectionPool
+    private let address: SocketAddress?
+    /// The user that the client's certificate names, if the node accepts that as a login.
+    var certifiedUser: String?
+    private var shelf = ConnectionPool.Shelf(.anonymous)
+    /// The `accessVersion` of the headers that `shelf` is for.
+    private var version: Int?
 
-    init(_ node: NexaNode) async throws {
-        var pools: [ObjectIdentifier: NIOLoopBound<ConnectionPool>] = [:]
-        for port in node.localPorts {
-            pools[ObjectIdentifier(port.eventLoop)] = try await port.eventLoop.submit {
-                NIOLoopBound(ConnectionPool(port, node.context.store.catalog), eventLoop: port.eventLoop)
-            }.get()
-        }
-        self.pools = pools
+    init(_ pool: ConnectionPool, _ address: SocketAddress?, _ departure: DepartureWatch) {
+        self.pool = pool
+        self.address = address
+        self.departure = departure
     }
 
-    func close() async {
-        for pool in pools.values { try? await pool.eventLoop.submit { pool.value.close() }.get() }
+    /// The identity of the current request.
+    var identity: Identity { shelf.identity }
+
+    /// Call at the start of each request. It decodes the credentials only if they have changed.
+    func identify(_ headers: RequestHeaders) throws(Problem) {
+        guard version != headers.accessVersion else { return }
+        shelf = ConnectionPool.Shelf(try Identity(headers, certifiedUser: certifiedUser))
+        version = headers.accessVersion
     }
 
-    /// A connection that is logged in, and the function that returns it to its pool after its whole answer was read.
-    func connect(
-        _ identity: Identity, _ channel: any Channel, _ state: ExchangeState, traceparent: String? = nil
-    ) async throws(Problem) -> (NodeConnection, giveBack: @Sendable () -> Void) {
-        let pool = try pool(of: channel.eventLoop)
-        let (taken, isNew) = await Self.take(pool, identity, channel.remoteAddress)
-        let connection = NodeConnection(client: taken.client, state: state, traceparent: traceparent)
-        if isNew {
-            do throws(Problem) {
-                _ = try await connection.ask(identity.connect())
-            } catch {
-                taken.client.close()
-                throw error
-            }
-        }
-        return (connection, { Self.giveBack(pool, taken, identity) })
+    /// A connection that is logged in as `identity`. Give it back after its whole response was read, or close it.
+    @inline(__always)
+    func connect(_ state: ExchangeState, traceparent: String? = nil) async throws(Problem) -> ConnectionPool.Connection {
+        shelf = pool.listed(shelf)
+        if let taken = pool.take(from: shelf, address: address) { return taken }
+        return try await logIn(shelf, state, traceparent: traceparent).connection
+    }
+
+    func giveBack(_ connection: ConnectionPool.Connection) { pool.giveBack(connection) }
+
+    func giveBack(_ connection: ConnectionPool.Connection, after problem: Problem) {
+        if problem.leavesConnectionUsable { giveBack(connection) } else { connection.client.close() }
     }
 
     /// Logs in again even if there is an idle connection, and keeps the new connection for `identity`. Answers the node's
     /// answer.
-    func logIn(_ identity: Identity, _ channel: any Channel) async throws(Problem) -> LocalFrame {
-        let pool = try pool(of: channel.eventLoop)
-        let opened = await Self.open(pool, channel.remoteAddress)
+    func logIn(_ identity: Identity) async throws(Problem) -> LocalFrame {
+        let (connection, response) = try await logIn(ConnectionPool.Shelf(identity), nil, traceparent: nil)
+        giveBack(connection)
+        return response
+    }
+
+    private func logIn(
+        _ shelf: ConnectionPool.Shelf, _ state: ExchangeState?, traceparent: String?
+    ) async throws(Problem) -> (connection: ConnectionPool.Connection, response: LocalFrame) {
+        let opened = pool.open(for: shelf, address: address)
         do throws(Problem) {
-            let answer = try await NodeConnection(client: opened.client).ask(identity.connect())
-            Self.giveBack(pool, opened, identity)
-            return answer
+            let connection = NodeConnection(client: opened.client, state: state, traceparent: traceparent)
+            return (opened, try await connection.ask(shelf.identity.connect()))
         } catch {
             opened.client.close()
             throw error
         }
-    }
-
-    private func pool(of eventLoop: any EventLoop) throws(Problem) -> NIOLoopBound<ConnectionPool> {
-        guard let pool = pools[ObjectIdentifier(eventLoop)] else {
-            throw Problem(.internal, "The request is on no event loop of the node")
-        }
-        return pool
-    }
-
-    private static func open(_ pool: NIOLoopBound<ConnectionPool>, _ address: SocketAddress?) async -> ConnectionPool.Connection {
-        if pool.eventLoop.inEventLoop { return pool.value.open(address: address) }
-        return await withCheckedContinuation { continuation in
-            pool.eventLoop.execute { continuation.resume(returning: pool.value.open(address: address)) }
-        }
-    }
-
-    private static func take(
-        _ pool: NIOLoopBound<ConnectionPool>, _ identity: Identity, _ address: SocketAddress?
-    ) async -> (ConnectionPool.Connection, Bool) {
-        if pool.eventLoop.inEventLoop { return pool.value.take(identity, address: address) }
-        return await withCheckedContinuation { continuation in
-            pool.eventLoop.execute { continuation.resume(returning: pool.value.take(identity, address: address)) }
-        }
-    }
-
-    private static func giveBack(
-        _ pool: NIOLoopBound<ConnectionPool>, _ connection: ConnectionPool.Connection, _ identity: Identity
-    ) {
-        if pool.eventLoop.inEventLoop { return pool.value.giveBack(connection, of: identity) }
-        pool.eventLoop.execute { pool.value.giveBack(connection, of: identity) }
     }
 }
 
@@ -106,8 +84,8 @@ struct NodeConnection: Sendable {
         if let traceparent { NodeRequest.append(traceparent: traceparent, to: frame) }
         defer { if traceparent != nil { NodeRequest.removeLastField(of: frame, from: byteCount) } }
         do throws(LocalConnectionClosed) { answer = try await client.request(frame) } catch { throw Self.ended(isWrite: isWrite) }
-        state?.hold(response: answer.claim)
-        return try Self.checked(answer)
+        try accept(answer)
+        return answer
     }
 
     /// The next frame of a stream.
@@ -115,13 +93,13 @@ struct NodeConnection: Sendable {
         let answer: LocalFrame
         state?.hold(response: nil)
         do throws(LocalConnectionClosed) { answer = try await client.next() } catch { throw Self.ended(isWrite: false) }
-        state?.hold(response: answer.claim)
-        return try Self.checked(answer)
+        try accept(answer)
+        return answer
     }
 
-    private static func checked(_ frame: LocalFrame) throws(Problem) -> LocalFrame {
+    private func accept(_ frame: borrowing LocalFrame) throws(Problem) {
+        state?.hold(response: frame.claim)
         if frame.type == .error || frame.type == .duplicate { throw Problem(answer: frame.payload) }
-        return frame
     }
 
     private static func ended(isWrite: Bool) -> Problem {

@@ -1,6 +1,5 @@
 // Passes the header `traceparent` on to the node, in every request that an HTTP request causes.
 
-import HTTPTypes
 import NexaTelemetry
 import NexaWire
 

@@ -8,9 +8,11 @@ struct NodeRequest: ~Copyable {
     private let mark: FrameMark
     private var count: UInt16 = 0
 
-    /// The flag `token` asks for the node's position in every answer.
-    init(_ type: MessageType, capacity: Int = 256) {
-        output = OutputBytes(capacity: capacity)
+    init(_ type: MessageType, capacity: Int = 256) { self.init(type, into: OutputBytes(capacity: capacity)) }
+
+    /// `output` is empty. The flag `token` asks for the node's position in every answer.
+    init(_ type: MessageType, into output: OutputBytes) {
+        self.output = output
         mark = output.beginFrame(type, flags: .token)
         // The header of a map with a two-byte count; `frame` fills in the count.
         output.appendU8(0xDE)
@@ -20,7 +22,9 @@ struct NodeRequest: ~Copyable {
     /// Writes the name of a field; the value has to follow.
     private mutating func name(_ name: StaticString) {
         count += 1
-        output.writeString(name)
+        precondition(name.utf8CodeUnitCount < 32, "a fixstr")
+        output.appendU8(0xA0 | UInt8(truncatingIfNeeded: name.utf8CodeUnitCount))
+        output.append(text: name)
     }
 
     mutating func add(_ field: StaticString, _ value: String) {

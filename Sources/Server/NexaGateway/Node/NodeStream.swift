@@ -9,22 +9,22 @@ import Synchronization
 final class NodeStream: Sendable {
     /// STREAM_START, or the whole answer if the node does not stream it.
     let first: LocalFrame
-    private let channel: any Channel
+    private let access: NodeAccess
+    private let pooled: ConnectionPool.Connection
     private let connection: NodeConnection
     private let number: UInt64?
-    private let giveBack: @Sendable () -> Void
     private let isDone: Atomic<Bool>
 
     fileprivate init(
-        first: LocalFrame, _ channel: any Channel, _ connection: NodeConnection, giveBack: @escaping @Sendable () -> Void
+        first: LocalFrame, _ access: NodeAccess, _ pooled: ConnectionPool.Connection, _ connection: NodeConnection
     ) throws(Problem) {
         self.first = first
-        self.channel = channel
+        self.access = access
+        self.pooled = pooled
         self.connection = connection
-        self.giveBack = giveBack
         number = first.type == .streamStart ? try first.payload.number("stream") : nil
         isDone = Atomic(number == nil)
-        if number == nil { giveBack() }
+        if number == nil { access.giveBack(pooled) }
     }
 
     /// If the reader stops early, the connection is closed, and so the node ends the stream.
@@ -37,12 +37,12 @@ final class NodeStream: Sendable {
         guard let number else { return nil }
         if frame.type == .streamEnd {
             isDone.store(true, ordering: .relaxed)
-            giveBack()
+            access.giveBack(pooled)
             return nil
         }
         if frame.type == .streamChunk { connection.client.addCredit(stream: number) }
-        let departure = await Departure(channel, connection.client)
-        defer { departure.end() }
+        let step: Int = access.departure.begin(connection.client)
+        defer { access.departure.end(step) }
         return try await connection.next()
     }
 }
@@ -50,16 +50,16 @@ final class NodeStream: Sendable {
 extension NodeAccess {
     /// Sends a request for a stream and waits for the first frame.
     func openStream(
-        of identity: Identity, _ channel: any Channel, _ frame: OutputBytes, _ state: ExchangeState, traceparent: String?
+        _ frame: OutputBytes, _ state: ExchangeState, traceparent: String?
     ) async throws(Problem) -> NodeStream {
-        let (connection, giveBack) = try await connect(identity, channel, state, traceparent: traceparent)
-        nonisolated(unsafe) let frame = frame
-        let departure = await Departure(channel, connection.client)
-        defer { departure.end() }
+        let pooled = try await connect(state, traceparent: traceparent)
+        let connection = NodeConnection(client: pooled.client, state: state, traceparent: traceparent)
+        let step: Int = departure.begin(pooled.client)
+        defer { departure.end(step) }
         do throws(Problem) {
-            return try NodeStream(first: try await connection.ask(frame), channel, connection, giveBack: giveBack)
+            return try NodeStream(first: try await connection.ask(frame), self, pooled, connection)
         } catch {
-            if error.leavesConnectionUsable { giveBack() } else { connection.client.close() }
+            giveBack(pooled, after: error)
             throw error
         }
     }

@@ -2,7 +2,6 @@
 /// time (`frame-timeout` for each MiB), so that a client that sends very slowly does not occupy memory for long; and the size of all buffers
 /// together (`max-buffers`), in which a large body waits for its turn.
 
-import HTTPTypes
 import NIOCore
 import NexaCommands
 import NexaResources
@@ -12,25 +11,18 @@ import Synchronization
 struct BodyReader {
     private let exchange: Exchange
     private let byteCountMax: Int
-    /// The limit for a login request, which anyone can send: enough for a name and a password.
-    private static let logInByteCountMax = 16 << 10
 
     init(_ exchange: Exchange) {
         self.exchange = exchange
-        let largest = exchange.node.limits.frameByteCountMax
-        byteCountMax = exchange.route == .logIn ? min(largest, Self.logInByteCountMax) : largest
-    }
-
-    /// Refuses a body whose Content-Length is too large.
-    func checkLength() throws(Problem) {
-        guard !exchange.sendsLines, let text = exchange.request.headers[.contentLength] else { return }
-        if Int(text).map({ $0 > byteCountMax }) ?? true { throw tooLarge }
+        byteCountMax = exchange.bodyByteCountMax
     }
 
     /// Reads the whole body.
     func all() async throws(Problem) -> ByteBuffer {
-        let clock = BodyClock(exchange.channel, milliseconds: exchange.node.limits.frameMilliseconds)
-        defer { clock.stop() }
+        let clock: BodyClock? =
+            exchange.request.body.hasWholeBody
+            ? nil : BodyClock(exchange.channel, milliseconds: exchange.node.limits.frameMilliseconds)
+        defer { clock?.stop() }
         var claim: BufferClaim?
         var allowed = BufferBudget.smallByteCount
         defer { if claim != nil { exchange.expectBody(holding: nil) } }
@@ -38,9 +30,9 @@ struct BodyReader {
         do {
             while var part = try await exchange.request.body.nextBytes() {
                 let byteCount = whole.readableBytes + part.readableBytes
-                guard byteCount <= byteCountMax else { throw tooLarge }
+                guard byteCount <= byteCountMax else { throw exchange.bodyTooLarge }
                 let step = ConnectionLimits.progressByteCount
-                if byteCount / step > whole.readableBytes / step { clock.restart() }
+                if byteCount / step > whole.readableBytes / step { clock?.restart() }
                 if byteCount > allowed {
                     let length = exchange.request.headers[.contentLength].flatMap { Int($0) }
                     allowed = length ?? (byteCount <= Self.guessedByteCount ? Self.guessedByteCount : byteCountMax)
@@ -54,7 +46,7 @@ struct BodyReader {
         } catch let problem as Problem {
             throw problem
         } catch {
-            throw Self.broken(error, isLate: clock.isOver)
+            throw Self.broken(error, isLate: clock?.isOver == true)
         }
         if let claim {
             claim.resize(to: whole.readableBytes * Exchange.bodyWeight)
@@ -65,14 +57,6 @@ struct BodyReader {
 
     /// A body without Content-Length first claims room for this much, and beyond that for `max-frame`.
     private static let guessedByteCount: Int = 512 << 10
-
-    private var tooLarge: Problem {
-        var problem = Problem(
-            .tooLarge, "The body must not exceed \(byteCountMax) bytes" + (exchange.route == .logIn ? "" : " (max-frame)"),
-            details: [.init("limit", .int(Int64(byteCountMax)))])
-        problem.closesConnection = true
-        return problem
-    }
 
     /// Nobody receives this: it only ends the work for a closed connection.
     static var departed: Problem { broken(ChannelError.eof, isLate: false) }
@@ -86,6 +70,30 @@ struct BodyReader {
             } else {
                 Problem(.badPayload, "The body is truncated")
             }
+        problem.closesConnection = true
+        return problem
+    }
+}
+
+extension Exchange {
+    /// The limit for a login request, which anyone can send: enough for a name and a password.
+    private static let logInByteCountMax = 16 << 10
+
+    fileprivate var bodyByteCountMax: Int {
+        let largest = node.limits.frameByteCountMax
+        return if case .logIn = route { min(largest, Self.logInByteCountMax) } else { largest }
+    }
+
+    /// Refuses a body whose Content-Length is too large.
+    func checkLength() throws(Problem) {
+        guard let text = request.headers[.contentLength], !sendsLines else { return }
+        if Int(text).map({ $0 > bodyByteCountMax }) ?? true { throw bodyTooLarge }
+    }
+
+    fileprivate var bodyTooLarge: Problem {
+        var problem = Problem(
+            .tooLarge, "The body must not exceed \(bodyByteCountMax) bytes" + (route == .logIn ? "" : " (max-frame)"),
+            details: [.init("limit", .int(Int64(bodyByteCountMax)))])
         problem.closesConnection = true
         return problem
     }

@@ -24,14 +24,15 @@ extension Exchange {
     func checkParameters(of route: Route) throws(Problem) {
         guard !parameters.isEmpty else { return }
         let fields: RouteFields = RouteFields.of(route, method)
-        var seen: [String: String] = [:]
         for (name, text) in parameters.sorted {
             if let canonical = fields.parameters.canonical(name) {
-                guard seen.updateValue(text, forKey: canonical) ?? text != text else { continue }
+                guard let synonyms = fields.parameters.synonyms(of: canonical),
+                    parameters.sorted.contains(where: { $0.key < name && $0.value != text && synonyms.contains($0.key) })
+                else { continue }
                 throw QueryParameters.bad(canonical, "has two different values under its synonyms")
             }
             let isCacheBuster: Bool = text.isEmpty && Double(name)?.isFinite == true
-            let isAddress: Bool = route == .namedDocument && (name == "collection" || name == "id")
+            let isAddress: Bool = isNamedDocument && (name == "collection" || name == "id")
             if fields.parameters.tolerates(name) || isCacheBuster || isAddress || text == pathValue(name) { continue }
             let intended: String? = fields.parameters.intended(by: name)
             if fields.isProbe, intended == nil { continue }
@@ -116,11 +117,11 @@ extension Exchange {
         }
     }
 
+    var announcesBody: Bool { request.headers[.contentLength].map { $0 != "0" } ?? request.headers.contains(.transferEncoding) }
+
     /// Refuses the fields of a body on a route that has none.
     func checkBodyIsEmpty() async throws(Problem) {
-        let length = request.headers[.contentLength]
-        guard length.map({ $0 != "0" }) ?? request.headers.contains(.transferEncoding), !RouteFields.of(route, method).isProbe
-        else { return }
+        guard !RouteFields.of(route, method).isProbe else { return }
         try await admitSender()
         let text = try await BodyReader(self).all()
         guard text.readableBytes > 0 else { return }

@@ -10,29 +10,18 @@ struct Exchange: Sendable {
     let request: Request
     let route: Route
     let parameters: QueryParameters
-    let identity: Identity
-    let channel: any Channel
-    let access: NodeAccess
-    let node: NodeContext
-    let requestID: String
-    let state = ExchangeState()
+    /// The parameters name the document, not the path.
+    let isNamedDocument: Bool
+    let session: HTTPSession
+    let requestID: RequestID
     /// The options for writing JSON.
     let style: JSONText.Style
 
-    init(
-        _ request: Request, _ route: Route, channel: any Channel, access: NodeAccess, node: NodeContext, requestID: String,
-        certifiedUser: String?
-    )
-        throws(Problem)
-    {
-        self.request = request
-        self.channel = channel
-        self.access = access
-        self.node = node
-        self.requestID = requestID
-        parameters = try QueryParameters(request.query)
-        self.route = route == .namedDocument ? try parameters.document() : route
-        identity = try Identity(request.headers, certifiedUser: certifiedUser)
+    init(_ request: Request, _ route: Route, _ session: HTTPSession, _ requestID: RequestID) throws(Problem) {
+        let parameters = try QueryParameters(bytes: request.queryBytes)
+        let isNamedDocument: Bool = if case .namedDocument = route { true } else { false }
+        let route: Route = isNamedDocument ? try parameters.document() : route
+        try session.access.identify(request.headers)
         var style: JSONText.Style = .compact
         style.marksPlainMaps = true
         if parameters.keepsTypes { style.forms = .named }
@@ -41,11 +30,29 @@ struct Exchange: Sendable {
         case "string": style.writesLargeIntegersAsStrings = true
         default: throw QueryParameters.bad("bigints", "must be number or string")
         }
+        // Last, because an initializer that throws or reads `self` copies all of it.
+        self.request = request
+        self.route = route
+        self.parameters = parameters
+        self.isNamedDocument = isNamedDocument
+        self.session = session
+        self.requestID = requestID
         self.style = style
-        // An empty name would mean the default database: probably a variable of a script is not set.
-        if isDestructive || method == .put, database == "" { throw QueryParameters.bad("database", "is empty") }
-        try checkParameters(of: route)
     }
+
+    /// Refuses a request that its body cannot make valid.
+    func checkHead() throws(Problem) {
+        // An empty name would mean the default database: probably a variable of a script is not set.
+        if database == "", isDestructive || method == .put { throw QueryParameters.bad("database", "is empty") }
+        try checkParameters(of: route)
+        try checkLength()
+    }
+
+    var identity: Identity { access.identity }
+    var channel: any Channel { session.channel }
+    var access: NodeAccess { session.access }
+    var node: NodeContext { session.node }
+    var state: ExchangeState { session.state }
 
     var json: RequestJSON { RequestJSON(keepsTypes: parameters.keepsTypes, state: state) }
 
@@ -63,27 +70,36 @@ struct Exchange: Sendable {
     // MARK: The node
 
     /// Runs `body` with a connection of the client's identity.
+    @inline(__always)
     func withNode<Result: Sendable>(
         _ body: (NodeConnection) async throws(Problem) -> Result
     ) async throws(Problem) -> Result {
-        let (connection, giveBack) = try await access.connect(identity, channel, state, traceparent: request.traceparent)
-        let departure = await Departure(channel, connection.client)
+        let (access, traceparent) = (access, request.traceparent)
+        let pooled = try await access.connect(state, traceparent: traceparent)
+        let step: Int = access.departure.begin(pooled.client)
         do throws(Problem) {
-            let result = try await body(connection)
-            departure.end()
-            giveBack()
+            let result = try await body(NodeConnection(client: pooled.client, state: state, traceparent: traceparent))
+            access.departure.end(step)
+            access.giveBack(pooled)
             return result
         } catch {
-            departure.end()
-            if error.leavesConnectionUsable { giveBack() } else { connection.client.close() }
+            access.departure.end(step)
+            access.giveBack(pooled, after: error)
             throw error
         }
     }
 
+    /// Begins a request to the node, in a reused buffer if `capacity` is small.
+    func nodeRequest(_ type: MessageType, capacity: Int = 256) -> NodeRequest {
+        NodeRequest(type, into: session.buffers.output(capacity: capacity))
+    }
+
+    /// Begins the JSON text of a response, in a reused buffer if `capacity` is small.
+    func jsonBody(capacity: Int = 512) -> JSONBody { JSONBody(output: session.buffers.output(capacity: capacity), style: style) }
+
     /// Sends one request to the node and answers its one answer.
     func ask(_ frame: OutputBytes, isWrite: Bool = false) async throws(Problem) -> LocalFrame {
-        nonisolated(unsafe) let frame = frame
-        return try await withNode { connection throws(Problem) in try await connection.ask(frame, isWrite: isWrite) }
+        try await withNode { connection throws(Problem) in try await connection.ask(frame, isWrite: isWrite) }
     }
 
     // MARK: The body

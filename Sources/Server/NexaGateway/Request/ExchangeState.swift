@@ -1,4 +1,4 @@
-/// The mutable state of one HTTP request, in one allocation. It holds the request's claims on the
+/// The mutable state of a connection's current HTTP request. It holds the request's claims on the
 /// node's buffers (`max-buffers`): for its body, and for the node's last response until that is
 /// written to the socket, where `SocketWatch` counts it.
 ///
@@ -10,20 +10,28 @@ import NexaResources
 import NexaSettings
 import Synchronization
 
-final class ExchangeState: Sendable {
+/// `@unchecked Sendable`: the claims are confined to the event loop.
+final class ExchangeState: @unchecked Sendable {
     /// Set by `RequestJSON`.
     let hasLostTypes = Atomic(false)
-    private let body = Mutex<BufferClaim?>(nil)
-    private let response = Mutex<BufferClaim?>(nil)
+    private var body: BufferClaim?
+    private var response: BufferClaim?
 
-    func hold(body claim: BufferClaim?) { body.withLock { $0 = claim } }
+    var losesTypes: Bool { hasLostTypes.load(ordering: .relaxed) }
+
+    func hold(body claim: BufferClaim?) { body = claim }
 
     /// Replaces the claim of the previous response. That is released even if a copy of its frame still refers to it.
     func hold(response claim: BufferClaim?) {
-        response.withLock {
-            $0?.release()
-            $0 = claim
-        }
+        response?.release()
+        response = claim
+    }
+
+    /// Call after each request.
+    func reset() {
+        hasLostTypes.store(false, ordering: .relaxed)
+        hold(body: nil)
+        hold(response: nil)
     }
 }
 
@@ -66,7 +74,7 @@ extension Exchange {
     func expectBody(holding claim: BufferClaim?) {
         let byteCount = claim?.byteCount ?? 0
         channel.eventLoop.execute { [channel] in
-            (try? channel.pipeline.syncOperations.handler(type: SocketWatch.self))?.expectBody(holding: byteCount)
+            (try? channel.pipeline.syncOperations.handler(type: HTTPCodec.self))?.socket.expectBody(holding: byteCount)
         }
     }
 }

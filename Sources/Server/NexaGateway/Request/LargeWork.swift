@@ -12,6 +12,8 @@ extension Exchange {
     func work<Result>(on byteCount: Int, _ work: () throws(Problem) -> Result) async throws(Problem) -> Result {
         if byteCount < Self.largeByteCount { return try work() }
         guard channel.isActive else { throw BodyReader.departed }
+        // The connection's state has no locks, so the rest of the request must run on its loop.
+        defer { channel.eventLoop.preconditionInEventLoop() }
         return try await withTaskExecutorPreference(globalConcurrentExecutor) { () async throws(Problem) -> Result in try work() }
     }
 }

@@ -2,8 +2,10 @@
 
 package enum PercentCoding {
     /// The decoded text; nil when a `%` is not followed by two hexadecimal digits or the bytes are not UTF-8.
-    package static func decode(_ encoded: Substring.UTF8View, plusIsSpace: Bool = false) -> String? {
-        guard encoded.contains(where: { $0 == UInt8(ascii: "%") || $0 == UInt8(ascii: "+") }) else { return String(encoded) }
+    package static func decode(_ encoded: some Collection<UInt8>, plusIsSpace: Bool = false) -> String? {
+        guard encoded.contains(where: { $0 == UInt8(ascii: "%") || $0 == UInt8(ascii: "+") }) else {
+            return String(decoding: encoded, as: UTF8.self)
+        }
         var bytes: [UInt8] = []
         bytes.reserveCapacity(encoded.count)
         var index = encoded.startIndex
@@ -23,7 +25,8 @@ package enum PercentCoding {
 
     /// `text` as one segment of a path.
     package static func encode(_ text: String) -> String {
-        text.utf8.allSatisfy(isUnreserved) ? text : encode(text.utf8, keeping: isUnreserved)
+        var text = text
+        return text.withUTF8 { $0.allSatisfy(isUnreserved) } ? text : encode(text.utf8, keeping: isUnreserved)
     }
 
     /// Encodes only the characters that are not allowed in a URL, such as quotes, brackets and non-ASCII letters, which some
@@ -45,7 +48,7 @@ package enum PercentCoding {
         return String(decoding: encoded, as: UTF8.self)
     }
 
-    private static func digit(_ text: Substring.UTF8View, _ index: inout Substring.UTF8View.Index) -> UInt8? {
+    private static func digit<Text: Collection<UInt8>>(_ text: Text, _ index: inout Text.Index) -> UInt8? {
         guard index != text.endIndex else { return nil }
         let byte = text[index]
         index = text.index(after: index)

@@ -4,37 +4,54 @@
 import NexaWire
 
 package struct QueryParameters {
-    private var values: [String: String] = [:]
+    /// By name, so that the same request always gets the same error. Few, so a search is faster than hashing.
+    private(set) var sorted: [(key: String, value: String)] = []
     private(set) var keepsTypes = false
 
     /// Requests with more parameters are refused.
     package static let countMax = 64
 
-    package init(_ query: String?) throws(Problem) {
+    package init(_ query: String?) throws(Problem) { try self.init(bytes: query.map { ArraySlice($0.utf8) }) }
+
+    init(bytes query: ArraySlice<UInt8>?) throws(Problem) {
         guard let query, !query.isEmpty else { return }
-        let parts = query.split(separator: "&")
-        guard parts.count <= Self.countMax else {
+        let separator = UInt8(ascii: "&")
+        // So many parameters need twice as many bytes.
+        guard query.count <= 2 * Self.countMax || query.split(separator: separator).count <= Self.countMax else {
             throw Problem(.badRequest, "A request has at most \(Self.countMax) parameters")
         }
-        for part in parts {
-            let pair = part.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
-            guard let name = PercentCoding.decode(pair[0].utf8, plusIsSpace: true),
-                let value = pair.count == 1 ? "" : PercentCoding.decode(pair[1].utf8, plusIsSpace: true)
-            else { throw Problem(.badRequest, "The query string is not percent-encoded UTF-8") }
-            guard values.updateValue(value, forKey: name) == nil else { throw Self.bad(name, "is given twice") }
+        sorted.reserveCapacity(4)
+        try query.withUnsafeBufferPointer { bytes throws(Problem) in
+            var rest = bytes[...]
+            while !rest.isEmpty {
+                let part = rest.prefix { $0 != separator }
+                if !part.isEmpty { try add(UnsafeBufferPointer(rebasing: part)) }
+                rest = rest.dropFirst(part.count + 1)
+            }
         }
         keepsTypes = try flag("keep_types") ?? false
     }
 
-    var isEmpty: Bool { values.isEmpty }
+    private mutating func add(_ part: UnsafeBufferPointer<UInt8>) throws(Problem) {
+        let end: Int = part.firstIndex(of: UInt8(ascii: "=")) ?? part.count
+        guard let name = PercentCoding.decode(UnsafeBufferPointer(rebasing: part[..<end]), plusIsSpace: true),
+            let value = PercentCoding.decode(UnsafeBufferPointer(rebasing: part.dropFirst(end + 1)), plusIsSpace: true)
+        else { throw Problem(.badRequest, "The query string is not percent-encoded UTF-8") }
+        guard text(name) == nil else { throw Self.bad(name, "is given twice") }
+        sorted.insert((name, value), at: sorted.firstIndex { $0.key > name } ?? sorted.count)
+    }
 
-    /// By name, so that the same request always gets the same error.
-    var sorted: [(key: String, value: String)] { values.sorted { $0.key < $1.key } }
+    var isEmpty: Bool { sorted.isEmpty }
 
-    package func text(_ name: String) -> String? { values[name] }
+    @inline(__always)
+    package func text(_ name: String) -> String? { isEmpty ? nil : find(name) }
+
+    private func find(_ name: String) -> String? {
+        sorted.first { $0.key.utf8.count == name.utf8.count && $0.key == name }?.value
+    }
 
     package func flag(_ name: String) throws(Problem) -> Bool? {
-        switch values[name] {
+        switch text(name) {
         case nil: nil
         case "true", "1", "": true
         case "false", "0": false
@@ -44,7 +61,7 @@ package struct QueryParameters {
 
     /// A whole number from 0 on.
     package func count(_ name: String) throws(Problem) -> Int? {
-        guard let text = values[name] else { return nil }
+        guard let text = text(name) else { return nil }
         guard let number = Int(text), number >= 0, text.utf8.first != UInt8(ascii: "+") else {
             throw Self.bad(name, "must be a non-negative integer")
         }
@@ -54,7 +71,7 @@ package struct QueryParameters {
     /// The first of several names with the same meaning that the request has.
     func first(_ names: String...) -> (name: String, text: String)? {
         for name in names {
-            if let text = values[name] { return (name, text) }
+            if let text = text(name) { return (name, text) }
         }
         return nil
     }
@@ -68,9 +85,9 @@ package struct QueryParameters {
         return .document(Target(collection: collection), id: id)
     }
 
-    /// The id that `text` spells in the type of the parameter `id_type`.
-    func key(_ text: String) throws(Problem) -> DocumentKey {
-        guard let name: String = values["id_type"] else { return DocumentKey(bytes: text.utf8) }
+    /// The id that `text` spells in the type of the parameter `id_type`; nil without that parameter.
+    func typedKey(_ text: String) throws(Problem) -> DocumentKey? {
+        guard let name: String = self.text("id_type") else { return nil }
         guard let type = IDType(rawValue: name) else {
             throw Self.bad("id_type", "must be one of \(IDType.allCases.map(\.rawValue).joined(separator: ", "))")
         }

@@ -5,6 +5,8 @@ import Synchronization
 /// Translates the JSON of one request to MessagePack, and notes whether that has lost a type.
 struct RequestJSON: Sendable {
     static let warning = "Extended JSON such as $oid does not keep its type without keep_types=true"
+    /// The literal `[]` costs 750 instructions in another module than the type's.
+    static let noExtensions: JSONExtensions = []
     private static let byteOrderMark: [UInt8] = [0xEF, 0xBB, 0xBF]
 
     /// `keep_types` chooses Extended JSON for the request and its response alike, so that a document
@@ -12,12 +14,10 @@ struct RequestJSON: Sendable {
     let keepsTypes: Bool
     let state: ExchangeState
 
-    var losesTypes: Bool { state.hasLostTypes.load(ordering: .relaxed) }
-
     /// Appends a body that is `role` to `output`. A leading byte order mark, which some Windows
     /// editors write, is ignored (RFC 8259, 8.1).
     func parse(
-        _ text: ByteBuffer, as role: WrapperResolver.Role = .data, _ extensions: JSONExtensions = [],
+        _ text: ByteBuffer, as role: WrapperResolver.Role = .data, _ extensions: JSONExtensions = Self.noExtensions,
         with resolver: WrapperResolver = WrapperResolver(convertsData: false), into output: OutputBytes
     ) throws(Problem) {
         do throws(JSONError) {
@@ -31,7 +31,7 @@ struct RequestJSON: Sendable {
     }
 
     func parse(
-        _ text: ByteBuffer, as role: WrapperResolver.Role = .data, _ extensions: JSONExtensions = [],
+        _ text: ByteBuffer, as role: WrapperResolver.Role = .data, _ extensions: JSONExtensions = Self.noExtensions,
         with resolver: WrapperResolver = WrapperResolver(convertsData: false)
     ) throws(Problem) -> [UInt8] {
         let output = OutputBytes(capacity: text.readableBytes + 16)

@@ -132,6 +132,6 @@ extension NodeRequest {
 
 extension UnsafeRawBufferPointer {
     func equals(_ text: StaticString) -> Bool {
-        elementsEqual(UnsafeRawBufferPointer(start: text.utf8Start, count: text.utf8CodeUnitCount))
+        count == text.utf8CodeUnitCount && indices.allSatisfy { self[$0] == text.utf8Start[$0] }
     }
 }

@@ -50,7 +50,7 @@ extension NodeRequest {
         }
     }
 
-    private mutating func add(_ field: StaticString, _ name: HTTPField.Name, _ fields: HTTPFields) throws(Problem) {
+    private mutating func add(_ field: StaticString, _ name: RequestHeader, _ fields: RequestHeaders) throws(Problem) {
         guard let text = fields[name] else { return }
         guard let number = Int(text), number >= 0 else { throw Self.bad(name, "must be an integer number of milliseconds") }
         add(field, number)
@@ -63,7 +63,8 @@ extension NodeRequest {
         guard (1...255).contains(key.utf8.count) else { throw bad(.idempotencyKey, "must be 1 to 255 bytes") }
         let id = OutputBytes(capacity: 64)
         var name = [
-            exchange.identity.name, exchange.method.rawValue, exchange.database ?? "", exchange.request.head.path ?? "", key,
+            exchange.identity.name, exchange.method.rawValue, exchange.database ?? "",
+            String(decoding: exchange.request.head.target, as: UTF8.self), key,
         ].joined(separator: "\0")
         name.withUTF8 { bytes in
             for seed in UInt64(1)...3 { id.appendBE(nexa_xxh3(bytes.baseAddress, bytes.count, seed &+ UInt64(part) << 8)) }
@@ -71,8 +72,8 @@ extension NodeRequest {
         return Array(id.bytes)
     }
 
-    private static func bad(_ name: HTTPField.Name, _ what: String) -> Problem {
-        Problem(.badRequest, "The header \(name.rawName) \(what)", details: [.init("header", .string(name.rawName))])
+    private static func bad(_ name: RequestHeader, _ what: String) -> Problem {
+        Problem(.badRequest, "The header \(name.rawName) \(what)", details: [.init("header", .string(name.rawName.description))])
     }
 }
 
@@ -83,6 +84,4 @@ extension PositionToken {
         guard parts.count == 2, let epoch = UInt64(parts[0]), let lsn = UInt64(parts[1]) else { return nil }
         self.init(epoch: epoch, lsn: lsn)
     }
-
-    var text: String { "\(epoch):\(lsn)" }
 }

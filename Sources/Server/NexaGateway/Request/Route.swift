@@ -68,24 +68,50 @@ package enum Route: Equatable, Sendable {
     /// The methods that are allowed for a path that ends with a slash.
     private static let methodsWithSlash: [HTTPRequest.Method] = [.get, .head, .options, .post]
 
-    /// `method` decides whether a name like `query` is an action or the key of a document.
-    package init(path: String, method: HTTPRequest.Method) throws(Failure) {
-        var segments: [String] = []
-        for part in path.utf8.dropFirst().split(separator: UInt8(ascii: "/"), omittingEmptySubsequences: false) {
-            guard let text = PercentCoding.decode(part) else { throw .badEncoding }
-            segments.append(text)
+    /// The decoded segments of a path. Only as many as the longest route has are stored.
+    private struct Segments {
+        private var texts: [6 of String] = .init(repeating: "")
+        private(set) var count: Int = 0
+        private(set) var hasEmpty: Bool = false
+
+        /// False if the encoding is invalid.
+        mutating func decode(_ path: UnsafeBufferPointer<UInt8>, allowsTrailingSlash: @autoclosure () -> Bool) -> Bool {
+            var start: Int = min(1, path.count)
+            while start <= path.count {
+                let end: Int = path[start...].firstIndex(of: UInt8(ascii: "/")) ?? path.count
+                if start == path.count, count > 0, allowsTrailingSlash() { break }
+                guard let text = PercentCoding.decode(UnsafeBufferPointer(rebasing: path[start..<end])) else { return false }
+                if count < texts.count { texts[count] = text }
+                count += 1
+                hasEmpty = hasEmpty || start == end
+                start = end + 1
+            }
+            return true
         }
-        if segments.count > 1, segments.last == "", Self.methodsWithSlash.contains(method) { segments.removeLast() }
-        guard path.first == "/", segments[0] != "" else { throw .unknown }
-        guard !segments.contains("") else { throw .emptyPart }
-        guard let route = Self.find(segments, method) else { throw .unknown }
-        self = route
+
+        subscript(index: Int) -> String { texts[index] }
     }
 
-    private static func find(_ path: [String], _ method: HTTPRequest.Method) -> Route? {
+    package init(path: String, method: HTTPRequest.Method) throws(Failure) {
+        try self.init(path: ArraySlice(path.utf8), method: method)
+    }
+
+    /// `method` decides whether a name like `query` is an action or the key of a document.
+    init(path: ArraySlice<UInt8>, method: HTTPRequest.Method) throws(Failure) {
+        self = try path.withUnsafeBufferPointer { path throws(Failure) in
+            var segments = Segments()
+            guard segments.decode(path, allowsTrailingSlash: Self.methodsWithSlash.contains(method)) else { throw .badEncoding }
+            guard path.first == UInt8(ascii: "/"), !segments[0].isEmpty else { throw .unknown }
+            guard !segments.hasEmpty else { throw .emptyPart }
+            guard let route = Self.find(segments, method) else { throw .unknown }
+            return route
+        }
+    }
+
+    private static func find(_ path: Segments, _ method: HTTPRequest.Method) -> Route? {
         switch (path[0], path.count) {
         case ("collections", 1): .collections(database: nil)
-        case ("collections", 2...): collection(Target(database: nil, collection: path[1]), path.dropFirst(2), method)
+        case ("collections", 2...): collection(Target(database: nil, collection: path[1]), path, from: 2, method)
         case ("document", 1): .namedDocument
         case ("vector", 3) where path[2] == "search":
             .action(Target(database: nil, collection: path[1]), .vectorSearch)
@@ -95,7 +121,7 @@ package enum Route: Equatable, Sendable {
         case ("databases", 3) where path[2] == "collections": .collections(database: path[1])
         case ("databases", 3) where path[2] == "batch": .batch(database: path[1])
         case ("databases", 4...) where path[2] == "collections":
-            inDatabase(Target(database: path[1], collection: path[3]), path.dropFirst(4), method)
+            inDatabase(Target(database: path[1], collection: path[3]), path, method)
         case ("auth", 2) where path[1] == "login": .logIn
         case ("auth", 2) where path[1] == "session": .session
         case ("batch", 1): .batch(database: nil)
@@ -119,34 +145,41 @@ package enum Route: Equatable, Sendable {
         }
     }
 
-    private static func collection(_ target: Target, _ rest: ArraySlice<String>, _ method: HTTPRequest.Method) -> Route? {
-        guard let name = rest.first else { return .collection(target) }
-        if name == "indexes", rest.count == 2, let index = rest.last { return .index(target, name: index) }
-        guard rest.count == 1 else { return nil }
-        if let action = action(name), method == .post || action == .indexes { return .action(target, action) }
+    /// The segments before `start` name the collection.
+    private static func collection(_ target: Target, _ path: Segments, from start: Int, _ method: HTTPRequest.Method) -> Route? {
+        guard path.count > start else { return .collection(target) }
+        let name: String = path[start]
+        let isIndexes: Bool = name == "indexes"
+        if isIndexes, path.count == start + 2 { return .index(target, name: path[start + 1]) }
+        guard path.count == start + 1 else { return nil }
+        if isIndexes || method == .post, let action = action(name) { return .action(target, action) }
         return .document(target, id: name)
     }
 
     /// After `documents`, every name is the key of a document.
-    private static func inDatabase(_ target: Target, _ rest: ArraySlice<String>, _ method: HTTPRequest.Method) -> Route? {
-        guard rest.first == "documents" else { return collection(target, rest, method) }
-        switch rest.count {
-        case 1: return .documents(target)
-        case 2: return .document(target, id: rest.last ?? "")
+    private static func inDatabase(_ target: Target, _ path: Segments, _ method: HTTPRequest.Method) -> Route? {
+        guard path[4] == "documents" else { return collection(target, path, from: 4, method) }
+        switch path.count {
+        case 5: return .documents(target)
+        case 6: return .document(target, id: path[5])
         default: return nil
         }
     }
 
     private static func action(_ name: String) -> Action? { name == "vector-search" ? .vectorSearch : Action(rawValue: name) }
 
+    /// Stored, because an array literal of methods is allocated each time.
+    private static let collectionMethods: [HTTPRequest.Method] = [.get, .head, .post, .put, .delete]
+    private static let documentMethods: [HTTPRequest.Method] = [.get, .head, .put, .patch, .delete]
+
     /// The methods that the route supports, for `Allow`.
     package var methods: [HTTPRequest.Method] {
         switch self {
         case .collections(database: nil): [.get, .head]
         case .collections: [.get, .head, .post]
-        case .collection: [.get, .head, .post, .put, .delete]
+        case .collection: Self.collectionMethods
         case .documents: [.get, .head, .post, .put]
-        case .document, .namedDocument: [.get, .head, .put, .patch, .delete]
+        case .document, .namedDocument: Self.documentMethods
         case .action(_, .indexes): [.get, .head, .post]
         case .index: [.patch, .delete]
         case .action, .batch, .logIn, .newUser, .compactions: [.post]

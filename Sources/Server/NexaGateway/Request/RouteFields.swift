@@ -8,6 +8,8 @@ struct FieldNames: Sendable {
     /// The documented names of those that take effect.
     let applied: [String]
     private let canonicalNames: [String: String]
+    /// The names that have synonyms, each with those.
+    private let synonyms: [[String]]
     private let tolerated: Set<String>
 
     /// Spaces separate names, and `|` a name from its synonyms.
@@ -15,11 +17,15 @@ struct FieldNames: Sendable {
         let groups: [[String]] = applied.split(separator: " ").map { $0.split(separator: "|").map(String.init) }
         self.applied = groups.map { $0[0] }
         canonicalNames = Dictionary(uniqueKeysWithValues: groups.flatMap { group in group.map { ($0, group[0]) } })
+        synonyms = groups.filter { $0.count > 1 }
         self.tolerated = Set(tolerated.split(separator: " ").map(String.init))
     }
 
     /// The documented name of a field that takes effect; otherwise nil.
     func canonical(_ name: String) -> String? { canonicalNames[name] }
+
+    /// All names of a field that has more than one.
+    func synonyms(of canonical: String) -> [String]? { synonyms.first { $0[0] == canonical } }
 
     func tolerates(_ name: String) -> Bool { tolerated.contains(name) }
 

@@ -7,6 +7,8 @@ import NexaWire
 struct Answer {
     enum Body {
         case none
+        /// At most `SpareBuffers.byteCountMax` bytes.
+        case text(OutputBytes)
         case bytes(ByteBuffer)
         case large(LargeBody)
         /// Writes the parts of the body, without its end.
@@ -22,31 +24,43 @@ struct Answer {
         func write(to writer: AnswerWriter) async throws {
             for start in stride(from: 0, to: text.byteCount, by: Self.pieceByteCount) {
                 let piece = ByteBuffer(bytes: UnsafeRawBufferPointer(rebasing: text.bytes[start...].prefix(Self.pieceByteCount)))
-                try await writer.write(.body(piece))
+                try await writer.write(piece)
             }
         }
     }
 
     var status: Int
-    var fields = HTTPFields()
-    var body = Body.none
+    /// `Content-Type`. It is written unchecked, so it must not come from a client.
+    var type: String?
+    /// `X-Nexa-Token`.
+    var token: PositionToken?
+    /// `ETag`; see `EntityTag`.
+    var revision: UInt64?
+    /// The other headers. Those of a point read are above, because these allocate.
+    var fields: HTTPFields
+    var closesConnection: Bool = false
+    var body: Body
 
-    init(status: Int, fields: HTTPFields = HTTPFields()) {
+    init(status: Int, type: String? = nil, fields: HTTPFields = HTTPFields(), body: Body = .none) {
         self.status = status
+        self.type = type
         self.fields = fields
+        self.body = body
     }
 
     /// An answer whose body is finished JSON text, which must not change afterwards.
     init(status: Int = 200, json: OutputBytes, type: String = MediaType.json) {
-        self.status = status
-        fields[.contentType] = type
-        body = json.byteCount > LargeBody.pieceByteCount ? .large(LargeBody(text: json)) : .bytes(ByteBuffer(bytes: json.bytes))
+        let body: Body =
+            switch json.byteCount {
+            case ...SpareBuffers.byteCountMax: .text(json)
+            case ...LargeBody.pieceByteCount: .bytes(ByteBuffer(bytes: json.bytes))
+            default: .large(LargeBody(text: json))
+            }
+        self.init(status: status, type: type, body: body)
     }
 
     init(status: Int = 200, text: String, type: String) {
-        self.status = status
-        fields[.contentType] = type
-        body = .bytes(ByteBuffer(string: text))
+        self.init(status: status, type: type, body: .bytes(ByteBuffer(string: text)))
     }
 
     /// An answer with a value that the gateway made.
@@ -90,30 +104,11 @@ package enum MediaType {
 }
 
 extension HTTPField.Name {
-    static let nexaDatabase = Self("X-Nexa-Database")!
-    static let nexaToken = Self("X-Nexa-Token")!
-    static let nexaRole = Self("X-Nexa-Role")!
     static let nexaSlowDown = Self("X-Nexa-Slow-Down")!
     static let nexaWarning = Self("X-Nexa-Warning")!
-    static let nexaAfter = Self("X-Nexa-After")!
-    static let nexaReadConcern = Self("X-Nexa-Read-Concern")!
-    static let nexaMaxStaleness = Self("X-Nexa-Max-Staleness-Ms")!
-    static let nexaWait = Self("X-Nexa-Wait-Ms")!
-    static let nexaTimeout = Self("X-Nexa-Timeout-Ms")!
-    static let nexaWriteConcern = Self("X-Nexa-W")!
-    static let nexaWriteTimeout = Self("X-Nexa-Wtimeout-Ms")!
-    static let nexaDurability = Self("X-Nexa-Durability")!
-    static let apiKey = Self("X-API-Key")!
-    static let requestID = Self("X-Request-Id")!
-    static let traceParent = Self("traceparent")!
-    static let idempotencyKey = Self("Idempotency-Key")!
     static let acceptPatch = Self("Accept-Patch")!
-    static let prefer = Self("Prefer")!
     static let preferenceApplied = Self("Preference-Applied")!
-    static let serverTiming = Self("Server-Timing")!
     static let link = Self("Link")!
     static let referrerPolicy = Self("Referrer-Policy")!
-    static let requestedWith = Self("X-Requested-With")!
-    static let fetchSite = Self("Sec-Fetch-Site")!
     static let accelBuffering = Self("X-Accel-Buffering")!
 }

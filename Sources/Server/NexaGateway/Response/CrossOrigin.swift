@@ -8,8 +8,17 @@ import HTTPTypes
 package struct CrossOrigin: Sendable {
     /// The allowed origin, or `*` for all; nil: none.
     let allowed: String?
+    /// The headers for every response.
+    private(set) var fields = HTTPFields()
 
-    package init(allowed: String?) { self.allowed = allowed }
+    package init(allowed: String?) {
+        self.allowed = allowed
+        guard let allowed else { return }
+        fields[.accessControlAllowOrigin] = allowed
+        fields[.accessControlExposeHeaders] =
+            "ETag, Location, Link, Retry-After, X-Request-Id, X-Nexa-Token, X-Nexa-Role, X-Nexa-Slow-Down, X-Nexa-Warning"
+        if allowed != "*" { fields[.vary] = "Origin" }
+    }
 
     /// Whether a page from `origin` may change data at `authority`.
     ///
@@ -45,13 +54,5 @@ package struct CrossOrigin: Sendable {
             + "X-Nexa-W, X-Nexa-Wtimeout-Ms, X-Nexa-Durability, X-Requested-With"
         answer.fields[.accessControlMaxAge] = "600"
         return answer
-    }
-
-    func addFields(to answer: inout Answer) {
-        guard let allowed else { return }
-        answer.fields[.accessControlAllowOrigin] = allowed
-        answer.fields[.accessControlExposeHeaders] =
-            "ETag, Location, Link, Retry-After, X-Request-Id, X-Nexa-Token, X-Nexa-Role, X-Nexa-Slow-Down, X-Nexa-Warning"
-        if allowed != "*" { answer.fields[.vary] = "Origin" }
     }
 }

@@ -11,20 +11,12 @@ struct JSONBody {
     let output: OutputBytes
     let style: JSONText.Style
 
-    init(style: JSONText.Style, capacity: Int = 512) {
-        self.style = style
-        output = OutputBytes(capacity: capacity)
-    }
+    var text: String { output.withUnsafeBytes { String(decoding: $0, as: UTF8.self) } }
 
     /// Appends finished JSON text.
-    func append(_ text: StaticString) {
-        output.append(UnsafeRawBufferPointer(start: text.utf8Start, count: text.utf8CodeUnitCount))
-    }
+    func append(_ text: StaticString) { output.append(text: text) }
 
-    func append(_ text: String) {
-        var text = text
-        text.withUTF8 { output.append(UnsafeRawBufferPointer($0)) }
-    }
+    func append(string: String) { output.append(string: string) }
 
     func appendString(_ text: String) {
         var text = text
@@ -59,11 +51,15 @@ struct JSONBody {
     static var unreadable: Problem { Problem(.internal, "The node's response cannot be decoded") }
 }
 
+extension JSONBody {
+    init(style: JSONText.Style, capacity: Int = 512) { self.init(output: OutputBytes(capacity: capacity), style: style) }
+}
+
 extension Exchange {
     /// `{"status":"success",...}` with the fields of the node's answer.
     func success(_ frame: LocalFrame, status: Int = 200) async throws(Problem) -> Answer {
         let text = try await work(on: frame.payload.readableBytes) { () throws(Problem) in
-            let body = JSONBody(style: style, capacity: frame.payload.readableBytes * 2 + 64)
+            let body = jsonBody(capacity: frame.payload.readableBytes * 2 + 64)
             try frame.payload.withMessagePack { (reader: inout MessagePackReader) throws(MessagePackError) in
                 body.append("{\"status\":\"success\"")
                 for _ in 0..<(try reader.readMapHeader()) { try body.appendMember(&reader) }
@@ -75,9 +71,8 @@ extension Exchange {
     }
 
     /// Adds the headers for the node's position and for SLOW_DOWN.
-    func finish(_ answer: Answer, _ frame: LocalFrame) -> Answer {
-        var answer = answer
-        if let token = frame.token { answer.fields[.nexaToken] = token.text }
+    func finish(_ answer: consuming Answer, _ frame: LocalFrame) -> Answer {
+        answer.token = frame.token
         if frame.isSlowDown { answer.fields[.nexaSlowDown] = "1" }
         return answer
     }

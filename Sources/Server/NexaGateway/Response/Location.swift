@@ -5,7 +5,7 @@ import NexaWire
 package enum Location {
     /// Keys that cannot be the last part of `/collections/{c}/{id}`: clients remove `.` and `..` from paths, and `indexes` is a
     /// route of its own.
-    private static let unfitKeys: Set<String> = [".", "..", "indexes"]
+    private static let unfitKeys: [String] = [".", "..", "indexes"]
 
     /// `database`: the one that the request named in a parameter or a header.
     package static func document(_ key: DocumentKey, in target: Target, database: String?) -> String {

@@ -108,18 +108,47 @@ package struct Problem: Error {
         case .corruption, .internal: 500
         }
     }
+}
 
-    /// The body of the answer. `instance` is the request's path.
-    func body(instance: String, requestID: String) -> MessagePackValue {
-        var entries: [MessagePackValue.Entry] = [
-            .init("type", .string("urn:nexadb:error:" + code.lowercased().replacing("_", with: "-"))),
-            .init("title", .string(code.prefix(1) + code.dropFirst().lowercased().replacing("_", with: " "))),
-            .init("status", .int(Int64(status))), .init("detail", .string(detail)), .init("instance", .string(instance)),
-            .init("code", .string(code)), .init("request_id", .string(requestID)), .init("error", .string(detail)),
-        ]
-        // A detail from the node never replaces one of the members above.
-        let known = Set(entries.compactMap(\.key.stringValue))
-        entries += details.filter { !known.contains($0.key.stringValue ?? "") }
-        return .map(entries)
+extension JSONBody {
+    private static let problemMembers: [String] = [
+        "type", "title", "status", "detail", "instance", "code", "request_id", "error",
+    ]
+
+    /// `instance` is the request's path.
+    func append(_ problem: Problem, instance: String, requestID: String) {
+        append("{\"type\":\"urn:nexadb:error:")
+        appendWords(of: problem.code, separator: "-", isCapitalized: false)
+        append("\",\"title\":\"")
+        appendWords(of: problem.code, separator: " ", isCapitalized: true)
+        append("\",\"status\":")
+        output.appendDecimal(UInt64(problem.status))
+        func member(_ name: StaticString, _ text: String) {
+            append(name)
+            appendString(text)
+        }
+        member(",\"detail\":", problem.detail)
+        member(",\"instance\":", instance)
+        member(",\"code\":", problem.code)
+        member(",\"request_id\":", requestID)
+        member(",\"error\":", problem.detail)
+        for entry in problem.details {
+            // A detail from the node never replaces one of the members above.
+            guard let name: String = entry.key.stringValue, !Self.problemMembers.contains(name) else { continue }
+            member(",", name)
+            append(":")
+            // Only a value that is nested too deeply has no JSON text.
+            if entry.value.encoded().withUnsafeBytes({ try? append(raw: $0) }) == nil { append("null") }
+        }
+        append("}")
+    }
+
+    /// Appends the words of an error code, which has only capital letters and underscores.
+    private func appendWords(of code: String, separator: Unicode.Scalar, isCapitalized: Bool) {
+        var keepsCase: Bool = isCapitalized
+        for byte in code.utf8 {
+            output.appendU8(byte == UInt8(ascii: "_") ? UInt8(ascii: separator) : keepsCase ? byte : byte | 0x20)
+            keepsCase = false
+        }
     }
 }

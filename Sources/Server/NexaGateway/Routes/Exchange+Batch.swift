@@ -44,7 +44,7 @@ extension Exchange {
         body.appendString(response.value("errors") == nil ? "success" : "partial")
         for name: StaticString in ["document_ids", "count", "errors"] {
             guard let value = response.value("\(name)") else { continue }
-            body.append(",\"\(name)\":")
+            body.append(string: ",\"\(name)\":")
             let isWritten: Bool = value.withUnsafeBytes { (try? body.append(raw: $0)) != nil }
             guard isWritten else { throw JSONBody.unreadable }
         }

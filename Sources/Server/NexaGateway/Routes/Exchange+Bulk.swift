@@ -57,7 +57,7 @@ extension Exchange {
     /// to read the answer while it sends; otherwise both sides would wait for each other.
     private func bulkLines(into target: Target) async throws(Problem) -> Answer {
         guard Acceptance(request.headers[.accept]).prefersLines else { return try await bulkSummary(into: target) }
-        var answer = Answer(status: 200, fields: [.contentType: MediaType.lines])
+        var answer = Answer(status: 200, type: MediaType.lines)
         answer.body = .stream { writer in try await self.writeOutcomes(of: target, to: writer) }
         return answer
     }
@@ -93,7 +93,7 @@ extension Exchange {
                 .init("count", .int(Int64(count))), .init("error_count", .int(Int64(failureCount))),
                 .init("errors", .array(failures)),
             ]))
-        if let token { answer.fields[.nexaToken] = token.text }
+        answer.token = token
         if isSlowDown { answer.fields[.nexaSlowDown] = "1" }
         return answer
     }
@@ -103,15 +103,18 @@ extension Exchange {
         let stopped = try await BulkLoad(self, target).run { (batch: BulkLoad.Batch) async throws in
             let text = JSONBody(style: style, capacity: 64 << 10)
             for outcome in batch.outcomes { text.append(outcome) }
-            try await writer.write(.body(ByteBuffer(bytes: text.output.bytes)))
+            try await writer.write(ByteBuffer(bytes: text.output.bytes))
         }
-        if let stopped { try await writer.write(.body(ByteBuffer(string: lastLine(stopped)))) }
+        if let stopped { try await writer.write(ByteBuffer(string: lastLine(stopped))) }
     }
 
     /// The last line of a streamed answer that fails: the status was already sent, so the error is in the body.
     func lastLine(_ problem: Problem) -> String {
-        let body = MessagePackValue.map([.init("error", problem.body(instance: request.path, requestID: requestID))])
-        return Self.compact(body) + "\n"
+        let body = JSONBody(style: .compact)
+        body.append("{\"error\":")
+        body.append(problem, instance: request.path, requestID: requestID.text)
+        body.append("}\n")
+        return body.text
     }
 }
 
@@ -119,11 +122,11 @@ extension JSONBody {
     fileprivate func append(_ outcome: BulkLoad.Outcome) {
         switch outcome {
         case .stored(let line, let id):
-            append("{\"index\":\(line),\"status\":201,\"id\":")
+            append(string: "{\"index\":\(line),\"status\":201,\"id\":")
             append(id: id)
         case .failed(let line, let code, let error):
             let status = ErrorCode(rawValue: code).map { Problem.status(of: $0) } ?? 400
-            append("{\"index\":\(line),\"status\":\(status),\"error\":{\"code\":")
+            append(string: "{\"index\":\(line),\"status\":\(status),\"error\":{\"code\":")
             appendString(code)
             append(",\"error\":")
             appendString(error)

@@ -21,17 +21,17 @@ extension Exchange {
 
     /// GET /changes
     func changes() async throws(Problem) -> Answer {
-        nonisolated(unsafe) let frame: OutputBytes = try subscribeRequest()
-        let subscription = NodeSubscription(try await access.connect(identity, channel, state).0.client, channel)
+        let frame: OutputBytes = try subscribeRequest()
+        let subscription = NodeSubscription(try await access.connect(state).client, access)
         let response: LocalFrame
         do throws(Problem) { response = try await subscription.start(frame) } catch { throw Self.withTextToken(error) }
         // The node has already ended the subscriptions that it had when the shutdown began.
         if node.isDraining { throw Gateway.stopping }
         let first: ByteBuffer = try Self.firstHeartbeat(response)
         // `X-Accel-Buffering` makes nginx forward each line at once.
-        var answer = Answer(status: 200, fields: [.contentType: MediaType.lines, .accelBuffering: "no"])
+        var answer = Answer(status: 200, type: MediaType.lines, fields: [.accelBuffering: "no"])
         answer.body = .stream { writer in
-            try await writer.write(.body(first))
+            try await writer.write(first)
             try await self.write(subscription, to: writer)
         }
         return answer
@@ -83,9 +83,9 @@ extension Exchange {
                 for event in events { try body.appendEvent(event.payload) }
                 return ByteBuffer(bytes: body.output.bytes)
             }
-            try await writer.write(.body(lines))
+            try await writer.write(lines)
         }
-        if let end { try await writer.write(.body(ByteBuffer(string: lastLine(end)))) }
+        if let end { try await writer.write(ByteBuffer(string: lastLine(end))) }
     }
 
     /// The starting position as a heartbeat, so that a client can resume before any event.

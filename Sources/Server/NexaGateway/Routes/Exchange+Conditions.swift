@@ -4,7 +4,7 @@ import HTTPTypes
 import NexaWire
 
 extension Exchange {
-    func condition(_ name: HTTPField.Name) throws(Problem) -> EntityTag.Condition? {
+    func condition(_ name: RequestHeader) throws(Problem) -> EntityTag.Condition? {
         guard let text = request.headers[name] else { return nil }
         guard let condition = EntityTag.Condition(text) else {
             throw Problem(.badRequest, "The header \(name.rawName) must be * or a list of entity tags in double quotes")

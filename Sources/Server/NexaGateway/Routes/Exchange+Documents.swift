@@ -16,7 +16,7 @@ extension Exchange {
     }
 
     private func createFrame(_ target: Target, _ text: ByteBuffer) throws(Problem) -> OutputBytes {
-        var create = NodeRequest(.create, capacity: text.readableBytes + 256)
+        var create = nodeRequest(.create, capacity: text.readableBytes + 256)
         create.add(target, self)
         try create.addDocument("data", text, json)
         try create.addWriteOptions(self)
@@ -29,7 +29,7 @@ extension Exchange {
         if preference == .minimal {
             answer = finish(Answer(status: 201), frame)
             answer.fields[.preferenceApplied] = Preference.minimal.applied
-        } else if preference == .representation, let read = try? await document(target, id: id, status: 201).answer {
+        } else if preference == .representation, let read = try? await document(target, id: id, status: 201) {
             answer = read
             answer.fields[.preferenceApplied] = Preference.representation.applied
         } else {
@@ -37,28 +37,34 @@ extension Exchange {
             answer = try await success(frame, status: 201)
         }
         answer.fields[.location] = Location.document(id, in: target, database: database)
-        if let token = frame.token { answer.fields[.eTag] = EntityTag(revision: token.lsn).text }
+        if let token = frame.token { answer.revision = token.lsn }
         return answer
     }
 
     // MARK: GET
 
+    @inline(__always)
     func read(_ target: Target, id: DocumentKey) async throws(Problem) -> Answer {
+        guard request.headers.contains(.ifMatch) || request.headers.contains(.ifNoneMatch) else {
+            return try await document(target, id: id, status: 200)
+        }
+        return try await readConditionally(target, id: id)
+    }
+
+    private func readConditionally(_ target: Target, id: DocumentKey) async throws(Problem) -> Answer {
         let (ifMatch, ifNoneMatch) = (try condition(.ifMatch), try condition(.ifNoneMatch))
-        var (answer, revision) = try await document(target, id: id, status: 200)
-        guard ifMatch != nil || ifNoneMatch != nil, let revision else { return answer }
+        var answer = try await document(target, id: id, status: 200)
+        guard let revision = answer.revision else { return answer }
         if let allowed = ifMatch?.revisions, !allowed.contains(revision) { throw Self.otherRevision }
         guard ifNoneMatch?.matches(revision) == true else { return answer }
         answer.status = 304
         answer.body = .none
-        answer.fields[.contentType] = nil
+        answer.type = nil
         return answer
     }
 
     /// Reads a document with its revision.
-    func document(
-        _ target: Target, id: DocumentKey, status: Int
-    ) async throws(Problem) -> (answer: Answer, revision: UInt64?) {
+    func document(_ target: Target, id: DocumentKey, status: Int) async throws(Problem) -> Answer {
         let frame = try await ask(try readFrame(target, id))
         guard frame.type == .success else { throw Self.noDocument(id) }
         let isBare = try parameters.flag("bare") ?? false
@@ -67,14 +73,14 @@ extension Exchange {
             try json(of: frame, isBare: isBare, showsRevision: showsRevision)
         }
         var answer = finish(Answer(status: status, json: text), frame)
-        if let revision { answer.fields[.eTag] = EntityTag(revision: revision).text }
-        return (answer, revision)
+        answer.revision = revision
+        return answer
     }
 
     private func json(
         of frame: LocalFrame, isBare: Bool, showsRevision: Bool
     ) throws(Problem) -> (text: OutputBytes, revision: UInt64?) {
-        let body = JSONBody(style: style, capacity: frame.payload.readableBytes * 2 + 64)
+        let body = jsonBody(capacity: frame.payload.readableBytes * 2 + 64)
         let revision = try frame.payload.withMessagePack { (reader: inout MessagePackReader) throws(MessagePackError) in
             var revision: UInt64?
             let count = try reader.readMapHeader()
@@ -98,7 +104,7 @@ extension Exchange {
     /// `isWhole`: with the vector, whatever the parameters say.
     func readFrame(_ target: Target, _ id: DocumentKey, isWhole: Bool = false) throws(Problem) -> OutputBytes {
         let includesVector = try parameters.flag("include_vector") ?? true
-        var read = NodeRequest(.read)
+        var read = nodeRequest(.read)
         read.add(target, self)
         read.add("key", id: id)
         read.add("rev", true)
@@ -111,7 +117,7 @@ extension Exchange {
     func written(
         _ frame: LocalFrame, _ target: Target, _ id: DocumentKey, _ message: StaticString, status: Int
     ) throws(Problem) -> Answer {
-        let body = JSONBody(style: style)
+        let body = jsonBody()
         body.append("{\"status\":\"success\",\"database\":")
         body.appendString(try frame.payload.text("database") ?? "")
         body.append(",\"collection\":")
@@ -121,7 +127,7 @@ extension Exchange {
         body.append(",\"message\":\"")
         body.append(message)
         body.append("\"")
-        if let token = frame.token { body.append(",\"_rev\":\(token.lsn)") }
+        if let token = frame.token { body.append(string: ",\"_rev\":\(token.lsn)") }
         body.append("}")
         var answer = finish(Answer(status: status, json: body.output), frame)
         if status == 201 { answer.fields[.location] = Location.document(id, in: target, database: database) }
@@ -132,7 +138,7 @@ extension Exchange {
     /// Adds the document's new tag. The answer to a PUT has none, because the stored document has fields that the client did
     /// not send (RFC 9110, 9.3.4).
     private func addTag(of frame: LocalFrame, to answer: inout Answer) {
-        if method != .put, let token = frame.token { answer.fields[.eTag] = EntityTag(revision: token.lsn).text }
+        if method != .put, let token = frame.token { answer.revision = token.lsn }
     }
 
     // MARK: PATCH, DELETE
@@ -155,7 +161,7 @@ extension Exchange {
     private func updateFrame(
         _ target: Target, _ id: DocumentKey, ifMatch: UInt64?, upserts: Bool, _ text: ByteBuffer
     ) throws(Problem) -> OutputBytes {
-        var update = NodeRequest(.update, capacity: text.readableBytes + 256)
+        var update = nodeRequest(.update, capacity: text.readableBytes + 256)
         update.add(target, self)
         update.add("key", id: id)
         let usesOperators = request.headers[.contentType].map(MediaType.essence) == MediaType.operators
@@ -190,7 +196,7 @@ extension Exchange {
 
     func delete(_ target: Target, id: DocumentKey) async throws(Problem) -> Answer {
         let ifMatch = try writeCondition()
-        var delete = NodeRequest(.delete)
+        var delete = nodeRequest(.delete)
         delete.add(target, self)
         delete.add("key", id: id)
         if let revision = try await revision(ifMatch, target, id) { delete.add("if_match", revision) }
@@ -239,21 +245,25 @@ extension NodeRequest {
 extension JSONBody {
     /// Appends a document that was requested with its revision, which is the last entry. Answers the revision.
     func appendDocument(_ reader: inout MessagePackReader, showsRevision: Bool) throws(MessagePackError) -> UInt64? {
-        let start = reader
+        let (start, offset) = (reader, output.byteCount)
         let count = try reader.readMapHeader()
-        var entries = reader
-        for _ in 0..<max(0, count - 1) {
-            try reader.skipValue()
-            try reader.skipValue()
-        }
+        try JSONText.writeEntries(max(0, count - 1), of: &reader, into: output, style: style)
         guard count > 0, try reader.readStringBytes().equals("_rev") else {
             reader = start
+            output.truncate(to: offset)
             try JSONText.write(try reader.readRawValue(), into: output, style: style)
             return nil
         }
-        let revision = try reader.readUInt64()
-        try JSONText.writeEntries(showsRevision ? count : count - 1, of: &entries, into: output, style: style)
-        return revision
+        let value: UnsafeRawBufferPointer = try reader.readRawValue()
+        if showsRevision {
+            // In place of the closing brace.
+            output.truncate(to: output.byteCount - 1)
+            append(count > 1 ? ",\"_rev\":" : "\"_rev\":")
+            try JSONText.write(value, into: output, style: style)
+            append("}")
+        }
+        var number = MessagePackReader(value)
+        return try number.readUInt64()
     }
 }
 

@@ -10,9 +10,9 @@ import NexaWire
 extension Exchange {
     /// Any method on `/collections/{c}/{id}`.
     func document(_ target: Target, named text: String) async throws(Problem) -> Answer {
-        let id = try parameters.key(text)
-        let body = method == .put || method == .patch ? try await self.body() : ByteBuffer()
+        let id = try parameters.typedKey(text) ?? session.key(text)
         guard method != .get, method != .head else { return try await read(target, named: text, id) }
+        let body = method == .delete ? ByteBuffer() : try await self.body()
         guard let ambiguous = ambiguousID(text) else { return try await write(target, id, body) }
         let resolved = try await storedID(among: ambiguous.candidates, target) ?? ambiguous.fallback
         do throws(Problem) {
@@ -31,6 +31,7 @@ extension Exchange {
     }
 
     /// Reads the string first, so that a hit costs no lookup.
+    @inline(__always)
     private func read(_ target: Target, named text: String, _ id: DocumentKey) async throws(Problem) -> Answer {
         do throws(Problem) { return try await read(target, id: id) } catch {
             guard error.status == 404, let ambiguous = ambiguousID(text),

@@ -97,7 +97,7 @@ extension Exchange {
         _ step: PutStep, _ target: Target, _ id: DocumentKey, isRepeatable: Bool = true, byteCount: Int,
         _ write: (OutputBytes) throws(Problem) -> Void
     ) throws(Problem) -> OutputBytes {
-        var batch = NodeRequest(.batchWrite, capacity: byteCount + 256)
+        var batch = nodeRequest(.batchWrite, capacity: byteCount + 256)
         batch.add(target, self)
         try batch.add("operations") { output throws(Problem) in
             output.writeArrayHeader(1)
@@ -122,7 +122,7 @@ extension Exchange {
     }
 
     func exists(_ target: Target, _ id: DocumentKey) async throws(Problem) -> Bool {
-        var read = NodeRequest(.read)
+        var read = nodeRequest(.read)
         read.add(target, self)
         read.add("key", id: id)
         return try await ask(read.frame()).type == .success

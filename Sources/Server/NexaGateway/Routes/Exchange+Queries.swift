@@ -119,7 +119,7 @@ extension Exchange {
                     page = try body.appendPage(&reader, limit: limit, hidesKey: hidesKey)
                 } else if name.equals("count") {
                     try reader.skipValue()
-                    body.append("\(page.count)")
+                    body.output.appendDecimal(UInt64(page.count))
                 } else {
                     try JSONText.write(try reader.readRawValue(), into: body.output, style: style)
                 }
@@ -147,9 +147,9 @@ extension Exchange {
 
     /// The streamed answer to `request`.
     private func lines(_ request: consuming NodeRequest) async throws(Problem) -> Answer {
-        nonisolated(unsafe) let frame = request.frame()
-        let opened = try await access.openStream(of: identity, channel, frame, state, traceparent: self.request.traceparent)
-        var answer = finish(Answer(status: 200, fields: [.contentType: MediaType.lines]), opened.first)
+        let frame = request.frame()
+        let opened = try await access.openStream(frame, state, traceparent: self.request.traceparent)
+        var answer = finish(Answer(status: 200, type: MediaType.lines), opened.first)
         answer.body = .stream { writer in try await self.write(opened, to: writer) }
         return answer
     }
@@ -167,14 +167,14 @@ extension Exchange {
                 failure = error
                 break
             }
-            if lines.readableBytes > 0 { try await writer.write(.body(lines)) }
+            if lines.readableBytes > 0 { try await writer.write(lines) }
             do throws(Problem) { frame = try await stream.next(after: current) } catch {
                 failure = error
                 break
             }
         }
         if let failure {
-            try await writer.write(.body(ByteBuffer(string: lastLine(failure))))
+            try await writer.write(ByteBuffer(string: lastLine(failure)))
         }
     }
 

@@ -1,11 +1,10 @@
 /// Sets up the pipeline of an HTTP connection and serves its requests on the connection's event loop.
 ///
-///     socket ─► (TLS) ─► SocketWatch ─► NIO's HTTP/1 ─► HTTPCodec ─► DepartureHandler ─► one task each
+///     socket ─► (TLS) ─► HTTPCodec ─► one task each
 
 import HTTPTypes
 import Logging
 import NIOCore
-import NIOHTTP1
 import NexaCommands
 import NexaServer
 import NexaSettings
@@ -13,28 +12,22 @@ import NexaTLS
 import NexaWire
 
 struct GatewayChannel: Sendable {
-    typealias Connection = NIOAsyncChannel<RequestPart, AnswerPart>
+    /// `@unchecked Sendable`: used on its event loop, apart from the channel and the executor.
+    struct Connection: @unchecked Sendable {
+        fileprivate let session: HTTPSession
+        fileprivate let codec: HTTPCodec
+    }
 
     private let gateway: Gateway
     private let node: NodeContext
-    private let executors: [ObjectIdentifier: LoopTaskExecutor]
+    private var buffers: [ObjectIdentifier: SpareBuffers] = [:]
     /// For each loop, because only one thread may write them; empty without TLS.
     private var metrics: [ObjectIdentifier: LoopMetrics] = [:]
-
-    private static let decoderLimits: NIOHTTPDecoderLimitConfiguration = {
-        var limits = NIOHTTPDecoderLimitConfiguration()
-        limits.maxHeaderFieldSize = 16 << 10
-        limits.maxHeaderListSize = 32 << 10
-        limits.maxHeaderFieldCount = 100
-        return limits
-    }()
 
     init(_ gateway: Gateway, _ eventLoops: [SocketLoop]) {
         self.gateway = gateway
         node = gateway.node
-        var executors: [ObjectIdentifier: LoopTaskExecutor] = [:]
-        for eventLoop in eventLoops { executors[ObjectIdentifier(eventLoop)] = LoopTaskExecutor(eventLoop) }
-        self.executors = executors
+        for eventLoop in eventLoops { buffers[ObjectIdentifier(eventLoop)] = SpareBuffers(eventLoop) }
         for eventLoop in eventLoops where node.tls != nil { metrics[ObjectIdentifier(eventLoop)] = node.makeMetrics() }
     }
 
@@ -54,21 +47,15 @@ struct GatewayChannel: Sendable {
         }
         channel.closeFuture.whenComplete { _ in review.cancel() }
         let limits = node.limits
-        try pipeline.addHandler(SocketWatch(node, stallTime: Self.time(limits.writeStallMilliseconds)))
-        try pipeline.configureHTTPServerPipeline(
-            withPipeliningAssistance: false, withErrorHandling: false, withOutboundHeaderValidation: false,
-            withEncoderConfiguration: .init(), withDecoderLimitConfiguration: Self.decoderLimits)
+        let watch = SocketWatch(node, stallTime: Self.time(limits.writeStallMilliseconds))
+        guard let buffers = buffers[ObjectIdentifier(channel.eventLoop)] else { preconditionFailure("every loop has buffers") }
         let idle = node.configuration.httpIdleLimit
-        try pipeline.addHandlers([
-            HTTPCodec(
-                drainTime: Self.time(limits.frameMilliseconds),
-                idleTime: idle.isOff ? nil : .milliseconds(Int64(idle.milliseconds))),
-            DepartureHandler(),
-        ])
-        return try NIOAsyncChannel(
-            wrappingChannelSynchronously: channel,
-            configuration: .init(
-                backPressureStrategy: .init(lowWatermark: 2, highWatermark: 4), isOutboundHalfClosureEnabled: true))
+        let codec = HTTPCodec(
+            on: channel.eventLoop, watch, buffers, drainTime: Self.time(limits.frameMilliseconds),
+            idleTime: idle.isOff ? nil : .milliseconds(Int64(idle.milliseconds)))
+        try pipeline.addHandler(codec)
+        let access = NodeAccess(gateway.pools.pool(of: channel.eventLoop), channel.remoteAddress, codec.departure)
+        return Connection(session: HTTPSession(channel, node, access, buffers), codec: codec)
     }
 
     private static func time(_ milliseconds: UInt64) -> TimeAmount? {
@@ -77,15 +64,15 @@ struct GatewayChannel: Sendable {
 
     /// Returns when the connection is closed. If the task is cancelled, it closes at once.
     func serve(_ connection: Connection) async {
-        let channel = connection.channel
-        await withTaskExecutorPreference(executors[ObjectIdentifier(channel.eventLoop)]) {
+        let channel = connection.session.channel
+        await withTaskExecutorPreference(connection.codec.executor) {
             await withTaskCancellationHandler {
-                // An error here means that the connection is lost, so there is nobody to tell.
-                try? await connection.executeThenClose { parts, writer in
-                    try await answerAll(RequestInput(parts), writer, channel)
-                    // Closes the sending side behind the last answer; closing the channel would drop what is unsent.
-                    writer.finish()
+                do {
+                    try await answerAll(connection)
                     try await channel.closeFuture.get()
+                } catch {
+                    // The connection is lost, so there is nobody to tell.
+                    try? await channel.close()
                 }
             } onCancel: {
                 channel.close(promise: nil)
@@ -93,48 +80,35 @@ struct GatewayChannel: Sendable {
         }
     }
 
-    private func answerAll(_ input: RequestInput, _ writer: AnswerWriter, _ channel: any Channel) async throws {
+    private func answerAll(_ connection: Connection) async throws {
+        let (session, input) = (connection.session, connection.codec.input)
+        session.channel.eventLoop.preconditionInEventLoop()
+        let writer = AnswerWriter(connection.codec)
+        var needsCertificate: Bool = node.tlsLogin
         do {
-            while let request = try await input.nextRequest(), try await answer(request, writer, channel) {}
-        } catch is HTTPParserError {
-            let refusal = HTTPResponse(status: .badRequest, headerFields: [.contentLength: "0", .connection: "close"])
-            try await writer.write(contentsOf: [.head(refusal), .end])
+            while let request = try await input.nextRequest() {
+                // The handshake is complete once a request has arrived.
+                if exchange(&needsCertificate, with: false) {
+                    session.access.certifiedUser = try await ServerTLS.certifiedUser(of: session.channel).get()
+                }
+                guard try await answer(request, session, writer) else { break }
+            }
+        } catch is RequestParser.Failure {
+            var refusal = Answer(status: 400)
+            refusal.closesConnection = true
+            _ = try await writer.write(refusal, nil, omitsBody: false)
         }
+        connection.codec.finish()
     }
 
-    /// False if the answer ends the connection.
-    private func answer(_ request: Request, _ writer: AnswerWriter, _ channel: any Channel) async throws -> Bool {
-        let user: String? = gateway.node.tlsLogin ? try? await ServerTLS.certifiedUser(of: channel).get() : nil
-        let admission = gateway.admit(request, channel, certifiedUser: user)
-        // A client with `Expect: 100-continue` sends its body only after this response, so it is sent only if the head is
-        // accepted.
-        if case .serve = admission.verdict, request.headers[.expect]?.lowercased() == "100-continue" {
-            try await writer.write(.head(HTTPResponse(status: .continue)))
-        }
-        let answer = await gateway.respond(to: request, admission)
-        let state: ExchangeState? = if case .serve(let exchange) = admission.verdict { exchange.state } else { nil }
-        state?.hold(body: nil)
-        defer { state?.hold(response: nil) }
-        var head = HTTPResponse(status: .init(code: answer.status), headerFields: answer.fields)
-        switch answer.body {
-        case .none:
-            if answer.status != 204, answer.status != 304 { head.headerFields[.contentLength] = "0" }
-            try await writer.write(contentsOf: [.head(head), .end])
-        case .bytes(let bytes):
-            head.headerFields[.contentLength] = "\(bytes.readableBytes)"
-            try await writer.write(
-                contentsOf: request.method == .head ? [.head(head), .end] : [.head(head), .body(bytes), .end])
-        case .large(let body):
-            head.headerFields[.contentLength] = "\(body.text.byteCount)"
-            try await writer.write(.head(head))
-            if request.method != .head { try await body.write(to: writer) }
-            try await writer.write(.end)
-        case .stream(let writeBody):
-            try await writer.write(.head(head))
-            try await writeBody(writer)
-            try await writer.write(.end)
-        }
-        return head.headerFields[.connection] != "close"
+    /// False if the response ends the connection.
+    private func answer(_ request: Request, _ session: HTTPSession, _ writer: AnswerWriter) async throws -> Bool {
+        defer { session.state.reset() }
+        var admission = gateway.admit(request)
+        let answer = try await gateway.respond(to: request, &admission, session, writer)
+        let stamp = gateway.record(request, admission, status: answer.status)
+        session.state.hold(body: nil)
+        return try await writer.write(answer, stamp, omitsBody: request.method == .head)
     }
 
     private func addTLS(_ tls: ServerTLS, to channel: any Channel) throws {

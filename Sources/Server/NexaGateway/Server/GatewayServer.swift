@@ -49,7 +49,7 @@ package final class GatewayServer: NodeGateway {
         do {
             return try GatewayServer(gateway, of: node, at: (host, port))
         } catch {
-            await gateway.access.close()
+            await gateway.pools.close()
             throw BindFailure.error(
                 error, host: host, port: port, hostSetting: configuration.httpHost == nil ? "host" : "http-host",
                 portSetting: "http-port", otherwise: "; no HTTP: --no-http")
@@ -57,7 +57,7 @@ package final class GatewayServer: NodeGateway {
     }
 
     package func close(deadline: UInt64) async {
-        // Before `running` can be cancelled: SwiftNIO traps if a connection is dropped unserved.
+        // Before `running` can be cancelled: a connection that is accepted later would never be served.
         await listener.close()
         accepted.finish()
         let cut = Task {
@@ -67,6 +67,6 @@ package final class GatewayServer: NodeGateway {
         }
         await running.value
         cut.cancel()
-        await gateway.access.close()
+        await gateway.pools.close()
     }
 }

@@ -1,22 +1,35 @@
-/// Translates between NIO's HTTP/1 and the gateway's messages: reads heads (`RequestHead`), and closes connections as
-/// `ConnectionLife` decides or when the client is idle for too long. Used only on its event loop.
+/// The last handler of an HTTP connection. It parses requests for the connection's task, collects the
+/// task's output, and closes the connection as `ConnectionLife` decides or when the client is idle
+/// for too long. Confined to its event loop.
 ///
-/// After its last answer a connection closes in two steps: first the sending side; then input is dropped for a short time
-/// before the socket closes. If the socket closed at once while the client still sends, a TCP reset could discard the answer.
+/// Small responses are sent when the task suspends, so those of pipelined requests leave together.
+///
+/// After its last response a connection closes in two steps: first the sending side; then input is
+/// dropped for a short time before the socket closes. If the socket closed at once while the client
+/// still sends, a TCP reset could discard the response.
 
-import HTTPTypes
 import NIOCore
-import NIOHTTP1
+import NexaWire
 
-final class HTTPCodec: ChannelDuplexHandler, RemovableChannelHandler {
-    typealias InboundIn = HTTPServerRequestPart
-    typealias InboundOut = RequestPart
-    typealias OutboundIn = AnswerPart
-    typealias OutboundOut = HTTPServerResponsePart
+final class HTTPCodec: ChannelDuplexHandler {
+    typealias InboundIn = ByteBuffer
+    typealias OutboundIn = Never
 
     private static let lingerTime = TimeAmount.seconds(1)
 
+    let input: RequestInput
+    let executor: ConnectionExecutor
+    let departure: DepartureWatch
+    let socket: SocketWatch
+    private let buffers: SpareBuffers
+    private let parser = RequestParser()
     private var life = ConnectionLife()
+    /// Nil once the connection is closed.
+    private var context: ChannelHandlerContext?
+    /// Output that the channel does not have yet.
+    private var unsent: OutputBytes?
+    private var isWritable = true
+    private var writer: UnsafeContinuation<Void, Never>?
     /// Time limit for the rest of an unread body; nil: no limit.
     private let drainTime: TimeAmount?
     private var drainTimer: Scheduled<Void>?
@@ -24,107 +37,178 @@ final class HTTPCodec: ChannelDuplexHandler, RemovableChannelHandler {
     private let idleTime: TimeAmount?
     private var idleTimer: Scheduled<Void>?
     private var lastActive = NIODeadline.now()
-    /// The last answer is written.
+    /// The last response is written.
     private var isClosing = false
     /// The body of the request waits for room in the node's buffers, so its client is not idle.
     var waitsForRoom: Bool = false {
         didSet { lastActive = .now() }
     }
 
-    init(drainTime: TimeAmount?, idleTime: TimeAmount?) {
+    init(
+        on eventLoop: any EventLoop, _ socket: SocketWatch, _ buffers: SpareBuffers, drainTime: TimeAmount?, idleTime: TimeAmount?
+    ) {
+        input = RequestInput(eventLoop)
+        executor = ConnectionExecutor(eventLoop)
+        departure = DepartureWatch(eventLoop)
+        self.socket = socket
+        self.buffers = buffers
         self.drainTime = drainTime
         self.idleTime = idleTime
     }
 
-    func handlerAdded(context: ChannelHandlerContext) { watchIdleTime(context) }
+    func handlerAdded(context: ChannelHandlerContext) {
+        self.context = context
+        socket.start(context)
+        executor.afterJob = { self.flush() }
+        watchIdleTime(context)
+    }
+
+    func channelInactive(context: ChannelHandlerContext) { end() }
 
     func handlerRemoved(context: ChannelHandlerContext) {
+        end()
         drainTimer?.cancel()
         idleTimer?.cancel()
     }
 
-    func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
-        guard event is ChannelShouldQuiesceEvent else { return context.fireUserInboundEventTriggered(event) }
-        guard life.stop(), !isClosing else { return }
-        // An answer that is still being sent gets the time for it.
-        let unsentByteCount = (try? context.channel.syncOptions?.getOption(.bufferedWritableBytes)) ?? 0
-        if unsentByteCount == 0 { context.close(promise: nil) } else { finish(context) }
+    private func end() {
+        context = nil
+        executor.afterJob = nil
+        socket.stop()
+        input.close()
+        departure.closed()
+        writer.take()?.resume()
     }
 
-    func channelWritabilityChanged(context: ChannelHandlerContext) {
-        lastActive = .now()
-        context.fireChannelWritabilityChanged()
+    func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
+        if case .some(ChannelEvent.inputClosed) = event as? ChannelEvent {
+            do throws(RequestParser.Failure) { try parser.finish() } catch { input.finish(throwing: error) }
+            input.finish()
+            departure.inputEnded()
+        } else if event is ChannelShouldQuiesceEvent, life.stop(), !isClosing {
+            // A response that is still being sent gets the time for it.
+            let unsentByteCount = (try? context.channel.syncOptions?.getOption(.bufferedWritableBytes)) ?? 0
+            if unsentByteCount == 0 { context.close(promise: nil) } else { finish(context) }
+        }
     }
 
     // MARK: In
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
-        switch unwrapInboundIn(data) {
-        case .head(let head):
-            do throws(HTTPParserError) {
-                let head = try RequestHead(head)
-                take(life.head(head), .head(head.request), context)
-            } catch {
-                life.fail()
-                context.fireErrorCaught(error)
+        var failure: RequestParser.Failure?
+        Self.unwrapInboundIn(data).withUnsafeReadableBytes { bytes in
+            socket.received(byteCount: bytes.count)
+            do throws(RequestParser.Failure) { try parser.parse(bytes) } catch { failure = error }
+        }
+        var isActive = false
+        for part in parser.parts {
+            switch admit(part) {
+            case .forward:
+                isActive = true
+                input.append(part)
+            case .drop: break
+            case .cut: context.close(promise: nil)
             }
-        case .body(let bytes): take(life.body(bytes.readableBytes), .body(bytes), context)
+        }
+        parser.removeParts()
+        if isActive { lastActive = .now() }
+        guard let failure else { return }
+        if failure == .badHost { life.fail() }
+        input.finish(throwing: failure)
+    }
+
+    private func admit(_ part: RequestPart) -> ConnectionLife.Input {
+        switch part {
+        case .head(let head): return life.head(head)
+        case .body(let bytes): return life.body(bytes.readableBytes)
         case .end:
-            if !life.isOver { drainTimer?.cancel() }
-            take(life.end(), .end, context)
+            if !life.isOver { drainTimer.take()?.cancel() }
+            return life.end()
         }
     }
 
-    private func take(_ input: ConnectionLife.Input, _ part: RequestPart, _ context: ChannelHandlerContext) {
-        switch input {
-        case .forward:
-            lastActive = .now()
-            context.fireChannelRead(wrapInboundOut(part))
-        case .drop: break
-        case .cut: context.close(promise: nil)
-        }
+    func channelReadComplete(context: ChannelHandlerContext) { executor.runAtOnce { input.wake() } }
+
+    func errorCaught(context: ChannelHandlerContext, error: any Error) { input.finish(throwing: error) }
+
+    func read(context: ChannelHandlerContext) {
+        if input.isFull { input.whenDrained { context.read() } } else { context.read() }
     }
 
     // MARK: Out
 
-    func write(context: ChannelHandlerContext, data: NIOAny, promise: EventLoopPromise<Void>?) {
-        guard !isClosing else { return promise?.succeed() ?? () }
-        switch unwrapOutboundIn(data) {
-        case .head(let head): context.write(wrapOutboundOut(.head(answerHead(head))), promise: promise)
-        case .body(let bytes): context.write(wrapOutboundOut(.body(.byteBuffer(bytes))), promise: promise)
-        case .end:
-            context.write(wrapOutboundOut(.end(nil)), promise: promise)
-            lastActive = .now()
-            switch life.answerEnd() {
-            case .goOn: break
-            case .drain: close(context, in: drainTime)
-            case .close: finish(context)
-            }
-        }
+    func channelWritabilityChanged(context: ChannelHandlerContext) {
+        lastActive = .now()
+        socket.writabilityChanged(context)
+        isWritable = context.channel.isWritable
+        if isWritable { writer.take()?.resume() }
     }
 
-    private func answerHead(_ head: HTTPResponse) -> HTTPResponseHead {
-        let status = HTTPResponseStatus(statusCode: head.status.code, reasonPhrase: head.status.reasonPhrase)
-        guard head.status.kind != .informational else { return HTTPResponseHead(version: .http1_1, status: status) }
-        let isFramed = head.headerFields.contains(.contentLength) || head.status.code == 204 || head.status.code == 304
-        let (closes, isOld) = life.answerHead(closes: head.headerFields[.connection] == "close", isFramed: isFramed)
-        var fields = HTTPHeaders()
-        fields.reserveCapacity(head.headerFields.count + 1)
-        for field in head.headerFields where field.name != .connection {
-            fields.add(name: field.name.rawName, value: field.value)
+    /// Waits while the client does not take earlier output. Throws if nothing can be sent any more.
+    @inline(__always)
+    func waitUntilWritable() async throws {
+        while !isWritable, context != nil { await withUnsafeContinuation { writer = $0 } }
+        guard context != nil, !isClosing else { throw ChannelError.ioOnClosedChannel }
+    }
+
+    /// What is appended to it is sent when the task suspends, at the latest.
+    var output: OutputBytes {
+        if let unsent { return unsent }
+        let output: OutputBytes = buffers.output(capacity: 512)
+        unsent = output
+        return output
+    }
+
+    /// Appends to the output. Many bytes are sent at once, without a copy.
+    func write(_ bytes: ByteBuffer) {
+        if bytes.readableBytes <= SpareBuffers.byteCountMax { return bytes.withUnsafeReadableBytes { output.append($0) } }
+        writeUnsent()
+        socket.write(bytes)
+        context?.flush()
+    }
+
+    func flush() {
+        guard unsent != nil else { return }
+        writeUnsent()
+        context?.flush()
+    }
+
+    private func writeUnsent() {
+        guard let output: OutputBytes = unsent.take() else { return }
+        socket.write(output.withUnsafeBytes(buffers.copy))
+    }
+
+    /// See `ConnectionLife.answerHead`.
+    func beginResponse(closes: Bool, isFramed: Bool) -> (closes: Bool, isOld: Bool) {
+        life.answerHead(closes: closes, isFramed: isFramed)
+    }
+
+    /// Returns whether the connection accepts another request.
+    func endResponse() -> Bool {
+        guard let context else { return false }
+        lastActive = .now()
+        switch life.answerEnd() {
+        case .goOn: break
+        case .drain: close(context, in: drainTime)
+        case .close: finish(context)
         }
-        if closes || isOld { fields.add(name: "Connection", value: closes ? "close" : "keep-alive") }
-        return HTTPResponseHead(version: isOld ? .http1_0 : .http1_1, status: status, headers: fields)
+        if let unsent, unsent.byteCount > SpareBuffers.byteCountMax { flush() }
+        return !isClosing
     }
 
     // MARK: Closing
+
+    /// Closes the sending side behind the last response; closing the channel would drop what is unsent.
+    func finish() {
+        if let context, !isClosing { finish(context) }
+    }
 
     /// Closes the sending side when all is sent, and the socket a short time after that.
     private func finish(_ context: ChannelHandlerContext) {
         isClosing = true
         life.fail()
         drainTimer?.cancel()
-        context.flush()
+        flush()
         context.close(mode: .output).assumeIsolated().whenComplete { _ in
             if context.channel.isActive { self.close(context, in: Self.lingerTime) }
         }

@@ -15,7 +15,9 @@ final class OverflowHandler: ChannelInboundHandler {
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
         guard !exchange(&hasResponded, with: true) else { return }
         let problem = Problem(.overloaded, limit.error.message)
-        let body = JSONText.write(problem.body(instance: "", requestID: ""))
+        let json = JSONBody(style: .compact)
+        json.append(problem, instance: "", requestID: "")
+        let body: String = json.text
         let head = [
             "HTTP/1.1 \(problem.status) Too Many Requests", "Content-Type: \(MediaType.problem)",
             "Content-Length: \(body.utf8.count)", "Retry-After: 1", "Connection: close", "", "",

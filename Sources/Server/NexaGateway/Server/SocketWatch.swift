@@ -8,10 +8,7 @@ import NexaCommands
 import NexaResources
 import NexaSystem
 
-final class SocketWatch: ChannelDuplexHandler, RemovableChannelHandler {
-    typealias InboundIn = ByteBuffer
-    typealias OutboundIn = IOData
-
+final class SocketWatch {
     /// Fails the input of a connection whose body has stalled.
     struct Evicted: Error {}
 
@@ -19,7 +16,7 @@ final class SocketWatch: ChannelDuplexHandler, RemovableChannelHandler {
     /// Nil: no limit.
     private let stallTime: TimeAmount?
     private var timer: Scheduled<Void>?
-    /// Nil once this handler is removed.
+    /// That of `HTTPCodec`; nil once the connection is closed.
     private var context: ChannelHandlerContext?
     /// Bytes received and written.
     private var position: Int = 0
@@ -34,39 +31,39 @@ final class SocketWatch: ChannelDuplexHandler, RemovableChannelHandler {
         self.stallTime = stallTime
     }
 
-    func handlerAdded(context: ChannelHandlerContext) { self.context = context }
+    func start(_ context: ChannelHandlerContext) { self.context = context }
 
-    func handlerRemoved(context: ChannelHandlerContext) {
+    func stop() {
         timer?.cancel()
         evictionTimer?.cancel()
         self.context = nil
     }
 
-    func channelRead(context: ChannelHandlerContext, data: NIOAny) {
-        node.http.received(unwrapInboundIn(data).readableBytes)
-        position += unwrapInboundIn(data).readableBytes
-        context.fireChannelRead(data)
+    func received(byteCount: Int) {
+        node.http.received(byteCount)
+        position += byteCount
     }
 
-    func write(context: ChannelHandlerContext, data: NIOAny, promise: EventLoopPromise<Void>?) {
-        let byteCount = unwrapOutboundIn(data).readableBytes
+    /// Writes to the channel, without a flush.
+    func write(_ bytes: ByteBuffer) {
+        guard let context else { return }
+        let byteCount = bytes.readableBytes
         node.http.sent(byteCount)
         position += byteCount
-        guard byteCount > BufferBudget.smallByteCount else { return context.write(data, promise: promise) }
-        let taken = promise ?? context.eventLoop.makePromise()
+        guard byteCount > BufferBudget.smallByteCount else { return context.write(NIOAny(bytes), promise: nil) }
+        let taken: EventLoopPromise<Void> = context.eventLoop.makePromise()
         let claim = node.buffers.force(byteCount, for: .output)
         responseByteCount += byteCount
         taken.futureResult.assumeIsolated().whenComplete { _ in
             claim.release()
             self.responseByteCount -= byteCount
         }
-        context.write(data, promise: taken)
+        context.write(NIOAny(bytes), promise: taken)
     }
 
-    func channelWritabilityChanged(context: ChannelHandlerContext) {
+    func writabilityChanged(_ context: ChannelHandlerContext) {
         if timer == nil, !context.channel.isWritable { watch(context) }
         scheduleEvictionCheck()
-        context.fireChannelWritabilityChanged()
     }
 
     /// A body that is being read holds `byteCount` of the node's buffers; 0: no longer.
@@ -95,7 +92,7 @@ final class SocketWatch: ChannelDuplexHandler, RemovableChannelHandler {
         }
         bodyByteCount = 0
         stall.reset()
-        if isReading { context.fireErrorCaught(Evicted()) } else { context.close(promise: nil) }
+        if isReading { context.pipeline.fireErrorCaught(Evicted()) } else { context.close(promise: nil) }
     }
 
     /// While the channel is not writable, nothing is added to its output. So if as many bytes are unsent later as before, the

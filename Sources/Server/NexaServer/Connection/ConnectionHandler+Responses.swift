@@ -214,7 +214,7 @@ extension ConnectionHandler {
             if sentCount < count || connection.hasUnsent { becameUnwritable() }
             note(sentCount)
         case .local(let connection):
-            let responses = ByteBuffer(bytes: bytes)
+            let responses: ByteBuffer = connection.copy(of: bytes)
             // The bytes are dropped first: the caller that takes them may send its next request
             // from within `take`.
             machine.responses.consume(count)

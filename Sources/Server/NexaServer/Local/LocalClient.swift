@@ -7,34 +7,31 @@ import NexaWire
 /// The connection has ended: the node stops, or the task was cancelled. What became of the request is unknown.
 package struct LocalConnectionClosed: Error {}
 
-package struct LocalClient: Sendable {
-    package let eventLoop: any EventLoop
-    private let connection: NIOLoopBound<LocalConnection>
+/// `@unchecked Sendable`: it uses the connection only on its loop.
+package struct LocalClient: @unchecked Sendable {
+    private let connection: LocalConnection
 
-    /// On the loop of `loop`.
-    init(_ connection: LocalConnection, eventLoop: any EventLoop) {
-        self.eventLoop = eventLoop
-        self.connection = NIOLoopBound(connection, eventLoop: eventLoop)
-    }
+    init(_ connection: LocalConnection) { self.connection = connection }
+
+    private var eventLoop: any EventLoop { connection.eventLoop }
 
     /// Sends a request, one whole frame, and waits for the first frame of its response. Cancelling
     /// the task ends the connection.
-    package func request(_ frame: OutputBytes) async throws(LocalConnectionClosed) -> LocalFrame {
+    nonisolated(nonsending) package func request(_ frame: OutputBytes) async throws(LocalConnectionClosed) -> LocalFrame {
         if eventLoop.inEventLoop {
-            let connection = connection.value
             connection.begin(frame.bytes)
             if let answer = connection.nextIfThere() { return answer }
         } else {
             let bytes = Array(frame.bytes)
-            eventLoop.execute { bytes.withUnsafeBytes { connection.value.begin($0) } }
+            onLoop { connection in bytes.withUnsafeBytes(connection.begin) }
         }
         return try await next()
     }
 
     /// Waits for the next frame of a response that is a stream.
-    package func next() async throws(LocalConnectionClosed) -> LocalFrame {
+    nonisolated(nonsending) package func next() async throws(LocalConnectionClosed) -> LocalFrame {
         let frame = await withTaskCancellationHandler {
-            await withCheckedContinuation { continuation in
+            await withUnsafeContinuation { continuation in
                 onLoop { $0.next { continuation.resume(returning: $0) } }
             }
         } onCancel: {
@@ -73,14 +70,14 @@ package struct LocalClient: Sendable {
     package func close() { onLoop { $0.close() } }
 
     /// On its loop only.
-    package var isClosed: Bool { connection.value.isClosed }
+    package var isClosed: Bool { connection.isClosed }
 
     /// A pooled connection now serves the client at `address`. On its loop only.
-    package func reassign(to address: SocketAddress?) { connection.value.address = address }
+    package func reassign(to address: SocketAddress?) { connection.address = address }
 
     private func onLoop(_ body: @escaping @Sendable (LocalConnection) -> Void) {
-        if eventLoop.inEventLoop { return body(connection.value) }
-        eventLoop.execute { body(connection.value) }
+        if eventLoop.inEventLoop { return body(connection) }
+        eventLoop.execute { body(self.connection) }
     }
 }
 
@@ -96,6 +93,6 @@ package struct LocalPort: Sendable {
 
     /// On the loop only.
     package func open(address: SocketAddress?, certifiedUser: String? = nil) -> LocalClient {
-        LocalClient(LocalConnection(loop: loop.value, address: address, certifiedUser: certifiedUser), eventLoop: eventLoop)
+        LocalClient(LocalConnection(loop: loop.value, on: eventLoop, address: address, certifiedUser: certifiedUser))
     }
 }

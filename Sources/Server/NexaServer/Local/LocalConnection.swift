@@ -35,6 +35,9 @@ package struct LocalAccount: Sendable {
 }
 
 final class LocalConnection {
+    private static let spareByteCountMax: Int = 8 << 10
+
+    let eventLoop: any EventLoop
     /// The address of the client, for which failed log-ins are counted.
     var address: SocketAddress? {
         didSet {
@@ -46,9 +49,11 @@ final class LocalConnection {
     private(set) var isClosed = false
     private let handler: ConnectionHandler
     private var frames: [LocalFrame] = []
+    private var spare = ByteBuffer()
     private var waiter: (@Sendable (LocalFrame?) -> Void)?
 
-    init(loop: LoopContext, address: SocketAddress?, certifiedUser: String?) {
+    init(loop: LoopContext, on eventLoop: any EventLoop, address: SocketAddress?, certifiedUser: String?) {
+        self.eventLoop = eventLoop
         self.address = address
         handler = ConnectionHandler(loop: loop)
         handler.session.certifiedUser = certifiedUser
@@ -58,7 +63,7 @@ final class LocalConnection {
 
     /// Hands in one whole frame. Whatever was not taken of an earlier response is dropped.
     func begin(_ frame: UnsafeRawBufferPointer) {
-        frames.removeAll(keepingCapacity: true)
+        if !frames.isEmpty { frames.removeAll(keepingCapacity: true) }
         if !isClosed { handler.receive(frame) }
     }
 
@@ -90,7 +95,7 @@ final class LocalConnection {
     }
 
     /// The next frame if it is there already.
-    func nextIfThere() -> LocalFrame? { frames.isEmpty ? nil : frames.removeFirst() }
+    func nextIfThere() -> LocalFrame? { frames.count <= 1 ? frames.popLast() : frames.removeFirst() }
 
     /// Ends it: what is under way for it is cancelled.
     func close() {
@@ -101,6 +106,14 @@ final class LocalConnection {
         let waiter = waiter
         self.waiter = nil
         waiter?(nil)
+    }
+
+    /// Copies responses for `take`. Small ones reuse the memory of those before, once that is released.
+    func copy(of responses: UnsafeRawBufferPointer) -> ByteBuffer {
+        guard responses.count <= Self.spareByteCountMax else { return ByteBuffer(bytes: responses) }
+        spare.clear(minimumCapacity: responses.count)
+        spare.writeBytes(responses)
+        return spare
     }
 
     /// From the handler: whole frames, and the claim of the large ones.

@@ -65,11 +65,12 @@ final class SocketChannel: ChannelCore, PolledDescriptor, @unchecked Sendable {
         guard wantsInput || ready & NEXA_POLL_FAILED != 0 || interests & NEXA_POLL_PEER_CLOSED != 0 else {
             return register(input: NEXA_POLL_PEER_CLOSED)
         }
-        let space = loop.inputSpace
-        let count = recv(descriptor, space.baseAddress, space.count, 0)
+        loop.channelInput.clear(minimumCapacity: SocketLoop.readByteCountMax)
+        let count = loop.channelInput.withUnsafeMutableWritableBytes { recv(descriptor, $0.baseAddress, $0.count, 0) }
         if count > 0 {
             wantsInput = false
-            pipeline.syncOperations.fireChannelRead(NIOAny(ByteBuffer(bytes: UnsafeRawBufferPointer(rebasing: space[..<count]))))
+            loop.channelInput.moveWriterIndex(to: count)
+            pipeline.syncOperations.fireChannelRead(NIOAny(loop.channelInput))
             if !isClosed { pipeline.syncOperations.fireChannelReadComplete() }
             if !isClosed, !wantsInput { pipeline.syncOperations.read() }
         } else if count == 0, output != .closed {

@@ -44,6 +44,8 @@ package final class SocketLoop: @unchecked Sendable {
     // On the thread
     /// Shared out among the sockets of a batch.
     private let input = UnsafeMutableRawBufferPointer.allocate(byteCount: 8 * SocketLoop.readByteCountMax, alignment: 4096)
+    /// What a `SocketChannel` has just read. A handler that keeps it costs the next read an allocation.
+    var channelInput = ByteBuffer()
     private let batch: SocketBatch
     let sends: CorkedSends
     /// Sockets that the next batch reads.

@@ -1,51 +1,9 @@
-import HTTPTypes
-import NIOCore
-import NIOHTTP1
 import NexaGateway
 import Testing
 
-@Suite struct RequestHeadTests {
-    private func read(
-        _ target: String, _ fields: [(String, String)] = [("Host", "localhost")], version: HTTPVersion = .http1_1
-    ) throws -> RequestHead {
-        try RequestHead(HTTPRequestHead(version: version, method: .GET, uri: target, headers: HTTPHeaders(fields)))
-    }
-
-    @Test(arguments: [
-        ("/a?b=c", "localhost", "/a?b=c"), ("http://h:1/a/b?c", "h:1", "/a/b?c"), ("HTTPS://h", "h", "/"),
-        ("http://h?a=b", "h", "/?a=b"),
-        ("http://h#x", "h", "/#x"), ("*", "localhost", "*"), ("/a?u=http://h/b", "localhost", "/a?u=http://h/b"),
-    ])
-    func aTargetThatNamesAHostOverrulesTheField(_ target: String, _ authority: String, _ path: String) throws {
-        let head = try read(target)
-        #expect(head.request.authority == authority)
-        #expect(head.request.path == path)
-    }
-
-    @Test func oneHostIsNeeded() throws {
-        #expect(throws: HTTPParserError.invalidHeaderToken) { try read("/", []) }
-        #expect(throws: HTTPParserError.invalidHeaderToken) { try read("/", [("Host", "a"), ("Accept", "*/*"), ("hOST", "a")]) }
-        #expect(throws: HTTPParserError.invalidVersion) { try read("/", version: .init(major: 2, minor: 0)) }
-        #expect(try read("/", [], version: .http1_0).request.authority == nil)
-        #expect(try read("/").request.headerFields.isEmpty)
-    }
-
-    @Test(arguments: [
-        ("keep-alive", false, true), ("close", false, false), ("TE, Close", false, false), ("", false, true),
-        ("keep-alive", true, true),
-        ("", true, false),
-    ])
-    func connectionsGoOnAsTheirVersionHasIt(_ field: String, _ isOld: Bool, _ keepsAlive: Bool) throws {
-        let fields = [("Host", "h")] + (field.isEmpty ? [] : [("Connection", field)])
-        let head = try read("/", fields, version: isOld ? .http1_0 : .http1_1)
-        #expect(head.keepsAlive == keepsAlive && head.isOld == isOld)
-    }
-}
-
 @Suite struct ConnectionLifeTests {
     private func head(keepsAlive: Bool = true, isOld: Bool = false) throws -> RequestHead {
-        var head = try RequestHead(
-            HTTPRequestHead(version: .http1_1, method: .POST, uri: "/", headers: HTTPHeaders([("Host", "h")])))
+        let head = try RequestParser().head(of: "POST / HTTP/1.1\r\nHost: h\r\n\r\n")
         (head.keepsAlive, head.isOld) = (keepsAlive, isOld)
         return head
     }
