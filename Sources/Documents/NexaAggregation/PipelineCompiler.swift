@@ -100,6 +100,10 @@ struct PipelineCompiler {
                 .badRequest, "A pipeline has at most \(Self.stageCountMax) stages", details: [.init("field", "pipeline")])
         }
         var parts: [(name: String, value: ValueBytes)] = []
+        parts.reserveCapacity(elements.remaining)
+        written.reserveCapacity(elements.remaining)
+        // The rules may add a filter and a sort.
+        nodes.reserveCapacity(elements.remaining + 2)
         while let element = elements.next() {
             guard var walk = FieldWalk(element), walk.fieldCount == 1, walk.next() else {
                 throw PipelineError.refuse(

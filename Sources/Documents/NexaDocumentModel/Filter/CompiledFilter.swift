@@ -56,11 +56,15 @@ package final class CompiledFilter: @unchecked Sendable {
         owner = nil
         near = parts.near
         patternSize = parts.regexes.reduce(0) { $0 + nexa_regex_size($1.expression) }
+        // One allocation, which begins with the regexes. The parts are in descending order of alignment.
+        let patterns: [UnsafeRawPointer?] = parts.regexes.map { UnsafeRawPointer($0.expression) }
+        var end = UnsafeMutableRawPointer.allocate(
+            byteCount: Self.byteCount(of: patterns) + Self.byteCount(of: parts.nodes) + Self.byteCount(of: parts.segments)
+                + Self.byteCount(of: parts.members) + parts.pool.count + 1, alignment: 8)
+        let regexList = Self.copy(patterns, to: &end)
         program = nexa_filter(
-            nodes: UnsafePointer(CompiledFilter.copy(parts.nodes)), segments: UnsafePointer(CompiledFilter.copy(parts.segments)),
-            members: UnsafePointer(CompiledFilter.copy(parts.members)), pool: UnsafePointer(CompiledFilter.copy(parts.pool)),
-            regexes: UnsafePointer(
-                CompiledFilter.copy(parts.regexes.map { UnsafeRawPointer($0.expression) as UnsafeRawPointer? })),
+            nodes: Self.copy(parts.nodes, to: &end), segments: Self.copy(parts.segments, to: &end),
+            members: Self.copy(parts.members, to: &end), pool: Self.copy(parts.pool, to: &end), regexes: regexList,
             regex_matches: nexa_regex_matches,
             text: parts.text.map { UnsafeRawPointer(Unmanaged.passUnretained($0.query).toOpaque()) },
             text_matches: { query, document, count in
@@ -100,12 +104,7 @@ package final class CompiledFilter: @unchecked Sendable {
     }
 
     deinit {
-        guard owner == nil else { return }
-        program.nodes.deallocate()
-        program.segments.deallocate()
-        program.members.deallocate()
-        program.pool.deallocate()
-        program.regexes.deallocate()
+        if owner == nil { UnsafeRawPointer(program.regexes).deallocate() }
     }
 
     /// Compiles the MessagePack map `filter`. No bytes and nil count as the empty filter. Throws BAD_FILTER naming operator and
@@ -212,10 +211,11 @@ package final class CompiledFilter: @unchecked Sendable {
         }
     }
 
-    private static func copy<T: BitwiseCopyable>(_ elements: [T]) -> UnsafeMutablePointer<T> {
-        let memory = UnsafeMutablePointer<T>.allocate(capacity: max(1, elements.count))
-        memory.initialize(from: elements, count: elements.count)
-        return memory
+    private static func byteCount<T>(of elements: [T]) -> Int { elements.count * MemoryLayout<T>.stride }
+
+    private static func copy<T: BitwiseCopyable>(_ elements: [T], to end: inout UnsafeMutableRawPointer) -> UnsafePointer<T> {
+        defer { end += byteCount(of: elements) }
+        return UnsafePointer(end.initializeMemory(as: T.self, from: elements, count: elements.count))
     }
 }
 

@@ -6,22 +6,20 @@ final class ScratchMemory {
     /// The largest value. It bounds the time of one copy, and lets lengths have 32 bits.
     static let valueByteCountMax: Int = 64 << 20
 
-    private var base: UnsafeMutableRawPointer
-    private var capacity = ScratchMemory.chunkByteCount
+    /// Not allocated while `capacity` is 0: many pipelines compute no value.
+    private var base = UnsafeMutableRawPointer(bitPattern: 16)!
+    private var capacity = 0
     private var used = 0
     /// Chunks that are full, with the bytes that they have together.
     private var full: [UnsafeMutableRawBufferPointer] = []
     private var fullByteCount = 0
     private var memory: MemoryReservation
 
-    init(_ context: WorkContext) {
-        memory = MemoryReservation(context, for: "An expression")
-        base = .allocate(byteCount: capacity, alignment: 16)
-    }
+    init(_ context: WorkContext) { memory = MemoryReservation(context, for: "An expression") }
 
     deinit {
         reset()
-        base.deallocate()
+        if capacity > 0 { base.deallocate() }
     }
 
     @inline(__always)
@@ -61,7 +59,7 @@ final class ScratchMemory {
         fileprivate let byteCount: Int
     }
 
-    var mark: Mark { Mark(chunkCount: full.count, used: used, byteCount: fullByteCount + capacity) }
+    var mark: Mark { Mark(chunkCount: full.count, used: used, byteCount: fullByteCount + max(capacity, Self.chunkByteCount)) }
 
     /// Reuses what was allocated since `mark`, if that lies in one chunk.
     func rewind(to mark: Mark) { if full.count == mark.chunkCount { used = mark.used } }
@@ -89,6 +87,10 @@ final class ScratchMemory {
     }
 
     private func grow(_ count: Int) throws(DocumentError) {
+        if capacity == 0 {
+            (base, capacity) = (.allocate(byteCount: Self.chunkByteCount, alignment: 16), Self.chunkByteCount)
+            if count <= capacity { return }
+        }
         try Self.check(valueByteCount: count)
         let next = max(count, min(capacity * 2, 1 << 20))
         try memory.grow(to: fullByteCount + capacity + next)

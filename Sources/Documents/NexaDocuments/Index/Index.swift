@@ -35,6 +35,8 @@ package final class Index: Sendable {
     /// `IndexFacts` of the position that was asked for last: position << `IndexFacts.bitCount` | facts.
     let lastFacts = Atomic<UInt64>(0)
     package let plans = PlanCache()
+    /// The planner has found many arrays in the first field, and assumes them for so many more plans.
+    package let assumedArrayCount = Atomic<Int>(0)
     package let fanOut: FanOut
 
     /// `lsn` is that of the catalog entry with this state.

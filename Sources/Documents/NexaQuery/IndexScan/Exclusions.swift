@@ -7,7 +7,7 @@ final class Exclusions {
     private let expired: ExpiredDocuments?
     private var outliers: Set<[UInt8]> = []
     /// A Bloom filter of `outliers` with one hash function, which spares most entries an allocation.
-    private var bits = [UInt64](repeating: 0, count: 256)
+    private var bits: [UInt64] = []
     /// The keys of the outliers that are still to be returned.
     private(set) var pending: [[UInt8]] = []
     /// The outliers that were read only to find that they do not match.
@@ -22,6 +22,7 @@ final class Exclusions {
         rejectedCount = outliers.count - matches.count
         pending = matches.filter { key in key.withUnsafeBytes { expired?.contains($0) != true } }
             .sorted { $0.lexicographicallyPrecedes($1) }
+        bits = [UInt64](repeating: 0, count: 256)
         for key in outliers {
             let (word, bit) = key.withUnsafeBytes(Self.position)
             bits[word] |= bit

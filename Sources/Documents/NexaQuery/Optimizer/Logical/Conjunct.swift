@@ -95,10 +95,11 @@ package struct Conjunct {
 
     /// The condition on the input of a node that is equivalent or, failing that, implied.
     func before(_ lineage: Lineage) -> Conjunct? {
-        let fidelities = paths.compactMap { lineage.source(of: $0)?.fidelity }
-        let isWeaker = fidelities.contains(.subset)
-        guard zip(fidelities, tolerances).allSatisfy({ $0 <= $1 }), !(isWeaker && hasCopy) else { return nil }
-        var moved = renamed { lineage.source(of: $0)?.path }
+        let sources = paths.compactMap(lineage.source)
+        let isWeaker = sources.contains { $0.fidelity == .subset }
+        guard sources.count == paths.count, zip(sources, tolerances).allSatisfy({ $0.fidelity <= $1 }), !(isWeaker && hasCopy)
+        else { return nil }
+        var moved = zip(sources, paths).allSatisfy { $0.path == $1 } ? self : renamed { lineage.source(of: $0)?.path }
         if isWeaker { moved?.isImplied = true }
         return moved
     }

@@ -38,9 +38,13 @@ struct FieldSet {
     }
 
     mutating func insert(_ path: some Collection<UInt8>, tolerating tolerance: Lineage.Fidelity = .same) {
-        names?.insert(path.topLevel)
-        let least = min(tolerance, paths?[PathText(path)] ?? tolerance)
-        paths?[PathText(path)] = least
+        let path = PathText(path)
+        names?.insert(path.contains(.dot) ? path.topLevel : path)
+        add(path, tolerance)
+    }
+
+    private mutating func add(_ path: PathText, _ tolerance: Lineage.Fidelity) {
+        if let earlier = paths?.updateValue(tolerance, forKey: path), earlier < tolerance { paths?[path] = earlier }
         if paths?.count ?? 0 > Self.pathCountMax { paths = nil }
     }
 
@@ -52,7 +56,7 @@ struct FieldSet {
     mutating func formUnion(_ other: FieldSet) {
         if let others = other.names { names?.formUnion(others) } else { names = nil }
         if let others = other.paths {
-            for (path, tolerance) in others { insert(path, tolerating: tolerance) }
+            for (path, tolerance) in others { add(path, tolerance) }
         } else {
             paths = nil
         }

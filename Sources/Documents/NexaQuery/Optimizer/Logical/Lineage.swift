@@ -40,7 +40,7 @@ struct Lineage {
 
     mutating func write(_ path: PathText, from source: Source? = nil, siblings: Fidelity = .same) {
         guard path.count <= Self.writtenByteCountMax || !path.contains(.dot) else { return write(path.topLevel) }
-        sources[path] = .some(sources[path] == nil ? source : nil)
+        if sources.updateValue(source, forKey: path) != nil { sources[path] = .some(nil) }
         for end in path.indices where path[end] == .dot {
             let parent = PathText(path[..<end])
             parents[parent] = max(parents[parent] ?? .same, siblings)
@@ -69,8 +69,8 @@ struct Lineage {
 
     private func find(_ path: PathText) -> Source? {
         var fidelity = Fidelity.same
-        for end in path.indices.filter({ path[$0] == .dot }) + [path.count] {
-            let prefix = PathText(path[..<end])
+        for end in 0...path.count where end == path.count || path[end] == .dot {
+            let prefix = end == path.count ? path : PathText(path[..<end])
             if let written = sources[prefix] {
                 guard let written, parents[prefix] == nil else { return nil }
                 return Source(path: written.path + path[end...], fidelity: max(fidelity, written.fidelity))

@@ -3,6 +3,7 @@ import NexaDocumentModel
 import NexaDocuments
 import NexaStorage
 import NexaSystem
+import Synchronization
 
 /// The few documents that have an array in an indexed field where the others have one value, or a
 /// string in a field whose index has another collation than the query. A scan handles them apart
@@ -36,12 +37,15 @@ extension IndexStatistics {
     private static let entriesPerOutlier = 64
     /// The most distinct values of the preceding fields under which a field is probed.
     private static let prefixCountMax = 200
+    private static let assumedPlanCount = 64
 
     /// The keys of some documents, which include all that have an array in a field among the entries
     /// within `bounds`. Nil: there are too many.
     func arrays(_ index: PlannedIndex, field: Int, within bounds: IndexBounds) throws(DocumentError) -> [[UInt8]]? {
         // Under fixed values, a seek finds only the documents that matter.
         let isFixed = bounds.pointCount == field
+        // In an index on arrays the probe would fail for every query, at the cost of `countMax` entries.
+        if field == 0, index.index?.takeAssumedArrays() == true { return nil }
         if isFixed, let keys = try outliers(index, field: field, .arrays, within: bounds) { return keys }
         if field > 0, let keys = try fanOuts(index, list: FanOut.arrays(in: field)) { return keys }
         return isFixed ? nil : try outliers(index, field: field, .arrays, within: bounds)
@@ -74,7 +78,11 @@ extension IndexStatistics {
             // Without the order of the field, a scan reads the entries of one prefix: the probe
             // gives up once the prefixes are more than those.
             let seekCountMax = max(bounds.intervals.count, min(Self.prefixCountMax, Int(Double(entryCount).squareRoot())))
-            return try keys(of: run, countMax: countMax, seekCountMax: seekCountMax + 8)
+            let found = try keys(of: run, countMax: countMax, seekCountMax: seekCountMax + 8)
+            if found == nil, field == 0, kinds == .arrays, countMax == Outliers.countMax, snapshot.transaction == nil {
+                stored.assumedArrayCount.store(Self.assumedPlanCount, ordering: .relaxed)
+            }
+            return found
         } catch { throw DocumentError(error) }
     }
 
@@ -123,6 +131,15 @@ extension IndexStatistics {
             if !reader.mayBlock, document.bytes.count > 16 << 10 { throw .mustOffload }
             return try test(document)
         }
+    }
+}
+
+extension Index {
+    /// Threads may lose a decrement, which only delays the next probe.
+    fileprivate func takeAssumedArrays() -> Bool {
+        let count = assumedArrayCount.load(ordering: .relaxed)
+        if count > 0 { assumedArrayCount.store(count - 1, ordering: .relaxed) }
+        return count > 0
     }
 }
 
