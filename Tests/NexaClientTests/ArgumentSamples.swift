@@ -56,7 +56,7 @@ final class Arguments {
                 "limit": { $0.limit = 7 }, "skip": { $0.skip = 7 }, "filter": { $0.filter = ["n": 1] },
                 "field": { $0.field = "v" },
                 "metric": { $0.metric = .l2 }, "minimumScore": { $0.minimumScore = 7 }, "effort": { $0.effort = .fast },
-                "isExact": { $0.isExact = true },
+                "isExact": { $0.isExact = true }, "projection": { $0.projection = .including(["n"]) },
             ])
     }
 

@@ -118,7 +118,8 @@ private final class CaseRunner {
         case "vectorSearch":
             let options = VectorSearchOptions(
                 limit: step["limit"]?.intValue ?? 10, skip: step["skip"]?.intValue, filter: filter,
-                metric: step["metric"]?.stringValue.flatMap { VectorMetric(rawValue: $0) }, isExact: step["exact"] == true)
+                metric: step["metric"]?.stringValue.flatMap { VectorMetric(rawValue: $0) }, isExact: step["exact"] == true,
+                projection: projection(step["projection"]?.documentValue))
             let hits: [VectorMatch<Document>]
             if let like = step["like"]?.stringValue {
                 hits = try await documents.vectorSearch(like: like, options)

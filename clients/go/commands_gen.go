@@ -213,8 +213,8 @@ var specs = [256]*spec{
 
 	CommandVectorSearch: {"VECTOR_SEARCH", false, false, []string{
 		"collection", "vector", "like", "vectors", "limit", "skip", "filters", "field", "metric",
-		"min_score", "effort", "exact", "rev", "include_vector", "database", "after", "wait_ms",
-		"max_staleness_ms", "read_concern", "timeout_ms",
+		"min_score", "effort", "exact", "projection", "rev", "include_vector", "database",
+		"after", "wait_ms", "max_staleness_ms", "read_concern", "timeout_ms",
 	}},
 
 	CommandTextSearch: {"TEXT_SEARCH", false, false, []string{

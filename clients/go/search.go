@@ -21,7 +21,7 @@ type Hit[T any] struct {
 // VectorSearch returns the nearest neighbors of a vector, best first; 10 by default.
 //
 // Options: WithLimit, WithSkip, WithFilter, WithField, WithMetric, WithMinScore, WithEffort,
-// WithEffortPercent, WithExact.
+// WithEffortPercent, WithExact, WithProjection.
 func (c *Collection[T]) VectorSearch(ctx context.Context, vector Vector, opts ...Option) ([]Hit[T], error) {
 	return search[T](ctx, c.request(CommandVectorSearch).set("vector", vector).with(opts))
 }

@@ -30,7 +30,7 @@ struct VectorSearchTests {
                     while try search.step(budget: budget) != .done {}
                     return try (0..<search.resultCount).map { index in
                         let output = OutputBytes()
-                        search.appendDocument(at: index, to: output)
+                        try search.appendDocument(at: index, to: output)
                         return Hit(
                             id: search.key(at: index).string, score: search.score(at: index), document: try output.values()[0])
                     }

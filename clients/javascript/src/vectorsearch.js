@@ -7,7 +7,7 @@ const { checkKey } = require('./names');
 const { toFloat32 } = require('./vector');
 const { Type } = require('./wire/protocol');
 
-const OPTIONS = ['limit', 'filters', 'metric', 'field', 'like', 'effort', 'exact', 'minScore', 'skip'];
+const OPTIONS = ['limit', 'filters', 'metric', 'field', 'like', 'effort', 'exact', 'minScore', 'skip', 'projection'];
 
 class VectorSearch {
   #read;
@@ -52,10 +52,10 @@ function writeTarget(writer, vector, { like }) {
   else throw new ValidationError('A vector search takes a vector or `like`, not both', { details: { field: 'like' } });
 }
 
-function writeOptions(writer, { limit, filters, metric, field, effort, exact, minScore, skip }) {
+function writeOptions(writer, { limit, filters, metric, field, effort, exact, minScore, skip, projection }) {
   if (filters !== undefined) writer.filters(filters);
   writer.limit(limit).metric(metric).field(field);
-  writer.effort(effort).exact(exact).minScore(minScore).skip(skip);
+  writer.effort(effort).exact(exact).minScore(minScore).skip(skip).projection(projection);
 }
 
 module.exports = { VectorSearch };

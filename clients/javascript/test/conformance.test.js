@@ -140,6 +140,7 @@ async function perform(db, step, value, saved) {
         exact: value('exact'),
         filters: value('filters'),
         metric: value('metric'),
+        projection: value('projection'),
       });
     case 'pages': {
       const pages = [];

@@ -446,6 +446,7 @@ export interface VectorSearchOptions<T = AnyDocument> extends ReadOptions {
   minScore?: number;
   /** Omits so many of the nearest. */
   skip?: number;
+  projection?: Projection<T>;
 }
 
 /** The key of the document whose vector is searched for. */

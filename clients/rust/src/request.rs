@@ -199,6 +199,8 @@ builder! {
     effort(Effort) = "effort";
     /// Compares all documents instead of using a vector index.
     exact(bool) = "exact";
+    /// The fields to include or exclude.
+    projection(Document) = "projection";
     /// Adds the revision `_rev` to returned documents.
     rev(bool) = "rev";
     /// Whether returned documents include the field `vector`.

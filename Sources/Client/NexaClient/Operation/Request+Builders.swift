@@ -203,7 +203,7 @@ extension Request {
         database: String? = nil, collection: String, vector: DocumentValue? = nil, like: DocumentValue? = nil,
         vectors: DocumentValue? = nil, limit: Int? = nil, skip: Int? = nil, filters: Document = [:],
         field: String? = nil, metric: String? = nil, minScore: Double? = nil, effort: DocumentValue? = nil,
-        exact: Bool? = nil, rev: Bool? = nil, includeVector: Bool? = nil
+        exact: Bool? = nil, projection: DocumentValue? = nil, rev: Bool? = nil, includeVector: Bool? = nil
     ) -> Request {
         var request = Request(.vectorSearch, database: database, collection: collection)
         request.add("vector", vector)
@@ -217,6 +217,7 @@ extension Request {
         request.add("min_score", scalar: minScore)
         request.add("effort", effort)
         request.add("exact", scalar: exact)
+        request.add("projection", projection)
         request.add("rev", scalar: rev)
         request.add("include_vector", scalar: includeVector)
         return request

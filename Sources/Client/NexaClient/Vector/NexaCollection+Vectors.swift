@@ -38,7 +38,7 @@ extension NexaCollection {
             database: database, collection: name, vector: vector.map { .vector($0.elements) }, like: key,
             vectors: vectors.map { .array($0.map { .vector($0.elements) }) }, limit: options.limit, skip: options.skip,
             filters: options.filter, field: options.field, metric: options.metric?.rawValue, minScore: options.minimumScore,
-            effort: options.effort?.value, exact: options.isExact.trueOrNil)
+            effort: options.effort?.value, exact: options.isExact.trueOrNil, projection: options.projection?.value)
     }
 
     private func search(_ request: Request) async throws(NexaError) -> [VectorMatch<Element>] {

@@ -23,10 +23,12 @@ public struct VectorSearchOptions: Sendable {
     public var effort: Effort?
     /// Compares all documents, without an index.
     public var isExact: Bool
+    /// Nil: all fields.
+    public var projection: QueryOptions.Projection?
 
     public init(
         limit: Int = 10, skip: Int? = nil, filter: Document = [:], field: String? = nil, metric: VectorMetric? = nil,
-        minimumScore: Double? = nil, effort: Effort? = nil, isExact: Bool = false
+        minimumScore: Double? = nil, effort: Effort? = nil, isExact: Bool = false, projection: QueryOptions.Projection? = nil
     ) {
         self.limit = limit
         self.skip = skip
@@ -36,6 +38,7 @@ public struct VectorSearchOptions: Sendable {
         self.minimumScore = minimumScore
         self.effort = effort
         self.isExact = isExact
+        self.projection = projection
     }
 }
 

@@ -41,6 +41,7 @@ package final class VectorSearch {
 
     private let source: VectorSource
     private let shape: DocumentShape
+    private let projection: Projection?
     private let deadline: UInt64?
     private let limit: Int
     private let effort: SearchEffort
@@ -68,6 +69,8 @@ package final class VectorSearch {
         }
         var memory = MemoryReservation(context, for: "The filter")
         let filter = try CompiledFilter.compile(spec.filter, shape: spec.shape, text: collection, reserving: &memory)
+        projection = try Projection.compile(spec.projection, shape: spec.shape, filter: spec.filter)
+        if let byteCount: Int = projection?.byteCount, byteCount > 0 { try memory.grow(to: memory.byteCount + byteCount) }
         filterMemory = memory
         let field = try VectorFieldName(spec.field)
         let snapshot = snapshot ?? store.engine.makeSnapshot(atLeast: spec.atLeast)
@@ -123,7 +126,7 @@ package final class VectorSearch {
         case .exact: work = (0, plan.choice.filteredCount ?? .max)
         case .index(let search, _): work = search.expectedWork ?? (0, plan.choice.filteredCount ?? .max)
         }
-        return tiers.isLast && work.codeByteCount <= Self.shortCodeByteCountMax
+        return tiers.isLast && projection?.isCostly != true && work.codeByteCount <= Self.shortCodeByteCountMax
             && work.documentCount <= Self.shortDocumentCountMax
     }
 
@@ -188,9 +191,10 @@ package final class VectorSearch {
     package func document(at index: Int, of target: Int) -> DocumentView { targets[target].document(at: index) }
     /// Bytes of a result's document as stored.
     package func documentByteCount(at index: Int, of target: Int) -> Int { document(at: index, of: target).bytes.count }
-    /// Appends the document of a result in the shape of the spec.
-    package func appendDocument(at index: Int, of target: Int = 0, to output: OutputBytes) {
-        document(at: index, of: target).append(to: output, shape: shape)
+    /// Appends the document of a result in the shape and projection of the spec.
+    package func appendDocument(at index: Int, of target: Int = 0, to output: OutputBytes) throws(DocumentError) {
+        guard let projection else { return document(at: index, of: target).append(to: output, shape: shape) }
+        try projection.append(document(at: index, of: target), to: output, shape: shape)
     }
 
     // MARK: What it did

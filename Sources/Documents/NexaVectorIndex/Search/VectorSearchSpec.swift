@@ -24,6 +24,8 @@ package struct VectorSearchSpec {
 
     package var wanted: Wanted
     package var filter = UnsafeRawBufferPointer(start: nil, count: 0)
+    /// The fields of the returned documents; empty: all.
+    package var projection = UnsafeRawBufferPointer(start: nil, count: 0)
     /// Text of a top-level field or dotted path; empty: `vector`.
     package var field = UnsafeRawBufferPointer(start: nil, count: 0)
     package var limit = 10

@@ -85,8 +85,8 @@ extension MessageType {
             ], others: "collation any_order")
         case .vectorSearch:
             MessageRow("VECTOR_SEARCH", .read, .loop, compact: [.collection, .vector, .limit], fields: [
-                .skip, .filters, .field, .metric, .rev, .includeVector, .database, .after, .waitMilliseconds,
-                .maxStalenessMilliseconds, .readConcern, .timeoutMilliseconds
+                .skip, .filters, .field, .metric, .projection, .rev, .includeVector, .database, .after,
+                .waitMilliseconds, .maxStalenessMilliseconds, .readConcern, .timeoutMilliseconds
             ], tolerated: [.dimensions], others: "like vectors min_score effort exact check")
         case .textSearch:
             MessageRow("TEXT_SEARCH", .read, .loop, fields: [

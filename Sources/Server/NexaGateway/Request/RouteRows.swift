@@ -65,11 +65,11 @@ extension RouteFields {
         RouteFields(
             .post, "/collections/{collection}/vector_search",
             parameters: FieldNames("database include_vector rev bigints keep_types", tolerated: "dimensions _ nocache"),
-            body: FieldNames("vector|query_vector like limit|k|top_k skip|offset effort exact min_score filter|filters|query field metric vectors include_vector rev", tolerated: "dimensions comment")),
+            body: FieldNames("vector|query_vector like limit|k|top_k skip|offset effort exact min_score filter|filters|query field metric vectors projection|fields include_vector rev", tolerated: "dimensions comment")),
         RouteFields(
             .post, "/vector/{collection}/search",
             parameters: FieldNames("database include_vector rev bigints keep_types", tolerated: "dimensions _ nocache"),
-            body: FieldNames("vector|query_vector like limit|k|top_k skip|offset effort exact min_score filter|filters|query field metric vectors include_vector rev", tolerated: "dimensions comment")),
+            body: FieldNames("vector|query_vector like limit|k|top_k skip|offset effort exact min_score filter|filters|query field metric vectors projection|fields include_vector rev", tolerated: "dimensions comment")),
         RouteFields(
             .post, "/collections/{collection}/text_search",
             parameters: FieldNames("database include_vector rev bigints keep_types", tolerated: "_ nocache"),

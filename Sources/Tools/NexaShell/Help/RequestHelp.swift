@@ -503,6 +503,8 @@ enum RequestHelp {
                 an exact search.
             exact?: bool
                 Compares all documents instead of using a vector index.
+            projection?: Projection
+                The fields to include or exclude.
             rev?: bool
                 Adds the revision _rev to returned documents.
             include_vector?: bool

@@ -39,7 +39,7 @@ package enum ShellWords {
     /// Options of an index on `{field: "vector"}`, beside those above.
     static let vectorIndexOptions = ["dimensions", "metric", "precision"]
     static let searchOptions = [
-        "effort", "exact", "field", "filters", "include_vector", "like", "limit", "metric", "min_score", "skip",
+        "effort", "exact", "field", "filters", "include_vector", "like", "limit", "metric", "min_score", "projection", "skip",
     ]
     /// Options of an index on `{field: "text"}`.
     static let textIndexOptions = ["default_language", "language", "weights"]

@@ -155,6 +155,7 @@ class VectorSearchBuilder extends Builder {
   minScore(value) { this.writer.value('min_score', value); return this; }
   effort(value) { this.writer.value('effort', value); return this; }
   exact(value) { this.writer.value('exact', value); return this; }
+  projection(value) { this.writer.value('projection', value); return this; }
   rev(value) { this.writer.value('rev', value); return this; }
   includeVector(value) { this.writer.value('include_vector', value); return this; }
 }

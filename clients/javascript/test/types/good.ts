@@ -68,7 +68,7 @@ async function main(): Promise<void> {
   hits[0]?.document.name.length;
   await users.createIndex('vector', { vector: { metric: 'cosine', dimensions: 3 } });
   const [near] = await users.vectorSearch(null, { like: id, effort: 'fast', minScore: 0.5, skip: 1 });
-  const [[first] = []] = await users.vectorSearchMany([[1, 2, 3]], { effort: 5, exact: false });
+  const [[first] = []] = await users.vectorSearchMany([[1, 2, 3]], { effort: 5, exact: false, projection: ['name'] });
   near?.document.name.length === first?.document.name.length && (await users.explainVectorSearch([1, 2, 3], { check: true })).plan;
   (await db.get<User>('users', id, { withRevision: true }))?._rev.toFixed();
 

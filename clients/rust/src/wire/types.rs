@@ -75,8 +75,8 @@ request_types! {
     /// Returns the nearest neighbors of a vector.
     VectorSearch = 0x07, Read, [
         "collection" "vector" "like" "vectors" "limit" "skip" "filters" "field" "metric" "min_score"
-        "effort" "exact" "rev" "include_vector" "database" "after" "wait_ms" "max_staleness_ms"
-        "read_concern" "timeout_ms"
+        "effort" "exact" "projection" "rev" "include_vector" "database" "after" "wait_ms"
+        "max_staleness_ms" "read_concern" "timeout_ms"
     ];
     /// Returns the documents that best match a text query, ranked by BM25.
     TextSearch = 0x37, Read, [

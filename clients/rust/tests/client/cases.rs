@@ -204,7 +204,8 @@ async fn perform(client: &Client, tx: Option<&Transaction>, mut step: Document) 
                 None => c.vector_search(&from_value::<Vector>(&step["vector"])?.0),
             };
             let found = options!(request, step, "limit" => limit, "skip" => skip,
-                "filters" => filter, "metric" => metric, "exact" => exact)
+                "filters" => filter, "metric" => metric, "exact" => exact,
+                "projection" => projection)
             .await?;
             Vec::from_iter(
                 found

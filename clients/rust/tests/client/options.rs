@@ -88,7 +88,7 @@ async fn every_option_of_every_call_changes_its_request() {
     cases!(Materialize [c.materialize([])] [hint("none"), collation(Default::default()), any_order(true)]);
     cases!(VectorSearch [c.vector_search(v), c.vector_search_like("k"), c.vector_search_many(&[v])]
         [limit(7), skip(7), filter(n()), field("v"), metric(Metric::Dot), min_score(7.0),
-            effort(Effort::Fast), exact(true), rev(true), include_vector(false)]);
+            effort(Effort::Fast), exact(true), projection(n()), rev(true), include_vector(false)]);
     cases!(TextSearch [c.text_search("mug")]
         [limit(7), skip(7), filter(n()), match_mode(TextMatch::All), min_score(7.0),
             highlight(Default::default()), projection(n()), rev(true), include_vector(false)]);

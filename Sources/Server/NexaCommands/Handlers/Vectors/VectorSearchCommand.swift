@@ -63,6 +63,7 @@ struct VectorSearchCommand: RequestHandler {
 
     func searchSpec(_ call: inout Call, _ options: VectorOptions, _ session: Session) throws(DocumentError) -> VectorSearchSpec {
         var spec: VectorSearchSpec = try vectorSpec(fields, options, session)
+        if let projection: Bytes = fields.raw(.projection) { spec.projection = projection }
         spec.atLeast = try readPosition(&call)
         spec.deadline = try fields.deadline(of: call, node)
         return spec
@@ -132,7 +133,7 @@ struct VectorSearchCommand: RequestHandler {
         output.writeArrayHeader(count)
         for index in 0..<count {
             writer.beginSearchResult(search.key(at: index, of: target), score: search.score(at: index, of: target), output)
-            search.appendDocument(at: index, of: target, to: output)
+            try search.appendDocument(at: index, of: target, to: output)
             try checkSize(mark, output)
         }
     }
@@ -142,6 +143,7 @@ struct VectorSearchCommand: RequestHandler {
         _ spec: VectorSearchSpec, _ call: Call, _ session: Session, _ output: OutputBytes
     ) throws(DocumentError) -> Outcome {
         try CompiledFilter.validate(spec.filter, worker.context)
+        _ = try Projection.compile(spec.projection, shape: spec.shape, filter: spec.filter)
         var listCount: Int?
         if case .vectors(let list) = spec.wanted {
             var reader = MessagePackReader(list)

@@ -21,7 +21,7 @@ from .._core.typed import Shape
 from .._core.vectors import search
 from ..events import Listener
 from ..options import ClientOptions, Durability, Effort, ReadConcern, ReadPreference, WriteConcern
-from ..types import Document, Filter, IndexKeys, Key
+from ..types import Document, Filter, IndexKeys, Key, Projection
 from ..vector import VectorLike
 from .administration import AsyncAdministration
 from .documents import AsyncDocuments
@@ -120,6 +120,7 @@ class AsyncNexaClient(AsyncDocuments, AsyncAdministration):
         exact: bool = False,
         min_score: float | None = None,
         skip: int | None = None,
+        projection: Projection | None = None,
         database: str | None = None,
         read_preference: ReadPreference | None = None,
         read_concern: ReadConcern | None = None,
@@ -137,6 +138,7 @@ class AsyncNexaClient(AsyncDocuments, AsyncAdministration):
             "exact": exact or None,
             "min_score": min_score,
             "skip": skip,
+            "projection": projection,
             "read_concern": read_concern,
         }
         call = self._engine.call(

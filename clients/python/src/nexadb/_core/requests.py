@@ -179,6 +179,7 @@ if TYPE_CHECKING:
         "min_score": float | None,
         "effort": str | float | None,
         "exact": bool | None,
+        "projection": Mapping[str, Any] | Sequence[str] | None,
         "rev": bool | None,
         "include_vector": bool | None,
         "after": Sequence[int] | None,

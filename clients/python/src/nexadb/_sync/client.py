@@ -22,7 +22,7 @@ from .._core.typed import Shape
 from .._core.vectors import search
 from ..events import Listener
 from ..options import ClientOptions, Durability, Effort, ReadConcern, ReadPreference, WriteConcern
-from ..types import Document, Filter, IndexKeys, Key
+from ..types import Document, Filter, IndexKeys, Key, Projection
 from ..vector import VectorLike
 from .administration import Administration
 from .documents import Documents
@@ -121,6 +121,7 @@ class NexaClient(Documents, Administration):
         exact: bool = False,
         min_score: float | None = None,
         skip: int | None = None,
+        projection: Projection | None = None,
         database: str | None = None,
         read_preference: ReadPreference | None = None,
         read_concern: ReadConcern | None = None,
@@ -138,6 +139,7 @@ class NexaClient(Documents, Administration):
             "exact": exact or None,
             "min_score": min_score,
             "skip": skip,
+            "projection": projection,
             "read_concern": read_concern,
         }
         call = self._engine.call(

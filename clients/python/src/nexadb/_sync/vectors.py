@@ -10,7 +10,7 @@ from .._core import requests
 from .._core.arguments import document_of, documents_of
 from .._core.vectors import explain_search, search, several_searches
 from ..options import Effort
-from ..types import Document, Filter, Hit, Key
+from ..types import Document, Filter, Hit, Key, Projection
 from ..vector import VectorLike
 from .indexes import Indexes
 
@@ -31,12 +31,14 @@ class Vectors(Indexes[T]):
         exact: bool = False,
         min_score: float | None = None,
         skip: int | None = None,
+        projection: Projection | None = None,
     ) -> list[Hit[T]]:
         """The documents with the nearest vectors, nearest first. Only documents that match the filters count.
 
         `like`: the key of a document whose vector is searched for, in place of `vector`. With a vector index, `effort` says how
         much of it is read: "fast", "balanced", "thorough", or a percentage from 1 to 100. `exact`: compares all documents.
         `min_score`: omits documents with a lower score. `skip`: omits so many of the nearest.
+        `projection`: the fields of each document to return; `["_id"]` leaves only ids and scores.
         """
         options: requests.VectorSearchOptions = {
             "filters": self._shape.filters(filters),
@@ -46,6 +48,7 @@ class Vectors(Indexes[T]):
             "exact": exact or None,
             "min_score": min_score,
             "skip": skip,
+            "projection": projection,
         }
         return self._hits(self._result(self._call(search(vector, self._shape.key(like), limit, options))))
 
@@ -61,6 +64,7 @@ class Vectors(Indexes[T]):
         exact: bool = False,
         min_score: float | None = None,
         skip: int | None = None,
+        projection: Projection | None = None,
     ) -> list[list[Hit[T]]]:
         """Several searches in one request: a list of results for each vector, in the same order."""
         options: requests.VectorSearchOptions = {
@@ -71,6 +75,7 @@ class Vectors(Indexes[T]):
             "exact": exact or None,
             "min_score": min_score,
             "skip": skip,
+            "projection": projection,
         }
         return [self._hits(found) for found in documents_of(self._result(self._call(several_searches(vectors, limit, options))))]
 

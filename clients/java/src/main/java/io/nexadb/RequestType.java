@@ -52,7 +52,7 @@ public enum RequestType {
             "hint collation any_order database"),
     /** Returns the nearest neighbors of a vector. */
     VECTOR_SEARCH(0x07, Access.READ, "collection",
-            "vector like vectors limit skip filters field metric min_score effort exact rev"
+            "vector like vectors limit skip filters field metric min_score effort exact projection rev"
                 + " include_vector database wait_ms"),
     /** Returns the documents that best match a text query, ranked by BM25. */
     TEXT_SEARCH(0x37, Access.READ, "collection text",
