@@ -89,7 +89,7 @@ TARGET static void sums_int4(const int8_t *query, const uint8_t *codes, size_t c
             const size_t stop = size - j > 128 ? j + 128 : size;
             __m256i t0 = _mm256_setzero_si256(), t1 = t0, t2 = t0, t3 = t0;
             for (; j < stop; j += 32) {
-                load_ahead(codes + 4 * j);
+                if (last >= 3) load_ahead(codes + 4 * j);
                 const __m256i first = _mm256_loadu_si256((const __m256i *)(query + 2 * j));
                 const __m256i second = _mm256_loadu_si256((const __m256i *)(query + 2 * j + 32));
                 t0 = _mm256_add_epi16(t0, halves_against(codes + j, first, second));

@@ -36,9 +36,8 @@ TARGET static void dots(const int8_t *query, const int8_t *rows, size_t count, s
             s2 = _mm512_dpbusd_epi32(s2, _mm512_xor_si512(_mm512_loadu_si512(r2 + j), shift), q);
             s3 = _mm512_dpbusd_epi32(s3, _mm512_xor_si512(_mm512_loadu_si512(r3 + j), shift), q);
         }
-        int32_t sums[4];
-        _mm_storeu_si128((__m128i *)sums, _mm_sub_epi32(sums_of(folded(s0), folded(s1), folded(s2), folded(s3)), surplus));
-        memcpy(out + i, sums, (last < 3 ? last + 1 : 4) * sizeof *out);
+        const __m128i sums = _mm_sub_epi32(sums_of(folded(s0), folded(s1), folded(s2), folded(s3)), surplus);
+        _mm_mask_storeu_epi32(out + i, last < 3 ? (__mmask8)((2u << last) - 1) : 15, sums);
     }
 }
 
@@ -80,10 +79,8 @@ TARGET static inline __m512i numbers(const uint8_t *code) {
 
 TARGET static void sums_int4(const int8_t *query, const uint8_t *codes, size_t count, size_t d, int32_t *out) {
     const size_t size = d / 2;
-    for (size_t i = 0; i < count; i += 4, codes += 4 * size) {
-        const size_t last = count - i - 1;
-        const uint8_t *const c1 = codes + (last < 1 ? last : 1) * size, *const c2 = codes + (last < 2 ? last : 2) * size,
-                            *const c3 = codes + (last < 3 ? last : 3) * size;
+    for (; count >= 4; count -= 4, codes += 4 * size, out += 4) {
+        const uint8_t *const c1 = codes + size, *const c2 = c1 + size, *const c3 = c2 + size;
         __m512i s0 = _mm512_setzero_si512(), s1 = s0, s2 = s0, s3 = s0;
         for (size_t j = 0; j < size; j += 32) {
             load_ahead(codes + 4 * j);
@@ -93,9 +90,13 @@ TARGET static void sums_int4(const int8_t *query, const uint8_t *codes, size_t c
             s2 = _mm512_dpbusd_epi32(s2, numbers(c2 + j), q);
             s3 = _mm512_dpbusd_epi32(s3, numbers(c3 + j), q);
         }
-        int32_t sums[4];
-        _mm_storeu_si128((__m128i *)sums, sums_of(folded(s0), folded(s1), folded(s2), folded(s3)));
-        memcpy(out + i, sums, (last < 3 ? last + 1 : 4) * sizeof *out);
+        _mm_storeu_si128((__m128i *)out, sums_of(folded(s0), folded(s1), folded(s2), folded(s3)));
+    }
+    /* Mostly a single code that has passed its sketch, after which nothing is worth prefetching. */
+    for (; count > 0; count--, codes += size) {
+        __m512i sum = _mm512_setzero_si512();
+        for (size_t j = 0; j < size; j += 32) sum = _mm512_dpbusd_epi32(sum, numbers(codes + j), _mm512_loadu_si512(query + 2 * j));
+        *out++ = _mm512_reduce_add_epi32(sum);
     }
 }
 

@@ -256,7 +256,7 @@ class Requests:
         target = self.one_of(*[lambda: {"vector": self.vector()}] * 3, lambda: {"vectors": self.several(self.vector)}, lambda: {"like": self.key()})
         return {**target, **self.optional(0.4, field=lambda: self.pick(["e", "e", self.path()]), limit=self.count, filters=self.filter),
                 **self.optional(0.2, metric=lambda: self.pick(METRICS), skip=self.count, min_score=self.number, exact=self.flag, check=self.flag,
-                                effort=lambda: self.pick(["fast", "thorough", 1, 100, 1.0000001, self.number()]))}
+                                projection=self.projection, effort=lambda: self.pick(["fast", "thorough", 1, 100, 1.0000001, self.number()]))}
 
     def text(self):
         return " ".join(self.several(lambda: self.pick(["", "", "-", '"', '-"']) + self.string() + self.pick(["", "", "*", '"']), 4, 0))

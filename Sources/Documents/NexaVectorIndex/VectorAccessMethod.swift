@@ -51,6 +51,7 @@ package final class VectorAccessMethod: IndexAccessMethod {
         guard !indexes.isEmpty else { return }
         text.family("nexadb_vector_cache_bytes", "gauge", "Bytes in the vector search cache, by kind.")
         text.sample("nexadb_vector_cache_bytes", "kind=\"clusters\"", cache.partitionMemory.byteCount)
+        text.sample("nexadb_vector_cache_bytes", "kind=\"documents\"", cache.rowMemory.byteCount)
         text.sample("nexadb_vector_cache_bytes", "kind=\"filters\"", cache.filterMemory.byteCount)
         func write(_ name: String, _ kind: String, _ help: String, _ value: (VectorIndex) -> Int?) {
             text.family(name, kind, help, of: indexes, value)

@@ -99,8 +99,19 @@ struct VectorCacheTests {
             }
             for search in [cached, plain] { while try search.step(budget: budget) != .done {} }
             #expect(TestStore.hits(of: cached) == TestStore.hits(of: plain), "seed \(seed), \(filter)")
+            #expect(Self.documents(of: cached) == Self.documents(of: plain), "seed \(seed), \(filter)")
             #expect(!plain.report.isFilterCached)
             return cached.report
+        }
+
+        /// The revision, flags and bytes of each result.
+        private static func documents(of search: VectorSearch) -> [[UInt8]] {
+            (0..<search.targetCount).flatMap { target in
+                (0..<search.resultCount(of: target)).map { index -> [UInt8] in
+                    let document: DocumentView = search.document(at: index, of: target)
+                    return withUnsafeBytes(of: document.lsn, Array.init) + [document.flags.rawValue] + Array(document.bytes)
+                }
+            }
         }
 
         /// Searches until the index of the filter is summarised.
@@ -220,6 +231,63 @@ struct VectorCacheTests {
                 #expect(TestStore.hits(of: search)[0] == expected, "seed \(fixture.seed), \(filter), \(copies)")
             }
         }
+    }
+
+    @Test func aWriteEvictsItsDocumentAndAnOlderSearchDoesNotRestoreIt() throws {
+        let fixture = try Fixture(seed: 63)
+        let (test, things, rows) = (fixture.test, fixture.things, fixture.cache.rowMemory)
+        let wanted = WantedVectors.vector(.floats(fixture.vectors.next()))
+        let old = try test.makeSearch(wanted, in: things)
+        let hits = try test.search(wanted, in: things)
+        let filledByteCount: Int = rows.byteCount
+        for hit in hits { _ = try test.update(hit.id, ["b": -1], in: things) }
+        #expect(rows.byteCount < filledByteCount - hits.count * 4 * 24, "seed \(fixture.seed)")
+        // Neither position may see the copies of the other, whichever fills the cache.
+        for position in [old, nil, old, nil] { try fixture.compare(wanted, .null, at: position) }
+        #expect(rows.byteCount >= filledByteCount, "seed \(fixture.seed)")
+        #expect(try test.search(wanted, filter: ["b": -1], in: things) == hits)
+    }
+
+    @Test func aLargeDocumentIsNotCached() throws {
+        let fixture = try Fixture(seed: 64)
+        let vector = MessagePackValue.floats(fixture.vectors.next())
+        try fixture.compare(.vector(vector), .null)
+        let before: Int = fixture.cache.rowMemory.byteCount
+        let text = MessagePackValue.string(String(repeating: "x", count: 8 << 10))
+        try fixture.test.create(["_id": "large", "text": text, "vector": vector], in: fixture.things)
+        #expect(try fixture.test.search(.vector(vector), in: fixture.things)[0].id == "large")
+        #expect(fixture.cache.rowMemory.byteCount < before + 4 << 10, "seed \(fixture.seed)")
+    }
+
+    @Test func documentsStayWithinTheirShareAndUnusedOnesAreEvicted() throws {
+        let fixture = try Fixture(cacheByteCount: 4 << 20, seed: 65)
+        let rows: CacheShare = fixture.cache.rowMemory
+        // All documents need more than the share.
+        for _ in 0..<150 {
+            try fixture.compare(nil, .null) { $0.limit = 100 }
+            #expect(rows.byteCount <= rows.capacity)
+        }
+        #expect(rows.byteCount > rows.capacity * 9 / 10, "seed \(fixture.seed)")
+        try fixture.tend()
+        for _ in 0..<2 {
+            try fixture.compare(nil, .null)
+            try fixture.tend(after: 300)
+        }
+        #expect((1..<rows.capacity / 2).contains(rows.byteCount), "seed \(fixture.seed)")
+        try fixture.tend(after: 300)
+        #expect(rows.byteCount == 0)
+    }
+
+    @Test func documentsAreCachedOnceTheirShareHasRoom() throws {
+        let fixture = try Fixture(seed: 66)
+        let rows: CacheShare = fixture.cache.rowMemory
+        #expect(rows.reserve(rows.capacity))
+        try fixture.compare(nil, .null)
+        rows.release(rows.capacity)
+        try fixture.tend()
+        let emptyByteCount: Int = rows.byteCount
+        try fixture.compare(nil, .null)
+        #expect(rows.byteCount > emptyByteCount)
     }
 
     @Test func writesAndFoldsLeavePartitionsCached() throws {

@@ -40,6 +40,8 @@ struct CachedPartition: ~Copyable {
     static let byteCountMax: Int = 2 * IVFBlockWriter.byteCountMax
 
     private(set) var count: Int = 0
+    /// All rows are visible from this LSN on, so that a search need not read them.
+    private var visibleFrom: LSN = 0
     /// A multiple of the run length of packed codes.
     let capacity: Int
     /// The start of the allocation.
@@ -52,6 +54,7 @@ struct CachedPartition: ~Copyable {
     let codes: UnsafeMutablePointer<UInt8>
     let rows: UnsafeMutablePointer<Row>
     private let keys: UnsafeMutableRawPointer
+    private var keyByteCount: Int = 0
     private let keyCapacity: Int
     private let byteCount: Int
     private let share: CacheShare
@@ -95,10 +98,20 @@ struct CachedPartition: ~Copyable {
         UnsafeRawBufferPointer(start: keys + Int(rows[place].keyStart), count: Int(rows[place].keyEnd - rows[place].keyStart))
     }
 
+    /// Prefetches a row and, if the keys are of about one length, its key.
     @inline(__always)
-    func isVisible(_ place: Int, at lsn: LSN) -> Bool { rows[place].born <= lsn && lsn < rows[place].died }
+    func expectKey(at place: Int) {
+        nexa_codes_prefetch(rows + place, 1)
+        nexa_codes_prefetch(keys + place &* keyByteCount / count, 1)
+    }
 
-    private var keyByteCount: Int { count == 0 ? 0 : Int(rows[count - 1].keyEnd) }
+    @inline(__always)
+    func isVisible(_ place: Int, at lsn: LSN) -> Bool {
+        lsn >= visibleFrom || (rows[place].born <= lsn && lsn < rows[place].died)
+    }
+
+    /// Ends a row's visibility.
+    mutating func remove(_ place: Int, at lsn: LSN) { (rows[place].died, visibleFrom) = (lsn, .max) }
 
     func hasRoom(for key: UnsafeRawBufferPointer) -> Bool { count < capacity && keyByteCount + key.count <= keyCapacity }
 
@@ -111,6 +124,7 @@ struct CachedPartition: ~Copyable {
         let start: Int = keyByteCount
         (keys + start).copyMemory(from: key.baseAddress!, byteCount: key.count)
         rows[count] = Row(born: born, died: died, keyStart: UInt32(start), keyEnd: UInt32(start + key.count))
+        visibleFrom = max(visibleFrom, died == .max ? born : .max)
         (hashes[count], a[count], b[count]) = (FilterKeys.hash(key), factors.a, factors.b)
         if format.codeByteCount > 0, let code: UnsafePointer<UInt8> = code?.assumingMemoryBound(to: UInt8.self) {
             nexa_code_put(format.kind, format.dimensions, code, codes, capacity, count)
@@ -118,7 +132,7 @@ struct CachedPartition: ~Copyable {
                 nexa_sketch_put(code, factors, format.centroid, format.mean, format.scale, format.dimensions, sketches, count)
             }
         }
-        count += 1
+        (count, keyByteCount) = (count + 1, start + key.count)
     }
 
     /// The newest row of a document.

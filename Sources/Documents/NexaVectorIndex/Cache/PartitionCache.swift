@@ -152,7 +152,7 @@ final class PartitionCache: Sendable {
             let row: CachedPartition.Row = partition.rows[place]
             guard lsn >= (row.died == .max ? row.born : row.died) else { return nil }
             isReplaced = row.died == .max
-            if isReplaced { partition.rows[place].died = lsn }
+            if isReplaced { partition.remove(place, at: lsn) }
         }
         guard case .vector(let factors, let code) = entry else { return isReplaced ? consume partition : nil }
         if !partition.hasRoom(for: key) {

@@ -3,13 +3,15 @@ import NexaDocuments
 import NexaStorage
 import NexaSystem
 
-/// The caches of vector searches: a `PartitionCache` for each vector index in use, and
-/// `IndexSummaries` for their filters. They are local to a node and charged to the block cache.
+/// The caches of vector searches: a `PartitionCache` and a `RowCache` for each vector index in use,
+/// and `IndexSummaries` for their filters. They are local to a node and charged to the block cache.
 ///
 /// Invariant: a search returns the same results with and without them.
 package final class VectorCache: Sendable {
+    typealias IndexCaches = (partitions: PartitionCache, rows: RowCache?)
+
     private struct Entry {
-        let cache: PartitionCache
+        var caches: IndexCaches
         let collection: Collection
         let found: VectorSearchPlan.FoundIndex
 
@@ -25,6 +27,7 @@ package final class VectorCache: Sendable {
     private static let crowdedNanoseconds: UInt64 = 10_000_000_000
 
     package let partitionMemory: CacheShare
+    package let rowMemory: CacheShare
     package let filterMemory: CacheShare
     let summaries: IndexSummaries
     private let engine: Engine
@@ -36,18 +39,21 @@ package final class VectorCache: Sendable {
     package init(_ engine: Engine) {
         self.engine = engine
         partitionMemory = engine.makeCacheShare(divisor: 3)
+        rowMemory = engine.makeCacheShare(divisor: 4)
         filterMemory = engine.makeCacheShare(divisor: 16)
         summaries = IndexSummaries(engine, filterMemory)
     }
 
-    func partitions(of found: VectorSearchPlan.FoundIndex, in collection: Collection) -> PartitionCache {
+    func caches(of found: VectorSearchPlan.FoundIndex, in collection: Collection) -> IndexCaches {
         let id: UInt32 = found.partitions.id
-        if let known: PartitionCache = lock.withLock({ entries[id]?.cache }) { return known }
-        let new = PartitionCache(engine, id: id, found.table, partitionMemory)
+        if let known: IndexCaches = lock.withLock({ entries[id]?.caches }) { return known }
+        let new: IndexCaches = (
+            PartitionCache(engine, id: id, found.table, partitionMemory), RowCache(engine, collection, found.table, rowMemory)
+        )
         return lock.withLock {
             // Another thread may have created it first.
-            if let known: Entry = entries[id] { return known.cache }
-            entries[id] = Entry(cache: new, collection: collection, found: found)
+            if let known: Entry = entries[id] { return known.caches }
+            entries[id] = Entry(caches: new, collection: collection, found: found)
             return new
         }
     }
@@ -67,8 +73,15 @@ package final class VectorCache: Sendable {
             return (entries, isDue)
         }
         summaries.sweep(dropsUnused: dropsUnused)
-        for (id, entry) in all where !entry.isCurrent || (dropsUnused && !entry.cache.sweep()) {
-            lock.withLock { entries[id] = nil }
+        for (id, entry) in all {
+            if !entry.isCurrent || (dropsUnused && !entry.caches.partitions.sweep()) {
+                lock.withLock { entries[id] = nil }
+            } else if let rows: RowCache = entry.caches.rows {
+                if dropsUnused { rows.sweep() }
+            } else if let rows = RowCache(engine, entry.collection, entry.found.table, rowMemory) {
+                // The share was full at first, perhaps with the rows of the index's last training.
+                lock.withLock { entries[id]?.caches.rows = rows }
+            }
         }
     }
 }

@@ -190,10 +190,9 @@ package final class CentroidTable: Sendable {
         nexa_codes_order(vector.dots, squares + first, count, vector.scale, header.scale, vector.orders)
     }
 
-    /// For each partition by index, a value that orders its distance (see `distance`). Valid until
-    /// the next use of `vector`.
+    /// For each partition by index, a value that orders its distance from a prepared query (see
+    /// `distance`). Valid until the next use of `vector`.
     package func orders(of vector: PreparedVector) -> UnsafePointer<Float> {
-        vector.reserve(dimensions: codeDimensions, rowCount: partitionCount)
         compare(vector, rows: header.pageCount, count: partitionCount)
         return UnsafePointer(vector.orders)
     }
@@ -232,7 +231,7 @@ package final class CentroidTable: Sendable {
     }
 
     private func prepare(_ floats: UnsafePointer<Float>, into vector: PreparedVector, isQuery: Bool) -> Bool {
-        vector.reserve(dimensions: codeDimensions, rowCount: max(header.pageCount, largestPageCount))
+        vector.reserve(dimensions: codeDimensions, rowCount: isQuery ? partitionCount : max(header.pageCount, largestPageCount))
         vector.factor = isQuery && header.metric == .dot ? Self.queryFactor(floats, header.dimensions, norm: header.norm) : 1
         guard
             Self.rotate(

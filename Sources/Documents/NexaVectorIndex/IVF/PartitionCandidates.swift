@@ -26,6 +26,9 @@ struct PartitionCandidates: ~Copyable {
 
     /// Vectors with a larger lower bound cannot be results. It changes only between partitions.
     private(set) var limit: Float = .infinity
+    /// `limit` with twice its error margin. The k-th result is almost never beyond it, so neither
+    /// are the vectors worth rescoring. It changes with each `tighten`.
+    private(set) var cutoff: Float = .infinity
     /// The best guess of the k-th result's squared distance. It changes only between partitions.
     private(set) var resultDistance: Float = .infinity
     private var countMax: Int?
@@ -33,7 +36,7 @@ struct PartitionCandidates: ~Copyable {
     /// A max-heap of the `nearestCount` smallest estimates.
     private var nearest: ContiguousArray<Estimate> = []
     private var heap: ContiguousArray<Candidate> = []
-    private var keys = ByteArena(capacity: 8 << 10)
+    private var keys = ByteArena(capacity: 1_000)
     private let prefix: UInt32
     private var memory: MemoryReservation
 
@@ -60,16 +63,35 @@ struct PartitionCandidates: ~Copyable {
         nearest.removeAll(keepingCapacity: true)
         keys.removeAll()
         (self.limit, resultDistance, self.countMax, self.nearestCount) = (limit, limit, countMax, nearestCount ?? 0)
+        cutoff = limit
         nearest.reserveCapacity(self.nearestCount)
     }
 
     /// Adds a vector whose bound is within `limit`.
-    @inline(__always)
     mutating func add(_ documentKey: UnsafeRawBufferPointer, bound: Float, estimate: Float) {
+        note(bound: bound, estimate: estimate)
+        keep(documentKey, bound: bound)
+    }
+
+    /// The first half of `add`, which needs no key.
+    @inline(__always)
+    mutating func note(bound: Float, estimate: Float) {
         let estimate = Estimate(distance: estimate, limit: 2 * estimate - bound)
         if nearestCount > 0, nearest.count < nearestCount || estimate < nearest[0] {
             nearest.insert(estimate, keeping: nearestCount, isAbove: >)
         }
+    }
+
+    /// Lowers `cutoff` once all vectors of a partition are noted.
+    @inline(__always)
+    mutating func tighten() {
+        guard nearestCount > 0, nearest.count == nearestCount else { return }
+        cutoff = min(cutoff, 2 * nearest[0].limit - nearest[0].distance)
+    }
+
+    /// The second half of `add`, which may be skipped for a bound beyond `cutoff`.
+    @inline(__always)
+    mutating func keep(_ documentKey: UnsafeRawBufferPointer, bound: Float) {
         if heap.count == countMax {
             guard bound <= heap[0].bound else { return }
             if bound == heap[0].bound, !isBelow(documentKey, DocumentWorker.documentKey(key(of: heap[0]))) { return }
@@ -90,18 +112,21 @@ struct PartitionCandidates: ~Copyable {
     @inline(__always)
     mutating func endPartition() throws(DocumentError) {
         try reserve()
+        tighten()
         guard nearestCount > 0, nearest.count == nearestCount else { return }
         (limit, resultDistance) = (min(limit, nearest[0].limit), min(resultDistance, nearest[0].distance))
     }
 
     /// Ends collection, after which `next` pops candidates.
     mutating func order() {
-        let keys = keys.bytes(at: 0, count: keys.byteCount)
+        let (keys, cutoff) = (keys.bytes(at: 0, count: keys.byteCount), cutoff)
+        heap.removeAll { $0.bound > cutoff }
         heap.makeHeap { Self.isBefore($0, $1, keys) }
     }
 
-    /// Pops the nearest remaining candidate.
-    mutating func next() -> Candidate? {
+    /// Pops the nearest remaining candidate, if its bound is within `limit`.
+    mutating func next(upTo limit: Float) -> Candidate? {
+        guard let nearest: Candidate = heap.first, nearest.bound <= limit else { return nil }
         let keys = keys.bytes(at: 0, count: keys.byteCount)
         return heap.popTop { Self.isBefore($0, $1, keys) }
     }

@@ -4,18 +4,15 @@ import NexaDocuments
 /// Ranks the partitions by the distance of their centroids from a query, with ties going to the
 /// lower id. Sorts lazily, only as many as are requested.
 ///
-/// The heap holds only the nearest partition of each group, which is found without branches. A heap
-/// of all partitions would cost a branch misprediction for each.
+/// It is a tournament tree, which is built and replayed without a branch on the distances. A heap
+/// would cost a branch misprediction for each partition and each level.
 struct PartitionRanking {
     /// The distance, then the partition, packed so that integer order is rank order.
     private typealias Key = UInt64
 
-    private static let groupSize = 16
-    /// Replaces the key of a partition that has moved to `ordered`.
-    private static let taken = Key.max
-
-    private var keys: ContiguousArray<Key> = []
-    private var heap: ContiguousArray<(key: Key, start: Int)> = []
+    /// Node i is the lower of nodes 2i and 2i + 1. The second half are the partitions; one that has
+    /// moved to `ordered` is `Key.max`.
+    private var tree: ContiguousArray<Key> = []
     private var ordered: ContiguousArray<(place: Int, distance: Float)> = []
     private var table: CentroidTable?
     private var orders: UnsafePointer<Float>?
@@ -23,19 +20,14 @@ struct PartitionRanking {
 
     /// `query` must stay unchanged while the ranking is read.
     mutating func rank(_ table: CentroidTable, _ query: PreparedVector) {
-        let orders: UnsafePointer<Float> = table.orders(of: query)
+        let (orders, count): (UnsafePointer<Float>, Int) = (table.orders(of: query), table.partitionCount)
         (self.table, self.orders, square) = (table, orders, table.quantisedSquare(of: query))
-        let groupCount = (table.partitionCount + Self.groupSize - 1) / Self.groupSize
-        keys = ContiguousArray(unsafeUninitializedCapacity: groupCount * Self.groupSize) { all, count in
-            let start: UnsafeMutablePointer<Key> = all.baseAddress!
-            for place in 0..<table.partitionCount { start[place] = Self.key(UInt32(truncatingIfNeeded: place), orders[place]) }
-            all[table.partitionCount..<groupCount * Self.groupSize].initialize(repeating: Self.taken)
-            count = groupCount * Self.groupSize
+        tree = ContiguousArray(unsafeUninitializedCapacity: 2 * count) { all, nodeCount in
+            let (nodes, leaves) = (all.baseAddress!, all.baseAddress! + count)
+            for place in 0..<count { leaves[place] = Self.key(UInt32(truncatingIfNeeded: place), orders[place]) }
+            for node in (1..<count).reversed() { nodes[node] = min(nodes[2 &* node], nodes[2 &* node &+ 1]) }
+            (nodes[0], nodeCount) = (.max, 2 * count)
         }
-        heap.removeAll(keepingCapacity: true)
-        heap.reserveCapacity(groupCount)
-        for start in stride(from: 0, to: keys.count, by: Self.groupSize) { heap.append((takeNearest(from: start), start)) }
-        heap.makeHeap { $0.key < $1.key }
         ordered.removeAll(keepingCapacity: true)
         ordered.reserveCapacity(128)
     }
@@ -45,23 +37,23 @@ struct PartitionRanking {
     @inline(__always)
     mutating func partition(at rank: Int) -> (place: Int, distance: Float)? {
         while ordered.count <= rank {
-            guard let nearest = heap.first, nearest.key != Self.taken else { return nil }
-            let place = Int(UInt32(truncatingIfNeeded: nearest.key))
-            ordered.append((place, table!.distance(order: orders![place], square: square)))
-            heap[0].key = takeNearest(from: nearest.start)
-            heap.siftDown { $0.key < $1.key }
+            guard 2 * ordered.count < tree.count else { return nil }
+            takeNearest()
         }
         return ordered[rank]
     }
 
-    /// Removes the nearest partition of the group at `start`.
-    private mutating func takeNearest(from start: Int) -> Key {
-        keys.withUnsafeMutableBufferPointer { keys in
-            let group = keys.baseAddress.unsafelyUnwrapped + start
-            var nearest = Self.taken
-            for place in 0..<Self.groupSize { nearest = min(group[place], nearest) }
-            group[Int(nearest % Key(Self.groupSize))] = Self.taken
-            return nearest
+    private mutating func takeNearest() {
+        let place = Int(UInt32(truncatingIfNeeded: tree[1]))
+        ordered.append((place, table!.distance(order: orders![place], square: square)))
+        tree.withUnsafeMutableBufferPointer { nodes in
+            var (node, winner): (Int, Key) = (nodes.count / 2 + place, .max)
+            while node > 1 {
+                nodes[node] = winner
+                winner = min(winner, nodes[node ^ 1])
+                node &>>= 1
+            }
+            nodes[1] = winner
         }
     }
 

@@ -25,11 +25,12 @@ struct PartitionScanner: ~Copyable {
     private let codeDeviation: Float
     private let sketchDeviation: Float
     /// One allocation for the two prepared queries, one run of sketches and one code.
+    private let memory: AlignedBytes
     private let codeQuery: UnsafeMutableRawPointer
     private let sketchQuery: UnsafeMutableRawPointer
     private let sketch: UnsafeMutablePointer<UInt8>
     private let code: UnsafeMutablePointer<UInt8>
-    /// Scratch arrays of `capacity` elements.
+    /// Scratch arrays of `capacity` elements; `places` has twice as many.
     private var estimates: UnsafeMutablePointer<Float>
     private var bounds: UnsafeMutablePointer<Float>
     private var places: UnsafeMutablePointer<UInt32>
@@ -56,7 +57,8 @@ struct PartitionScanner: ~Copyable {
             nexa_code_query_byte_count(kind, dimensions), nexa_sketch_query_byte_count(dimensions)
         )
         let runByteCount: Int = nexa_sketch_byte_count(dimensions, 1)
-        codeQuery = .allocate(byteCount: sizes.code + sizes.sketch + runByteCount + table.codeByteCount, alignment: 64)
+        memory = AlignedBytes(count: sizes.code + sizes.sketch + runByteCount + table.codeByteCount)
+        codeQuery = memory.start
         sketchQuery = codeQuery + sizes.code
         sketch = (sketchQuery + sizes.sketch).initializeMemory(as: UInt8.self, repeating: 0, count: runByteCount)
         code = sketch + runByteCount
@@ -64,15 +66,17 @@ struct PartitionScanner: ~Copyable {
     }
 
     deinit {
-        codeQuery.deallocate()
+        memory.deallocate()
         estimates.deallocate()
     }
 
     private static func allocate(_ count: Int) -> (
         UnsafeMutablePointer<Float>, UnsafeMutablePointer<Float>, UnsafeMutablePointer<UInt32>
     ) {
-        let floats: UnsafeMutablePointer<Float> = .allocate(capacity: 3 * count)
-        return (floats, floats + count, UnsafeMutableRawPointer(floats + 2 * count).bindMemory(to: UInt32.self, capacity: count))
+        let floats: UnsafeMutablePointer<Float> = .allocate(capacity: 4 * count)
+        return (
+            floats, floats + count, UnsafeMutableRawPointer(floats + 2 * count).bindMemory(to: UInt32.self, capacity: 2 * count)
+        )
     }
 
     @inline(__always)
@@ -125,11 +129,16 @@ struct PartitionScanner: ~Copyable {
             // Binary codes are packed in runs as wide as the capacity has them.
             let width: Int = kind == NEXA_CODE_BINARY ? partition.capacity : partition.count
             vectorCount += partition.count
+            // The factors, and the codes that precede the kernel's own prefetches.
+            nexa_codes_prefetch(partition.a, 8 * partition.capacity + 2 << 10)
             estimate(partition.codes, partition.a, partition.b, width)
+            if hasSketches, let ahead { nexa_codes_prefetch(ahead, 4 << 10) }
             for place in 0..<partition.count where bounds[place] <= limit && partition.isVisible(place, at: lsn) {
-                candidates.add(partition.key(at: place), bound: bounds[place], estimate: estimates[place])
+                candidates.note(bound: bounds[place], estimate: estimates[place])
+                (places[count], bounds[count]) = (UInt32(place), bounds[place])
+                count += 1
             }
-            return
+            return keep(count, of: partition, &candidates)
         }
         let codeByteCount: Int = table.codeByteCount
         for number in 0..<count where centroid != nil {
@@ -137,16 +146,33 @@ struct PartitionScanner: ~Copyable {
             nexa_codes_prefetch(partition.codes + place * codeByteCount, min(codeByteCount, 512))
             nexa_codes_prefetch(partition.a + place, 1)
             nexa_codes_prefetch(partition.b + place, 1)
-            if isSketched { nexa_codes_prefetch(partition.rows + place, 1) }
         }
+        var passedCount: Int = 0
         for number in 0..<count {
             let place = Int(places[number])
             let code: UnsafePointer<UInt8> = code(at: place, of: partition.codes, count: partition.capacity)
-            estimate(code, partition.a + place, partition.b + place, 1)
-            guard bounds[0] <= limit, partition.isVisible(place, at: lsn),
+            estimate(code, partition.a + place, partition.b + place, 1, to: passedCount)
+            guard bounds[passedCount] <= limit, partition.isVisible(place, at: lsn),
                 isSketched || passesSketch(code, nexa_code_factors(a: partition.a[place], b: partition.b[place]), limit)
             else { continue }
-            candidates.add(partition.key(at: place), bound: bounds[0], estimate: estimates[0])
+            partition.expectKey(at: place)
+            candidates.note(bound: bounds[passedCount], estimate: estimates[passedCount])
+            places[passedCount] = UInt32(place)
+            passedCount += 1
+        }
+        if passedCount > 0 { keep(passedCount, of: partition, &candidates) }
+    }
+
+    /// Keeps those of the first `count` of `places` and `bounds`, all noted, that are within the
+    /// cutoff. Most of a near partition is not, and its keys are never read.
+    private func keep(_ count: Int, of partition: borrowing CachedPartition, _ candidates: inout PartitionCandidates) {
+        candidates.tighten()
+        let kept: UnsafeMutablePointer<UInt32> = places + capacity
+        let keptCount: Int = nexa_codes_select(bounds, count, candidates.cutoff, kept)
+        for number in 0..<keptCount { partition.expectKey(at: Int(places[Int(kept[number])])) }
+        for number in 0..<keptCount {
+            let passed = Int(kept[number])
+            candidates.keep(partition.key(at: Int(places[passed])), bound: bounds[passed])
         }
     }
 
@@ -219,11 +245,12 @@ struct PartitionScanner: ~Copyable {
         return UnsafePointer(code)
     }
 
-    /// Fills the first `count` elements of `estimates` and `bounds`.
+    /// Fills `count` elements of `estimates` and `bounds`, from `first` on.
     @inline(__always)
     private mutating func estimate(
-        _ codes: UnsafePointer<UInt8>, _ a: UnsafePointer<Float>, _ b: UnsafePointer<Float>, _ count: Int
+        _ codes: UnsafePointer<UInt8>, _ a: UnsafePointer<Float>, _ b: UnsafePointer<Float>, _ count: Int, to first: Int = 0
     ) {
+        let (estimates, bounds): (UnsafeMutablePointer<Float>, UnsafeMutablePointer<Float>) = (estimates + first, bounds + first)
         guard let centroid else {
             estimates.update(repeating: -.infinity, count: count)
             return bounds.update(repeating: -.infinity, count: count)

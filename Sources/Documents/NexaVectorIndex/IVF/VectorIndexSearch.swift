@@ -103,9 +103,9 @@ final class VectorIndexSearch {
         let keyShare: Double =
             Double(choice.summarisedCount ?? choice.filteredCount ?? choice.documentCount) / Double(max(1, choice.documentCount))
         partitions = PartitionReader(
-            found, source.store.engine.makeReader(mayBlock: source.mayBlock), at: source.snapshot.lsn, plan.partitionCache,
+            found, source.reader, at: source.snapshot.lsn, plan.caches?.partitions,
             PartitionScanner(table, keys, keyShare: keyShare, effort))
-        documents = CandidateDocuments(source)
+        documents = CandidateDocuments(source, plan.caches?.rows)
     }
 
     /// The vectors whose results are not complete.

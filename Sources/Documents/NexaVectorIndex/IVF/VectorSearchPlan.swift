@@ -5,7 +5,7 @@ import NexaStorage
 import NexaSystem
 
 /// Plans a vector search: gathers the inputs of `VectorSearchChoice` and prepares what it chooses.
-struct VectorSearchPlan {
+final class VectorSearchPlan {
     /// A vector index that is complete at the search's LSN.
     struct FoundIndex {
         let index: VectorIndex
@@ -18,7 +18,7 @@ struct VectorSearchPlan {
     private(set) var found: FoundIndex?
     /// An index on the field whose metric or dimensions differ from those of the search.
     private(set) var unusable: VectorIndex?
-    private(set) var partitionCache: PartitionCache?
+    private(set) var caches: VectorCache.IndexCaches?
     /// The filter's index entries, if they are summarised.
     private var summarised: IndexSummary.Selection?
     /// The unstarted scan of `filterPlan`.
@@ -44,23 +44,24 @@ struct VectorSearchPlan {
         choice.index = .unbuilt
         guard let partitions = index.current else { return }
         try engine.waitUntilApplied(lsn, mayBlock: source.mayBlock)
-        guard let table = try partitions.centroids(engine, engine.makeReader(mayBlock: source.mayBlock), at: lsn) else { return }
+        defer { source.reader.release() }
+        guard let table = try partitions.centroids(engine, source.reader, at: lsn) else { return }
         let found = FoundIndex(index: index, partitions: partitions, table: table)
         self.found = found
         choice.index = .ready
         choice.documentCount = documentCount ?? table.trainedCount
         guard choice.reason == .index else { return }
-        if lsn <= engine.appliedLSN { partitionCache = source.cache?.partitions(of: found, in: collection) }
-        if !source.filter.matchesEverything { try planFilter(source) }
+        if lsn <= engine.appliedLSN { caches = source.cache?.caches(of: found, in: collection) }
+        if source.isFiltered { try planFilter(source) }
     }
 
-    private mutating func planFilter(_ source: VectorSource) throws(DocumentError) {
+    private func planFilter(_ source: VectorSource) throws(DocumentError) {
         let scan: MatchScan = try source.makeScan()
         self.scan = scan
         choice.isFilterIndexed = scan.indexScan != nil
         choice.isEstimated = choice.isFilterIndexed
         choice.filteredCount = try scan.documentCount(source.store.engine, source.collection, mayBlock: source.mayBlock)
-        if partitionCache != nil, let entries: IndexRanges = scan.indexRanges, choice.wantsSummary(of: entries.estimate),
+        if caches != nil, let entries: IndexRanges = scan.indexRanges, choice.wantsSummary(of: entries.estimate),
             let found: IndexSummary.Selection = source.cache?.summaries.select(
                 entries, in: source.collection, at: source.snapshot.lsn),
             // Whether the filter is narrow must not depend on the cache, so in doubt the entries
@@ -76,12 +77,12 @@ struct VectorSearchPlan {
     }
 
     /// Returns the cheapest scan of the filter's matches.
-    mutating func takeScan(_ source: VectorSource) throws(DocumentError) -> MatchScan {
+    func takeScan(_ source: VectorSource) throws(DocumentError) -> MatchScan {
         if let scan = scan.take() { scan } else { try source.makeScan() }
     }
 
     /// For an IVF search.
-    mutating func takeFilterKeys(_ source: VectorSource) throws(DocumentError) -> FilterKeys? {
+    func takeFilterKeys(_ source: VectorSource) throws(DocumentError) -> FilterKeys? {
         if let summarised { return FilterKeys(.summary(summarised), source.context) }
         guard choice.readsFilterKeys else { return nil }
         return try takeScan(source).indexScan.map { FilterKeys(.entries($0), source.context) }

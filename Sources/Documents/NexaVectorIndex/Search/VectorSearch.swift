@@ -68,7 +68,10 @@ package final class VectorSearch {
                 details: [.init("field", .string(name))])
         }
         var memory = MemoryReservation(context, for: "The filter")
-        let filter = try CompiledFilter.compile(spec.filter, shape: spec.shape, text: collection, reserving: &memory)
+        let filter: CompiledFilter? =
+            if spec.filter.isEmpty { nil } else {
+                try CompiledFilter.compile(spec.filter, shape: spec.shape, text: collection, reserving: &memory)
+            }
         projection = try Projection.compile(spec.projection, shape: spec.shape, filter: spec.filter)
         if let byteCount: Int = projection?.byteCount, byteCount > 0 { try memory.grow(to: memory.byteCount + byteCount) }
         filterMemory = memory
@@ -82,9 +85,7 @@ package final class VectorSearch {
         } else {
             try collection.checkIndexed(.vector(dimensions: reader.dimensions), at: field.path)
         }
-        source = VectorSource(
-            store: store, collection: collection, filter: filter, ttlFilter: ttlFilter, snapshot: snapshot, vectorReader: reader,
-            metric: spec.metric, isExact: spec.isExact, mayBlock: spec.mayBlock, context: context, cache: spec.cache)
+        source = VectorSource(store, collection, spec, filter, ttlFilter, snapshot, reader, context)
         if case .vectors = spec.wanted { hasVectorList = true } else { hasVectorList = false }
         shape = spec.shape
         deadline = spec.deadline
@@ -101,10 +102,10 @@ package final class VectorSearch {
     private static func begin(
         _ tiers: inout PageTiers, _ source: VectorSource, _ targets: [VectorTarget], _ effort: SearchEffort
     ) throws(DocumentError) -> (VectorSearchPlan, Way) {
-        var plan: VectorSearchPlan = try VectorSearchPlan(source, wantedCount: tiers.ranks.upperBound)
+        let plan: VectorSearchPlan = try VectorSearchPlan(source, wantedCount: tiers.ranks.upperBound)
         guard plan.choice.reason == .index, let found: VectorSearchPlan.FoundIndex = plan.found else {
             tiers.makeLast()
-            let way: Way = try exactWay(source, &plan, targets, capacity: tiers.ranks.count)
+            let way: Way = try exactWay(source, plan, targets, capacity: tiers.ranks.count)
             return (plan, way)
         }
         for target in targets { target.restart(capacity: tiers.ranks.count) }
@@ -113,7 +114,7 @@ package final class VectorSearch {
     }
 
     private static func exactWay(
-        _ source: VectorSource, _ plan: inout VectorSearchPlan, _ targets: [VectorTarget], capacity: Int
+        _ source: VectorSource, _ plan: VectorSearchPlan, _ targets: [VectorTarget], capacity: Int
     ) throws(DocumentError) -> Way {
         for target in targets { target.restart(capacity: capacity) }
         return .exact(ExactVectorSearch(try plan.takeScan(source), source.vectorReader, targets))
@@ -168,7 +169,7 @@ package final class VectorSearch {
                 earlier = report
                 let unfinished: [VectorTarget] = search.unfinished
                 if unfinished.count == targets.count { tiers.makeLast() }
-                way = try Self.exactWay(source, &plan, unfinished, capacity: tiers.ranks.count)
+                way = try Self.exactWay(source, plan, unfinished, capacity: tiers.ranks.count)
                 return try step(&clock)
             }
         }

@@ -3,13 +3,17 @@ import NexaDocuments
 import NexaQuery
 import NexaStorage
 
-/// The search space: the documents of a collection that match a filter at one snapshot.
-struct VectorSource {
+/// The search space: the documents of a collection that match a filter at one snapshot. A class,
+/// because a copy would retain each of its members. Confined to one thread at a time.
+final class VectorSource {
     let store: DocumentStore
     let collection: Collection
-    let filter: CompiledFilter
+    /// Nil: the request has none.
+    let filter: CompiledFilter?
     let ttlFilter: TTLFilter?
     let snapshot: Snapshot
+    /// Shared by the parts of a search, which release it between two steps.
+    let reader: Reader
     let vectorReader: VectorReader
     let metric: VectorMetric
     /// No vector index is read.
@@ -19,8 +23,19 @@ struct VectorSource {
     let context: WorkContext
     let cache: VectorCache?
 
+    init(
+        _ store: DocumentStore, _ collection: Collection, _ spec: VectorSearchSpec, _ filter: CompiledFilter?,
+        _ ttlFilter: TTLFilter?, _ snapshot: Snapshot, _ vectorReader: VectorReader, _ context: WorkContext
+    ) {
+        (self.store, self.collection, self.filter, self.ttlFilter) = (store, collection, filter, ttlFilter)
+        (self.snapshot, self.vectorReader, self.context) = (snapshot, vectorReader, context)
+        (metric, isExact, mayBlock, cache) = (spec.metric, spec.isExact, spec.mayBlock, spec.cache)
+        reader = store.engine.makeReader(mayBlock: spec.mayBlock)
+    }
+
+    var isFiltered: Bool { filter?.matchesEverything == false }
     /// Every document of the collection is among them.
-    var isWhole: Bool { filter.matchesEverything && ttlFilter == nil }
+    var isWhole: Bool { !isFiltered && ttlFilter == nil }
 
     /// Returns the cheapest scan of these documents.
     func makeScan() throws(DocumentError) -> MatchScan {
@@ -29,7 +44,8 @@ struct VectorSource {
         request.mayBlock = mayBlock
         request.context = context
         (request.mayUseCachedPlan, request.mayReplan, request.needsRanges) = (false, true, true)
-        let scan = try MatchScan(store, collection, filter, request)
+        let compiled: CompiledFilter = if let filter { filter } else { try CompiledFilter.compile(.none) }
+        let scan = try MatchScan(store, collection, compiled, request)
         if !mayBlock { scan.noteUse() }
         return scan
     }
