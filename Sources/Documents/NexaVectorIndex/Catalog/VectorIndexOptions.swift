@@ -18,9 +18,10 @@ package struct VectorIndexOptions: Sendable {
 
     package init() {}
 
-    /// 4√N partitions of 64 to 512 vectors, which balances ranking centroids against scanning
-    /// partitions.
+    /// Partitions of 64 to 512 vectors, which balances ranking centroids against scanning
+    /// partitions: 2√N while the sketches may fit the CPU cache, and 4√N from a million vectors.
     package func partitionCount(for vectorCount: Int) -> Int {
-        vectorCount / (partitionVectorCount ?? min(512, max(64, Int(Double(vectorCount).squareRoot()) / 4)))
+        let root = Int(Double(vectorCount).squareRoot())
+        return vectorCount / (partitionVectorCount ?? min(512, max(64, min(256, root / 2), root / 4)))
     }
 }
