@@ -6,8 +6,10 @@ from report import table
 from vector_data import FILTERS
 
 #: The columns: a filter or None, the target recall, and the aim for the ratio to the best peer.
-COLUMNS = {"recall 0.95": (None, 0.95, 1.2), "recall 0.99": (None, 0.99, 1.2), **{f"filter {name}": (name, 0.95, 1.0) for name in FILTERS}}
+COLUMNS = {"recall 0.95": (None, 0.95, 1.5), "recall 0.99": (None, 0.99, 1.2), **{f"filter {name}": (name, 0.95, 1.0) for name in FILTERS}}
 NODES = ("nexadb", "baseline")
+#: The row of the same searches as `nexadb`, returning whole documents instead of ids and scores.
+DOCUMENTS = "nexadb with documents"
 BYTES_AIM, REPLACEMENT_AIM = 0.25, 0.5
 
 
@@ -34,13 +36,14 @@ def comparison(title: str, engines: dict[str, dict]) -> list[str]:
     rows = [[name, *(text for _, text in cells[name].values()), f"{own['build_seconds']:.1f}", f"{own['bytes_each']:,.0f}"]
             for name, own in engines.items()]
 
-    def ratios(others: list[str]) -> list[str]:
+    def ratios(others: list[str], row: str = "nexadb") -> list[str]:
         best = {column: max(cells[name][column][0] or 0 for name in others) for column in COLUMNS}
-        return [f"**{own / best[column]:.2f}**" if own and best[column] else "" for column, (own, _) in cells["nexadb"].items()]
+        return [f"**{own / best[column]:.2f}**" if own and best[column] else "" for column, (own, _) in cells[row].items()]
 
-    if "nexadb" in engines and (peers := [name for name in engines if name not in NODES]):
+    if "nexadb" in engines and (peers := [name for name in engines if name not in (*NODES, DOCUMENTS)]):
         size = f"**{engines['nexadb']['bytes_each'] / engines['hnswlib']['bytes_each']:.2f}** of hnswlib" if "hnswlib" in engines else ""
         rows.append(["nexadb / best peer", *ratios(peers), "", size])
+        rows.append([f"{DOCUMENTS} / best peer", *ratios(peers, DOCUMENTS), "", ""])
         rows.append(["aim", *(f"{aim}" for _, _, aim in COLUMNS.values()), "", f"at most {BYTES_AIM}" if size else ""])
     if "nexadb" in engines and "baseline" in engines:
         rows.append(["nexadb / baseline", *ratios(["baseline"]), "", ""])

@@ -4,6 +4,7 @@ Both hold the vectors with their number `part`, and have an index on each.
 """
 
 import collections
+import copy
 import math
 import struct
 from collections.abc import Iterable
@@ -26,6 +27,8 @@ from rig import wire
 class Nexa(Node, Engine):
     LEVELS = ("fast", "balanced", "thorough")
     series = {"level": LEVELS, "percent": steps(1, 100)}
+    #: The request's fields that select what it returns: ids and scores, as the libraries do.
+    returned: dict[str, object] = {"projection": ["_id"]}
 
     def __init__(self, bench: Bench, name: str, data: Data):
         super().__init__(bench, name)
@@ -37,6 +40,19 @@ class Nexa(Node, Engine):
         self.insert(COLLECTION, ({"_id": str(number), "part": parts[number], "vector": vector.tobytes()} for number, vector in enumerate(vectors)))
         self.build("part", "vector", vector={"metric": "cosine"})
         self.byte_count = self._index_bytes()
+        try:
+            self.found("level", "fast", None, 1)
+        except OSError as error:
+            if self.name != "baseline" or "projection" not in str(error):
+                raise
+            # The smallest response of a release whose vector search takes no projection.
+            self.returned = {"include_vector": False}
+
+    def with_documents(self) -> "Nexa":
+        """The same node, for searches that return whole documents, including their vectors."""
+        other = copy.copy(self)
+        other.returned, other.has_filters = {}, False
+        return other
 
     def _index_bytes(self) -> int:
         index = self.describe_index("vector")
@@ -46,7 +62,7 @@ class Nexa(Node, Engine):
 
     def _fields(self, effort: Effort, filter_name: str | None, query: int) -> dict:
         """Each use of a query's window moves its bounds a little, so no filter is sent twice."""
-        fields = {"vector": self.dataset.queries[query].tobytes(), "limit": NEAREST, "effort": effort, "include_vector": False}
+        fields = {"vector": self.dataset.queries[query].tobytes(), "limit": NEAREST, "effort": effort, **self.returned}
         if filter_name is not None:
             lower, upper = self.dataset.window(filter_name, query)
             shifts = divmod(self._uses[filter_name, query], PART_STEP)
@@ -69,7 +85,7 @@ class Nexa(Node, Engine):
 
     def batched_rate(self, effort: Effort, batch: int, seconds: float) -> float:
         vectors = [query.tobytes() for query in self.dataset.queries]
-        requests = [request(wire.VECTOR_SEARCH, vectors=vectors[at:at + batch], limit=NEAREST, effort=effort, include_vector=False)
+        requests = [request(wire.VECTOR_SEARCH, vectors=vectors[at:at + batch], limit=NEAREST, effort=effort, **self.returned)
                     for at in range(0, len(vectors), batch)]
         return batch * replay(self, requests, 1, seconds, warm_up=seconds / 4)["rate"]
 

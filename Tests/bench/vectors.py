@@ -1,7 +1,8 @@
 """Vector searches through the protocol, beside hnswlib, faiss and pgvector on the same vectors.
 
 Measures queries a second at a given recall of the 10 nearest, with and without filters, and the
-build time and size of each index. Embeddings, exact results and the peers' indexes are cached in
+build time and size of each index. The node returns ids and scores, as the libraries do; a second
+row has it return whole documents. Embeddings, exact results and the peers' indexes are cached in
 the output directory.
 """
 
@@ -17,7 +18,7 @@ from runner import Bench, in_turn, progress
 from vector_data import MODELS, QUERIES, Data
 from vector_engine import Engine, bracket
 from vector_libraries import Faiss, Hnswlib
-from vector_report import COLUMNS, NODES
+from vector_report import COLUMNS, DOCUMENTS, NODES
 from vector_servers import Nexa, Pgvector
 
 ENGINES = ["nexadb", "hnswlib", "faiss-fastscan", "faiss-hnsw", "faiss-ivf", "pgvector-hnsw", "pgvector-ivf"]
@@ -56,12 +57,17 @@ class Comparison:
             (engine := Pgvector(self.bench, program, "hnsw" if name.endswith("hnsw") else "ivfflat", self.data)).load()
         else:
             return
+        self.include(name, engine)
+        if isinstance(engine, Nexa) and name == "nexadb":
+            self.include(DOCUMENTS, engine.with_documents())
+        progress(f"  {name} is ready")
+
+    def include(self, name: str, engine: Engine) -> None:
         self.engines[name] = engine
         self.results[name] = {
             "build_seconds": engine.build_seconds, "bytes_each": engine.byte_count / len(self.data.vectors),
             "columns": {column: self.brackets(engine, filter_name, target) for column, (filter_name, target, _) in self.columns.items()
                         if filter_name is None or engine.has_filters}}
-        progress(f"  {name} is ready")
 
     @staticmethod
     def brackets(engine: Engine, filter_name: str | None, target: float) -> list[list[dict]]:
