@@ -18,7 +18,6 @@ final class SortStage: Stage {
     var isPassing = false
     /// The rows are documents that may not come in key order.
     var breaksTiesByKey = false
-    private var keyScratch: UnsafeMutableRawPointer?
     private var projection: (shape: RowShape, program: ExpressionProgram, row: RowBuffer)?
 
     /// `capacity`: the most rows that are needed.
@@ -28,8 +27,6 @@ final class SortStage: Stage {
         self.byteCountMax = byteCountMax
         super.init(work)
     }
-
-    deinit { keyScratch?.deallocate() }
 
     /// Drops all other top-level fields of the rows that it has to sort.
     func keep(_ fields: [[UInt8]], _ program: ExpressionProgram) {
@@ -69,8 +66,7 @@ final class SortStage: Stage {
         }
         rowCount += 1
         if breaksTiesByKey {
-            if keyScratch == nil { keyScratch = .allocate(byteCount: DocumentKey.scratchByteCount, alignment: 8) }
-            try offer(DocumentKey.key(of: findValue("_id", in: row) ?? .none, scratch: keyScratch!))
+            try DocumentKey.withKey(of: findValue("_id", in: row) ?? .none, offer)
         } else {
             try withUnsafeBytes(of: rowCount.bigEndian, offer)
         }

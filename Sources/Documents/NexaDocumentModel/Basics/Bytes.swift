@@ -15,6 +15,13 @@ package func areEqual(_ left: UnsafeRawBufferPointer, _ right: UnsafeRawBufferPo
     return memcmp(leftBase, rightBase, left.count) == 0
 }
 
+extension RandomAccessCollection<UInt8> {
+    /// Preferred to the overload of `Sequence`, which takes some 250 instructions to tell two names
+    /// of different lengths apart.
+    @inlinable @inline(__always)
+    package func elementsEqual(_ text: String.UTF8View) -> Bool { count == text.count && starts(with: text) }
+}
+
 /// Bytewise order: a prefix is below the longer text that begins with it.
 @inline(__always)
 package func isBelow(_ left: UnsafeRawBufferPointer, _ right: UnsafeRawBufferPointer) -> Bool {

@@ -103,6 +103,9 @@ enum RegexPattern {
                 guard index + 1 < pattern.count, isPunctuation(pattern[index + 1]) else { break scan }
                 index += 1
                 byte = pattern[index]
+            case UInt8(ascii: "a")...UInt8(ascii: "z"), UInt8(ascii: "A")...UInt8(ascii: "Z"),
+                UInt8(ascii: "0")...UInt8(ascii: "9"):
+                break
             case _ where ".^$*+?{()[]".utf8.contains(byte): break scan
             default: break
             }

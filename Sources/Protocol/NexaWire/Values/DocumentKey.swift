@@ -7,9 +7,10 @@ import CWire
 /// The price: nothing sorts below "\0", so a string that begins with it may precede the numbers.
 ///
 /// The static functions work on borrowed bytes and do not allocate. An instance owns its bytes.
+@usableFromInline
 package struct DocumentKey: Hashable, Sendable {
     /// The longest key.
-    package static var scratchByteCount: Int { Int(NEXA_ID_KEY_BYTES_MAX) }
+    @usableFromInline package static var scratchByteCount: Int { Int(NEXA_ID_KEY_BYTES_MAX) }
 
     /// Inclusive lower and exclusive upper bound of the keys of numbers.
     package static let numberBounds: (lower: [UInt8], upper: [UInt8]) = ([0, 0x80], [0, 0xBF])
@@ -52,6 +53,7 @@ package struct DocumentKey: Hashable, Sendable {
     /// The key of the MessagePack value `id`, in its bytes or in `scratch`; nil if it cannot be an
     /// id. Equal numbers have the same key, whatever their types.
     @inline(__always)
+    @usableFromInline
     package static func key(of id: UnsafeRawBufferPointer, scratch: UnsafeMutableRawPointer) -> UnsafeRawBufferPointer? {
         var reader = MessagePackReader(id)
         if reader.nextKind == .string { return try? reader.readStringBytes() }
@@ -59,7 +61,7 @@ package struct DocumentKey: Hashable, Sendable {
         return count == 0 ? nil : UnsafeRawBufferPointer(start: scratch, count: count)
     }
 
-    @inline(__always)
+    @inlinable @inline(__always)
     package static func withKey<Result, Failure: Error>(
         of id: UnsafeRawBufferPointer, _ body: (UnsafeRawBufferPointer?) throws(Failure) -> Result
     ) throws(Failure) -> Result {
@@ -130,10 +132,10 @@ package struct DocumentKey: Hashable, Sendable {
 }
 
 extension DocumentKey: ExpressibleByStringLiteral, CustomStringConvertible {
-    package init(stringLiteral text: String) { self.init(bytes: text.utf8) }
+    @usableFromInline package init(stringLiteral text: String) { self.init(bytes: text.utf8) }
 
     /// See `idText`.
-    package var description: String { bytes.withUnsafeBytes(\.idText) }
+    @usableFromInline package var description: String { bytes.withUnsafeBytes(\.idText) }
 }
 
 extension OutputBytes {

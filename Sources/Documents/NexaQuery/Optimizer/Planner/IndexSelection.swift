@@ -187,7 +187,7 @@ extension PlanCandidate {
 
 extension CompiledFilter {
     /// False if no condition is on `_id`. It costs less than deriving the bounds.
-    fileprivate var mayNameID: Bool { expressions != nil || containsSegment { $0.count == 3 && $0.elementsEqual("_id".utf8) } }
+    fileprivate var mayNameID: Bool { expressions != nil || containsSegment { $0.elementsEqual("_id".utf8) } }
 }
 
 extension Index {
