@@ -13,7 +13,7 @@ struct MessageTableTests {
         05 DELETE write loop changes collection key @writing op_id return if_match
         06 QUERY read loop collection filters @reading projection sort limit skip page stream batch_size rev include_vector \
         hint
-        07 VECTOR_SEARCH read loop collection vector limit @reading filters field metric skip rev include_vector
+        07 VECTOR_SEARCH read loop collection vector limit @reading filters field metric skip projection rev include_vector
         08 BATCH_WRITE write loop changes collection documents @writing op_id operations atomic ordered upsert
         09 PING nothing loop
         0A DISCONNECT nothing connection
