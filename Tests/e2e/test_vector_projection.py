@@ -5,8 +5,8 @@ import random
 import struct
 
 import pytest
-from conftest import SEED
 
+from conftest import SEED
 from rig import wire
 from rig.gateway import Http
 from rig.node import Node, tool_ok
