@@ -32,17 +32,18 @@ final class PipelineEncoder: MorselEncoder {
 /// The last stage of a helper, which writes a record for `Stage.replay`: by default, the row.
 class EncodingStage: Stage {
     /// The helper holds it while it runs.
-    unowned(unsafe) final var morsel: Morsel!
+    private var morsel: Unmanaged<Morsel>?
 
-    func begin(_ morsel: Morsel) { self.morsel = morsel }
+    func begin(_ morsel: Morsel) { self.morsel = .passUnretained(morsel) }
 
     func encode(_ row: ValueBytes, to morsel: Morsel) throws(DocumentError) { try morsel.append(row) }
 
     override func take(_ row: ValueBytes) throws(DocumentError) -> Flow {
-        let morsel: Morsel = morsel
-        try morsel.beginRecord()
-        try encode(row, to: morsel)
-        morsel.endRecord()
-        return .more
+        try morsel!.borrow { morsel throws(DocumentError) in
+            try morsel.beginRecord()
+            try encode(row, to: morsel)
+            morsel.endRecord()
+            return .more
+        }
     }
 }

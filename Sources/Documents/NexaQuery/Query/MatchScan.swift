@@ -28,8 +28,10 @@ package struct MatchScan {
     var rejectedRanges: IndexRanges?
     /// `MatchRequest.fields`, if a collection scan may reduce its documents to them.
     var fields: [[UInt8]]?
-    /// The `readCount` at which `BatchChoice` is asked next.
+    /// The `readCount` at which a collection scan next asks `BatchChoice`, and at which it pauses so
+    /// that its caller can `divide` it.
     private var batchReviewCount = BatchChoice.firstDocumentCount
+    private var divisionCount = Int.max
     private let ttlFilter: TTLFilter?
     /// Every entry of the source is a match, so they can be counted or skipped without their
     /// documents.
@@ -199,6 +201,8 @@ package struct MatchScan {
         _ body: (DocumentView) throws(DocumentError) -> StepOutcome?
     ) throws(DocumentError) -> StepOutcome {
         let parallel: ParallelScan? = parallel
+        let serialCount = context.parallelism?.serialDocumentCount ?? 0
+        divisionCount = parallel == nil && readCount < serialCount ? serialCount : .max
         parallel?.resume()
         defer { parallel?.pause() }
         while true {
@@ -303,6 +307,7 @@ package struct MatchScan {
         // All entries of the index are matches, so the filter need not be evaluated.
         let isCertain = !plan.isFiltered
         let replanning = replanning
+        let isCollectionScan = Documents.self == CollectionScan.self || Documents.self == BatchedScan.self
         while documents.isValid {
             if let replanning, documents.isSkipped || replanning.tick(),
                 replanning.check(documentCount: scannedCount, entryCount: entryCount, matchedCount: matchedCount)
@@ -311,6 +316,7 @@ package struct MatchScan {
             }
             let byteCount = documents.byteCount
             if try clock.isTimeUp(after: byteCount + documents.takeWork(), context) { return .paused }
+            if isCollectionScan, readCount >= divisionCount { return .paused }
             if documents.isSkipped {
                 if documents.needsSort { return .paused }
                 try source.advance(documents)
