@@ -56,11 +56,15 @@ def compare(bench: Bench) -> list[str]:
         return []
     prefix = header.parents[2]
     rocks = bench.compile("rocks", f"-I{prefix}/include", f"-L{prefix}/lib", f"-Wl,-rpath,{prefix}/lib", "-lrocksdb")
-    commands = {
-        "NexaDB": lambda workloads: [bench.options.nexadb, "bench", "engine", workloads, "--directory", directory, "--num", count,
-                                     "--value-size", 100, "--memory", CACHE + 4 * MEMTABLE, "--memtable", MEMTABLE, "--cache", CACHE,
-                                     "--block-size", BLOCK],
-        "RocksDB": lambda workloads: [rocks, workloads, directory, count, MEMTABLE, CACHE, BLOCK]}
+
+    def node(program: str) -> Callable[[str], list[object]]:
+        return lambda workloads: [program, "bench", "engine", workloads, "--directory", directory, "--num", count, "--value-size", 100,
+                                  "--memory", CACHE + 4 * MEMTABLE, "--memtable", MEMTABLE, "--cache", CACHE, "--block-size", BLOCK]
+
+    commands = {"NexaDB": node(bench.options.nexadb), **({"baseline": node(bench.options.baseline)} if bench.options.baseline else {}),
+                "RocksDB": lambda workloads: [rocks, workloads, directory, count, MEMTABLE, CACHE, BLOCK]}
+    version = re.findall(r"#define ROCKSDB_(?:MAJOR|MINOR|PATCH) +(\d+)", header.with_name("version.h").read_text())
+    bench.note(f"RocksDB {'.'.join(version)}", "versions")
     for number, name in turns(list(commands), bench.options.runs):
         bench.keep(rates(commands[name], directory), peer=name, run=number + 1)
     results = bench.results.where(part="engine")
@@ -69,7 +73,7 @@ def compare(bench: Bench) -> list[str]:
     rows = [[title, *(results.each([name], title) for name in commands), bold(results.against("RocksDB", title))] for title, _, _ in WORKLOADS]
     rows.append(["MB in tables after fillrandom", *(results.each([name], "MB", ".1f") for name in commands),
                  figure(results.against("RocksDB", "MB"), ".2f")])
-    return table(["workload", "NexaDB ops/s", "RocksDB ops/s", "ratio"], rows,
+    return table(["workload", *(f"{name} ops/s" for name in commands), "times RocksDB"], rows,
                  f"Engine alone beside RocksDB ({prefix.name}), {count:,} keys of 16 bytes, values of 100 bytes, one thread",
                  "Fills begin with an empty directory. The reads open the store of fillrandom anew, after its flush and its compactions: block "
                  f"cache {CACHE} MiB and empty, files in the page cache; from the second readrandom on the blocks are cached. overwrite opens "

@@ -107,6 +107,7 @@ def run(bench: Bench) -> bool:
     load_and_scan(bench, leader := Nexa.member(bench, 1, 0), count)
     joining, slowest_joining = join(bench, leader, count)
     *tenths, large = bench.results.where(documents=count)
+    large |= {"joining": joining, "slowest_joining": slowest_joining}
     rate, scan = tenths[9]["rate"] / tenths[1]["rate"], large["scan"] / bench.results.median("scan", documents=count // 10, tenth=0)
     slowest = max(each["slowest"] for each in tenths)
     bench.write(table(["tenth", *map(str, range(1, 11))], [["documents/s", *(f"{each['rate']:,.0f}" for each in tenths)]]))

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Draws the README's chart, headline.svg, from the tables of docs/reference/benchmarks.md.
 
-Each dot is one workload's throughput ratio. Run it after changing those tables;
+Each dot is one workload's throughput ratio. `make bench-page` runs it;
 Tests/e2e/test_readme.py fails while the chart is stale.
 """
 
@@ -15,36 +15,37 @@ PAGE = Path(__file__).resolve().parents[2] / "docs/reference/benchmarks.md"
 CHART = PAGE.with_name("headline.svg")
 LEFT, RIGHT, TOP, ROW_HEIGHT = 210, 30, 56, 54
 TICKS = (0.5, 1, 2, 5, 10, 20, 40)
+#: For each row of the chart, the sections of the page and the pattern of their columns with ratios.
+PEERS = {
+    "MongoDB 7.0, by key": ("mixed", "times MongoDB"),
+    "MongoDB 7.0, queries": ("cached", "(16 connections: )?times MongoDB"),
+    "MongoDB 7.0, small cache": ("small-cache", "(16 connections: )?times MongoDB"),
+    "PostgreSQL 15 (jsonb)": ("indexes", "(16 connections: )?times PostgreSQL"),
+    "better of Redis and Valkey": ("key-value", r"\d+ x \d+"),
+    "RocksDB, engine alone": ("engine", "times RocksDB"),
+    "hnswlib and faiss": ("vectors", "times (hnswlib|faiss)"),
+    "tantivy": ("text", "times tantivy"),
+}
 
 
-def rows(page: str, column: str) -> list[dict[str, str]]:
-    """Returns the rows of the one table that has this column, keyed by column heading."""
-    tables = [[[cell.strip(" *") for cell in line.split("|")[1:-1]] for line in table.splitlines()]
-              for table in re.findall(r"(?:^\|.*\n)+", page, re.M)]
-    (header, _, *body), = (table for table in tables if column in table[0])
+def rows(page: str, section: str) -> list[dict[str, str]]:
+    """Returns the rows of the section's first table, keyed by column heading."""
+    if not (found := re.search(rf"^<!-- {section} -->\n\n((?:\|.*\n)+)", page, re.M)):
+        return []
+    header, _, *body = ([cell.strip(" *") for cell in line.split("|")[1:-1]] for line in found[1].splitlines())
     return [dict(zip(header, cells, strict=True)) for cells in body]
-
-
-def numbers(cell: str) -> list[float]:
-    """Returns the figures of a cell such as `49,800; 8,510`."""
-    return [float(figure.replace(",", "")) for figure in cell.split(";")]
 
 
 def ratios(page: str) -> dict[str, list[float]]:
     """Returns NexaDB's throughput relative to each peer, one ratio per workload."""
-    mongodb, postgresql = "times MongoDB", "times PostgreSQL"
-    by_key = [numbers(row["requests/s"]) for row in rows(page, "beside")]
-    return {
-        "MongoDB 7.0, by key": [ours / theirs for ours, theirs in by_key],
-        "MongoDB 7.0, small cache": [float(row[mongodb]) for row in rows(page, mongodb)],
-        "PostgreSQL 15 (jsonb)": [ratio for row in rows(page, postgresql) for ratio in numbers(row[postgresql])],
-        "better of Redis and Valkey": [float(cell) for row in rows(page, "64 x 16") if row["measure"] == "operations/s"
-                                       for column, cell in row.items() if " x " in column],
-    }
+    found = {title: [float(cell) for row in rows(page, section) if row.get("measure", "operations/s") == "operations/s"
+                     for column, cell in row.items() if re.fullmatch(columns, column) and cell != "-"] for title, (section, columns) in PEERS.items()}
+    return {title: values for title, values in found.items() if values}
 
 
 def x(ratio: float) -> float:
-    return LEFT + (WIDTH - LEFT - RIGHT) * math.log(ratio / TICKS[0], TICKS[-1] / TICKS[0])
+    """A ratio beyond the axis is drawn at its end."""
+    return LEFT + (WIDTH - LEFT - RIGHT) * math.log(min(max(ratio, TICKS[0]), TICKS[-1]) / TICKS[0], TICKS[-1] / TICKS[0])
 
 
 def chart(peers: dict[str, list[float]]) -> str:

@@ -136,7 +136,7 @@ def compare_shops(bench: Bench, names: list[str], total: int, loads: int) -> Non
 # Parts
 
 def mongodb(bench: Bench) -> None:
-    compare_shops(bench, peers(bench, baseline=False, mongodb=True), bench.options.documents, bench.options.loads)
+    compare_shops(bench, peers(bench, baseline=True, mongodb=True), bench.options.documents, bench.options.loads)
 
 
 def large(bench: Bench) -> None:

@@ -102,7 +102,7 @@ def targets(shops: Results, loads: Results, capped: Results, jobs: Results, dele
            divide(capped.median("pages", what=shop.SCATTERED + suffix, peer="NexaDB", connections=16), capped.median("pages", peer="fio")),
            True, 0.75) for suffix in ("", HALVED)),
     ]
-    for peer in peers_of(shops)[1:]:
+    for peer in (each for each in peers_of(shops)[1:] if each != "baseline"):
         times = [cell.against(peer) for cell in cells(shops).values()]
         rows.append((f"the worst of {len(times)} rows against {peer} (geometric mean {statistics.geometric_mean(times):.2f}, "
                      f"{sum(round(value, 2) < 3 for value in times)} below 3)", min(times), True, 3))

@@ -37,6 +37,12 @@ def execute(*command: object, **settings: Any) -> str:
     return ran.stdout.decode()
 
 
+def machine() -> str:
+    cpu_lines = Path("/proc/cpuinfo").read_text().splitlines()
+    model = next((line.split(":")[1].strip() for line in cpu_lines if line.startswith("model name")), "unknown processor")
+    return f"{os.cpu_count()} cores of {model}, Linux {platform.release()}"
+
+
 def timed(function: Callable[..., Item], *arguments: Any, **settings: Any) -> tuple[float, Item]:
     """The seconds that the call took, and its result."""
     begin = time.monotonic()
@@ -115,10 +121,8 @@ class Bench:
             progress(f"  {text}")
 
     def text(self) -> str:
-        cpu_lines = Path("/proc/cpuinfo").read_text().splitlines()
-        model = next((line.split(":")[1].strip() for line in cpu_lines if line.startswith("model name")), "unknown processor")
-        machine = ", ".join([f"{os.cpu_count()} cores of {model}", f"Linux {platform.release()}", *self.facts["versions"]])
-        head = [f"# {self.title}", f"{machine}; client and servers share the cores; {time.strftime('%Y-%m-%d')}."]
+        setting = ", ".join([machine(), *self.facts["versions"]])
+        head = [f"# {self.title}", f"{setting}; client and servers share the cores; {time.strftime('%Y-%m-%d')}."]
         return "\n\n".join([*head, *self.facts["notes"], "\n".join(self.lines)])
 
     def write(self, lines: Iterable[str]) -> None:

@@ -7,6 +7,7 @@ the output directory.
 """
 
 import functools
+import importlib.metadata
 from pathlib import Path
 
 import options
@@ -115,6 +116,8 @@ class Comparison:
 
 def run(bench: Bench) -> None:
     names = bench.options.engines
+    for package in ("hnswlib", "faiss-cpu"):
+        bench.note(f"{package} {importlib.metadata.version(package)}", "versions")
     if bench.options.baseline:
         names.insert(1, "baseline")
     for source in bench.options.data:
