@@ -5,7 +5,7 @@ import NexaStorage
 import NexaSystem
 
 /// Plans a vector search: gathers the inputs of `VectorSearchChoice` and prepares what it chooses.
-final class VectorSearchPlan {
+struct VectorSearchPlan {
     /// A vector index that is complete at the search's LSN.
     struct FoundIndex {
         let index: VectorIndex
@@ -55,7 +55,7 @@ final class VectorSearchPlan {
         if source.isFiltered { try planFilter(source) }
     }
 
-    private func planFilter(_ source: VectorSource) throws(DocumentError) {
+    private mutating func planFilter(_ source: VectorSource) throws(DocumentError) {
         let scan: MatchScan = try source.makeScan()
         self.scan = scan
         choice.isFilterIndexed = scan.indexScan != nil
@@ -77,12 +77,12 @@ final class VectorSearchPlan {
     }
 
     /// Returns the cheapest scan of the filter's matches.
-    func takeScan(_ source: VectorSource) throws(DocumentError) -> MatchScan {
+    mutating func takeScan(_ source: VectorSource) throws(DocumentError) -> MatchScan {
         if let scan = scan.take() { scan } else { try source.makeScan() }
     }
 
     /// For an IVF search.
-    func takeFilterKeys(_ source: VectorSource) throws(DocumentError) -> FilterKeys? {
+    mutating func takeFilterKeys(_ source: VectorSource) throws(DocumentError) -> FilterKeys? {
         if let summarised { return FilterKeys(.summary(summarised), source.context) }
         guard choice.readsFilterKeys else { return nil }
         return try takeScan(source).indexScan.map { FilterKeys(.entries($0), source.context) }

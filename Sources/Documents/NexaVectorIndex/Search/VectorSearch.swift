@@ -102,10 +102,10 @@ package final class VectorSearch {
     private static func begin(
         _ tiers: inout PageTiers, _ source: VectorSource, _ targets: [VectorTarget], _ effort: SearchEffort
     ) throws(DocumentError) -> (VectorSearchPlan, Way) {
-        let plan: VectorSearchPlan = try VectorSearchPlan(source, wantedCount: tiers.ranks.upperBound)
+        var plan: VectorSearchPlan = try VectorSearchPlan(source, wantedCount: tiers.ranks.upperBound)
         guard plan.choice.reason == .index, let found: VectorSearchPlan.FoundIndex = plan.found else {
             tiers.makeLast()
-            let way: Way = try exactWay(source, plan, targets, capacity: tiers.ranks.count)
+            let way: Way = try exactWay(source, &plan, targets, capacity: tiers.ranks.count)
             return (plan, way)
         }
         for target in targets { target.restart(capacity: tiers.ranks.count) }
@@ -114,7 +114,7 @@ package final class VectorSearch {
     }
 
     private static func exactWay(
-        _ source: VectorSource, _ plan: VectorSearchPlan, _ targets: [VectorTarget], capacity: Int
+        _ source: VectorSource, _ plan: inout VectorSearchPlan, _ targets: [VectorTarget], capacity: Int
     ) throws(DocumentError) -> Way {
         for target in targets { target.restart(capacity: capacity) }
         return .exact(ExactVectorSearch(try plan.takeScan(source), source.vectorReader, targets))
@@ -169,7 +169,7 @@ package final class VectorSearch {
                 earlier = report
                 let unfinished: [VectorTarget] = search.unfinished
                 if unfinished.count == targets.count { tiers.makeLast() }
-                way = try Self.exactWay(source, plan, unfinished, capacity: tiers.ranks.count)
+                way = try Self.exactWay(source, &plan, unfinished, capacity: tiers.ranks.count)
                 return try step(&clock)
             }
         }

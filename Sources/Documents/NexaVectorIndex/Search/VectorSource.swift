@@ -13,7 +13,7 @@ final class VectorSource {
     let ttlFilter: TTLFilter?
     let snapshot: Snapshot
     /// Shared by the parts of a search, which release it between two steps.
-    let reader: Reader
+    private(set) lazy var reader: Reader = store.engine.makeReader(mayBlock: mayBlock)
     let vectorReader: VectorReader
     let metric: VectorMetric
     /// No vector index is read.
@@ -30,7 +30,6 @@ final class VectorSource {
         (self.store, self.collection, self.filter, self.ttlFilter) = (store, collection, filter, ttlFilter)
         (self.snapshot, self.vectorReader, self.context) = (snapshot, vectorReader, context)
         (metric, isExact, mayBlock, cache) = (spec.metric, spec.isExact, spec.mayBlock, spec.cache)
-        reader = store.engine.makeReader(mayBlock: spec.mayBlock)
     }
 
     var isFiltered: Bool { filter?.matchesEverything == false }
