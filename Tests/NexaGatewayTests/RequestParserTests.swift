@@ -160,6 +160,14 @@ extension RequestParser {
         #expect(transcript([stream.dropLast()]).hasSuffix("<def>malformed"))
     }
 
+    @Test func anUpgradeIsIgnoredAndConnectEndsTheConnection() throws {
+        let offer = ["Host: h", "Connection: Upgrade, HTTP2-Settings", "Upgrade: h2c"]
+        let bytes = Array((request("/a", offer) + request("/b", offer + ["Content-Length: 1"]) + "x" + request("/c")).utf8)
+        #expect(transcript([bytes[...]]) == "GET /a host=h <>GET /b host=h;contentLength=1 <x>GET /c host=localhost <>")
+        #expect(try read("/", offer).keepsAlive)
+        #expect(try !RequestParser().head(of: "CONNECT /a HTTP/1.1\r\nHost: h\r\n\r\n").keepsAlive)
+    }
+
     @Test func theResultDoesNotDependOnHowTheBytesArrive() {
         var random = SeededGenerator(seed: SeededGenerator.seed(default: 1))
         let replacements: [UInt8] = Array(" \t\r\n:0a\0".utf8) + [0xFF]

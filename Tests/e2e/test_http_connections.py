@@ -29,6 +29,14 @@ def test_the_last_answer_ends_the_connection_at_once(node, head):
     assert answer.count(b"HTTP/1.") == 1 and re.search(rb"(?i)\r\nconnection: close\r\n", answer), answer
 
 
+def test_a_connection_continues_after_an_offer_to_upgrade(node):
+    """Java's HttpClient offers h2c with every request by default."""
+    offer = STATUS + b"Connection: Upgrade, HTTP2-Settings\r\nUpgrade: h2c\r\nHTTP2-Settings: AAEAAEAA\r\n\r\n"
+    with opened(node, timeout=3) as peer:
+        peer.sendall(2 * offer + STATUS + b"Connection: close\r\n\r\n")
+        assert until_end(peer).count(b"HTTP/1.1 200 ") == 3
+
+
 def test_clients_of_old_are_served_in_their_way(api, node, name):
     api("POST", f"/collections/{name}/bulk", [{"_id": str(n)} for n in range(50)])
     with opened(node, timeout=3) as peer:

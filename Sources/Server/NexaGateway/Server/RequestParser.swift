@@ -28,7 +28,7 @@ package final class RequestParser {
     // llhttp keeps pointers to both.
     private let parser: UnsafeMutablePointer<llhttp_t> = .allocate(capacity: 1)
     private let state: UnsafeMutablePointer<State> = .allocate(capacity: 1)
-    /// After a failure, or a request to change the protocol, all input is ignored.
+    /// After a failure or a CONNECT, all input is ignored.
     private var isStopped: Bool = false
 
     package init() {
@@ -168,7 +168,11 @@ private struct State {
         else { return -1 }
         head.method = method
         head.isOld = parser.pointee.http_minor == 0
-        head.keepsAlive = c_nio_llhttp_should_keep_alive(parser) != 0
+        // An `Upgrade` is declined by ignoring it (RFC 9110, 7.8), so HTTP/1 continues. What follows
+        // a CONNECT may already be meant for the tunnel, so the connection closes.
+        let isConnect: Bool = UInt32(parser.pointee.method) == HTTP_CONNECT.rawValue
+        parser.pointee.upgrade = isConnect ? 1 : 0
+        head.keepsAlive = !isConnect && c_nio_llhttp_should_keep_alive(parser) != 0
         guard hostCount == 1 || (hostCount == 0 && head.isOld) else {
             failure = .badHost
             return -1
