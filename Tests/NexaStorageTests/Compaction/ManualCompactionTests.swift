@@ -94,6 +94,26 @@ extension Engine {
         try engine.close()
     }
 
+    @Test func aFullDiskIsAwaitedWhileAReaderHoldsObsoleteTables() throws {
+        let files = FaultFileSystem(CrashFileSystem())
+        let engine = try open(files)
+        try engine.fill("docs", 0..<500)
+        try engine.flush()
+        let job = engine.makeCompaction()
+        try withExtendedLifetime(engine.makeReader().makeIterator(at: engine.appliedLSN)) {
+            try engine.makeCompaction().run()
+            #expect(engine.diskUsage.obsoleteTableByteCount > 0)
+            files.add(FaultRule(.write, pathSuffix: ".sst", nth: 1, effect: .fail(errno: ENOSPC)))
+            for _ in 0..<2 { #expect(try job.step()) }
+            #expect(job.progress.doneByteCount == 0)
+        }
+        files.removeRules()
+        try job.run()
+        #expect(engine.diskUsage.obsoleteTableByteCount == 0)
+        #expect(try engine.contents().count == 500)
+        try engine.close()
+    }
+
     @Test func aFlushLeavesOutAKeyThatCameAndWent() throws {
         let engine = try open()
         try engine.fill("jobs", [0, 999])

@@ -31,9 +31,13 @@ package final class ManualCompaction: Sendable {
     /// What is left to do; nil before the flush. Guarded by `BackgroundWorkers.whileOpen`.
     nonisolated(unsafe) private var ranges: ArraySlice<RangeCompaction>?
     nonisolated(unsafe) private var isSecondPass: Bool = false
+    /// Since when every step has failed for lack of space.
+    nonisolated(unsafe) private var stallTime: UInt64?
 
     /// How long it waits for a flush that the flush ceiling holds back, before it goes on without.
     private static let flushWaitNanoseconds: UInt64 = 10_000_000_000
+    /// How long it waits on a full disk for the readers of obsolete tables.
+    private static let readerWaitNanoseconds: UInt64 = 10_000_000_000
 
     fileprivate init(engine: Engine, bounds: [(lower: [UInt8], upper: [UInt8]?)]) {
         self.engine = engine
@@ -69,7 +73,7 @@ package final class ManualCompaction: Sendable {
                     return true
                 }
                 while let range = ranges?.first {
-                    if try compact(range) { return true }
+                    if try compactOrWait(range) { return true }
                     ranges?.removeFirst()
                     if ranges?.isEmpty == true, !isSecondPass { (ranges, isSecondPass) = (weaklyCompressed()[...], true) }
                 }
@@ -94,6 +98,27 @@ package final class ManualCompaction: Sendable {
         ranges =
             bounds.map { RangeCompaction(smallestKey: $0.lower, largestKey: $0.upper, lsn: lsn, fileNumber: fileNumber) }[...]
         total.store(pendingByteCount(), ordering: .releasing)
+    }
+
+    /// The inputs of earlier steps keep their space until their last reader ends, so a step that
+    /// finds no space while there are such tables is retried.
+    private func compactOrWait(_ range: RangeCompaction) throws(StorageError) -> Bool {
+        var hasObsoleteTables: Bool { engine.tableStore.obsoleteByteCount.load(ordering: .relaxed) > 0 }
+        let hadObsoleteTables = hasObsoleteTables
+        do throws(StorageError) {
+            let didCompact = try compact(range)
+            stallTime = nil
+            return didCompact
+        } catch {
+            let now = MonotonicClock.nanoseconds()
+            let since = stallTime ?? now
+            guard error.isOutOfSpace, hadObsoleteTables || hasObsoleteTables, now - since < Self.readerWaitNanoseconds else {
+                throw error
+            }
+            stallTime = since
+            usleep(50_000)
+            return true
+        }
     }
 
     private func compact(_ range: RangeCompaction) throws(StorageError) -> Bool {

@@ -167,14 +167,15 @@ final class TableStore: Sendable {
     /// Removes what was discarded, and its blocks from the cache: new blocks reuse their memory, which the system has provided
     /// already. A file that cannot be removed now is an orphan that the next open removes.
     func removeDiscarded() {
-        let tables = lock.withLock { () -> [(file: TableFile, reader: TableReader?)] in
+        var tables = lock.withLock { () -> [(file: TableFile, reader: TableReader?)] in
             defer { discarded.removeAll() }
             return discarded
         }
-        for table in tables {
-            table.reader?.dropCachedBlocks()
-            fileSystem.removeOrLog(layout.tablePath(table.file.number), isLarge: true)
-            obsoleteByteCount.subtract(table.file.byteCount, ordering: .relaxed)
+        for (index, file) in tables.map(\.file).enumerated() {
+            // The reader is closed first: an open file keeps its space.
+            tables[index].reader.take()?.dropCachedBlocks()
+            fileSystem.removeOrLog(layout.tablePath(file.number), isLarge: true)
+            obsoleteByteCount.subtract(file.byteCount, ordering: .relaxed)
         }
     }
 }
