@@ -16,7 +16,7 @@ from report import figure, table
 from report_queries import SUITES, Report
 from runner import Bench, progress, timed, turns
 from systems import Mongo, Nexa
-from systems.server import settle
+from systems.server import isolate, settle
 
 from rig.differential import compare
 
@@ -67,6 +67,8 @@ def measure(bench: Bench, report: Report, connection: duckdb.DuckDBPyConnection,
     expected, times = runs["DuckDB"](), {name: [] for name in runs}
     long: dict[str, tuple[float, list]] = {}
     for number, name in turns(list(runs), bench.options.runs, warm_up=True):
+        # Background work of another server would take the core that a parallel scan uses.
+        isolate(next((side for side in sides if side.name == name), None), sides)
         seconds, rows = long.get(name) or timed(runs[name])
         if seconds > LONG_SECONDS:
             long[name] = seconds, rows
