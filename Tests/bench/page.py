@@ -45,7 +45,7 @@ RUNS = {
     "replicas": ("replicas", ""),
     "clients": ("", ""),
 }
-OPTIONS = [options.subset("--only", RUNS, "the runs to make now; the page is written once all exist"), options.MONGOD]
+OPTIONS = [options.subset("--only", RUNS, "the runs to make now; the page is written once all exist")]
 
 
 def measure(bench: Bench, name: str) -> dict:
@@ -63,7 +63,7 @@ def measure(bench: Bench, name: str) -> dict:
     ran = subprocess.run([sys.executable, Path(__file__).with_name("run.py"), benchmark, *arguments, "--nexadb", given.nexadb, "--output", bench.output],
                          stdout=subprocess.PIPE, text=True)
     # Only a run that has ended prints its report.
-    if not ran.stdout:
+    if ran.returncode and not ran.stdout:
         raise OSError(f"the run {name} has failed")
     if name == "deployed":
         shutil.copy(bench.output / "deployed.svg", bench.output / "page")

@@ -86,10 +86,10 @@ def reports(results: Results) -> list[str]:
 
 
 def by_connections(results: Results, other: str, title: Callable[[str], str] = str, scale: Callable[[str], float] = lambda _: 1) -> list[str]:
-    """A row for each workload. The first columns are for its fewest connections, mostly one."""
+    """A row for each workload. The first columns are for its fewest connections below 16."""
     def cells(what: str, work: Results) -> list[str]:
-        fewest = work.where(connections=min(work.values("connections")))
-        return [title(what), number(fewest.median("rate", peer="NexaDB") * scale(what)), ratio(fewest.against(peer(results, other))),
+        fewest = work.where(connections=min(15, *work.values("connections")))
+        return [title(what), number(divide(fewest.median("rate", peer="NexaDB"), 1 / scale(what))), ratio(fewest.against(peer(results, other))),
                 number(divide(work.median("rate", peer="NexaDB", connections=16), 1 / scale(what))), ratio(work.against(peer(results, other), connections=16))]
     measured = Results(each for each in results if "connections" in each)
     return table(["workload", "NexaDB /s", f"times {other}", "16 connections: NexaDB /s", f"16 connections: times {other}"],
