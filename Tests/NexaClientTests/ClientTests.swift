@@ -179,14 +179,19 @@ struct ClientTests {
     }
 
     @Test func aFullQueueFailsAtOnceByName() async throws {
-        try await ClientNode.run(options: "maxQueue=1") { client, _ in
-            try await client.ping()
+        try await ClientNode.run(options: "maxQueue=10") { client, node in
+            node.freeze()
             let failures = await withTaskGroup(of: NexaError?.self) { group in
                 for _ in 0..<50 { group.addTask { await failure { try await client.ping() } } }
+                for _ in 0..<40 {
+                    let error = await group.next() ?? nil
+                    #expect(error?.kind == .queueFull)
+                }
+                node.thaw()
                 return await group.reduce(into: [NexaError]()) { if let error = $1 { $0.append(error) } }
             }
-            #expect(failures.allSatisfy { $0.kind == .queueFull })
-            #expect(failures.count < 50)
+            // The client's own health checks may hold some of the places.
+            #expect(failures.allSatisfy { $0.kind == .queueFull } && failures.count < 10)
             try await client.ping()
         }
     }
