@@ -251,3 +251,24 @@ def test_sockets_that_are_ready_together_get_every_response_in_order(make_node, 
             assert [link.recv().value["_id"] for _ in range(count)] == [str((n + turn) % 7) for turn in range(count)]
     assert (metric(node, "nexadb_socket_batches_total") > 0) == ("disk_reads=io_uring" in node.output())
     assert node.stop() == 0
+
+
+def test_a_limit_without_an_index_returns_the_ends_of_a_collection(make_node):
+    """The event loop tries these, and leaves cold blocks, large documents and long runs of tombstones to the pool."""
+    node = make_node("node").start()
+    documents = [{"_id": number, "pad": "p" * (100_000 if number % 20_000 == 10_003 else 10)} for number in range(40_000)]
+
+    def check(link, present):
+        for direction, skip in ((1, 0), (-1, 0), (1, 7), (-1, 7)):
+            found = ask(link, wire.QUERY, sort={"_id": direction}, skip=skip, limit=20)["documents"]
+            assert [(each["_id"], each["pad"]) for each in found] == [(each["_id"], each["pad"]) for each in present[::direction][skip:skip + 20]]
+
+    with node.wire() as link:
+        for start in range(0, len(documents), 1000):
+            ask(link, wire.BATCH_WRITE, documents=documents[start:start + 1000])
+        check(link, documents)
+        ask(link, wire.DELETE_BY_FILTER, filters={"$or": [{"_id": {"$lt": 10_000}}, {"_id": {"$gt": 30_010}}]}, many=True)
+        check(link, documents[10_000:30_011])
+    node.stop()
+    with node.start().wire() as link:
+        check(link, documents[10_000:30_011])

@@ -145,7 +145,7 @@ package final class Aggregation: TriedRead {
         if !leading.joins.isEmpty { extrapolate() }
         considerHelpers()
         if countsOnly { return try count(&clock) }
-        if let skip, try !skip.pass(&matches!, &clock, behind: chain.first as? SortStage) { return .paused }
+        if let skip, try !skip.pass(matches!, &clock, behind: chain.first as? SortStage) { return .paused }
         let (first, ordered, work) = (chain.first, ordered ?? chain.first, work)
         let outcome = try matches!.each(
             &clock, work.context,

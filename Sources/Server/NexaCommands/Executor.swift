@@ -41,6 +41,8 @@ package final class Executor {
     package let inflater = FrameInflater(codec: .liblz4)
     /// On an event loop: whether it has time for work that would otherwise be offloaded.
     let takeSpareTime: () -> Bool
+    /// On an event loop: keeps the operators of a finished read until its response is sent.
+    let releaseAfterResponse: (AnyObject) -> Void
     let access: AccessCheck
     let admitter: WriteAdmitter
     let readConcern: ReadConcernCheck
@@ -53,7 +55,10 @@ package final class Executor {
     /// The error of the last request; nil if it succeeded.
     package internal(set) var errorCode: ErrorCode?
 
-    package init(node: NodeContext, mayBlock: Bool, takeSpareTime: @escaping () -> Bool = { false }) {
+    package init(
+        node: NodeContext, mayBlock: Bool, takeSpareTime: @escaping () -> Bool = { false },
+        releaseAfterResponse: @escaping (AnyObject) -> Void = { _ in }
+    ) {
         self.node = node
         self.mayBlock = mayBlock
         (audits, requiresAudit) = (node.audit != nil, node.audit?.isRequired == true)
@@ -65,7 +70,7 @@ package final class Executor {
         engine = node.engine
         catalog = node.store.catalog
         replicationState = node.replicationState
-        self.takeSpareTime = takeSpareTime
+        (self.takeSpareTime, self.releaseAfterResponse) = (takeSpareTime, releaseAfterResponse)
         access = AccessCheck(node: node, fields: fields)
         admitter = WriteAdmitter(node: node, fields: fields)
         readConcern = ReadConcernCheck(node: node, fields: fields)

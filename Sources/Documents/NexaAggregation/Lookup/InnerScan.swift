@@ -73,7 +73,7 @@ final class InnerScan: RowSource {
             sink.take(count: scan!.matchedCount)
             return .done
         }
-        if let skip, try !skip.pass(&scan!, &clock, behind: sort) { return .paused }
+        if let skip, try !skip.pass(scan!, &clock, behind: sort) { return .paused }
         var buffer = buffer.take()
         let outcome = try scan!.each(&clock, work.context) { view throws(DocumentError) in
             try sink.take(computed.added(to: view, in: &buffer)) == .stop ? .full : work.isStepOver ? .paused : nil

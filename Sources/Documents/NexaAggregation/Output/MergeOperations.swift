@@ -47,7 +47,7 @@ struct MergeOperations {
         if !merge.on.isEmpty || hasID {
             var request = MatchRequest()
             request.atLeast = lsn
-            var scan: MatchScan = try MatchScan(store, collection, try identifier(of: row), request)
+            let scan: MatchScan = try MatchScan(store, collection, try identifier(of: row), request)
             var clock = StepClock(StepBudget(nanoseconds: .max), deadline: work.deadline)
             _ = try scan.each(&clock, work.context) { stored throws(DocumentError) in
                 isWritten = try append(row, matching: stored, to: batch)

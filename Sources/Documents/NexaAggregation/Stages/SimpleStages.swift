@@ -46,7 +46,7 @@ final class SkipStage: Stage {
     }
 
     /// Has the scan skip as many of the rows as it can. False: time is up.
-    func pass(_ scan: inout MatchScan, _ clock: inout StepClock, behind sort: SortStage?) throws(DocumentError) -> Bool {
+    func pass(_ scan: MatchScan, _ clock: inout StepClock, behind sort: SortStage?) throws(DocumentError) -> Bool {
         let before = remaining
         defer { sort?.counter?.count += before - remaining }
         return try scan.skip(&remaining, &clock, work.context)

@@ -22,9 +22,9 @@ final class CoveredFields {
         fields = .allocate(capacity: Self.stride * runs.count)
         fields.initialize(repeating: nexa_restored_field())
         for (place, run) in runs.enumerated() {
-            let (keys, covered) = (run.path.index.keys, run.path.covered!)
+            let (keys, covered) = (run.index.keys, run.path.covered!)
             fieldCounts.append(keys.indices.last(where: covered.contains).map { $0 + 1 } ?? 0)
-            let isRepeated = place > 0 && runs[place - 1].path.index.index === run.path.index.index
+            let isRepeated = place > 0 && runs[place - 1].index.index === run.index.index
             for (field, key) in keys.enumerated() {
                 fields[place * Self.stride + field] =
                     isRepeated ? fields[(place - 1) * Self.stride + field] : describe(key, isWanted: covered.contains(field))

@@ -38,9 +38,9 @@ final class Deduplicator {
     {
         if seen.contains(batch.documentKey) { return true }
         var loaded: Index?
-        for place in runs.indices where runs[place].path.keyRange.contains(DocumentWorker.documentKey(batch.documentKey)) {
+        for place in runs.indices where runs[place].keyRange.contains(DocumentWorker.documentKey(batch.documentKey)) {
             let (run, isCurrent) = (runs[place], place == runs.endIndex - 1)
-            guard let index = run.path.index.index else {
+            guard let index = run.index.index else {
                 if !isCurrent, run.contains(document: batch.documentKey) { return true }
                 continue
             }

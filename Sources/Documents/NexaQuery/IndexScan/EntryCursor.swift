@@ -64,13 +64,13 @@ struct EntryCursor {
         let (end, rejectedEnd) = (batch.count + countMax, rejectedCount + IndexBatch.countMax)
         for _ in 0..<32 where batch.count < end && rejectedCount < rejectedEnd && !isAtEnd {
             let (start, isTie) = (batch.count, ties != nil)
-            try read(countMax: end - start, source) { [isPrimary = run.path.index.index == nil] key, value in
+            try read(countMax: end - start, source) { [isPrimary = run.index.index == nil] key, value in
                 if isPrimary { batch.append(.init(document: key)) }
                 return isPrimary || batch.append(key, value, in: source.collection)
             }
             guard !isTie, let fieldCount = run.path.order.tieFieldCount, batch.count > start else { continue }
             try deferTies(of: &batch, from: start, fieldCount)
-            batch.reverseTies(from: start) { run.path.index.byteCount(of: fieldCount, in: $0) }
+            batch.reverseTies(from: start) { run.index.byteCount(of: fieldCount, in: $0) }
         }
     }
 
@@ -95,7 +95,7 @@ struct EntryCursor {
     mutating func park() { iterator = nil }
 
     /// The next batch is small and likely the last, so it is not worth a new iterator.
-    mutating func expectShortRead() { if iterator == nil, run.path.index.index != nil { mayCopy = true } }
+    mutating func expectShortRead() { if iterator == nil, run.index.index != nil { mayCopy = true } }
 
     // MARK: Reading
 
@@ -133,7 +133,7 @@ struct EntryCursor {
                 try source.reader.get(key, hash: DocumentWorker.hash(key), at: source.lsn).map { take(key, $0.bytes) } ?? true
             }
             window = nil
-        } else if run.path.index.index == nil, upper.last == 0, upper.dropLast().elementsEqual(lower) {
+        } else if run.index.index == nil, upper.last == 0, upper.dropLast().elementsEqual(lower) {
             // One id. The fetch tells whether it exists.
             isWhole = lower.withUnsafeBytes { take($0, .none) }
             window = nil
@@ -216,11 +216,11 @@ struct EntryCursor {
         }
         group.removeAll(keepingCapacity: true)
         guard let values = IndexEntry.values(entries.key, entries.value), run.skipsGroup(of: values) else { return }
-        let byteCount = IndexEntry.prefixByteCount + run.path.index.byteCount(of: run.path.groupFieldCount, in: values)
+        let byteCount = IndexEntry.prefixByteCount + run.index.byteCount(of: run.path.groupFieldCount, in: values)
         group.append(contentsOf: UnsafeRawBufferPointer(rebasing: entries.key[..<byteCount]))
         guard run.path.tiedFieldCount > 0 else { return }
         tie.removeAll(keepingCapacity: true)
-        let tieByteCount = IndexEntry.prefixByteCount + run.path.index.byteCount(of: run.path.tiedFieldCount, in: values)
+        let tieByteCount = IndexEntry.prefixByteCount + run.index.byteCount(of: run.path.tiedFieldCount, in: values)
         tie.append(contentsOf: UnsafeRawBufferPointer(rebasing: entries.key[..<tieByteCount]))
     }
 
@@ -292,7 +292,7 @@ struct EntryCursor {
             let key = IndexEntry.documentKey(entries.key, entries.value)
         else { throw damage() }
         guard let (residual, offset, range) = run.firstMiss(in: values) else {
-            if run.path.keyRange.contains(key) { return .accept }
+            if run.keyRange.contains(key) { return .accept }
             rejectedCount += 1
             return .reject
         }
@@ -302,19 +302,19 @@ struct EntryCursor {
         lastMiss = miss
         guard eagerSeekCount > 0 else { return .reject }
         eagerSeekCount -= 1
-        let (prefix, ranges) = (Array(values[..<offset]), run.path.bounds.residual[residual].ranges)
+        let (prefix, ranges) = (Array(values[..<offset]), run.residual[residual].ranges)
         let cut: ValueCut =
             if isBackward {
                 range > 0 ? ranges[range - 1].behind(prefix).upper : ValueCut(before: prefix)
             } else {
                 range < ranges.count ? ranges[range].behind(prefix).lower : ValueCut(behind: prefix)
             }
-        return .seek(cut.key(in: run.path.index.index!))
+        return .seek(cut.key(in: run.index.index!))
     }
 
     private func damage() -> StorageError {
         .corruption(
             Corruption(
-                file: "index '\(run.path.index.name)'", offset: 0, reason: "an entry is damaged", remedy: "run `nexadb check`"))
+                file: "index '\(run.index.name)'", offset: 0, reason: "an entry is damaged", remedy: "run `nexadb check`"))
     }
 }

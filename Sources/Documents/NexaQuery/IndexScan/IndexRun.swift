@@ -7,6 +7,10 @@ import NexaWire
 /// The entries of one index that a scan reads, and their order.
 final class IndexRun {
     let path: IndexPath
+    /// Copies from `path`, which each entry reads without reference counting.
+    let index: PlannedIndex
+    let residual: [(field: Int, ranges: [ValueRange])]
+    let keyRange: KeyRange
     /// Ascending.
     private(set) var intervals: [KeyInterval]
     /// The unread ties of the document that ended the last page (`ScanOrder.tieFieldCount`). They
@@ -19,23 +23,26 @@ final class IndexRun {
     private var sortFields: UInt64 = 0
 
     /// Each interval holds at most one entry, whose key is its lower bound.
-    var isLookup: Bool { path.index.isUnique && path.index.index != nil && path.bounds.pointCount == path.index.keys.count }
+    var isLookup: Bool { index.isUnique && index.index != nil && path.bounds.pointCount == index.keys.count }
 
     init(_ path: IndexPath, _ collection: Collection) {
-        (self.path, isDense) = (path, path.bounds.residual.isEmpty)
-        let keyRange = path.keyRange
-        guard let index = path.index.index else {
+        self.path = path
+        index = path.index
+        residual = path.bounds.residual
+        keyRange = path.keyRange
+        isDense = residual.isEmpty
+        guard let stored = index.index else {
             let (prefix, all) = (collection.keySpace.lower, KeyInterval(prefix: collection.keySpace.lower, keyRange))
             intervals = KeyInterval.documentKeys(path.bounds.intervals).compactMap {
                 KeyInterval(lower: prefix + $0.lower, upper: prefix + $0.upper).intersection(all)
             }
             return
         }
-        intervals = path.bounds.intervals.map { KeyInterval($0, in: index) }
+        intervals = path.bounds.intervals.map { KeyInterval($0, in: stored) }
         if keyRange.isUnbounded { return }
-        if path.bounds.pointCount == path.index.keys.count, !path.index.isUnique {
+        if path.bounds.pointCount == index.keys.count, !index.isUnique {
             // The document key is the entry's last field.
-            intervals = intervals.map { KeyInterval(prefix: $0.lower, keyRange) }.filter { !$0.isEmpty }
+            intervals = intervals.map { KeyInterval(prefix: $0.lower, path.keyRange) }.filter { !$0.isEmpty }
         } else {
             isDense = false
         }
@@ -44,25 +51,26 @@ final class IndexRun {
     /// The same scan of one of the intervals.
     init(_ whole: IndexRun, restrictedTo interval: KeyInterval) {
         (path, intervals, isDense) = (whole.path, [interval], whole.isDense)
+        (index, residual, keyRange) = (whole.index, whole.residual, whole.keyRange)
     }
 
     /// The entries that are equal in the first `fieldCount` of these values.
     func group(_ values: UnsafeRawBufferPointer, fieldCount: Int) -> KeyInterval {
-        group(values.prefix(path.index.byteCount(of: fieldCount, in: values)))
+        group(values.prefix(index.byteCount(of: fieldCount, in: values)))
     }
 
     /// In a skip scan, whether the rest of the group need not be read after a match with these
     /// values. A null may stand for a missing field, so its group is read whole if the caller tells
     /// them apart. An entry with a truncated value need not be the first of its group.
     func skipsGroup(of values: UnsafeRawBufferPointer) -> Bool {
-        if values.count > MatchOrder.keptByteCount, path.index.hasCutValues { return false }
+        if values.count > MatchOrder.keptByteCount, index.hasCutValues { return false }
         return !(0..<path.groupFieldCount).contains { field in
-            path.groupKeys.contains(field) && path.index.kind(of: field, in: values).rawValue <= NEXA_ORDER_NULL.rawValue
+            path.groupKeys.contains(field) && index.kind(of: field, in: values).rawValue <= NEXA_ORDER_NULL.rawValue
         }
     }
 
     private func group(_ values: some Sequence<UInt8>) -> KeyInterval {
-        KeyInterval(prefix: withUnsafeBytes(of: path.index.index!.id.bigEndian) { Array($0) } + values)
+        KeyInterval(prefix: withUnsafeBytes(of: index.index!.id.bigEndian) { Array($0) } + values)
     }
 
     /// Whether an entry with these values lies within the bounds.
@@ -83,8 +91,8 @@ final class IndexRun {
     /// Prepares `appendSortKey` for the leading fields of `order` that the index has.
     func findSortFields(of order: MatchOrder) {
         for (place, key) in order.fields.enumerated() {
-            guard let field = path.index.field(key.path) else { return }
-            sortFields |= UInt64(field | (key.isDescending == path.index.descending.contains(field) ? 0 : 8)) << (4 * place)
+            guard let field = index.field(key.path) else { return }
+            sortFields |= UInt64(field | (key.isDescending == index.descending.contains(field) ? 0 : 8)) << (4 * place)
         }
     }
 
@@ -92,7 +100,7 @@ final class IndexRun {
     func appendSortKey(_ values: UnsafeRawBufferPointer, fields: Range<Int>, to key: inout [UInt8]) {
         for place in fields {
             let (bits, start) = (Int(sortFields >> (4 * place) & 15), key.count)
-            key.append(contentsOf: path.index.value(of: bits & 7, in: values))
+            key.append(contentsOf: index.value(of: bits & 7, in: values))
             guard bits >= 8 else { continue }
             key.withUnsafeMutableBufferPointer { key in for position in start..<key.count { key[position] = ~key[position] } }
         }
@@ -102,7 +110,7 @@ final class IndexRun {
     func isTie(_ left: UnsafeRawBufferPointer, _ right: UnsafeRawBufferPointer, fieldCount: Int) -> Bool {
         (0..<fieldCount).allSatisfy { place in
             let field = Int(sortFields >> (4 * place) & 7)
-            return areEqual(path.index.value(of: field, in: left), path.index.value(of: field, in: right))
+            return areEqual(index.value(of: field, in: left), index.value(of: field, in: right))
         }
     }
 
@@ -110,11 +118,11 @@ final class IndexRun {
     @inline(__always)
     func firstMiss(in values: UnsafeRawBufferPointer) -> (residual: Int, offset: Int, range: Int)? {
         var (field, offset) = (0, 0)
-        for place in path.bounds.residual.indices {
-            while field < path.bounds.residual[place].field {
-                (field, offset) = (field + 1, path.index.end(of: field, from: offset, in: values))
+        for place in residual.indices {
+            while field < residual[place].field {
+                (field, offset) = (field + 1, index.end(of: field, from: offset, in: values))
             }
-            let (range, isContained) = path.bounds.residual[place].ranges.search(
+            let (range, isContained) = residual[place].ranges.search(
                 UnsafeRawBufferPointer(rebasing: values[offset...]))
             if !isContained { return (place, offset, range) }
         }
@@ -129,7 +137,7 @@ final class IndexRun {
     func begin(after start: ScanPosition, _ order: MatchOrder) {
         // The key range covers the order of keys.
         guard !order.fields.isEmpty, !intervals.isEmpty else { return }
-        let (index, bounds, scan) = (path.index, path.bounds, path.order)
+        let (bounds, scan) = (path.bounds, path.order)
         var values: [UInt8] = []
         var tieByteCount: Int?
         var next = 0
@@ -203,8 +211,8 @@ package struct IndexRanges {
 
     /// Nil unless ranges of secondary indexes describe the runs.
     init?(_ runs: [IndexRun], estimate: Int) {
-        parts = runs.compactMap { run in run.path.index.index.map { ($0, run.intervals.map { ($0.lower, $0.upper) }) } }
-        guard parts.count == runs.count, runs.allSatisfy({ $0.path.bounds.residual.isEmpty && $0.path.bounds.outliers.isEmpty })
+        parts = runs.compactMap { run in run.index.index.map { ($0, run.intervals.map { ($0.lower, $0.upper) }) } }
+        guard parts.count == runs.count, runs.allSatisfy({ $0.residual.isEmpty && $0.path.bounds.outliers.isEmpty })
         else { return nil }
         self.estimate = estimate
     }

@@ -71,8 +71,8 @@ package final class IndexScan: DocumentSource, StoredDocuments {
     /// Counts a use of each index.
     func noteUse() {
         let (runs, now) = (runs, WallClock.system.microseconds())
-        for place in runs.indices where place == 0 || runs[place - 1].path.index.index !== runs[place].path.index.index {
-            runs[place].path.index.index?.header.noteUse(at: now)
+        for place in runs.indices where place == 0 || runs[place - 1].index.index !== runs[place].index.index {
+            runs[place].index.index?.header.noteUse(at: now)
         }
     }
 

@@ -45,18 +45,15 @@ package struct KeyInterval: Sendable {
 extension ValueCut {
     /// The first key of the engine that may follow the cut in this index.
     func key(in index: Index) -> [UInt8] {
-        var key: [UInt8] = []
-        key.reserveCapacity(IndexEntry.prefixByteCount + max(1, bytes.count))
-        withUnsafeBytes(of: index.id.bigEndian) { key.append(contentsOf: $0) }
-        key += bytes
-        if isBehind {
-            let count = key.withUnsafeMutableBytes { KeySpace.makeUpperBound($0) }
-            if count < key.count { key.removeLast(key.count - count) }
-        } else if bytes.isEmpty {
+        let start = IndexEntry.prefixByteCount
+        return Array(unsafeUninitializedCapacity: start + bytes.count + 1) { space, count in
+            let key = UnsafeMutableRawBufferPointer(start: space.baseAddress, count: start + bytes.count)
+            key.storeBytes(of: index.id.bigEndian, as: UInt32.self)
+            bytes.withUnsafeBytes { UnsafeMutableRawBufferPointer(rebasing: key[start...]).copyMemory(from: $0) }
+            count = isBehind ? KeySpace.makeUpperBound(key) : key.count
             // The notes of the index, which begin with 0, precede all entries.
-            key.append(1)
+            if !isBehind, bytes.isEmpty { (space[count], count) = (1, count + 1) }
         }
-        return key
     }
 }
 

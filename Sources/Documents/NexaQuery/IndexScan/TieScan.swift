@@ -30,14 +30,14 @@ final class TieScan {
 
     /// Nil unless that is expected to pay. `tie`: the values of an entry in the group.
     init?(_ run: IndexRun, _ top: TopEntries, tie: UnsafeRawBufferPointer, _ data: IndexStatistics) throws(DocumentError) {
-        let fieldCount = top.order.fields.reduce(0) { max($0, run.path.index.field($1.path)! + 1) }
+        let fieldCount = top.order.fields.reduce(0) { max($0, run.index.field($1.path)! + 1) }
         let group = run.group(tie, fieldCount: fieldCount)
         // With this many ties, it reads as many documents as the index has entries in the group.
         let breakEven = Int((Double(top.count) * Double(try data.documentCount(in: KeyRange()))).squareRoot())
         let tieCount = try DocumentError.mapping { () throws(StorageError) in try data.count(group, exactUpTo: breakEven + 1) }
         guard tieCount > breakEven else { return nil }
         run.appendSortKey(tie, fields: 0..<top.fieldCount, to: &sortKey)
-        var range = run.path.keyRange
+        var range = run.keyRange
         if let start = top.start, start.sortKey == sortKey {
             let key = Array(start.document.dropFirst(Collection.prefixByteCount))
             range = range.intersection(top.order.isKeyDescending ? KeyRange(upper: key) : KeyRange(lower: key + [0]))
@@ -85,7 +85,7 @@ final class TieScan {
         return withUnsafeTemporaryAllocation(of: UInt8.self, capacity: Int(NEXA_ORDER_BYTES_MAX)) { room in
             var isCut = false
             let count = nexa_order_collate(
-                value?.baseAddress, value?.count ?? 0, firstKey.isDescending, run.path.index.collation.code, room.baseAddress,
+                value?.baseAddress, value?.count ?? 0, firstKey.isDescending, run.index.collation.code, room.baseAddress,
                 &isCut)
             let encoded = UnsafeRawBufferPointer(start: room.baseAddress, count: count)
             return sortKey.withUnsafeBytes { areEqual(encoded, .init(rebasing: $0.prefix(count))) }
@@ -94,7 +94,7 @@ final class TieScan {
 
     /// The values of one of the document's entries that the run has in the group.
     private func tie(of document: UnsafeRawBufferPointer) throws(DocumentError) -> UnsafeRawBufferPointer? {
-        try values.load(document, run.path.index.index!)
+        try values.load(document, run.index.index!)
         for place in 0..<values.count where run.contains(values[place]) {
             // A document's entries are equal in the fields of the sort.
             return top.hasSortKey(sortKey, values[place], run) ? values[place] : nil

@@ -21,7 +21,7 @@ final class TruncationWatch {
         sortKey.removeAll(keepingCapacity: true)
         run.appendSortKey(values, fields: order.fields.indices, to: &sortKey)
         // A field `_id` may be what breaks the ties.
-        if order.truncate(&sortKey) || run.path.index.hasTruncatedID(in: values) { isDue = true }
+        if order.truncate(&sortKey) || run.index.hasTruncatedID(in: values) { isDue = true }
     }
 
     /// All matches up to this entry have been returned.

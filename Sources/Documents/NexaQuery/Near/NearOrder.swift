@@ -31,7 +31,7 @@ final class SortedDistances: NearOrder {
 
     private let near: NearCondition
     private let context: WorkContext
-    private var matches: MatchScan
+    private let matches: MatchScan
     private let sorter: ExternalSort
     /// What is sorted for a match: `{d: distance}`.
     private let row = OutputBytes(capacity: 16)

@@ -99,7 +99,7 @@ final class NearScan: DocumentSource, StoredDocuments {
 
 extension MatchScan {
     /// The matches of a filter with `$near`, nearest first. `request.start` has a distance as its value.
-    init(
+    convenience init(
         nearest near: NearCondition, _ store: DocumentStore, _ collection: Collection, _ filter: CompiledFilter,
         _ request: MatchRequest, bounds: FilterBounds?, keyRange: KeyRange, _ context: WorkContext
     ) throws(DocumentError) {

@@ -26,6 +26,7 @@ package final class Projection {
 
     /// The memory of the conditions of `$elemMatch` and `$`.
     package var byteCount: Int { operators?.byteCount ?? 0 }
+    package var hasOperators: Bool { operators != nil }
     var hasPositional: Bool { operators?.hasPositional == true }
     /// The only top-level fields that it reads; nil: all.
     var fields: [[UInt8]]? { isIncluding && operators == nil ? root.nodes.map(\.name) : nil }

@@ -68,6 +68,7 @@ package struct ProjectionTree: Sendable {
 
     private mutating func findOrAdd(_ name: [UInt8]) -> Int {
         if let index = name.withUnsafeBytes({ find($0) }) { return index }
+        if nodes.isEmpty { nodes.reserveCapacity(4) }
         nodes.append(Node(name: name, abbreviation: name.withUnsafeBytes(Self.abbreviate)))
         bloomFilter |= name.withUnsafeBytes(Self.bit)
         guard nodes.count > Self.linearCountMax else { return nodes.count - 1 }

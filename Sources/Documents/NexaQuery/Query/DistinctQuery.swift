@@ -39,7 +39,7 @@ package final class DistinctQuery: TriedRead {
     /// The number of values, once a step has answered `done`.
     package var valueCount: Int { values.count }
 
-    private var matches: MatchScan
+    private let matches: MatchScan
     private let path: FieldPath
     private let computed: ComputedFields
     private var buffer: OutputBytes?

@@ -28,7 +28,7 @@ struct ComputedFieldPlan {
         {
             var request = MatchRequest()
             (request.snapshot, request.mayBlock, request.count) = (snapshot, mayBlock, 1)
-            var scan = try MatchScan(store, collection, filter, request, bounds: bounds, keyRange: range)
+            let scan = try MatchScan(store, collection, filter, request, bounds: bounds, keyRange: range)
             var isFound = false
             for _ in 0...Self.probeCountMax + (range.exactKeys?.count ?? 0) where !isFound {
                 if try scan.next({ isFound = unwanted($0) }) == nil { return true }

@@ -9,12 +9,13 @@ package protocol TriedRead: AnyObject {
 extension MatchScan {
     private static let shortCountMax = 256
 
-    /// Whether an index leads to only a few documents, as far as that can be told before the scan
-    /// runs.
+    /// Whether an index or a limit leaves only a few documents, as far as that can be told before
+    /// the scan runs.
     package func isShort() throws(DocumentError) -> Bool {
         // The time of the text matcher grows with the documents.
         guard filter.text == nil else { return false }
         if case .keyIndex = plan.access { return plan.estimate ?? .max <= Self.shortCountMax }
+        if case .collection = plan.access { return !plan.isFiltered && isOrdered && wantedCount <= Self.shortCountMax }
         guard case .indexes = plan.access else { return false }
         let estimate = plan.estimate ?? 0
         if estimate <= Self.shortCountMax || (wantedCount <= Self.shortCountMax && (isOrdered || plan.presortedCount > 0)) {
@@ -22,7 +23,7 @@ extension MatchScan {
         }
         // Values of a compound key mostly have one entry each, but are estimated at a part of a block.
         if let run = indexScan?.runs.first, run.path.bounds.listedUnion != nil,
-            run.path.bounds.pointCount == run.path.index.keys.count,
+            run.path.bounds.pointCount == run.index.keys.count,
             indexScan!.runs.count == 1, run.intervals.count <= Self.shortCountMax,
             estimate <= IndexBatch.countMax * run.intervals.count
         {

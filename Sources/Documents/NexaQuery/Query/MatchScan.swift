@@ -5,8 +5,9 @@ import NexaSystem
 import NexaText
 import NexaWire
 
-/// The documents of a source that match a filter, one after the other, in steps.
-package struct MatchScan {
+/// The documents of a source that match a filter, one after the other, in steps. Confined to one
+/// thread at a time.
+package final class MatchScan {
     enum Source {
         case collection(CollectionScan)
         case index(IndexScan)
@@ -66,7 +67,7 @@ package struct MatchScan {
     package var textSchema: (any TextSchemaSource)? { filter.text?.query.schema }
 
     /// The scan was planned without the order that the caller needs.
-    mutating func requireSort() { plan.order = .memory }
+    func requireSort() { plan.order = .memory }
 
     package var lsn: LSN {
         switch source {
@@ -81,7 +82,7 @@ package struct MatchScan {
     /// many; to be called between two steps. The matches so far were the first in order, but the
     /// rest may need a sort (`isOrdered`). Returns whether the plan has changed.
     @discardableResult
-    package mutating func reconsider() -> Bool {
+    package func reconsider() -> Bool {
         let needsSort = indexScan?.needsSort == true
         if needsSort { (indexScan!.needsSort, plan.order) = (false, .memory) }
         guard let replanning else { return needsSort }
@@ -141,7 +142,7 @@ package struct MatchScan {
     }
 
     /// Goes on counting the matches. Where index entries are enough to count, no document is read.
-    package mutating func count(_ clock: inout StepClock, _ context: WorkContext) throws(DocumentError) -> StepOutcome {
+    package func count(_ clock: inout StepClock, _ context: WorkContext) throws(DocumentError) -> StepOutcome {
         if isCountable, case .keys(let scan) = source {
             return try scan.countKeys(into: &matchedCount, &clock, context) ? .done : .paused
         }
@@ -154,8 +155,7 @@ package struct MatchScan {
 
     /// Passes up to `count` of the next matches if that needs no documents, and subtracts them from
     /// it. False: time is up.
-    package mutating func skip(_ count: inout Int, _ clock: inout StepClock, _ context: WorkContext) throws(DocumentError) -> Bool
-    {
+    package func skip(_ count: inout Int, _ clock: inout StepClock, _ context: WorkContext) throws(DocumentError) -> Bool {
         guard count > 0, isCountable, isOrdered, case .index(let scan) = source else { return true }
         var passedCount = 0
         defer { (count, matchedCount) = (count - passedCount, matchedCount + passedCount) }
@@ -168,8 +168,7 @@ package struct MatchScan {
     package var isSelective: Bool { matchedCount <= scannedCount / 4 }
 
     /// Whether the scan has run for long enough that `divide` pays, and a helper is free.
-    /// `mutating` spares the caller a copy of the scan; a join asks once for each row.
-    package mutating func isDivisible(_ context: WorkContext) -> Bool {
+    package func isDivisible(_ context: WorkContext) -> Bool {
         guard parallel == nil, replanning == nil, case .collection = source, let parallelism = context.parallelism else {
             return false
         }
@@ -179,7 +178,7 @@ package struct MatchScan {
 
     /// Lets helpers scan ahead. From now on the matches have to be read by `each(_:_:replaying:_:)`.
     /// `copy` makes a helper's filter and encoder, which takes `encoderByteCount` once compiled.
-    package mutating func divide(
+    package func divide(
         _ engine: Engine, _ context: WorkContext, encoderByteCount: Int = 0, cutoff: @escaping () -> SortBound? = { nil },
         copy: @escaping (WorkContext) throws(DocumentError) -> (CompiledFilter, (any MorselEncoder)?)
     ) {
@@ -195,7 +194,7 @@ package struct MatchScan {
 
     /// As the other `each`, but for the matches that a helper has found, `replay` gets its records.
     @inline(__always)
-    package mutating func each(
+    package func each(
         _ clock: inout StepClock, _ context: WorkContext,
         replaying replay: (UnsafeRawBufferPointer) throws(DocumentError) -> StepOutcome?,
         _ body: (DocumentView) throws(DocumentError) -> StepOutcome?
@@ -227,7 +226,7 @@ package struct MatchScan {
 
     /// Goes on: calls `body` for every match and moves behind it, until `body` answers an outcome.
     @inline(__always)
-    package mutating func each(
+    package func each(
         _ clock: inout StepClock, _ context: WorkContext, _ body: (DocumentView) throws(DocumentError) -> StepOutcome?
     ) throws(DocumentError) -> StepOutcome {
         if context.parallelism != nil { indexScan?.allowHelpers(context) }
@@ -245,7 +244,7 @@ package struct MatchScan {
     }
 
     @inline(never)
-    private mutating func each(
+    private func each(
         batchedIn scan: CollectionScan, _ clock: inout StepClock, _ context: WorkContext,
         _ body: (DocumentView) throws(DocumentError) -> StepOutcome?
     ) throws(DocumentError) -> StepOutcome {
@@ -254,7 +253,7 @@ package struct MatchScan {
 
     /// Gives the collection scan its `fields` if that pays for documents like `sample`.
     @inline(never)
-    private mutating func beginsBatches(sample: ValueBytes) -> Bool {
+    private func beginsBatches(sample: ValueBytes) -> Bool {
         batchReviewCount = fields == nil ? .max : 4 * readCount
         guard let fields, case .collection(let scan) = source else { return false }
         scan.fields = BatchChoice.fields(
@@ -264,7 +263,7 @@ package struct MatchScan {
 
     /// Not inlined, so that the loops of other scans do not grow.
     @inline(never)
-    private mutating func each(
+    private func each(
         nearest scan: NearScan, _ clock: inout StepClock, _ context: WorkContext,
         _ body: (DocumentView) throws(DocumentError) -> StepOutcome?
     ) throws(DocumentError) -> StepOutcome {
@@ -274,7 +273,7 @@ package struct MatchScan {
 
     /// Reads one more document, however long that takes, and answers its key. Calls `body` with the document if it matches. Nil:
     /// there are no more documents.
-    mutating func next(_ body: (DocumentView) throws(DocumentError) -> Void) throws(DocumentError) -> [UInt8]? {
+    func next(_ body: (DocumentView) throws(DocumentError) -> Void) throws(DocumentError) -> [UInt8]? {
         switch source {
         case .collection(let scan): try scan.fields == nil ? next(in: scan, body) : next(in: BatchedScan(scan), body)
         case .index(let scan): try next(in: scan, body)
@@ -283,7 +282,7 @@ package struct MatchScan {
         }
     }
 
-    private mutating func next<Documents: DocumentSource>(
+    private func next<Documents: DocumentSource>(
         in source: Documents, _ body: (DocumentView) throws(DocumentError) -> Void
     ) throws(DocumentError) -> [UInt8]? {
         guard let documents = try source.seek() else { return nil }
@@ -297,7 +296,7 @@ package struct MatchScan {
         return key
     }
 
-    @inline(__always) private mutating func each<Documents: DocumentSource>(
+    @inline(__always) private func each<Documents: DocumentSource>(
         in source: Documents, _ clock: inout StepClock, _ context: WorkContext,
         _ body: (DocumentView) throws(DocumentError) -> StepOutcome?
     ) throws(DocumentError) -> StepOutcome {

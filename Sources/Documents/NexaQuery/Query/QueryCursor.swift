@@ -41,7 +41,7 @@ package final class QueryCursor: TriedRead {
     package let collation: Collation
 
     private let engine: Engine
-    private var matches: MatchScan
+    private let matches: MatchScan
     /// Of a page: the fingerprint of the query, which is part of the page's token.
     private let fingerprint: UInt64
     /// The request names an order.

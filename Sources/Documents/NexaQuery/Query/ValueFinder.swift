@@ -84,10 +84,10 @@ package final class ValueFinder {
     /// value and any documents is adopted; `find` checks the index's facts each time.
     package func adoptPlan(of cursor: QueryCursor) {
         guard let shape = unplannedShape.take(), let run = cursor.cachedRun, run.isDense, !run.path.order.isBackward,
-            run.path.order.tieFieldCount == nil, !run.path.index.isMultikey,
-            run.path.index.keys.allSatisfy({ !$0.path.isID && ComputedFields(path: $0.path.text).isEmpty })
+            run.path.order.tieFieldCount == nil, !run.index.isMultikey,
+            run.index.keys.allSatisfy({ !$0.path.isID && ComputedFields(path: $0.path.text).isEmpty })
         else { return }
-        run.path.index.index?.plans.insert(shape)
+        run.index.index?.plans.insert(shape)
     }
 
     /// Appends the list of the documents. False, with a part of it appended: a `QueryCursor` is needed.

@@ -170,6 +170,7 @@ package final class ExternalSort {
         }
         if block.byteCount + byteCount > blockByteCount { sortBlock() }
         let offset = block.append(count: byteCount, write)
+        if places.isEmpty { places.reserveCapacity(32) }
         places.append((order.abbreviate(block.bytes(at: offset, count: byteCount)), Int32(offset)..<Int32(offset + byteCount)))
     }
 

@@ -6,7 +6,7 @@ import NexaWire
 /// Exact (brute-force) search: scores every match of the filter, found by any access path of
 /// `MatchScan`.
 final class ExactVectorSearch {
-    private var matches: MatchScan
+    private let matches: MatchScan
     private let reader: VectorReader
     private let targets: [VectorTarget]
     /// The matches that were skipped for an invalid vector, and the id of the first.

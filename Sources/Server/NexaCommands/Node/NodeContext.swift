@@ -20,6 +20,8 @@ import Synchronization
 
 package final class NodeContext: Sendable {
     package let configuration: ServerConfiguration
+    /// That of `configuration`, which a request would copy to read it.
+    let workerCount: Int
     /// The settings that every request reads: a getter of `configuration` may copy all of it.
     package let durability: Durability
     package let requestLimit: TimeLimit
@@ -82,6 +84,7 @@ package final class NodeContext: Sendable {
         lastLogins: LastLogins
     ) {
         self.configuration = configuration
+        workerCount = configuration.workerCount
         durability = configuration.durability
         requestLimit = configuration.requestLimit
         tlsLogin = configuration.tlsLogin

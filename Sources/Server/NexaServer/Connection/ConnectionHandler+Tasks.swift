@@ -54,6 +54,7 @@ extension ConnectionHandler {
         } else if let responseByteCount {
             awaitBuffer(task, responseByteCount, for: .output)
         } else {
+            if task.lane == .work { loop.eventLoop.expectShortWait() }
             submitInTurn(task)
         }
     }

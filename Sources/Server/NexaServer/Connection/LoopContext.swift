@@ -65,7 +65,9 @@ final class LoopContext {
         self.eventLoop = eventLoop
         eventLoop.partNanosecondsMax = policy.partNanosecondsMax
         self.policy = policy
-        executor = Executor(node: node, mayBlock: false, takeSpareTime: eventLoop.takeSpareTime)
+        executor = Executor(
+            node: node, mayBlock: false, takeSpareTime: eventLoop.takeSpareTime,
+            releaseAfterResponse: eventLoop.releaseAfterResponse)
         metrics = executor.metrics
         port = LoopPort(
             eventLoop: eventLoop,

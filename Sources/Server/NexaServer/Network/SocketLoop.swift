@@ -68,8 +68,10 @@ package final class SocketLoop: @unchecked Sendable {
     /// Ready sockets that were not read yet.
     private var eventsLeft = 0
     private var hasSpareTime = true
-    /// Whether the last turn ran a search.
-    private var hasSearched: Bool = false
+    /// Whether the last turn was one after which `IdlePolling` applies.
+    private var mayPoll: Bool = false
+    /// See `releaseAfterResponse`.
+    private var finishedRead: AnyObject?
     /// The CPU time spent polling.
     private let polled: Atomic<UInt64> = Atomic(0)
     private var polling = IdlePolling()
@@ -115,7 +117,7 @@ package final class SocketLoop: @unchecked Sendable {
         if isTakeover { blockingCall?.finish(true) }
         var skipsPoll = false
         while !isStopping {
-            let count: Int32 = skipsPoll ? 0 : hasSearched ? waitAfterSearch() : wait(nanoseconds: sleepNanoseconds())
+            let count: Int32 = skipsPoll ? 0 : mayPoll ? pollThenWait() : wait(nanoseconds: sleepNanoseconds())
             isAsleep.store(false, ordering: .relaxed)
             busySince = MonotonicClock.nanoseconds()
             precondition(count >= 0, "epoll_wait failed with \(-count)")
@@ -132,6 +134,7 @@ package final class SocketLoop: @unchecked Sendable {
             finishedCount = 0
             runTimers()
             runTasks()
+            if finishedRead != nil { finishedRead = nil }
             isTurnLong = false
             hasSpareTime = true
             if !leftTokens.isEmpty {
@@ -170,10 +173,10 @@ package final class SocketLoop: @unchecked Sendable {
     }
 
     /// Waits for sockets, at first by polling if `IdlePolling` says so.
-    private func waitAfterSearch() -> Int32 {
-        hasSearched = false
+    private func pollThenWait() -> Int32 {
+        mayPoll = false
         defer { polling.woke(at: MonotonicClock.nanoseconds()) }
-        guard let end: UInt64 = polling.searchEnded(at: MonotonicClock.nanoseconds()) else {
+        guard let end: UInt64 = polling.turnEnded(at: MonotonicClock.nanoseconds()) else {
             return wait(nanoseconds: sleepNanoseconds())
         }
         let start: UInt64 = MonotonicClock.nanoseconds(of: CLOCK_THREAD_CPUTIME_ID)
@@ -291,9 +294,17 @@ package final class SocketLoop: @unchecked Sendable {
     func takeSpareTime() -> Bool {
         defer { hasSpareTime = false }
         guard hasSpareTime, read.count == 1, eventsLeft == 0 else { return false }
-        hasSearched = true
+        mayPoll = true
         return true
     }
+
+    /// A turn that serves a single connection has given its request to the pool, which may return
+    /// it sooner than a sleeping thread wakes.
+    func expectShortWait() { if read.count == 1, eventsLeft == 0 { mayPoll = true } }
+
+    /// Keeps the operators of the turn's last read until the turn ends. Freeing them is a twentieth
+    /// of a short read, which then overlaps with the client's wake-up.
+    func releaseAfterResponse(_ read: AnyObject) { finishedRead = read }
 
     private func finishPart(upTo count: Int) {
         let isCorking: Bool = sends.open(count: count - finishedCount)

@@ -69,7 +69,8 @@ extension FilterBounds {
     /// The number of ranges in all conditions, to which the cost of deriving bounds is
     /// proportional.
     package var rangeCount: Int {
-        (conditions + regions).reduce(0) { $0 + 1 + $1.values.ranges.count } + unions.joined().reduce(0) { $0 + $1.rangeCount }
+        func count(_ all: [Condition]) -> Int { all.reduce(0) { $0 + 1 + $1.values.ranges.count } }
+        return count(conditions) + count(regions) + unions.joined().reduce(0) { $0 + $1.rangeCount }
     }
 }
 

@@ -68,7 +68,7 @@ package struct ValueRange: Equatable, Sendable {
     package func behind(_ fields: [UInt8]) -> ValueRange {
         var range = self
         range.lower.bytes = fields + lower.bytes
-        range.upper.bytes = fields + upper.bytes
+        range.upper.bytes = isPoint && upper.bytes == lower.bytes ? range.lower.bytes : fields + upper.bytes
         return range
     }
 

@@ -11,9 +11,10 @@ struct IndexBounds: Equatable, Sendable {
     /// The most intervals that several fields are expanded to. Further fields are residual.
     static let intervalCountMax = 1_000
     private static let intervalByteCountMax = 1 << 20
+    private static let unbounded = [ValueRange(value: [])]
 
     /// Of encoded entries, in the order of the index; none touches another.
-    private(set) var intervals = [ValueRange(value: [])]
+    private(set) var intervals = unbounded
     /// The leading fields that the intervals bound.
     private(set) var boundCount = 0
     /// The leading fields that have one value in each interval.

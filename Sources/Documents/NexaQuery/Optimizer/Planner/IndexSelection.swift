@@ -11,9 +11,9 @@ extension MatchScan {
     /// `KeyAccessPath`.
     ///
     /// If an order was requested and `isOrdered` is false, the caller must sort the documents.
-    package init(_ store: DocumentStore, _ collection: Collection, _ filter: CompiledFilter, _ request: MatchRequest)
-        throws(DocumentError)
-    {
+    package convenience init(
+        _ store: DocumentStore, _ collection: Collection, _ filter: CompiledFilter, _ request: MatchRequest
+    ) throws(DocumentError) {
         let filter = try filter.derivingBounds(
             ofConstants: store.optimizations.contains(.expressionBounds),
             ofParameters: store.optimizations.contains(.parameterizedJoin))
@@ -38,7 +38,7 @@ extension MatchScan {
     }
 
     /// Plans with these bounds (nil: the filter's own) and this key range.
-    init(
+    convenience init(
         _ store: DocumentStore, _ collection: Collection, _ filter: CompiledFilter, _ request: MatchRequest,
         bounds: FilterBounds?, keyRange: KeyRange
     ) throws(DocumentError) {
@@ -133,7 +133,7 @@ extension MatchScan {
         }
     }
 
-    private mutating func begin(_ request: MatchRequest) {
+    private func begin(_ request: MatchRequest) {
         wantedCount = request.count ?? .max
         // A trial may be repeated in the work pool.
         if request.mayBlock { noteUse() } else { documentByteCountMax = 64 << 10 }
@@ -145,6 +145,7 @@ extension ScanBuilder {
     fileprivate func choose(_ filter: FilterBounds, hint: String?, weighsAll: Bool) throws(DocumentError) -> Planner.Choice {
         let (collection, lsn) = (statistics.collection, statistics.snapshot.lsn)
         var indexes: [PlannedIndex] = []
+        indexes.reserveCapacity(collection.secondaryIndexes.count + 1)
         var isDropped = false
         for index in collection.secondaryIndexes
         where index.usableFrom <= lsn && hint.map({ $0 == index.definition.name }) ?? index.mayHelp(filter, requirements) {

@@ -3,10 +3,27 @@ import NexaDocuments
 
 /// A scan of one index.
 struct IndexPath: Sendable {
-    let index: PlannedIndex
-    var bounds: IndexBounds
+    /// The planner copies paths often. Boxed, these cost one reference count instead of ten.
+    private final class Extent: Sendable {
+        let index: PlannedIndex
+        let bounds: IndexBounds
+        let keyRange: KeyRange
+
+        init(_ index: PlannedIndex, _ bounds: IndexBounds, _ keyRange: KeyRange) {
+            self.index = index
+            self.bounds = bounds
+            self.keyRange = keyRange
+        }
+    }
+
+    private var extent: Extent
+    var index: PlannedIndex { _read { yield extent.index } }
+    var bounds: IndexBounds {
+        _read { yield extent.bounds }
+        set { extent = Extent(index, newValue, keyRange) }
+    }
     /// The keys of the documents that can match.
-    var keyRange: KeyRange
+    var keyRange: KeyRange { _read { yield extent.keyRange } }
     var order = ScanOrder()
     /// `order` holds only within each interval, so the intervals are merged.
     var isSplit = false
@@ -19,6 +36,11 @@ struct IndexPath: Sendable {
     var groupKeys = IndexFields()
     /// The fields that are restored from an entry in place of its document; set by `PlanCandidate`.
     var covered: IndexFields?
+
+    init(index: PlannedIndex, bounds: IndexBounds, keyRange: KeyRange, groupFieldCount: Int = 0) {
+        extent = Extent(index, bounds, keyRange)
+        self.groupFieldCount = groupFieldCount
+    }
 
     var unordered: IndexPath {
         var path = self
@@ -138,7 +160,11 @@ struct PlanCandidate: Sendable {
             // All matches are sorted anyway.
             if !hasLimit, !sortsTies { presortedCount = 0 }
         }
-        if isPipelined { isMerged = runCount > 1 } else { self.paths = paths.map(\.unordered) }
+        if isPipelined {
+            isMerged = runCount > 1
+        } else if paths.contains(where: { $0.isSplit || $0.order != ScanOrder() }) {
+            self.paths = paths.map(\.unordered)
+        }
         guard providesOrder, paths.contains(where: { $0.index.hasCutValues || !$0.bounds.outliers.isEmpty }) else { return }
         // Outliers come first, wherever they belong.
         if paths.contains(where: { !$0.bounds.outliers.matches.isEmpty })

@@ -51,14 +51,17 @@ struct Planner {
         let isLarge = filter.rangeCount * indexes.count > Self.shortRangeCountMax
         if isLarge, !statistics.reader.mayBlock { throw .mustOffload }
         var candidates: [PlanCandidate] = []
+        candidates.reserveCapacity(indexes.count + 1)
         var ideal: PlanCandidate?
         // The collection scan covers bounds on `_id` that form one range.
         for index in indexes where index.index != nil || keyRange.isUnbounded {
             if isLarge { try context?.check() }
-            candidates += try scans(of: index, filter).map { PlanCandidate([$0], requirements) }.filter {
-                isForced || isUseful($0)
+            for path in try scans(of: index, filter) {
+                let candidate = PlanCandidate([path], requirements)
+                guard isForced || isUseful(candidate) else { continue }
+                candidates.append(candidate)
+                if ideal == nil, isIdeal(candidate) { ideal = candidate }
             }
-            if ideal == nil { ideal = candidates.first(where: isIdeal) }
             if ideal != nil, !weighsAll { break }
         }
         if var ideal {
@@ -128,8 +131,10 @@ struct Planner {
         for field in requirements.dottedGroupKeys.compactMap(path.index.field) {
             guard let keys = try statistics.fanOuts(path.index, list: FanOut.singletons(in: field)) else { return nil }
             if keys.isEmpty { continue }
-            path.bounds.outliers.add(keys)
-            try path.bounds.outliers.evaluate(requirements.filter, isExact: path.bounds.isExact, in: path.keyRange, statistics)
+            var bounds = path.bounds
+            bounds.outliers.add(keys)
+            try bounds.outliers.evaluate(requirements.filter, isExact: bounds.isExact, in: path.keyRange, statistics)
+            path.bounds = bounds
         }
         return path
     }

@@ -23,9 +23,9 @@ struct QueryCommand: RequestHandler {
         guard let collection = try collection(call, session, create: false, missing: "Missing 'collection' field") else {
             return try respondEmpty(spec.filter, call, session, output)
         }
-        // Without an index the query is a full scan. With one it may cost less than the hop to the
-        // pool.
-        if !mayBlock && (mode == .always || collection.secondaryIndexes.isEmpty) { throw .mustOffload }
+        // With an index, or with a limit and no filter, it may cost less than the hop to the pool.
+        let mayBeShort = !collection.secondaryIndexes.isEmpty || (spec.limit != nil && spec.filter.count <= 1)
+        if !mayBlock && (mode == .always || !mayBeShort) { throw .mustOffload }
         spec.mayBlock = mayBlock
         let mayFind = mode != .always && call.transaction == nil && worker.store.optimizations.contains(.valueLookup)
         if mayFind,

@@ -21,13 +21,13 @@ extension RequestHandler {
         let work = LongWork(operation)
         if mayBlock { return .work(work) }
         defer { executor.trialPage.removeAll(keepingCapacity: executor.trialPage.capacityByteCount <= RowStream.chunkByteCount) }
-        guard try read.triedScan?.isShort() == true else { throw .mustOffload }
+        guard let scan = read.triedScan, try scan.isShort() else { throw .mustOffload }
         var slice = OperationSlice(executor: executor, call: call, session: session, output: output, nanoseconds: nanoseconds)
         var step = try work.step(&slice)
         // The pool would start from the beginning.
-        if step == .paused, read.triedScan!.isHalfDone { step = try work.step(&slice) }
+        if step == .paused, scan.isHalfDone { step = try work.step(&slice) }
         guard case .responded(let lsn, _) = step else { throw .mustOffload }
-        let scan = read.triedScan!
+        executor.releaseAfterResponse(read)
         scan.noteUse()
         executor.load.add(UInt64(scan.scannedCount), to: .documentsExamined, of: executor.collectionID)
         executor.load.add(UInt64(scan.entryCount), to: .keysExamined, of: executor.collectionID)

@@ -44,6 +44,7 @@ struct TextSearchCommand: RequestHandler {
         try respond(with: search, collection, call, session, output) { () throws(DocumentError) in
             for index in indices { try results.appendResult(at: index, to: output) }
         }
+        executor.releaseAfterResponse(search)
         return .responded(hold: search.lsn, commitCount: 0)
     }
 

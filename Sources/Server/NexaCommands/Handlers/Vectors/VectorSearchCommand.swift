@@ -34,6 +34,7 @@ struct VectorSearchCommand: RequestHandler {
             throw .mustOffload
         }
         try respondToSearch(search, collection, call, session, output)
+        executor.releaseAfterResponse(search)
         return .responded(hold: search.lsn, commitCount: 0)
     }
 
