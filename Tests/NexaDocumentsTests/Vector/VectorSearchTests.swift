@@ -176,5 +176,12 @@ struct VectorSearchTests {
         }
         #expect(error?.code == .resultTooLarge)
         #expect(try search(test, things, [0, 1]) { ($0.limit, $0.resultByteCountMax) = (50, 1 << 20) }.count == 50)
+        // Only the projected fields count.
+        let projected = try withBytes(["vector"] as MessagePackValue) { projection in
+            try search(test, things, [0, 1]) { ($0.limit, $0.resultByteCountMax, $0.projection) = (500, 1 << 20, projection) }
+        }
+        let vectors = projected.map { $0.document["vector"] }
+        #expect(vectors.count == 500 && (0..<500).allSatisfy { vectors.contains([.double(1), .double(Double($0))]) })
+        #expect(projected.allSatisfy { $0.document["pad"] == nil })
     }
 }

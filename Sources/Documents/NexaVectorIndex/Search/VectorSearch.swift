@@ -79,6 +79,8 @@ package final class VectorSearch {
         let snapshot = snapshot ?? store.engine.makeSnapshot(atLeast: spec.atLeast)
         let ttlFilter = TTLFilter(of: collection, store.clock, snapshot)
         targets = try VectorTarget.targets(of: spec, field, store, collection, snapshot, ttlFilter, context)
+        let reduction = ResultReduction(projection, spec.shape)
+        for target in targets { target.reduction = reduction }
         let reader = VectorReader(field, dimensions: targets[0].query.dimensions)
         if field.isDefault, let expected = collection.vectorDimensions {
             guard expected == reader.dimensions else { throw VectorField.mismatch(expected: expected, actual: reader.dimensions) }
@@ -188,13 +190,14 @@ package final class VectorSearch {
     package func key(at index: Int, of target: Int = 0) -> UnsafeRawBufferPointer { document(at: index, of: target).key }
     /// The larger, the nearer: see `VectorMetric`.
     package func score(at index: Int, of target: Int = 0) -> Double { targets[target].score(at: index) }
-    /// A result as stored; valid while the search lives.
+    /// A result as held: projected, or else as stored. Valid while the search lives.
     package func document(at index: Int, of target: Int) -> DocumentView { targets[target].document(at: index) }
-    /// Bytes of a result's document as stored.
+    /// Bytes of a result's document as held.
     package func documentByteCount(at index: Int, of target: Int) -> Int { document(at: index, of: target).bytes.count }
     /// Appends the document of a result in the shape and projection of the spec.
     package func appendDocument(at index: Int, of target: Int = 0, to output: OutputBytes) throws(DocumentError) {
         guard let projection else { return document(at: index, of: target).append(to: output, shape: shape) }
+        if targets[target].reduction != nil { return output.append(document(at: index, of: target).bytes) }
         try projection.append(document(at: index, of: target), to: output, shape: shape)
     }
 

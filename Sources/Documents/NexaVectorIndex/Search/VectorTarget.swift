@@ -1,4 +1,5 @@
 import NexaDocumentModel
+import NexaQuery
 import NexaWire
 
 /// One query vector and its best results so far. Confined to one thread.
@@ -6,6 +7,8 @@ final class VectorTarget {
     let query: VectorQuery
     private var results: VectorResults
     private let scoreMin: Double
+    /// Nil: results are held as stored.
+    var reduction: ResultReduction?
     /// Keys that are no results: that of `like`, and those of earlier `PageTiers`.
     private var excluded: Set<[UInt8]> = []
     /// The part of the page from earlier tiers.
@@ -29,7 +32,7 @@ final class VectorTarget {
         if !excluded.isEmpty, isExcluded(document.key) { return }
         scoredCount += 1
         let score = query.score(vector)
-        if score >= scoreMin { try results.offer(document, score: score) }
+        if score >= scoreNeeded { try results.offer(reduction?.apply(to: document) ?? document, score: score) }
     }
 
     @inline(never)
@@ -73,5 +76,26 @@ final class VectorTarget {
             try results.memory.reserve(byteCount: key.count + 64)
             excluded.insert(Array(key))
         }
+    }
+}
+
+/// Projects a document before it is held as a result, so that the fields which the response leaves
+/// out, usually the vector, are never copied. Confined to one thread.
+final class ResultReduction {
+    private let projection: Projection
+    private let shape: DocumentShape
+    private let output = OutputBytes(capacity: 256)
+
+    /// Nil if the projection can fail, which only the final results may cause.
+    init?(_ projection: Projection?, _ shape: DocumentShape) {
+        guard let projection, !projection.hasOperators else { return nil }
+        (self.projection, self.shape) = (projection, shape)
+    }
+
+    /// The document with the bytes of its response; valid until the next call.
+    func apply(to document: DocumentView) throws(DocumentError) -> DocumentView {
+        output.removeAll(keepingCapacity: true)
+        try projection.append(document, to: output, shape: shape)
+        return DocumentView(key: document.key, bytes: output.bytes, flags: document.flags, lsn: document.lsn)
     }
 }
