@@ -14,5 +14,7 @@ struct RebuildPolicyTests {
 
     @Test func manyChangesWaitForAPause() { #expect(firstDue { min($0, 10) * 100 } == 12) }
 
+    @Test func aTrickleOfWritesDoesNotDeferIt() { #expect(firstDue { min($0, 10) * 100 + $0 } == 12) }
+
     @Test func writesWithoutAPausePutItOffForTenMinutes() { #expect(firstDue { $0 * 100 } == 603) }
 }

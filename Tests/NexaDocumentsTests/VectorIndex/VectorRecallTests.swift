@@ -172,6 +172,7 @@ struct VectorRecallTests {
         #expect(dueSeconds { $0 < 10 ? 0 : 63 } == [2])
         #expect(dueSeconds { $0 < 10 ? 0 : 64 } == [2, 130])
         #expect(dueSeconds { $0 < 10 ? 0 : 1_000 } == [2, 12])
-        #expect(dueSeconds { $0 * 1_000 } == [600, 1_201])
+        // Continuous writes defer each by 2 ms per vector.
+        #expect(dueSeconds { $0 * 1_000 } == Array(stride(from: 128, to: 1_500, by: 129)))
     }
 }
