@@ -112,7 +112,7 @@ extension RequestParser {
                     return transcript(stride(from: 0, to: bytes.count, by: size).map { bytes[$0...].prefix(size) })
                 }
                 #expect(ending(0).hasSuffix("<>"))
-                #expect(ending(1) == "malformed")
+                #expect(ending(1) == "headTooLarge")
             }
         }
     }

@@ -283,6 +283,18 @@ def test_limits_of_size_are_seen_before_the_body(api, node, name):
     assert answer.startswith(b"HTTP/1.1 4")
 
 
+@pytest.mark.parametrize(("head", "cause"), [
+    ("GET /status HTTP/1.1\r\nHost: localhost\r\nX: " + "a" * 17_000, "16 KiB"),
+    ("GET /status HTTP/1.1\r\nHost: localhost" + "\r\nX: a" * 100, "100 headers"),
+    ("GET /a b HTTP/1.1\r\nHost: localhost", "percent-encode"),
+    ("GET /status HTTP/1.1", "Host"),
+    ("POST /collections/c HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: gzip, chunked", "Transfer-Encoding"),
+], ids=["size", "count", "space", "host", "coding"])
+def test_a_request_that_cannot_be_parsed_gets_the_cause(node, head, cause):
+    status, _, body = raw(node, f"{head}\r\n\r\n".encode()).partition(b"\r\n\r\n")
+    assert status.startswith(b"HTTP/1.1 400") and cause in json.loads(body)["detail"]
+
+
 def test_pipelined_requests_are_answered_in_order(node):
     asked = b"".join(f"GET /status HTTP/1.1\r\nHost: localhost\r\nX-Request-Id: r{i}\r\n\r\n".encode() for i in range(20))
     answer = raw(node, asked + b"GET /status HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n")

@@ -93,8 +93,10 @@ struct GatewayChannel: Sendable {
                 }
                 guard try await answer(request, session, writer) else { break }
             }
-        } catch is RequestParser.Failure {
-            var refusal = Answer(status: 400)
+        } catch let failure as RequestParser.Failure {
+            let body = JSONBody(style: .compact)
+            body.append(Problem(.badRequest, failure.detail), instance: "", requestID: "")
+            var refusal = Answer(status: 400, json: body.output, type: MediaType.problem)
             refusal.closesConnection = true
             _ = try await writer.write(refusal, nil, omitsBody: false)
         }

@@ -10,10 +10,23 @@ import NIOCore
 
 package final class RequestParser {
     package enum Failure: Error {
-        /// Not HTTP/1, or beyond a limit.
         case malformed
+        case headTooLarge
         /// An HTTP/1.1 request must have exactly one `Host` (RFC 9112, 3.2).
         case badHost
+        case badTransferEncoding
+
+        var detail: String {
+            switch self {
+            case .malformed:
+                "The request is incomplete or not valid HTTP/1.1; percent-encode spaces and non-ASCII bytes in the URL"
+            case .headTooLarge:
+                "A request is limited to \(fieldCountMax) headers, \(fieldByteCountMax >> 10) KiB for the URL or one header, "
+                    + "and \(headByteCountMax >> 10) KiB for all together"
+            case .badHost: "An HTTP/1.1 request must have exactly one Host header"
+            case .badTransferEncoding: "The only supported Transfer-Encoding is 'chunked'"
+            }
+        }
     }
 
     /// The limit for the target, and for each name and value.
@@ -100,6 +113,11 @@ private struct State {
         parser.unsafelyUnwrapped.pointee.data.assumingMemoryBound(to: State.self)
     }
 
+    private mutating func fail(_ cause: RequestParser.Failure) -> CInt {
+        failure = cause
+        return -1
+    }
+
     mutating func beginMessage() -> CInt {
         (isInTrailers, headByteCount, fieldCount, hostCount) = (false, 0, 0, 0)
         if !isKnownUniquelyReferenced(&head) { head = RequestHead(head.headers) }
@@ -109,7 +127,7 @@ private struct State {
     }
 
     mutating func addTarget(_ bytes: UnsafeRawBufferPointer) -> CInt {
-        guard admit(bytes.count, after: head.target.count) else { return -1 }
+        guard admit(bytes.count, after: head.target.count) else { return fail(.headTooLarge) }
         head.target.append(contentsOf: bytes.assumingMemoryBound(to: UInt8.self))
         return 0
     }
@@ -117,7 +135,7 @@ private struct State {
     @inline(__always)
     mutating func addSpan(_ bytes: UnsafeRawBufferPointer) -> CInt {
         saveSpan()
-        guard admit(bytes.count, after: saved.count) else { return -1 }
+        guard admit(bytes.count, after: saved.count) else { return fail(.headTooLarge) }
         span = bytes
         return 0
     }
@@ -146,7 +164,8 @@ private struct State {
 
     mutating func endName() -> CInt {
         fieldCount += 1
-        guard fieldCount <= RequestParser.fieldCountMax, !span.isEmpty || !saved.isEmpty else { return -1 }
+        guard fieldCount <= RequestParser.fieldCountMax else { return fail(.headTooLarge) }
+        guard !span.isEmpty || !saved.isEmpty else { return -1 }
         takeField { state, name in state.header = state.isInTrailers ? nil : RequestHeader(name: name) }
         return 0
     }
@@ -173,10 +192,9 @@ private struct State {
         let isConnect: Bool = UInt32(parser.pointee.method) == HTTP_CONNECT.rawValue
         parser.pointee.upgrade = isConnect ? 1 : 0
         head.keepsAlive = !isConnect && c_nio_llhttp_should_keep_alive(parser) != 0
-        guard hostCount == 1 || (hostCount == 0 && head.isOld) else {
-            failure = .badHost
-            return -1
-        }
+        guard hostCount == 1 || (hostCount == 0 && head.isOld) else { return fail(.badHost) }
+        // llhttp accepts other codings before `chunked`, and leaves them undecoded.
+        if let coding = head.headers[.transferEncoding], coding.lowercased() != "chunked" { return fail(.badTransferEncoding) }
         head.resolveTarget()
         head.headers.endRequest()
         isInTrailers = true
