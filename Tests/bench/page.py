@@ -3,7 +3,8 @@
 It takes about two hours on an idle machine. A run that has finished is kept in .bench/page, so the
 command continues where it was interrupted; it starts again if the node or the machine has changed.
 The page's prose is written by hand: only what stands between `<!-- NAME -->` and `<!-- end -->` is
-replaced. A smoke run writes a copy of the page into the output directory.
+replaced. A smoke run writes a copy of the page into the output directory. A baseline appears only
+in the reports of the runs, in .bench/page.
 """
 
 import hashlib
@@ -45,7 +46,9 @@ RUNS = {
     "replicas": ("replicas", ""),
     "clients": ("", ""),
 }
-OPTIONS = [options.subset("--only", RUNS, "the runs to make now; the page is written once all exist")]
+#: The runs that a baseline joins.
+PAIRED = ("mixed", "shapes", "reports", "cached", "key-value", "vectors", "text")
+OPTIONS = [options.subset("--only", RUNS, "the runs to make now; the page is written once all exist"), options.BASELINE]
 
 
 def measure(bench: Bench, name: str) -> dict:
@@ -55,6 +58,8 @@ def measure(bench: Bench, name: str) -> dict:
         return {"versions": [], "results": [] if bench.quick else page_tables.client_rates(execute("make", "-s", "-C", ROOT, "bench-clients"))}
     benchmark, *arguments = RUNS[name][0].split()
     arguments += ["--quick"] if bench.quick else RUNS[name][1].split()
+    if given.baseline and name in PAIRED:
+        arguments += ["--baseline", given.baseline]
     # By default, `compare` also runs a debug build of MongoDB.
     if benchmark == "compare" and (mongod := Mongo.find(bench)):
         arguments += ["--mongod", str(mongod)]
@@ -65,6 +70,7 @@ def measure(bench: Bench, name: str) -> dict:
     # Only a run that has ended prints its report.
     if ran.returncode and not ran.stdout:
         raise OSError(f"the run {name} has failed")
+    (bench.output / "page" / f"{name}.md").write_text(ran.stdout)
     if name == "deployed":
         shutil.copy(bench.output / "deployed.svg", bench.output / "page")
     return json.loads(saved.read_text())
@@ -84,7 +90,8 @@ def run(bench: Bench) -> None:
     if missing := [name for name in RUNS if not (folder / f"{name}.json").exists()]:
         return bench.write([f"The page is unchanged, since these runs are missing: {', '.join(missing)}."])
     saved = {name: json.loads((folder / f"{name}.json").read_text()) for name in RUNS}
-    sections = page_tables.sections({name: Results(each["results"]) for name, each in saved.items()})
+    sections = page_tables.sections({
+        name: Results(result for result in each["results"] if result.get("peer") != "baseline") for name, each in saved.items()})
     sections["run"] = page_tables.provenance(execute(node, "--version").splitlines()[0], machine(), list(saved.values()))
     target = (bench.output if bench.quick else headline.PAGE.parent) / headline.PAGE.name
     page, unused = page_tables.filled(headline.PAGE.read_text(), sections)

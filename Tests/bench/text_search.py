@@ -17,23 +17,24 @@ from text_data import CLASSES, Corpus, Query
 from text_engines import Engine, Mongo, Nexa, Postgres, Tantivy
 
 ROUNDS = 3
-TITLES = {"nexadb": "NexaDB", "tantivy": "tantivy", "postgres": "PostgreSQL", "mongodb": "MongoDB"}
+TITLES = {"nexadb": "NexaDB", "tantivy": "tantivy", "postgres": "PostgreSQL", "mongodb": "MongoDB", "baseline": "baseline"}
 #: The peers on each set of queries, and the aim for NexaDB's ratio to the fastest of them.
 SETS = {"library": (("tantivy",), 0.7), "servers": (("PostgreSQL", "MongoDB"), 3)}
 OPTIONS = [
     options.PREPARE,
     Option("--sizes", [100_000, 1_000_000], "numbers of documents; a smoke run uses WordNet alone", quick=[5000]),
-    options.subset("--engines", TITLES, "to measure"),
+    options.subset("--engines", [name for name in TITLES if name != "baseline"], "to measure"),
     Option("--queries", 500, "of each class", quick=20),
     Option("--server-queries", None, "of these for PostgreSQL and MongoDB (100; 30 with a million documents)", type=options.parser_of(1)),
     options.seconds(0.5, quick=0.01),
     Option("--memory", "4GiB", "of the node"),
     options.MONGOD,
+    options.BASELINE,
 ]
 
 
 def start(bench: Bench, name: str, corpus: Corpus) -> Engine | None:
-    if name == "nexadb":
+    if name in ("nexadb", "baseline"):
         return None if bench.options.prepare else Nexa(bench, name)
     if name == "tantivy":
         return Tantivy(bench)
@@ -64,6 +65,7 @@ def measure(bench: Bench, engines: dict[str, Engine], corpus: Corpus) -> None:
     given, size = bench.options, len(corpus.bodies)
     counts = {"library": given.queries, "servers": min(given.queries, given.server_queries or max(30, 10_000_000 // size))}
     members = {name: [engine for engine in engines if engine == "NexaDB" or engine in others] for name, (others, _) in SETS.items()}
+    members["library"] += ["baseline"] * ("baseline" in engines)
     if members["servers"] == ["NexaDB"]:
         members["servers"] = []
     for kind in CLASSES:
@@ -81,20 +83,23 @@ def measure(bench: Bench, engines: dict[str, Engine], corpus: Corpus) -> None:
 
 def comparison(results: Results, aim: float) -> list[str]:
     engines, has_overlap, rows = results.distinct("peer"), bool(results.values("overlap")), []
-    has_ratio = engines[0] == "NexaDB" and len(engines) > 1
+    peers = [engine for engine in engines[1:] if engine != "baseline"]
+    has_ratio, has_baseline = engines[0] == "NexaDB" and bool(peers), "baseline" in engines
     for (kind,), cell in results.groups("kind").items():
         rows.append([kind, *(number(cell.median("rate", peer=engine)) for engine in engines),
-                     *([bold(min(map(cell.against, engines[1:])), ",.2f")] if has_ratio else []),
+                     *([bold(min(map(cell.against, peers)), ",.2f")] if has_ratio else []),
+                     *([number(cell.against("baseline"))] if has_baseline else []),
                      *([f"{cell.median('overlap'):.2f}"] if has_overlap else [])])
     return table([f"{results[0]['documents']:,} documents, {results[0]['queries']} queries a class", *engines,
-                  *[f"ratio{' to the faster' * (len(engines) > 2)} (aim {aim})"] * has_ratio, *["overlap of the top 10"] * has_overlap], rows)
+                  *[f"ratio{' to the faster' * (len(peers) > 1)} (aim {aim})"] * has_ratio, *["times baseline"] * has_baseline,
+                  *["overlap of the top 10"] * has_overlap], rows)
 
 
 def run(bench: Bench) -> None:
     for size in bench.options.sizes:
         corpus, engines = text_data.corpus(size, bench.output, ["wordnet-base"] if bench.quick else list(debian_texts.SOURCES)), {}
         with bench.scope():
-            for name in bench.options.engines:
+            for name in [*bench.options.engines, *["baseline"] * bool(bench.options.baseline)]:
                 if engine := start(bench, name, corpus):
                     engine.load(corpus)
                     engines[TITLES[name]] = engine
