@@ -179,6 +179,7 @@ package final class BlockCache: @unchecked Sendable {
             uncached.add(1, ordering: .relaxed)
             return nil
         }
+        if byteCount % Self.heapStep < loaded.pointee.byteCount, !isFull { Self.extendHeap() }
         let hash = BlockCache.hash(context, offset)
         let step = BlockCache.step(hash)
         var index = Int(truncatingIfNeeded: hash) & mask
@@ -196,6 +197,18 @@ package final class BlockCache: @unchecked Sendable {
             slot.pointee.distance.add(1, ordering: .acquiringAndReleasing)
             index = (index &+ step) & mask
         }
+    }
+
+    private static let heapStep: Int = 256 << 10
+
+    /// glibc extends a thread's arena by only what an allocation needs, which costs a growing cache
+    /// one `mprotect` per block. A freed chunk leaves the arena extended, and its pages untouched.
+    @inline(never)
+    private static func extendHeap() {
+        let chunk: UnsafeMutableRawPointer? = malloc(2 * heapStep)
+        // Without a use, the compiler removes both calls.
+        _ = malloc_usable_size(chunk)
+        free(chunk)
     }
 
     /// Bytes that are left for blocks beside the slots, the metadata of open tables and what is lent.
