@@ -92,7 +92,7 @@ def run(bench: Bench) -> None:
     saved = {name: json.loads((folder / f"{name}.json").read_text()) for name in RUNS}
     sections = page_tables.sections({
         name: Results(result for result in each["results"] if result.get("peer") != "baseline") for name, each in saved.items()})
-    sections["run"] = page_tables.provenance(execute(node, "--version").splitlines()[0], machine(), list(saved.values()))
+    sections["run"] = page_tables.provenance("{} ({})".format(*execute(node, "--version").splitlines()), machine(), list(saved.values()))
     target = (bench.output if bench.quick else headline.PAGE.parent) / headline.PAGE.name
     page, unused = page_tables.filled(headline.PAGE.read_text(), sections)
     target.write_text(page)
