@@ -42,9 +42,8 @@ def client_rates(output: str) -> list[dict]:
         return float(lines[-1].replace(",", ""))
 
     scripted = [json.loads(line) for line in output.splitlines() if line.startswith('{"client":"javascript"')]
-    # Swift's line comes after JavaScript's, which looks the same.
     return [{"client": "Python, asyncio", "connections": 1, "rate": found(r"^get, asyncio, 64 in flight +[\d,]+ +([\d,]+)")},
-            {"client": "JavaScript", "connections": 1, "rate": next(each["value"] for each in scripted if each["name"] == "get, 256 in flight")},
+            {"client": "JavaScript", "connections": 1, "rate": next(each["value"] for each in scripted if each["name"] == "get, 256 in flight, median")},
             {"client": "Swift", "connections": 1, "rate": found(r"^get, 256 in flight +([\d,]+) 1/s")},
             *({"client": name.title(), "connections": 4, "rate": found(rf"^{name} +([\d,]+)")} for name in ("go", "java", "rust"))]
 

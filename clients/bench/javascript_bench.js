@@ -10,7 +10,7 @@
 const path = require('node:path');
 const { spawnSync } = require('node:child_process');
 const { setTimeout: sleep } = require('node:timers/promises');
-const { Node, python: pythonBinary } = require('../javascript/test/support/node');
+const { startNode, python: pythonBinary } = require('../javascript/test/support/node');
 const { NexaClient, encode, decode } = require('../javascript');
 const { Encoder, Decoder } = require('../javascript/src/msgpack');
 
@@ -106,7 +106,7 @@ function python() {
 }
 
 async function operations() {
-  const node = await new Node('--durability', 'os').start();
+  const node = await startNode('--durability', 'os');
   const db = new NexaClient({ host: '127.0.0.1', port: node.port });
   try {
     const keys = Array.from({ length: KEYS }, (_, i) => `key${i}`);
@@ -129,7 +129,7 @@ async function operations() {
     row('cursor', count / ((performance.now() - read) / 1000), 'documents/s');
   } finally {
     await db.disconnect();
-    await node.remove();
+    await node.stop();
   }
 }
 
