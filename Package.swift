@@ -248,10 +248,10 @@ let tools = folder(
     module("NexaShellText", ["NexaWire"]),
     module("NexaShell", ["NexaShellText"], unoptimised),
     module("NexaDoctor", [], unoptimised),
-    // NexaAccess only orders the build: SwiftPM ignores the critical path, and would otherwise
-    // compile this module before the server's chain instead of beside it.
-    module("NexaTransfer", ["CBSON", "CExpat", "CMinizip", "CZlib", "CZstd", "NexaAccess", "NexaBlockingClient"]),
-    module("NexaBench", ["NexaBlockingClient", "NexaIndexes", .product(name: "Histogram", package: "hdrhistogram-swift")]),
+    // NexaBackup and NexaTransfer only order the build: SwiftPM ignores the critical path, and would
+    // otherwise compile these two modules before the server's chain instead of beside it.
+    module("NexaTransfer", ["CBSON", "CExpat", "CMinizip", "CZlib", "CZstd", "NexaBackup", "NexaBlockingClient"]),
+    module("NexaBench", ["NexaIndexes", "NexaTransfer", .product(name: "Histogram", package: "hdrhistogram-swift")]),
     module(
         "NexaTools",
         [

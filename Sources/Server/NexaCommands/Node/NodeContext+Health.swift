@@ -7,10 +7,11 @@ import NexaStorage
 extension NodeContext {
     package func healthProblem() -> String? {
         let metrics = engine.metrics()
-        return (metrics.refusal ?? engine.spaceProblem).map { "writes are refused: \($0)" } ?? damageReport?.description
-            ?? metrics.backgroundFailure.map { "tables cannot be written: \($0)" }
-            ?? (replicationState.isOfAnotherCluster ? ReplicationState.otherClusterAdvice : nil)
-            ?? replicationState.status?.problems.first?.text
+        if let cause = metrics.refusal ?? engine.spaceProblem { return "writes are refused: \(cause)" }
+        if let damageReport { return damageReport.description }
+        if let cause = metrics.backgroundFailure { return "tables cannot be written: \(cause)" }
+        if replicationState.isOfAnotherCluster { return ReplicationState.otherClusterAdvice }
+        return replicationState.status?.problems.first?.text
     }
 
     package func isDamaged() -> Bool { !engine.damagedTables.isEmpty }

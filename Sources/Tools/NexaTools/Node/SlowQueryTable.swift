@@ -47,8 +47,9 @@ enum SlowQueryTable {
         let table: [String] = Console.columns([header] + entries.map(row))
         let total: Int64 = response["total"]?.intValue ?? 0
         let counts: String = shownCount < total ? "\(shownCount) of \(total)" : "\(total)"
-        return [table[0]] + zip(table.dropFirst(), entries).flatMap { [$0] + details($1) }
-            + ["\(counts) \(total == 1 ? "request" : "requests") of at least \(duration(threshold))"]
+        let rows: [String] = zip(table.dropFirst(), entries).flatMap { [$0] + details($1) }
+        let summary = "\(counts) \(total == 1 ? "request" : "requests") of at least \(duration(threshold))"
+        return [table[0]] + rows + [summary]
     }
 
     private static func details(_ entry: MessagePackValue) -> [String] {
