@@ -81,13 +81,13 @@ def run_mix(bench: Bench, piece: Piece) -> None:
 
 
 def run_batch(bench: Bench, _: Piece) -> None:
-    servers = start(bench, "NexaDB", "Redis")
+    servers = start(bench, "NexaDB", "Redis", "baseline")
     for _, server in turns(servers, bench.options.runs):
         measure(servers, server, "batch", 4, 2, bench.options.long_seconds, "--batch-size", 1000, quick_requests=20)
 
 
 def run_scan(bench: Bench, _: Piece) -> None:
-    servers = start(bench, "NexaDB")
+    servers = start(bench, "NexaDB", "baseline")
     for _, server in turns(servers, bench.options.runs):
         measure(servers, server, "scan", 1, 1, 300, "--collection", "scanned", "--records", record_counts(bench)[1],
                 *([] if bench.quick else ["--requests", 8]), quick_requests=3)

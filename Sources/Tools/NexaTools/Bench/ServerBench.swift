@@ -187,9 +187,9 @@ struct ServerBench: ParsableCommand {
         return (user + system) / Double(sysconf(Int32(_SC_CLK_TCK)))
     }
 
-    /// The first id for new records: 1,000 ids per millisecond of the clock, so that runs do not create the same ids. It is
-    /// above the ids `0..<records` that reads use.
+    /// The first id for new records, above the ids `0..<records` that reads use. It advances by ten
+    /// million a second, faster than a node inserts, so consecutive runs create different ids.
     private static func unusedID() -> UInt64 {
-        (100_000_000 + MonotonicClock.nanoseconds(of: CLOCK_REALTIME) / 1_000_000 % 900_000_000) * 1_000
+        (10_000_000 + MonotonicClock.nanoseconds(of: CLOCK_REALTIME) / 1_000_000 % 90_000_000) * 10_000
     }
 }
