@@ -52,14 +52,17 @@ def ingested(bench: Bench, name: str) -> Path:
     return bench.scratch / f"{name}-ingested"
 
 
-def settle(server: Server) -> None:
-    """Waits for a second without work and without a change on disk, for at most five minutes."""
-    deadline = time.monotonic() + (0 if server.bench.quick else 300)
-    while time.monotonic() < deadline:
+def settle(server: Server) -> float:
+    """Waits until there is no work and no change on disk, for at most five minutes. Returns since
+    when. A node starts to compact up to three seconds after the last write."""
+    idle_since = time.monotonic()
+    deadline = idle_since + (0 if server.bench.quick else 300)
+    while time.monotonic() < min(deadline, idle_since + 4):
         cpu, size = server.cpu_seconds(), server.disk_bytes()
         time.sleep(1)
-        if server.cpu_seconds() - cpu < 0.05 and server.disk_bytes() == size:
-            return
+        if server.cpu_seconds() - cpu >= 0.05 or server.disk_bytes() != size:
+            idle_since = time.monotonic()
+    return idle_since
 
 
 # Loads and queries
@@ -73,13 +76,13 @@ def load(server: Server, total: int, indexes: list[dict]) -> dict[str, float]:
     result = shop.load(server, "orders", total)
     end, cpu = time.monotonic(), server.cpu_seconds() - result["cpu"] * result["requests"] / 1e6
     server.checkpoint()
-    settle(server)
+    idle_since = settle(server)
     # Before the next request, which might release obsolete files.
     tables = {"files": server.table_file_bytes(), "used": server.used_table_bytes()} if isinstance(server, Nexa) else {}
     if (stored := server.count("orders")) != total:
         raise OSError(f"{server.name} has {stored:,} of {total:,} orders")
     return {"documents": total, "rate": total / result["seconds"], "p99": result["p99"], "cpu": (server.cpu_seconds() - cpu) / total * 1e6,
-            "written": server.counters("io")["write_bytes"] - written, "settled": time.monotonic() - end, **tables}
+            "written": server.counters("io")["write_bytes"] - written, "settled": idle_since - end, **tables}
 
 
 def measure(bench: Bench, servers: list[Server], query: shop.Query, variety: int) -> None:
