@@ -4,6 +4,7 @@ many, data beyond memory, bulk ingest, a job queue, and disk space after deletes
 Only one server runs at a time; the others are stopped with SIGSTOP.
 """
 
+import contextlib
 import json
 import random
 import shutil
@@ -63,6 +64,14 @@ def settle(server: Server) -> float:
         if server.cpu_seconds() - cpu >= 0.05 or server.disk_bytes() != size:
             idle_since = time.monotonic()
     return idle_since
+
+
+def fill_page_cache(server: Server) -> None:
+    """The kernel may evict the files of one server while the next one is loaded."""
+    for path in server.directory.rglob("*"):
+        with contextlib.suppress(FileNotFoundError, IsADirectoryError), open(path, "rb", buffering=0) as file:
+            while file.read(1 << 20):
+                pass
 
 
 # Loads and queries
@@ -132,6 +141,8 @@ def compare_shops(bench: Bench, names: list[str], total: int, loads: int) -> Non
                 settle(server)
                 bench.keep(what="size", peer=server.name, directory=server.disk_bytes(), log=server.disk_bytes(server.log_directory),
                            resident=server.resident_bytes())
+            for server in servers:
+                fill_page_cache(server)
             for query in queries(bench, total):
                 measure(bench, servers, query, query.variety)
 
