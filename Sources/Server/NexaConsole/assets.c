@@ -156,6 +156,9 @@ static const unsigned char file_panels_chart_js[] = {
 static const unsigned char file_panels_cluster_js[] = {
 #embed "Assets/panels/cluster.js"
 };
+static const unsigned char file_panels_consumers_js[] = {
+#embed "Assets/panels/consumers.js"
+};
 static const unsigned char file_panels_history_js[] = {
 #embed "Assets/panels/history.js"
 };
@@ -296,6 +299,7 @@ static const nexa_console_asset assets[] = {
     {"main.js", file_main_js, sizeof file_main_js},
     {"panels/chart.js", file_panels_chart_js, sizeof file_panels_chart_js},
     {"panels/cluster.js", file_panels_cluster_js, sizeof file_panels_cluster_js},
+    {"panels/consumers.js", file_panels_consumers_js, sizeof file_panels_consumers_js},
     {"panels/history.js", file_panels_history_js, sizeof file_panels_history_js},
     {"panels/index-form.js", file_panels_index_form_js, sizeof file_panels_index_form_js},
     {"panels/indexes.js", file_panels_indexes_js, sizeof file_panels_indexes_js},

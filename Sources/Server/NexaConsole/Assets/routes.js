@@ -16,6 +16,7 @@ export const pages = [
   { name: "overview", title: "Overview", icon: "chart", module: import("./panels/overview.js") },
   { name: "cluster", title: "Cluster", icon: "cluster", module: import("./panels/cluster.js") },
   { name: "operations", title: "Operations", icon: "activity", module: import("./panels/operations.js") },
+  { name: "consumers", title: "Consumers", icon: "bookmark", module: import("./panels/consumers.js") },
   { name: "slow", title: "Slow queries", icon: "clock", module: import("./panels/slow.js") },
   { name: "users", title: "Users", icon: "users", module: import("./panels/users.js") },
 ];

@@ -9,6 +9,7 @@ import {
 import { segmented } from "../ui/controls.js";
 import { card, emptyState, loadingState, notice, pageHeader, stat } from "../ui/layout.js";
 import { Chart } from "./chart.js";
+import { consumerWarnings } from "./consumers.js";
 import { History, loadRates } from "./history.js";
 import { keyedTable, live, update } from "./live.js";
 import { collectionLink, meter } from "./parts.js";
@@ -58,8 +59,8 @@ export default function overview({ root, signal }) {
     const { stats } = await fetchJson("GET", "/stats", { signal });
     update(subtitle, [stats.replication?.name, `NexaDB ${stats.version}`,
       `up for ${formatDuration(stats.uptime_seconds * 1000)}`].filter(Boolean).join(" · "));
-    update(summary, warnings(stats), figures(stats, metrics),
-      stats.backup && restorableWindow(stats.backup, metrics));
+    update(summary, warnings(stats), stats.consumers && consumerWarnings(stats.consumers),
+      figures(stats, metrics), stats.backup && restorableWindow(stats.backup, metrics));
     const current = await fetchJson("GET", "/load", { signal });
     const now = current.uptime_seconds;
     loads = loads.filter(({ uptime_seconds: then }) => then < now && now - then <= LOAD_WINDOW_SECONDS);

@@ -9,6 +9,7 @@ const PATHS = {
   activity: "M3 12h4l3-8 4 16 3-8h4",
   alert: "M12 4 2.5 20h19zM12 10v4M12 17v.1",
   bolt: "M13 3 5 14h6l-1 7 9-11h-7z",
+  bookmark: "M6 4h12v16l-6-4-6 4z",
   chart: "M4 4v16h16M8 15l4-5 3 3 5-6",
   check: "m5 12.5 4.5 4.5L19 7",
   clock: circle(12, 12, 9) + "M12 7v5l3 2",
