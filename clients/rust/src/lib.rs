@@ -59,7 +59,9 @@ pub use api::collection::Collection;
 pub use api::cursor::Cursor;
 pub use api::pipeline::{Pipeline, Responses};
 pub use api::transaction::{Transaction, TransactionBuilder};
-pub use api::watch::{ChangeEvent, ChangeStream, OperationType, UpdateDescription, Watch};
+pub use api::watch::{
+    ChangeCause, ChangeEvent, ChangeStream, OperationType, UpdateDescription, Watch,
+};
 pub use error::{Error, ErrorKind, Result};
 pub use options::{Address, Credentials, Options, ReadPreference, TlsOptions, WriteConcern};
 pub use scalars::{Binary, Position, Timestamp, Vector};

@@ -345,3 +345,31 @@ pub struct Index {
     /// The last use, in Unix seconds.
     pub last_used: Option<f64>,
 }
+
+/// A named consumer of change streams.
+#[derive(Clone, Debug, Deserialize)]
+#[non_exhaustive]
+pub struct Consumer {
+    /// The database.
+    pub database: String,
+    /// Its name.
+    pub name: String,
+    /// Whether it serves a live query.
+    pub live: bool,
+    /// Its position.
+    pub resume_token: Binary,
+    /// The epoch of the position.
+    pub epoch: u64,
+    /// The log sequence number of the position.
+    pub lsn: u64,
+    /// When it was created or last advanced, in Unix seconds.
+    pub updated_at: f64,
+    /// The WAL records after its position, of all collections.
+    pub lag_records: u64,
+    /// The WAL that this node retains for it, in whole segments.
+    pub retained_bytes: u64,
+    /// Its share, from 0 to 1, of the WAL that this node can retain.
+    pub retention_used: f64,
+    /// Whether the WAL of this node no longer has its position.
+    pub lost: bool,
+}

@@ -6,7 +6,7 @@
 
 use crate::api::call::builder;
 use crate::model::*;
-use crate::Document;
+use crate::{Binary, Document};
 
 builder! {
     /// `CREATE`: Inserts a document and returns it.
@@ -302,6 +302,8 @@ builder! {
     validator(Document) = "validator";
     /// `strict` (default) or `moderate`.
     validation_level(&str) = "validation_level";
+    /// Logs the old document of each update and delete.
+    before_images(bool) = "before_images";
 }
 
 builder! {
@@ -310,12 +312,14 @@ builder! {
 }
 
 builder! {
-    /// `ALTER_COLLECTION`: Sets or removes the validator of a collection.
+    /// `ALTER_COLLECTION`: Changes the validator or the before-images of a collection.
     AlterCollection, write;
     /// The new validator; an empty map removes it.
     validator(Document) = "validator";
     /// `strict`, or `moderate`, which exempts stored documents that are invalid.
     validation_level(&str) = "validation_level";
+    /// Whether to log the old document of each update and delete.
+    before_images(bool) = "before_images";
 }
 
 builder! {
@@ -376,6 +380,26 @@ builder! {
 builder! {
     /// `STATUS`: Returns the node's state and statistics, as `nexadb status` prints them.
     Status, other;
+}
+
+builder! {
+    /// `CREATE_CONSUMER`: Creates a named consumer unless it exists, and returns its position.
+    CreateConsumer, write;
+    /// The position of a new consumer. Default: now.
+    resume_after(Binary) = "resume_after";
+    /// It serves a live query, and by default starts before the current matches. `CONFLICT` if it
+    /// was created without.
+    live(bool) = "live";
+}
+
+builder! {
+    /// `DROP_CONSUMER`: Drops a consumer, and releases the WAL that was retained for it.
+    DropConsumer, write;
+}
+
+builder! {
+    /// `LIST_CONSUMERS`: Lists the consumers of a database, with their lag on this node.
+    ListConsumers, read;
 }
 
 builder! {

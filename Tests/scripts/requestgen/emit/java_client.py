@@ -35,6 +35,11 @@ OPTIONS: dict[str, tuple[set[str], set[str]]] = {
     "HYBRID_SEARCH": (set(), set()),
     "CREATE_INDEX": (set(), set()),
     "SUBSCRIBE_CHANGES": ({"heartbeat_ms"}, {"operations"}),
+    "CREATE_CONSUMER": (set(), set()),
+}
+#: Options that the client implements itself, with their types and descriptions.
+CLIENT_OPTIONS = {
+    "SubscribeChangesOptions": [("consumer", "String", "Starts at this named consumer, which is created if it is new. Not with `resumeAfter`.")],
 }
 SETTERS = {"filters": "filter", "wait": "waitForBuild"}
 SCALARS = {
@@ -225,11 +230,11 @@ def java_types(table: Table, type: Type, used: set[str]) -> list[str]:
 
 def builder(table: Table, name: str, text: str, fields: Iterable[Field], used: set[str]) -> str:
     members = [f"    /** Creates options with the node's defaults. */\n    public {name}() {{\n    }}"]
-    for field in fields:
-        for type in java_types(table, field.type, used):
-            members.append(f"""{javadoc(field.help, "    ")}
-    public {name} {SETTERS.get(field.name) or camel(field.name)}({type} value) {{
-        set("{field.name}", value);
+    setters = [(field.name, type, field.help) for field in fields for type in java_types(table, field.type, used)]
+    for option, type, description in setters + CLIENT_OPTIONS.get(name, []):
+        members.append(f"""{javadoc(description, "    ")}
+    public {name} {SETTERS.get(option) or camel(option)}({type} value) {{
+        set("{option}", value);
         return this;
     }}""")
     body = "\n\n".join(members)

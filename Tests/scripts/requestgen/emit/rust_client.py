@@ -14,7 +14,7 @@ BUILDERS = (
     "QUERY", "COUNT", "DISTINCT", "AGGREGATE", "MATERIALIZE", "VECTOR_SEARCH", "TEXT_SEARCH", "HYBRID_SEARCH", "EXPLAIN",
     "LIST_DATABASES", "CREATE_DATABASE", "DROP_DATABASE", "LIST_COLLECTIONS", "CREATE_COLLECTION", "DROP_COLLECTION",
     "ALTER_COLLECTION", "DESCRIBE_COLLECTION", "RENAME_COLLECTION", "ALTER_INDEX",
-    "CREATE_INDEX", "DROP_INDEX", "LIST_INDEXES", "PING", "STATUS",
+    "CREATE_INDEX", "DROP_INDEX", "LIST_INDEXES", "PING", "STATUS", "CREATE_CONSUMER", "DROP_CONSUMER", "LIST_CONSUMERS",
 )
 #: Optional fields that get no setter: they are arguments, or they decide the type of the result.
 RESERVED = {
@@ -26,7 +26,7 @@ ONLY = {"EXPLAIN": {"check"}}
 SETTER_NAMES = {"filters": "filter", "match": "match_mode"}
 ENUMERATIONS = ("Durability", "ReadConcern", "Metric", "Effort", "Precision", "TextMatch", "ChangeType", "IndexState")
 OPTIONS = ("Collation", "FusionWeights", "HighlightOptions", "TextIndex", "VectorIndex")
-RESULTS = ("BatchError", "Page", "Neighbor", "TextResult", "HybridResult", "Ranking", "Highlight", "Index")
+RESULTS = ("BatchError", "Page", "Neighbor", "TextResult", "HybridResult", "Ranking", "Highlight", "Index", "Consumer")
 SCALARS = {
     "bool": "bool", "int": "i64", "uint": "u64", "float": "f64", "string": "String", "key": "String", "bytes": "Binary",
     "document": "T", "filter": "Document", "object": "Document", "Sort": "Document", "Projection": "Document",
@@ -93,7 +93,7 @@ def builders(table: Table) -> str:
     return "\n\n".join([
         "//! Request builders. Set options, then await the builder to send the request and get a `T`.\n"
         "//!\n//! An invalid argument is reported when the builder is awaited.",
-        "use crate::api::call::builder;\nuse crate::model::*;\nuse crate::Document;",
+        "use crate::api::call::builder;\nuse crate::model::*;\nuse crate::{Binary, Document};",
         *(builder(table, request) for request in table.client_requests if request.name in BUILDERS),
         "builder! {\n    /// Any request, from [`Database::command`](crate::Database::command).\n    Command, other;\n}",
     ])

@@ -66,7 +66,7 @@ impl<T> Collection<T> {
         DescribeCollection(self.call(RequestType::DescribeCollection, Reply::value))
     }
 
-    /// Sets or removes the validator. Stored documents are not checked.
+    /// Changes the validator or the before-images. Stored documents are not checked.
     pub fn alter(&self) -> AlterCollection<()> {
         AlterCollection(self.call(RequestType::AlterCollection, Reply::ignore))
     }

@@ -7,6 +7,7 @@ pub mod by_filter;
 pub mod call;
 pub mod client;
 pub mod collection;
+mod consumer;
 pub mod cursor;
 pub(crate) mod ignored;
 mod indexes;

@@ -15,6 +15,7 @@ use serde::de::DeserializeOwned;
 use serde::Deserialize;
 
 use super::call::BoxFuture;
+use super::consumer::NamedConsumer;
 use super::scope::Scope;
 use crate::exec::command::Command;
 use crate::exec::executor::Executor;
@@ -50,6 +51,19 @@ pub enum OperationType {
     DropDatabase,
     /// A collection was renamed. Its documents have no events of their own.
     RenameCollection,
+    /// A live query has sent all current matches.
+    Ready,
+}
+
+/// Why a live query reports an insert or delete that is not a write of that kind.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub enum ChangeCause {
+    /// The document is one of the current matches.
+    Initial,
+    /// An update made the document enter or leave the result.
+    Update,
 }
 
 /// A committed write.
@@ -58,18 +72,25 @@ pub enum OperationType {
 pub struct ChangeEvent<T> {
     /// The kind of write.
     pub operation: OperationType,
-    /// The database.
+    /// The database; empty for [`OperationType::Ready`].
     pub database: String,
-    /// The collection, unless a database was dropped.
+    /// The collection, unless a database was dropped or this is [`OperationType::Ready`].
     pub collection: Option<String>,
     /// The new database and collection of a rename.
     pub to: Option<(String, String)>,
-    /// The key of the document, unless this is a drop or a rename.
+    /// The key of the document of an insert, update or delete.
     pub key: Option<String>,
     /// The same key in its own type; null without one.
     pub key_value: Value,
     /// The document after an insert or update, unless the event would exceed `max_frame`.
     pub document: Option<T>,
+    /// The document before an update or delete, if the collection has before-images. It is untyped,
+    /// because an old version need not fit `T`; see [`from_value`](crate::from_value).
+    pub before: Option<Document>,
+    /// In a live query, why a document enters or leaves the result without an insert or delete.
+    pub cause: Option<ChangeCause>,
+    /// Whether this is a drop or rename that [`Watch::event_filter`] rejects. They are always sent.
+    pub excluded: bool,
     /// What an update changed, unless it replaced the document.
     pub update: Option<UpdateDescription>,
     /// The time of the write, in Unix seconds.
@@ -101,14 +122,21 @@ fn at<V: DeserializeOwned>(map: &[u8], path: &[&str]) -> Result<V> {
 impl<T: DeserializeOwned> ChangeEvent<T> {
     fn decode(event: &[u8]) -> Result<Self> {
         let key_value = at(event, &["documentKey", "_id"])?;
+        let operation = at(event, &["operationType"])?;
         Ok(Self {
-            operation: at(event, &["operationType"])?,
-            database: at(event, &["ns", "db"])?,
+            operation,
+            database: match operation {
+                OperationType::Ready => String::new(),
+                _ => at(event, &["ns", "db"])?,
+            },
             collection: at(event, &["ns", "coll"])?,
             to: Option::zip(at(event, &["to", "db"])?, at(event, &["to", "coll"])?),
             key: key::text(&key_value),
             key_value,
             document: at(event, &["fullDocument"])?,
+            before: at(event, &["fullDocumentBeforeChange"])?,
+            cause: at(event, &["cause"])?,
+            excluded: at::<Option<bool>>(event, &["excluded"])?.unwrap_or(false),
             update: at(event, &["updateDescription"])?,
             timestamp: at(event, &["timestamp"])?,
             position: Position { epoch: at(event, &["epoch"])?, lsn: at(event, &["lsn"])? },
@@ -121,6 +149,8 @@ impl<T: DeserializeOwned> ChangeEvent<T> {
 #[must_use = "a change stream is not opened until it is awaited"]
 pub struct Watch<T> {
     subscription: Subscription,
+    scope: Scope,
+    consumer: Option<String>,
     document: PhantomData<fn() -> T>,
 }
 
@@ -148,12 +178,50 @@ impl<T> Watch<T> {
             failures: 0,
             was_stale: false,
         };
-        Self { subscription, document: PhantomData }
+        Self { subscription, scope: scope.clone(), consumer: None, document: PhantomData }
     }
 
     /// Reports only these kinds of writes, and drops.
     pub fn operations(mut self, operations: &[ChangeType]) -> Self {
         self.subscription.fields.set("operations", operations);
+        self
+    }
+
+    /// Filters by the new document of an insert or update, and by the old one of a delete.
+    pub fn filter(mut self, filter: Document) -> Self {
+        self.subscription.fields.set("filters", &filter);
+        self
+    }
+
+    /// Filters by the fields of the event, like MongoDB's `$match`.
+    pub fn event_filter(mut self, filter: Document) -> Self {
+        self.subscription.fields.set("event_filters", &filter);
+        self
+    }
+
+    /// The fields of documents to include or exclude, without operators.
+    pub fn projection(mut self, projection: Document) -> Self {
+        self.subscription.fields.set("projection", &projection);
+        self
+    }
+
+    /// Makes this a live query: the current matches of the filter, [`OperationType::Ready`], and
+    /// then the changes of that set.
+    pub fn live(mut self, live: bool) -> Self {
+        self.subscription.fields.set("live", &live);
+        self
+    }
+
+    /// With `false`, events omit [`ChangeEvent::before`].
+    pub fn before_images(mut self, include: bool) -> Self {
+        self.subscription.fields.set("before_images", &include);
+        self
+    }
+
+    /// Starts at this named consumer, which is created if it is new. [`ChangeStream::ack`] advances
+    /// it. Not with another start position.
+    pub fn consumer(mut self, name: &str) -> Self {
+        self.consumer = Some(name.into());
         self
     }
 
@@ -187,15 +255,26 @@ impl<T: 'static> IntoFuture for Watch<T> {
     type IntoFuture = BoxFuture<Self::Output>;
 
     fn into_future(self) -> Self::IntoFuture {
-        let mut subscription = self.subscription;
-        if subscription.token.is_some() && subscription.after.is_some() {
+        let Self { mut subscription, scope, consumer: name, .. } = self;
+        if name.is_some() && (subscription.token.is_some() || subscription.after.is_some()) {
+            let message = "a change stream takes a consumer or a start position, not both";
+            subscription.fields.fail(Error::invalid(message));
+        } else if subscription.token.is_some() && subscription.after.is_some() {
             super::ignored::warn("after", "resume_after replaces it");
         }
         Box::pin(async move {
+            subscription.fields.check()?;
+            let mut consumer = None;
+            if let Some(name) = name {
+                let (opened, start) =
+                    NamedConsumer::open(scope, name, subscription.is_live()).await?;
+                (consumer, subscription.token) = (Some(opened), Some(start));
+            }
             let token = subscription.open().await?;
             Ok(ChangeStream {
                 step: Some(Box::pin(subscription.step())),
                 token,
+                consumer,
                 document: PhantomData,
             })
         })
@@ -224,10 +303,26 @@ fn is_resumable(error: &Error) -> bool {
     ) || matches!(error.code(), Some("SUBSCRIPTION_LOST" | "SHUTTING_DOWN" | "STALE_READ"))
 }
 
+/// What has arrived on a subscription. Each changes its token.
+enum Received {
+    Confirmation,
+    Heartbeat,
+    Event(Bytes),
+}
+
 impl Subscription {
+    fn is_live(&self) -> bool {
+        self.fields.get("live").is_some_and(|it| matches!(codec::decode(it), Ok(true)))
+    }
+
+    /// Whether the request has options that release 1.0 ignores.
+    fn needs_applied(&self) -> bool {
+        self.is_live()
+            || ["filters", "event_filters", "projection"].iter().any(|name| self.fields.has(name))
+    }
+
     /// Subscribes for the first time, within the client's time limit.
     async fn open(&mut self) -> Result<Binary> {
-        self.fields.check()?;
         let (deadline, mut failures) = (Deadline::after(self.executor.options().timeout), 0);
         loop {
             failures += 1;
@@ -282,18 +377,24 @@ impl Subscription {
             socket.receive(SILENCE_MAX).await.map(|frame| (socket, frame))
         };
         let (socket, frame) = deadline.limit(pin!(subscribing)).await?;
-        let token = resume_token(frame.body()?)?;
+        let body = frame.body()?;
+        let token = resume_token(body)?;
+        if self.needs_applied() && scan::field(body, "applied").is_none() {
+            return Err(Error::with_code(
+                "UNSUPPORTED",
+                "the node is too old for a change stream with a filter, a projection or live",
+            ));
+        }
         (self.socket, self.token) = (Some(socket), Some(token.clone()));
         Ok(token)
     }
 
-    /// Returns the next event, or `None` if only the token has changed.
-    async fn receive(&mut self) -> Result<Option<Bytes>> {
+    async fn receive(&mut self) -> Result<Received> {
         let Some(socket) = &mut self.socket else {
             return self
                 .subscribe(Deadline::after(self.executor.options().timeout))
                 .await
-                .map(|_| None);
+                .map(|_| Received::Confirmation);
         };
         let frame = socket.receive(SILENCE_MAX).await?;
         if frame.kind != response::CHANGE_EVENT {
@@ -302,7 +403,7 @@ impl Subscription {
         let event = codec::validated(&frame.payload)?;
         (self.token, self.failures) = (Some(resume_token(event)?), 0);
         let is_heartbeat = at::<String>(event, &["operationType"])? == "heartbeat";
-        Ok((!is_heartbeat).then_some(frame.payload))
+        Ok(if is_heartbeat { Received::Heartbeat } else { Received::Event(frame.payload) })
     }
 
     /// Like `receive`, and resumes after failures for as long as the client is open.
@@ -319,7 +420,7 @@ impl Subscription {
                     log::debug!("resuming a change stream: {error}");
                     self.was_stale = error.details().get("reason") == Some(&"stale".into());
                 }
-                result => return result.map(|event| (self, event)),
+                result => return result.map(|received| (self, received)),
             }
             (self.socket, self.failures) = (None, self.failures.saturating_add(1));
             tokio::time::sleep(backoff(self.failures, 20, 2000)).await;
@@ -327,7 +428,7 @@ impl Subscription {
     }
 }
 
-type Step = Result<(Subscription, Option<Bytes>)>;
+type Step = Result<(Subscription, Received)>;
 
 fn resume_token(map: &[u8]) -> Result<Binary> {
     at(map, &["resume_token"]).map_err(|_| Error::protocol("a change stream has no resume token"))
@@ -342,6 +443,7 @@ fn resume_token(map: &[u8]) -> Result<Binary> {
 pub struct ChangeStream<T> {
     step: Option<BoxFuture<Step>>,
     token: Binary,
+    consumer: Option<NamedConsumer>,
     document: PhantomData<fn() -> T>,
 }
 
@@ -357,20 +459,40 @@ impl<T: DeserializeOwned> ChangeStream<T> {
     pub fn resume_token(&self) -> &Binary {
         &self.token
     }
+
+    /// Advances the stream's [consumer](Watch::consumer) to the last event returned, also one that
+    /// did not fit `T`. While all are acknowledged, polling advances it with each heartbeat.
+    pub async fn ack(&mut self) -> Result<()> {
+        match &mut self.consumer {
+            Some(consumer) => consumer.ack().await,
+            None => Err(Error::invalid("ack needs a change stream with a consumer")),
+        }
+    }
 }
 
 impl<T: DeserializeOwned> Stream for ChangeStream<T> {
     type Item = Result<ChangeEvent<T>>;
 
     fn poll_next(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Self::Item>> {
-        while let Some(step) = &mut self.step {
+        let this = &mut *self;
+        while let Some(step) = &mut this.step {
+            if let Some(consumer) = &mut this.consumer {
+                consumer.poll_heartbeat(cx);
+            }
             let result = ready!(step.as_mut().poll(cx));
-            self.step = None;
-            let (subscription, event) = result?;
-            self.token = subscription.token.clone().unwrap_or_default();
-            self.step = Some(Box::pin(subscription.step()));
-            if let Some(event) = event {
-                return Poll::Ready(Some(ChangeEvent::decode(&event)));
+            this.step = None;
+            let (subscription, received) = result?;
+            this.token = subscription.token.clone().unwrap_or_default();
+            this.step = Some(Box::pin(subscription.step()));
+            match (received, &mut this.consumer) {
+                (Received::Event(event), consumer) => {
+                    if let Some(consumer) = consumer {
+                        consumer.delivered(&this.token);
+                    }
+                    return Poll::Ready(Some(ChangeEvent::decode(&event)));
+                }
+                (Received::Heartbeat, Some(consumer)) => consumer.heartbeat(&this.token),
+                _ => {}
             }
         }
         Poll::Ready(None)

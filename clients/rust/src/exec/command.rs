@@ -88,6 +88,12 @@ impl Command {
         self.kind.access() == Access::Write
     }
 
+    /// Whether this is a write that can be repeated without an `op_id`.
+    pub fn is_idempotent(&self) -> bool {
+        use RequestType::*;
+        matches!(self.kind, CreateConsumer | AdvanceConsumer | DropConsumer)
+    }
+
     /// The time by which the node must stop early, so that its report of progress arrives in time.
     pub fn response_margin(&self) -> Duration {
         let reports_progress = self.kind == RequestType::CreateIndex || self.is_resumable;

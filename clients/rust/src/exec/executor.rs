@@ -113,6 +113,7 @@ impl Executor {
         let (_permit, options) = (self.admit()?, self.options());
         let preference = command.preference.unwrap_or(options.read_preference);
         let wants_position = retry.is_write || preference != ReadPreference::Primary;
+        let is_repeatable = command.is_idempotent() && options.retry_writes;
         let mut place: Option<Box<Place>> = None;
         loop {
             if retry.is_write {
@@ -128,7 +129,8 @@ impl Executor {
                 self.cluster.reroute_to_least_loaded(&mut route);
             }
             let window = route.connection.greeting.op_id_window.filter(|_| op_id.is_some());
-            if retry.in_doubt_since.is_some_and(|since| !since.is_within(window)) {
+            if !is_repeatable && retry.in_doubt_since.is_some_and(|since| !since.is_within(window))
+            {
                 return Err(lost("the node would not recognize a retry"));
             }
             let after =
@@ -148,7 +150,8 @@ impl Executor {
             if let Some(place) = place.take_if(|_| deadline.has_passed()) {
                 return Err(place.refusal.clone());
             }
-            let (is_clustered, is_deduplicated) = (route.is_clustered, window.is_some());
+            let (is_clustered, is_deduplicated) =
+                (route.is_clustered, is_repeatable || window.is_some());
             let context = Context { options, is_clustered, is_deduplicated, sent_at };
             match retry.pause_after(&failure, &context) {
                 Some(pause) if deadline.allows(pause) => Box::pin(sleep(pause)).await,

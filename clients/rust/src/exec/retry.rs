@@ -1,7 +1,8 @@
 //! Decides whether a failed attempt is retried, and after which pause. Does no I/O.
 //!
-//! A write is sent again only if it was certainly not executed, or if the node recognizes its
-//! `op_id`. The rules are those of "Failover" in `clients/conformance/README.md`.
+//! A write is sent again only if it was certainly not executed, if it is idempotent, or if the
+//! node recognizes its `op_id`. The rules are those of "Failover" in
+//! `clients/conformance/README.md`.
 
 use std::time::{Duration, Instant, SystemTime};
 
@@ -90,7 +91,7 @@ pub struct Retry {
 pub struct Context<'a> {
     pub options: &'a Options,
     pub is_clustered: bool,
-    /// Whether the node would recognize the write if it were sent again.
+    /// Whether the write is idempotent, or the node would recognize it if it were sent again.
     pub is_deduplicated: bool,
     /// When the attempt was sent, if it is a write.
     pub sent_at: Option<SentAt>,

@@ -131,17 +131,17 @@ request_types! {
     ];
     /// Creates a collection.
     CreateCollection = 0x44, Write, [
-        "collection" "dimensions" "validator" "validation_level" "op_id" "database" "durability" "w"
-        "wtimeout_ms" "timeout_ms"
+        "collection" "dimensions" "validator" "validation_level" "before_images" "op_id" "database"
+        "durability" "w" "wtimeout_ms" "timeout_ms"
     ];
     /// Returns the options of a collection.
     DescribeCollection = 0x49, Read, [
         "collection" "database" "after" "wait_ms" "max_staleness_ms" "read_concern" "timeout_ms"
     ];
-    /// Sets or removes the validator of a collection.
+    /// Changes the validator or the before-images of a collection.
     AlterCollection = 0x47, Write, [
-        "collection" "validator" "validation_level" "op_id" "database" "durability" "w"
-        "wtimeout_ms" "timeout_ms"
+        "collection" "validator" "validation_level" "before_images" "op_id" "database" "durability"
+        "w" "wtimeout_ms" "timeout_ms"
     ];
     /// Renames a collection atomically.
     RenameCollection = 0x46, Write, [
@@ -248,10 +248,27 @@ request_types! {
     /// Opens a change stream.
     SubscribeChanges = 0x30, Other, [
         "database" "collection" "operations" "resume_after" "after" "heartbeat_ms" "include_vector"
+        "filters" "event_filters" "projection" "before_images" "live"
     ];
     /// Ends one subscription, those of a collection or database, or all.
     UnsubscribeChanges = 0x31, Other, [
         "database" "collection" "subscription"
+    ];
+    /// Creates a named consumer unless it exists, and returns its position.
+    CreateConsumer = 0x4C, Write, [
+        "name" "resume_after" "live" "database" "durability" "w" "wtimeout_ms" "timeout_ms"
+    ];
+    /// Acknowledges the events of a consumer up to a position.
+    AdvanceConsumer = 0x4D, Write, [
+        "name" "resume_after" "to_end" "database" "durability" "w" "wtimeout_ms" "timeout_ms"
+    ];
+    /// Drops a consumer, and releases the WAL that was retained for it.
+    DropConsumer = 0x4E, Write, [
+        "name" "database" "durability" "w" "wtimeout_ms" "timeout_ms"
+    ];
+    /// Lists the consumers of a database, with their lag on this node.
+    ListConsumers = 0x4F, Read, [
+        "database" "after" "wait_ms" "max_staleness_ms" "read_concern" "timeout_ms"
     ];
 }
 

@@ -4,7 +4,7 @@ use std::future::Future;
 use std::pin::Pin;
 
 use nexadb::{doc, from_value, Binary, Client, Document, Error, Operation};
-use nexadb::{Result, Transaction, UpdateResult, Value, Vector};
+use nexadb::{ChangeEvent, Result, Transaction, UpdateResult, Value, Vector};
 
 use crate::support::{client, conformance, unique};
 
@@ -215,9 +215,62 @@ async fn perform(client: &Client, tx: Option<&Transaction>, mut step: Document) 
             .into()
         }
         "listCollections" => client.default_database().list_collections().await?.into(),
+        "createCollection" => {
+            options!(c.create(), step, "beforeImages" => before_images).await?;
+            Value::Null
+        }
+        "hasConsumer" => {
+            let consumers = client.default_database().list_consumers().await?;
+            consumers.iter().any(|it| it.name == name).into()
+        }
+        "dropConsumer" => client.default_database().drop_consumer(name).await?.into(),
         "dropCollection" => c.drop().await.map(|()| Value::Null)?,
         _ => panic!("unknown op {op}"),
     })
+}
+
+fn event_fields(event: ChangeEvent<Document>) -> Document {
+    let name = |variant: String| variant[..1].to_lowercase() + &variant[1..];
+    let update = event.update.unwrap_or_default();
+    let sizes = update.truncated_arrays.iter();
+    let sizes = sizes.map(|it| (it["field"].as_str().unwrap(), it["newSize"].clone()));
+    let fields = doc! {
+        "operation": name(format!("{:?}", event.operation)), "key": event.key_value,
+        "document": event.document, "before": event.before,
+        "cause": event.cause.map(|it| name(format!("{it:?}"))),
+        "updatedFields": update.updated_fields, "removedFields": update.removed_fields,
+        "truncatedArrays": Document::from_iter(sizes),
+    };
+    let empty = [Value::Null, doc! {}.into(), Value::Array(Vec::new())];
+    let present = fields.iter().filter(|(_, value)| !empty.contains(value));
+    Document::from_iter(present.map(|(name, value)| (name, value.clone())))
+}
+
+async fn watch(client: &Client, step: Document, saved: &mut Document) -> Result<Value> {
+    let name = expand(&step["collection"], saved);
+    let name = name.as_str().unwrap();
+    let mut request = options!(client.collection(name).watch(), step,
+        "filters" => filter, "projection" => projection, "live" => live);
+    if let Some(operations) = step.get("operations") {
+        request = request.operations(&from_value::<Vec<_>>(operations)?);
+    }
+    if step["consumer"] == true.into() {
+        request = request.consumer(name);
+    }
+    let (mut changes, mut events) = (request.await?, Vec::new());
+    while step["live"] == true.into() && events.last() != Some(&doc! {"operation": "ready"}) {
+        events.push(event_fields(changes.try_next().await?.unwrap()));
+    }
+    if let Some(steps) = step.get("steps") {
+        run(client, None, steps, saved).await;
+    }
+    while Some(events.len() as u64) < step["take"].as_u64() {
+        events.push(event_fields(changes.try_next().await?.unwrap()));
+    }
+    if step["ack"] == true.into() {
+        changes.ack().await?;
+    }
+    Ok(events.into())
 }
 
 fn run<'a>(
@@ -270,6 +323,7 @@ fn run<'a>(
                         })
                         .await
                 }
+                "watch" => watch(client, map(step), saved).await,
                 _ => perform(client, tx, map(&expand(step, saved))).await,
             };
             let (fields, wanted) = (map(step), &step["error"]);

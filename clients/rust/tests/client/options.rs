@@ -6,7 +6,7 @@ use std::future::{Future, IntoFuture};
 use std::pin::Pin;
 
 use nexadb::model::{Durability, Effort, Metric, ReadConcern, TextMatch};
-use nexadb::{doc, Document, ObjectId, ReadPreference, RequestType, WriteConcern};
+use nexadb::{doc, Binary, Document, ObjectId, ReadPreference, RequestType, WriteConcern};
 
 use crate::scripted::{scripted, Script};
 use crate::support::warnings;
@@ -54,7 +54,7 @@ fn setters() -> BTreeSet<(&'static str, &'static str)> {
 
 #[tokio::test]
 async fn every_option_of_every_call_changes_its_request() {
-    let (_, c, script) = scripted("").await;
+    let (client, c, script) = scripted("").await;
     let mut cases: Vec<(&str, &str, &str, Sending, Sending)> = Vec::new();
     macro_rules! cases {
         ($builder:ident [$($call:expr),*] $setters:tt) => { $(cases!(@ $builder, $call, $setters);)* };
@@ -98,8 +98,9 @@ async fn every_option_of_every_call_changes_its_request() {
             rank_constant(7), highlight(Default::default()), projection(n()), rev(true),
             include_vector(false)]);
     cases!(Explain[c.vector_search(v).explain()][check(true)]);
-    cases!(CreateCollection [c.create()] [dimensions(7), validator(n()), validation_level("strict")]);
-    cases!(AlterCollection [c.alter()] [validator(n()), validation_level("strict")]);
+    cases!(CreateCollection [c.create()] [dimensions(7), validator(n()), validation_level("strict"), before_images(true)]);
+    cases!(AlterCollection [c.alter()] [validator(n()), validation_level("strict"), before_images(true)]);
+    cases!(CreateConsumer [client.default_database().create_consumer("n")] [resume_after(Binary(vec![7])), live(true)]);
     cases!(RenameCollection [c.rename("d")] [to_database("d"), drop_target(true)]);
     cases!(CreateIndex [c.create_index(n())]
         [name("i"), unique(true), sparse(true), filter(n()), expire_after(7),

@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use nexadb::RequestType::{self, *};
-use nexadb::{doc, Client, Collection, Document, ErrorKind, Position, Value, WriteConcern};
+use nexadb::{doc, Binary, Client, Collection, Document, ErrorKind, Position, Value, WriteConcern};
 use tokio::io::AsyncWriteExt;
 use tokio::net::{TcpListener, TcpStream};
 
@@ -105,6 +105,30 @@ async fn a_write_is_retried_unchanged_after_corruption_or_a_deposed_leader() {
     assert_eq!(script.sent(Delete, "w").len(), 3 + 1 + 6);
     script.respond(Read, [error("CORRUPTION")]);
     assert!(c.get("k").await.unwrap().is_some());
+}
+
+#[tokio::test]
+async fn the_requests_of_consumers_are_retried_without_an_op_id() {
+    let (client, _, script) = scripted("").await;
+    script.respond(DropConsumer, [error("CORRUPTION"), doc! {"dropped": true}]);
+    assert!(client.default_database().drop_consumer("billing").await.unwrap());
+    assert_eq!(script.sent(DropConsumer, "op_id"), [Value::Null, Value::Null]);
+}
+
+#[tokio::test]
+async fn a_node_that_ignores_the_options_of_a_change_stream_is_refused() {
+    let (_, c, script) = scripted("").await;
+    script.respond(SubscribeChanges, vec![doc! {"resume_token": Binary(vec![7])}; 5]);
+    let n = || doc! {"n": 1};
+    for ignored in [
+        c.watch().filter(n()),
+        c.watch().event_filter(n()),
+        c.watch().projection(n()),
+        c.watch().live(true),
+    ] {
+        assert_eq!(fails(ignored.await, ErrorKind::Server, "too old").code(), Some("UNSUPPORTED"));
+    }
+    drop(c.watch().live(false).await.unwrap());
 }
 
 #[tokio::test]

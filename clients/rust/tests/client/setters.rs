@@ -110,7 +110,10 @@ async fn fields_of_requests() -> Vec<&'static str> {
         operations(&[ChangeType::Insert]) => "operations" = vec!["insert"],
         resume_after(Binary(vec![7])) => "resume_after" = Binary(vec![7]),
         after(Position { epoch: 1, lsn: 7 }) => "after" = vec![1, 7],
-        include_vector(true) => "include_vector" = true);
+        include_vector(true) => "include_vector" = true, filter(n()) => "filters" = n(),
+        event_filter(n()) => "event_filters" = n(), projection(n()) => "projection" = n(),
+        live(true) => "live" = true, before_images(false) => "before_images" = false);
+    cases!("Watch", CreateConsumer, c.watch(), |it| it, consumer("billing") => "name" = "billing");
     let nothing = |_| async { Ok::<_, Error>(()) };
     cases!("TransactionBuilder", Begin, client.transaction(), |it| it.run(nothing),
         read_only() => "read_only" = true);

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use nexadb::model::ChangeType;
-use nexadb::{doc, Document, ErrorKind, OperationType, RequestType};
+use nexadb::{doc, Binary, ChangeStream, Document, ErrorKind, OperationType, RequestType};
 
-use crate::support::{client_of, collection, fails, unique, Node, NODE};
+use crate::support::{client, client_of, collection, eventually, fails, unique, Node, NODE};
 
 #[tokio::test]
 async fn an_unread_cursor_blocks_nothing_and_a_dropped_one_is_released() {
@@ -73,6 +73,42 @@ async fn a_change_stream_resumes_after_a_token() {
         ErrorKind::Validation,
         "resume_after",
     );
+}
+
+/// Polls a stream that has no event, which lets it process heartbeats.
+async fn idle(changes: &mut ChangeStream<Document>) -> Binary {
+    assert!(tokio::time::timeout(Duration::ZERO, changes.try_next()).await.is_err());
+    changes.resume_token().clone()
+}
+
+#[tokio::test]
+async fn a_heartbeat_advances_the_consumer_only_past_acknowledged_events() {
+    let db = client("").database(&unique("d"));
+    let position = async || db.list_consumers().await.unwrap().remove(0).resume_token;
+    let c = db.collection::<Document>("c");
+    let start = db.create_consumer("billing").await.unwrap();
+    c.insert(&doc! {}).await.unwrap();
+    let mut changes = c.watch().consumer("billing").await.unwrap();
+    let event = changes.try_next().await.unwrap().unwrap().resume_token;
+    // An advance by the first heartbeat would be complete by the second.
+    for _ in 0..2 {
+        let earlier = changes.resume_token().clone();
+        db.collection("other").insert(&doc! {}).await.unwrap();
+        eventually!(idle(&mut changes).await != earlier);
+    }
+    assert_eq!(position().await, start);
+    changes.ack().await.unwrap();
+    assert_eq!(position().await, event);
+    eventually!(idle(&mut changes).await != event && position().await != event);
+}
+
+#[tokio::test]
+async fn a_consumer_excludes_a_start_position_and_is_needed_for_an_acknowledgement() {
+    let c = collection::<Document>();
+    let mut changes = c.watch().await.unwrap();
+    fails(changes.ack().await, ErrorKind::Validation, "consumer");
+    let both = c.watch().consumer("billing").resume_after(changes.resume_token().clone());
+    fails(both.await, ErrorKind::Validation, "not both");
 }
 
 #[tokio::test]

@@ -1,6 +1,7 @@
 package io.nexadb;
 
 import io.nexadb.errors.ClosedException;
+import io.nexadb.errors.ValidationException;
 import java.lang.ref.Cleaner;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
@@ -25,11 +26,7 @@ public final class AsyncChangeStream<T> implements AutoCloseable {
 
     static <T> CompletableFuture<AsyncChangeStream<T>> open(
             Scope scope, Supplier<Document> fields, Function<Object, T> convert) {
-        return Futures.call(() -> {
-            Subscription<T> subscription = new Subscription<>(scope, fields.get(), convert);
-            subscription.subscribe();
-            return Futures.map(subscription.opened, AsyncChangeStream::new);
-        });
+        return Futures.call(() -> Futures.map(Subscription.open(scope, fields.get(), convert), AsyncChangeStream::new));
     }
 
     /** Waits for the next event. Cancelling the future, or timing it out, loses no event. */
@@ -52,6 +49,16 @@ public final class AsyncChangeStream<T> implements AutoCloseable {
      */
     public byte[] resumeToken() {
         return subscription.consumedToken.clone();
+    }
+
+    /**
+     * Advances the stream's named consumer to the last event returned. Without the option
+     * {@code consumer}, this fails with {@link ValidationException}.
+     */
+    public CompletableFuture<Void> ack() {
+        return subscription.consumer == null
+                ? Futures.failed(new ValidationException("ack needs a change stream with a consumer"))
+                : subscription.consumer.ack();
     }
 
     /** Closes the connection. A pending read fails with {@link ClosedException}. */

@@ -437,7 +437,7 @@ public final class AsyncCollection<T> {
         return scope.run(RequestType.DESCRIBE_COLLECTION, this::fields, Frame::document);
     }
 
-    /** Sets or removes the validator. Stored documents are not checked. */
+    /** Changes the validator or the before-images. Stored documents are not checked. */
     public CompletableFuture<Void> alter(AlterCollectionOptions options) {
         return scope.run(RequestType.ALTER_COLLECTION, () -> fields(options), frame -> null);
     }
@@ -462,7 +462,7 @@ public final class AsyncCollection<T> {
         return watch(new SubscribeChangesOptions());
     }
 
-    /** Opens a change stream, for example at the resume token of an earlier one. */
+    /** Opens a change stream, for example with a filter or at the token of an earlier one. */
     public CompletableFuture<AsyncChangeStream<T>> watch(SubscribeChangesOptions options) {
         if (alwaysWantsRevision) {
             scope.session().ignoredOptions.warn(RequestType.SUBSCRIBE_CHANGES, "rev", "events have no revisions");

@@ -1,6 +1,7 @@
 package io.nexadb;
 
 import io.nexadb.errors.ValidationException;
+import io.nexadb.options.CreateConsumerOptions;
 import io.nexadb.options.ReadConcern;
 import io.nexadb.options.ReadPreference;
 import io.nexadb.options.SubscribeChangesOptions;
@@ -109,6 +110,30 @@ public final class AsyncDatabase {
     public CompletableFuture<AsyncChangeStream<Document>> watch(SubscribeChangesOptions options) {
         return AsyncChangeStream.open(scope, () -> new Document(Arguments.present("options", options).toMap()),
                 document -> Frame.expect(document, Document.class));
+    }
+
+    /** Creates a named consumer that starts now, unless it exists. Returns its resume token. */
+    public CompletableFuture<byte[]> createConsumer(String name) {
+        return createConsumer(name, new CreateConsumerOptions());
+    }
+
+    /** Creates a named consumer unless it exists. Returns its resume token. */
+    public CompletableFuture<byte[]> createConsumer(String name, CreateConsumerOptions options) {
+        return scope.run(RequestType.CREATE_CONSUMER,
+                () -> new Document(Arguments.present("options", options).toMap()).append("name", name),
+                frame -> Frame.expect(frame.document().get("resume_token"), byte[].class));
+    }
+
+    /** Returns the named consumers with their positions and lag. */
+    public CompletableFuture<List<Document>> listConsumers() {
+        return scope.run(RequestType.LIST_CONSUMERS, Document::new,
+                frame -> Frame.list(frame.document().get("consumers"), each -> Frame.expect(each, Document.class)));
+    }
+
+    /** Drops a named consumer and releases the log that it retains. Returns whether it existed. */
+    public CompletableFuture<Boolean> dropConsumer(String name) {
+        return scope.run(RequestType.DROP_CONSUMER, () -> Document.of("name", name),
+                frame -> Frame.expect(frame.document().get("dropped"), Boolean.class));
     }
 
     /**

@@ -11,6 +11,7 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Future;
 
@@ -21,6 +22,9 @@ import java.util.concurrent.Future;
 final class Call<R> extends CompletableFuture<R> {
     /** With less time left there is no retry, because its timeout would hide the real error. */
     private static final long ATTEMPT_MILLIS_MIN = 20;
+    /** The writes that can be repeated without an {@code op_id}. */
+    private static final Set<RequestType> IDEMPOTENT =
+            Set.of(RequestType.CREATE_CONSUMER, RequestType.ADVANCE_CONSUMER, RequestType.DROP_CONSUMER);
 
     /** Builds the exchange for one attempt from the fields and flags that the call adds. */
     interface Sender<R> {
@@ -136,7 +140,7 @@ final class Call<R> extends CompletableFuture<R> {
                 if (isDone() || isExpired) {
                     return;
                 }
-                if (isInDoubt && !isRemembered(chosen.info)) {
+                if (isInDoubt && !mayRepeatWrite(chosen.info)) {
                     throw new ConnectionException("the node may have forgotten its op_id, so it is not retried");
                 }
                 if (!isInDoubt && isWrite) {
@@ -209,6 +213,10 @@ final class Call<R> extends CompletableFuture<R> {
                 && (node.opIdWindowMillis() == 0 || age < node.opIdWindowMillis() / 2);
     }
 
+    private boolean mayRepeatWrite(ServerInfo node) {
+        return IDEMPOTENT.contains(request.type) ? session.options.flag(Setting.RETRY_WRITES) : isRemembered(node);
+    }
+
     private void received(Exchange<R> attempt, R value, NexaException error) {
         Frame last = attempt.last;
         if (last != null && (isWrite || last.position() != null)) {
@@ -252,7 +260,7 @@ final class Call<R> extends CompletableFuture<R> {
         } else {
             tries++;
         }
-        boolean mayResend = isWrite ? isRemembered(failed.info) : session.options.flag(Setting.RETRY_READS);
+        boolean mayResend = isWrite ? mayRepeatWrite(failed.info) : session.options.flag(Setting.RETRY_READS);
         return !retries ? Retry.NO : Retry.pause(error, new Retry.State(
                 tries, redirects, isWrite, !failed.node.info.isStandalone(), mayResend, followsRead, hasCredentials));
     }

@@ -1,6 +1,7 @@
 package io.nexadb;
 
 import io.nexadb.errors.ClosedException;
+import io.nexadb.errors.ValidationException;
 import java.time.Duration;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
@@ -38,6 +39,15 @@ public final class ChangeStream<T> implements AutoCloseable {
      */
     public byte[] resumeToken() {
         return source.resumeToken();
+    }
+
+    /**
+     * Advances the stream's named consumer to the last event returned.
+     *
+     * @throws ValidationException without the option {@code consumer}
+     */
+    public void ack() {
+        Futures.await(source::ack);
     }
 
     /** Closes the connection. A blocked read fails with {@link ClosedException}. */

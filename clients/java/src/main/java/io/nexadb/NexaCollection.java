@@ -371,7 +371,7 @@ public final class NexaCollection<T> {
         return Futures.await(() -> async.describe());
     }
 
-    /** Sets or removes the validator. Stored documents are not checked. */
+    /** Changes the validator or the before-images. Stored documents are not checked. */
     public void alter(AlterCollectionOptions options) {
         Futures.await(() -> async.alter(options));
     }
@@ -396,7 +396,7 @@ public final class NexaCollection<T> {
         return new ChangeStream<>(Futures.await(() -> async.watch()));
     }
 
-    /** Opens a change stream, for example at the resume token of an earlier one. */
+    /** Opens a change stream, for example with a filter or at the token of an earlier one. */
     public ChangeStream<T> watch(SubscribeChangesOptions options) {
         return new ChangeStream<>(Futures.await(() -> async.watch(options)));
     }

@@ -1,5 +1,6 @@
 package io.nexadb;
 
+import io.nexadb.options.CreateConsumerOptions;
 import io.nexadb.options.ReadConcern;
 import io.nexadb.options.ReadPreference;
 import io.nexadb.options.SubscribeChangesOptions;
@@ -114,6 +115,26 @@ public final class NexaDatabase {
     /** Opens a change stream over all collections. */
     public ChangeStream<Document> watch(SubscribeChangesOptions options) {
         return new ChangeStream<>(Futures.await(() -> async.watch(options)));
+    }
+
+    /** Creates a named consumer that starts now, unless it exists. Returns its resume token. */
+    public byte[] createConsumer(String name) {
+        return Futures.await(() -> async.createConsumer(name));
+    }
+
+    /** Creates a named consumer unless it exists. Returns its resume token. */
+    public byte[] createConsumer(String name, CreateConsumerOptions options) {
+        return Futures.await(() -> async.createConsumer(name, options));
+    }
+
+    /** Returns the named consumers with their positions and lag. */
+    public List<Document> listConsumers() {
+        return Futures.await(() -> async.listConsumers());
+    }
+
+    /** Drops a named consumer and releases the log that it retains. Returns whether it existed. */
+    public boolean dropConsumer(String name) {
+        return Futures.await(() -> async.dropConsumer(name));
     }
 
     /**

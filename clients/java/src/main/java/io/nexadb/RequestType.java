@@ -93,13 +93,13 @@ public enum RequestType {
             "database wait_ms"),
     /** Creates a collection. */
     CREATE_COLLECTION(0x44, Access.RETRYABLE_WRITE, "collection",
-            "dimensions validator validation_level database"),
+            "dimensions validator validation_level before_images database"),
     /** Returns the options of a collection. */
     DESCRIBE_COLLECTION(0x49, Access.READ, "collection",
             "database wait_ms"),
-    /** Sets or removes the validator of a collection. */
+    /** Changes the validator or the before-images of a collection. */
     ALTER_COLLECTION(0x47, Access.RETRYABLE_WRITE, "collection",
-            "validator validation_level database"),
+            "validator validation_level before_images database"),
     /** Renames a collection atomically. */
     RENAME_COLLECTION(0x46, Access.RETRYABLE_WRITE, "collection to",
             "to_database drop_target database"),
@@ -182,10 +182,23 @@ public enum RequestType {
             ""),
     /** Opens a change stream. */
     SUBSCRIBE_CHANGES(0x30, Access.NONE, "",
-            "database collection operations resume_after heartbeat_ms include_vector"),
+            "database collection operations resume_after heartbeat_ms include_vector filters"
+                + " event_filters projection before_images live"),
     /** Ends one subscription, those of a collection or database, or all. */
     UNSUBSCRIBE_CHANGES(0x31, Access.NONE, "",
-            "database collection subscription");
+            "database collection subscription"),
+    /** Creates a named consumer unless it exists, and returns its position. */
+    CREATE_CONSUMER(0x4C, Access.WRITE, "name",
+            "resume_after live database"),
+    /** Acknowledges the events of a consumer up to a position. */
+    ADVANCE_CONSUMER(0x4D, Access.WRITE, "name",
+            "resume_after to_end database"),
+    /** Drops a consumer, and releases the WAL that was retained for it. */
+    DROP_CONSUMER(0x4E, Access.WRITE, "name",
+            "database"),
+    /** Lists the consumers of a database, with their lag on this node. */
+    LIST_CONSUMERS(0x4F, Access.READ, "",
+            "database wait_ms");
 
     /** Determines the common fields of a request. A retryable write takes an {@code op_id}. */
     enum Access { NONE, READ, WRITE, RETRYABLE_WRITE }

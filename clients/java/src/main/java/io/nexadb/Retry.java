@@ -11,7 +11,7 @@ import java.util.concurrent.ThreadLocalRandom;
 
 /**
  * Decides whether a failed attempt is retried, and after which pause. A write is retried only if
- * it was certainly not executed, or if the node recognizes its {@code op_id}.
+ * it was certainly not executed, if it is idempotent, or if the node recognizes its {@code op_id}.
  */
 final class Retry {
     static final long NO = -1;

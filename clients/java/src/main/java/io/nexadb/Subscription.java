@@ -7,13 +7,16 @@ import io.nexadb.errors.NexaException;
 import io.nexadb.errors.NexaTimeoutException;
 import io.nexadb.errors.ProtocolException;
 import io.nexadb.errors.QueueFullException;
+import io.nexadb.errors.ServerException;
 import io.nexadb.errors.ServerSelectionException;
+import io.nexadb.errors.ValidationException;
 import io.nexadb.options.ReadPreference;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Function;
+import java.util.stream.Stream;
 
 /**
  * Feeds a change stream from a connection of its own, and resubscribes after the last event
@@ -27,14 +30,18 @@ final class Subscription<T> {
     private static final Set<String> RESUMABLE = Set.of("SUBSCRIPTION_LOST", "OVERLOADED", "STALE_READ");
 
     /** Completes when the first subscription is confirmed. */
-    final CompletableFuture<Subscription<T>> opened = new CompletableFuture<>();
-    final Mailbox<ChangeEvent<T>> events = new Mailbox<>(event -> this.consumedToken = event.resumeToken());
+    private final CompletableFuture<Subscription<T>> opened = new CompletableFuture<>();
+    final Mailbox<ChangeEvent<T>> events = new Mailbox<>(this::delivered);
+    /** Null unless the stream has a named consumer. */
+    final NamedConsumer consumer;
     /** The position up to which the consumer has seen everything. */
     volatile byte[] consumedToken;
 
     private final Scope scope;
     private final Document fields;
     private final Function<Object, T> convert;
+    /** Whether the request has options that release 1.0 ignores. */
+    private final boolean needsApplied;
     private volatile byte[] receivedToken;
     private volatile Connection connection;
     private volatile boolean isClosed;
@@ -44,10 +51,18 @@ final class Subscription<T> {
     private volatile NexaException historyLost;
     private final Set<Address> asked = ConcurrentHashMap.newKeySet();
 
-    Subscription(Scope scope, Document fields, Function<Object, T> convert) {
+    private Subscription(Scope scope, Document fields, Function<Object, T> convert) {
         scope.requireNoTransaction("a change stream");
+        Keys.requireOrderInFilter(fields);
         this.scope = scope;
-        this.fields = fields.append("database", scope.database()).append("heartbeat_ms", HEARTBEAT_MILLIS);
+        this.consumer = fields.remove("consumer") instanceof String name ? new NamedConsumer(scope, name) : null;
+        if (consumer != null && fields.containsKey("resume_after")) {
+            throw new ValidationException("a change stream takes a consumer or resumeAfter, not both");
+        }
+        this.needsApplied =
+                isLive(fields) || Stream.of("filters", "event_filters", "projection").anyMatch(fields::containsKey);
+        this.fields = Request.snapshot(new Document(fields))
+                .append("database", scope.database()).append("heartbeat_ms", HEARTBEAT_MILLIS);
         this.convert = convert;
         Scheduler.limit(opened, Scheduler.deadline(scope.settings().timeoutMillis()),
                 () -> opened.completeExceptionally(new NexaTimeoutException("SUBSCRIBE_CHANGES timed out: "
@@ -59,8 +74,28 @@ final class Subscription<T> {
         });
     }
 
+    static <T> CompletableFuture<Subscription<T>> open(Scope scope, Document fields, Function<Object, T> convert) {
+        Subscription<T> subscription = new Subscription<>(scope, fields, convert);
+        CompletableFuture<byte[]> start =
+                subscription.consumer == null ? Futures.done(null) : subscription.consumer.create(isLive(fields));
+        start.whenComplete((token, error) -> {
+            if (error == null) {
+                subscription.receivedToken = token;
+                subscription.subscribe();
+            } else {
+                subscription.opened.completeExceptionally(error);
+            }
+        });
+        subscription.opened.whenComplete((ignored, error) -> start.cancel(false));
+        return subscription.opened;
+    }
+
+    private static boolean isLive(Document fields) {
+        return Boolean.TRUE.equals(fields.get("live"));
+    }
+
     /** A PING selects the node, because it finds the successor of a leader that has frozen. */
-    void subscribe() {
+    private void subscribe() {
         if (isClosed) {
             return;
         }
@@ -101,6 +136,12 @@ final class Subscription<T> {
                 historyLost = null;
                 asked.clear();
                 try {
+                    if (needsApplied && response.type() == ResponseType.SUCCESS
+                            && !response.document().containsKey("applied")) {
+                        throw new ServerException("UNSUPPORTED",
+                                "the node is too old for a change stream with a filter, a projection or live",
+                                Map.of());
+                    }
                     own.isPaused = true;
                     events.awaitRoom(UNREAD_EVENTS_MAX);
                     own.isPaused = false;
@@ -120,7 +161,8 @@ final class Subscription<T> {
         byte[] token = Frame.expect(event.get("resume_token"), byte[].class);
         failures = 0;
         if (event.get("operationType") instanceof String operation && !operation.equals("heartbeat")) {
-            Document namespace = Frame.expect(event.get("ns"), Document.class);
+            Document namespace =
+                    operation.equals("ready") ? new Document() : Frame.expect(event.get("ns"), Document.class);
             Object document = event.get("fullDocument");
             events.put(new ChangeEvent<>(
                     operation, namespace.get("db", String.class), namespace.get("coll", String.class),
@@ -128,9 +170,19 @@ final class Subscription<T> {
                     document == null ? null : convert.apply(document), token, event));
         } else if (events.size() == 0) {
             consumedToken = token;
+            if (consumer != null && "heartbeat".equals(event.get("operationType"))) {
+                consumer.heartbeat(token);
+            }
         }
         receivedToken = token;
         opened.complete(this);
+    }
+
+    private void delivered(ChangeEvent<T> event) {
+        consumedToken = event.resumeToken();
+        if (consumer != null) {
+            consumer.delivered(event.resumeToken());
+        }
     }
 
     private void resume(Throwable cause) {

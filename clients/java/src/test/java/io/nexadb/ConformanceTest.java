@@ -5,20 +5,25 @@ import static org.junit.Assert.assertThrows;
 import static org.junit.Assert.assertTrue;
 
 import io.nexadb.errors.NexaException;
+import io.nexadb.options.AlterCollectionOptions;
 import io.nexadb.options.BatchWriteOptions;
+import io.nexadb.options.ChangeType;
 import io.nexadb.options.DeleteByFilterOptions;
 import io.nexadb.options.Metric;
 import io.nexadb.options.Options;
 import io.nexadb.options.QueryOptions;
 import io.nexadb.options.Sort;
+import io.nexadb.options.SubscribeChangesOptions;
 import io.nexadb.options.UpdateByFilterOptions;
 import io.nexadb.options.UpdateOptions;
 import io.nexadb.options.VectorSearchOptions;
 import java.io.IOException;
 import java.lang.reflect.Method;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
+import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.stream.IntStream;
@@ -47,7 +52,8 @@ public class ConformanceTest {
 
     @BeforeClass
     public static void connect() {
-        client = NexaClient.create(TestNode.shared().uri());
+        // A new change stream begins after the last write that is on disk.
+        client = NexaClient.create(TestNode.shared().uri() + "?durability=disk");
     }
 
     @AfterClass
@@ -91,6 +97,12 @@ public class ConformanceTest {
                 return null;
             case "listCollections":
                 return db.listCollections();
+            case "hasConsumer":
+                return db.listConsumers().stream().anyMatch(each -> each.get("name").equals(step.get("collection")));
+            case "dropConsumer":
+                return db.dropConsumer(step.get("collection", String.class));
+            case "watch":
+                return watch(db, step);
             case "repeat":
                 IntStream.range(0, step.get("times", int.class)).forEach(i -> runSteps(db, step));
                 return null;
@@ -116,6 +128,45 @@ public class ConformanceTest {
                 NexaDatabase named = step.get("database") instanceof String name ? db.database(name) : db;
                 return run(named.collection(step.get("collection", String.class)), op, step);
         }
+    }
+
+    private List<Document> watch(NexaDatabase db, Document step) {
+        String name = (String) notation.expand(step.get("collection"));
+        Document arguments = new Document(step);
+        arguments.replace("consumer", name);
+        SubscribeChangesOptions options = fill(new SubscribeChangesOptions(), arguments);
+        if (step.containsKey("operations")) {
+            options.operations(Frame.list(step.get("operations"),
+                    type -> ChangeType.valueOf(type.toString().toUpperCase(Locale.ROOT))));
+        }
+        List<Document> events = new ArrayList<>();
+        try (ChangeStream<Document> changes = db.collection(name).watch(options)) {
+            while (step.containsKey("live") && !events.contains(Document.of("operation", "ready"))) {
+                events.add(next(changes));
+            }
+            if (step.containsKey("steps")) {
+                runSteps(db, step);
+            }
+            while (events.size() < step.get("take", int.class)) {
+                events.add(next(changes));
+            }
+            if (step.containsKey("ack")) {
+                changes.ack();
+            }
+        }
+        return events;
+    }
+
+    private static Document next(ChangeStream<Document> changes) {
+        ChangeEvent<Document> event = changes.poll(Duration.ofMinutes(2)).orElseThrow();
+        Document sizes = new Document();
+        event.truncatedArrays().forEach((path, size) -> sizes.put(path, size.longValue()));
+        Document fields = Document.of("operation", event.operation()).append("key", event.keyValue())
+                .append("document", event.document()).append("before", event.before()).append("cause", event.cause())
+                .append("updatedFields", event.updatedFields()).append("removedFields", event.removedFields())
+                .append("truncatedArrays", sizes);
+        fields.values().removeIf(value -> value == null || value.equals(Map.of()) || value.equals(List.of()));
+        return fields;
     }
 
     private static Object run(NexaCollection<Document> c, String op, Document step) {
@@ -148,6 +199,10 @@ public class ConformanceTest {
             case "batch" -> fields(batch(c, step));
             case "bulk" -> bulk(c, step);
             case "vectorSearch" -> search(c, step).stream().map(Mapper::components).toList();
+            case "createCollection" -> {
+                c.declare(fill(new AlterCollectionOptions(), step));
+                yield null;
+            }
             case "dropCollection" -> {
                 c.drop();
                 yield null;

@@ -12,8 +12,6 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.atomic.AtomicReference;
-import org.msgpack.core.MessageBufferPacker;
-import org.msgpack.core.MessagePack;
 
 /** Forwards connections to a node, and injects one fault at a chosen type of request. */
 final class FaultyProxy implements AutoCloseable {
@@ -27,7 +25,9 @@ final class FaultyProxy implements AutoCloseable {
         /** Stops reading requests until {@link #resume}. */
         DELAY_REQUEST,
         /** Responds as if a write by filter had changed the document {@code k1} and stopped. */
-        STOP_EARLY
+        STOP_EARLY,
+        /** Confirms a subscription as release 1.0 does, without {@code applied}. */
+        IGNORE_OPTIONS
     }
 
     /** The forwarded requests by type, each without its header. */
@@ -95,7 +95,11 @@ final class FaultyProxy implements AutoCloseable {
                     active.set(fault);
                 }
                 if (isRequest && active.compareAndSet(Fault.STOP_EARLY, null)) {
-                    from.getOutputStream().write(stoppedEarly(header, body));
+                    from.getOutputStream().write(success(header, body,
+                            Map.of("matched", 1, "modified", 1, "done", false, "next", "k1")));
+                    continue;
+                } else if (isRequest && active.compareAndSet(Fault.IGNORE_OPTIONS, null)) {
+                    from.getOutputStream().write(success(header, body, Map.of("resume_token", new byte[33])));
                     continue;
                 }
                 if (active.get() == (isRequest ? Fault.LOSE_REQUEST : Fault.LOSE_RESPONSE)) {
@@ -112,11 +116,8 @@ final class FaultyProxy implements AutoCloseable {
         }
     }
 
-    private static byte[] stoppedEarly(byte[] header, byte[] body) throws IOException {
-        MessageBufferPacker packer = MessagePack.newDefaultBufferPacker();
-        packer.packMapHeader(4).packString("matched").packInt(1).packString("modified").packInt(1)
-                .packString("done").packBoolean(false).packString("next").packString("k1");
-        byte[] payload = packer.toByteArray();
+    private static byte[] success(byte[] header, byte[] body, Map<String, ?> fields) {
+        byte[] payload = Encoder.encode(fields, 0);
         int length = Integer.BYTES + payload.length;
         // SUCCESS with the flag REQUEST_ID.
         return ByteBuffer.allocate(header.length + length).put(header, 0, 5).put((byte) 0x81).putShort((short) 1)

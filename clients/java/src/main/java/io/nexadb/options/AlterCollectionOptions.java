@@ -20,4 +20,10 @@ public final class AlterCollectionOptions extends Options {
         set("validation_level", value);
         return this;
     }
+
+    /** Whether to log the old document of each update and delete. */
+    public AlterCollectionOptions beforeImages(boolean value) {
+        set("before_images", value);
+        return this;
+    }
 }

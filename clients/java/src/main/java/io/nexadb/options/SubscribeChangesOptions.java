@@ -2,6 +2,7 @@
 package io.nexadb.options;
 
 import java.util.List;
+import java.util.Map;
 
 /** The optional fields of SUBSCRIBE_CHANGES. */
 public final class SubscribeChangesOptions extends Options {
@@ -24,6 +25,50 @@ public final class SubscribeChangesOptions extends Options {
     /** Whether returned documents include the field {@code vector}. */
     public SubscribeChangesOptions includeVector(boolean value) {
         set("include_vector", value);
+        return this;
+    }
+
+    /** A filter on the new document of an insert or update, and on the old one of a delete. */
+    public SubscribeChangesOptions filter(Map<String, ?> value) {
+        set("filters", value);
+        return this;
+    }
+
+    /** A filter on the fields of the event, like MongoDB's {@code $match}. */
+    public SubscribeChangesOptions eventFilters(Map<String, ?> value) {
+        set("event_filters", value);
+        return this;
+    }
+
+    /** The fields of documents to include or exclude, without operators. */
+    public SubscribeChangesOptions projection(Map<String, ?> value) {
+        set("projection", value);
+        return this;
+    }
+
+    /** The fields of documents to include or exclude, without operators. */
+    public SubscribeChangesOptions projection(List<String> value) {
+        set("projection", value);
+        return this;
+    }
+
+    /** With {@code false}, events omit {@code fullDocumentBeforeChange}. */
+    public SubscribeChangesOptions beforeImages(boolean value) {
+        set("before_images", value);
+        return this;
+    }
+
+    /** A live query: the current matches of {@code filters}, then the changes of that set. */
+    public SubscribeChangesOptions live(boolean value) {
+        set("live", value);
+        return this;
+    }
+
+    /**
+     * Starts at this named consumer, which is created if it is new. Not with {@code resumeAfter}.
+     */
+    public SubscribeChangesOptions consumer(String value) {
+        set("consumer", value);
         return this;
     }
 }
