@@ -12,7 +12,7 @@ public func fuzzChange(_ data: UnsafePointer<UInt8>, _ count: Int) -> CInt {
     let input = UnsafeRawBufferPointer(start: data, count: count)
     if let position = ResumeToken.decode(input) {
         precondition(ResumeToken.encode(position) == Array(input), "a token that was taken is the one that would be made")
-        precondition(position.nextLSN > 0)
+        precondition(position.log.nextLSN > 0)
     }
     var cursor = BatchCursor(input)
     var operations = 0

@@ -69,7 +69,7 @@ private func readRequest(_ letter: Unicode.Scalar, _ payload: UnsafeRawBufferPoi
         _ = NormalizedQuery(QueryParts(fields)).map { ($0.text, $0.advice?.text) }
         let user = try UserRequest(payload)
         _ = (try? user.username(), try? user.password("password"), try? user.databases(for: user.role() ?? .read))
-        let options = try CollectionOptions(fields, payload, known: CollectionOptions.validatorFields + ["to", "drop_target"])
+        let options = try CollectionOptions(fields, payload, known: CollectionOptions.settingFields + ["to", "drop_target"])
         _ = (try? options.validator(replacing: nil), try? options.renameTarget(from: "d"))
     }
 }

@@ -98,7 +98,11 @@ final class Arguments {
         // The node refuses the token, so the stream ends at once.
         options(
             WatchOptions(resumeAfter: ResumeToken(bytes: [1])),
-            ["operations": { $0.operations = ["insert"] }, "resumeAfter": { $0.resumeAfter = ResumeToken(bytes: [7]) }])
+            [
+                "operations": { $0.operations = ["insert"] }, "resumeAfter": { $0.resumeAfter = ResumeToken(bytes: [7]) },
+                "filter": { $0.filter = ["n": 1] }, "projection": { $0.projection = ["n": 1] }, "isLive": { $0.isLive = true },
+                "beforeImages": { $0.beforeImages = false }, "consumer": { ($0.consumer, $0.resumeAfter) = ("no name", nil) },
+            ])
     }
 
     func transaction(isReadOnly: Bool) -> TransactionOptions {
@@ -252,6 +256,13 @@ enum ArgumentSamples {
             try await c.createIndex([.ascending("t")], IndexOptions(text: text))
         }
         add("declare") { c, a in try await c.declare(validator: a.validator, validationLevel: a.level) }
+        add("declare") { c, a in try await c.declare(validator: a.validator, validationLevel: a.level, beforeImages: true) }
+        add("createConsumer") { c, a in
+            try await c.client.createConsumer(
+                "n", database: a.database, resumeAfter: a("resumeAfter", ResumeToken(bytes: [7])), isLive: a.flag("isLive"))
+        }
+        add("listConsumers") { c, a in _ = try await c.client.listConsumers(database: a.database) }
+        add("dropConsumer") { c, a in try await c.client.dropConsumer("n", database: a.database) }
         add("alter") { c, a in try await c.alter(validator: a.validator, validationLevel: a.level) }
         add("rename") { c, a in
             try await c.rename(to: "d", toDatabase: a("toDatabase", "other"), dropTarget: a.flag("dropTarget"))

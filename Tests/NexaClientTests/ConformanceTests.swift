@@ -78,6 +78,37 @@ private final class CaseRunner {
         }
     }
 
+    private func watch(_ documents: NexaCollection<Document>, _ step: Document) async throws(NexaError) -> [DocumentValue] {
+        var options = WatchOptions(operations: step["operations"]?.arrayValue?.compactMap(\.stringValue))
+        (options.filter, options.projection) = (step["filters"]?.documentValue, step["projection"]?.documentValue)
+        (options.isLive, options.consumer) = (step["live"] == true, step["consumer"] == true ? documents.name : nil)
+        let steps = step["steps"]?.arrayValue ?? []
+        // A stream subscribes when it is first read, so its start is fixed before the steps run.
+        if !options.isLive, !steps.isEmpty {
+            let start = try await client.createConsumer(documents.name)
+            if options.consumer == nil {
+                options.resumeAfter = start
+                try await client.dropConsumer(documents.name)
+            }
+        }
+        var (stream, events) = (documents.watch(options).makeAsyncIterator(), [ChangeEvent<Document>]())
+        while options.isLive, events.last?.operation != "ready", let event = try await stream.next() { events.append(event) }
+        await run(steps, "watch")
+        while events.count < step["take"]?.intValue ?? 0, let event = try await stream.next() { events.append(event) }
+        if step["ack"] == true { try await events.last?.acknowledge() }
+        return events.map { event in
+            let arrays = event.truncatedArrays.map { ($0.key, DocumentValue(integerLiteral: .init($0.value))) }
+            let fields: [(String, DocumentValue?)] = [
+                ("operation", .string(event.operation)), ("key", event.keyValue), ("cause", event.cause.map { .string($0) }),
+                ("document", event.document.map { .document($0) }), ("before", event.before.map { .document($0) }),
+                ("updatedFields", event.updatedFields.map { .document($0) }),
+                ("removedFields", event.removedFields.isEmpty ? nil : .array(event.removedFields.map { .string($0) })),
+                ("truncatedArrays", arrays.isEmpty ? nil : .document(Document(arrays))),
+            ]
+            return .document(Document(fields.compactMap { name, value in value.map { (name, $0) } }))
+        }
+    }
+
     private func perform(_ step: Document) async throws(NexaError) -> DocumentValue? {
         var documents = client.collection(step["collection"]?.stringValue ?? "")
         documents.database = step["database"]?.stringValue
@@ -96,6 +127,12 @@ private final class CaseRunner {
             } catch {
                 throw error as? NexaError ?? NexaError(.server, "another error: \(error)")
             }
+        case "createCollection":
+            try await documents.declare(beforeImages: step["beforeImages"] == true)
+            return .bool(true)
+        case "watch": return .array(try await watch(documents, step))
+        case "hasConsumer": return .bool(try await client.listConsumers().contains { $0["name"]?.stringValue == documents.name })
+        case "dropConsumer": return .bool(try await client.dropConsumer(documents.name))
         case "ping":
             try await client.ping()
             return .bool(true)

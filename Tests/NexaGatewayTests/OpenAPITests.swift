@@ -13,7 +13,7 @@ import Testing
     private static let routes: [Route] =
         [
             .collections(database: nil), .collections(database: "d"), .documents(targetInDatabase), .namedDocument, .databases,
-            .session, .changes, .batch(database: nil), .batch(database: "d"),
+            .session, .changes, .consumers, .consumer("n"), .batch(database: nil), .batch(database: "d"),
             .database("d"), .databaseStatistics("d"), .logIn, .users, .newUser, .user("n"), .live, .ready, .health, .metrics,
             .status, .statistics, .openAPI, .operations, .operation(id: "1"), .compactions, .compaction(id: "1"),
             .slowQueries, .load,
@@ -43,6 +43,8 @@ import Testing
         case .session: "/auth/session"
         case .batch(let database): database == nil ? "/batch" : "/databases/{database}/batch"
         case .changes: "/changes"
+        case .consumers: "/consumers"
+        case .consumer: "/consumers/{name}"
         case .users: "/users"
         case .newUser: "/users/create"
         case .user: "/users/{name}"

@@ -120,6 +120,8 @@ def test_the_example_gets_a_response_of_the_declared_type(tmp_path, entry):
         ]
         if entry.name == "COMMIT":
             setup.append((wire.BEGIN, {"txn": 1}))
+        if entry.name in ("ADVANCE_CONSUMER", "LIST_CONSUMERS"):
+            setup.append((wire.CREATE_CONSUMER, {"name": "indexer"}))
         if '"articles"' in entry.example:
             setup += [
                 (wire.CREATE, {"collection": "articles", "data": {"title": "Red mug", "vector": [1, 0]}}),

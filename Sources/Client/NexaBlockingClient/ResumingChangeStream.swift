@@ -47,6 +47,10 @@ package final class ResumingChangeStream {
         connection.shouldStopWaiting = topology.failoverCheck(for: connection)
         let position: [MessagePackValue.Entry] = token.map { [.init("resume_after", $0)] } ?? []
         let response: MessagePackValue = try connection.request(.subscribeChanges, .map(fields + position)).payload
+        if response["applied"] == nil, let field = fields.first(where: { ["filters", "projection", "live"].contains($0.key) }) {
+            let message = "The node ignores '\(field.key.stringValue ?? "")' in a change stream: upgrade it"
+            throw .refused(Refusal(payload: ["code": "UNSUPPORTED", "error": .string(message)]))
+        }
         if token == nil { token = response["resume_token"] }
         (isSubscribed, withoutHistory) = (true, [])
     }

@@ -16,7 +16,17 @@ extension NexaCollection {
                 validationLevel: validationLevel?.rawValue))
     }
 
-    /// The options of the collection: `validator`, `validation_level` and `dimensions`, if it has them.
+    /// Creates the collection with or without before-images.
+    public func declare(validator: Document? = nil, validationLevel: ValidationLevel? = nil, beforeImages: Bool)
+        async throws(NexaError)
+    {
+        _ = try await client.write(
+            .createCollection(
+                database: database, collection: name, validator: validator.map(DocumentValue.document),
+                validationLevel: validationLevel?.rawValue, beforeImages: beforeImages))
+    }
+
+    /// The options of the collection: `validator`, `validation_level`, `before_images` and `dimensions`, if it has them.
     public func describe() async throws(NexaError) -> Document {
         try await client.perform(.describeCollection(database: database, collection: name)).document()
     }
@@ -27,6 +37,12 @@ extension NexaCollection {
             .alterCollection(
                 database: database, collection: name, validator: validator.map(DocumentValue.document),
                 validationLevel: validationLevel?.rawValue))
+    }
+
+    /// Makes updates and deletes log the old document, which filters and live queries need, or stops
+    /// that. The collection must exist.
+    public func alter(beforeImages: Bool) async throws(NexaError) {
+        _ = try await client.write(.alterCollection(database: database, collection: name, beforeImages: beforeImages))
     }
 
     /// Renames the collection atomically; `dropTarget` replaces a collection of that name. This value

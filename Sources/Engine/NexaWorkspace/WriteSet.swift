@@ -19,6 +19,7 @@ package final class WriteSet: @unchecked Sendable {
             var noteByteCount: UInt32
             var height: UInt8
             var isDelete: Bool
+            var isRewrite: Bool
         }
 
         fileprivate static var linksOffset: Int { 24 }
@@ -37,7 +38,9 @@ package final class WriteSet: @unchecked Sendable {
         package var isDelete: Bool { header.isDelete }
         package var key: UnsafeRawBufferPointer { bytes(at: 0, count: header.keyByteCount) }
         package var value: UnsafeRawBufferPointer { bytes(at: header.keyByteCount, count: header.valueByteCount) }
-        /// The annotation for change streams; empty unless this is the key's only write.
+        /// The key was written before, so that `note` describes only the last write.
+        package var isRewrite: Bool { header.isRewrite }
+        /// The annotation for change streams; empty unless every write of the key was a put with one.
         package var note: UnsafeRawBufferPointer {
             bytes(at: header.keyByteCount + header.valueByteCount, count: header.noteByteCount)
         }
@@ -76,8 +79,10 @@ package final class WriteSet: @unchecked Sendable {
         random ^= random >> 17
         random ^= random << 5
         let height: Int = min(1 + random.trailingZeroBitCount / 2, Self.heightMax)
+        let keepsNote: Bool = !isRewrite || successor.map { !$0.isDelete && !$0.note.isEmpty } == true
         let entry: Entry = makeEntry(
-            height: height, version: version, key, value, isRewrite ? UnsafeRawBufferPointer(start: nil, count: 0) : note)
+            height: height, version: version, key, value, keepsNote ? note : UnsafeRawBufferPointer(start: nil, count: 0),
+            isRewrite: isRewrite)
         // Bottom up, so that a reader who finds the entry on one level finds it on all below.
         for level in 0..<height {
             entry.links[level].store(previous[level].next(level)?.address, ordering: .relaxed)
@@ -130,11 +135,11 @@ package final class WriteSet: @unchecked Sendable {
 
     private func makeEntry(
         height: Int, version: Version, _ key: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer?,
-        _ note: UnsafeRawBufferPointer
+        _ note: UnsafeRawBufferPointer, isRewrite: Bool = false
     ) -> Entry {
         let header = Entry.Header(
             version: version, keyByteCount: UInt32(key.count), valueByteCount: UInt32(value?.count ?? 0),
-            noteByteCount: UInt32(note.count), height: UInt8(height), isDelete: value == nil)
+            noteByteCount: UInt32(note.count), height: UInt8(height), isDelete: value == nil, isRewrite: isRewrite)
         let entry = Entry(address: allocate(Entry.linksOffset + 8 * height + key.count + (value?.count ?? 0) + note.count))
         entry.address.storeBytes(of: header, as: Entry.Header.self)
         for level in 0..<height { (entry.links + level).initialize(to: Atomic(nil)) }

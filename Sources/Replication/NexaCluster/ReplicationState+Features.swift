@@ -9,7 +9,12 @@ extension ReplicationState {
 
     /// The same for a document key of format 2.
     package func requireValueIDs() throws(DocumentError) {
-        try refuse("An id that is an object, a fraction, binary data, a Boolean or a date", becauseOf: nodeWithoutValueIDs)
+        try requireFormatsOf11(for: "An id that is an object, a fraction, binary data, a Boolean or a date")
+    }
+
+    /// The same for a feature that a node of release 1.0 would ignore. No such node has `valueIDs`.
+    package func requireFormatsOf11(for action: String) throws(DocumentError) {
+        try refuse(action, becauseOf: nodeWithoutValueIDs)
     }
 
     private func refuse(_ action: String, becauseOf older: OlderNode?) throws(DocumentError) {

@@ -109,8 +109,11 @@ extension Executor {
         case .snapshotBegin, .snapshotGet, .snapshotDone:
             return try SnapshotCommands(node: node).run(call, payload, output) { respondNotFound(call, lsn: 0, output) }
         case .snapshotHash: return .continuing(SnapshotHash(node.store))
-        case .subscribeChanges: return try subscriptions.subscribe(session)
+        case .subscribeChanges: return try subscriptions.subscribe(payload, session)
         case .unsubscribeChanges: return try subscriptions.unsubscribe()
+        case .createConsumer, .advanceConsumer, .dropConsumer:
+            return respond(try ConsumerCommands(executor: self).change(&call, payload, session), call, session, output)
+        case .listConsumers: return respond(try ConsumerCommands(executor: self).list(&call, session), call, session, output)
         case .updateByFilter, .deleteByFilter:
             return try WriteByFilterCommands(executor: self).changeByFilter(&call, payload, session, output)
         case .createIndex: return try IndexCommands(executor: self).createIndex(&call, payload, session, output)

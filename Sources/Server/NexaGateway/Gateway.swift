@@ -187,6 +187,8 @@ extension Exchange {
         case (.session, _): try await session()
         case (.batch(let database), _): try await batch(in: database)
         case (.changes, _): try await changes()
+        case (.consumers, _): try await listConsumers()
+        case (.consumer(let name), _): try await changeConsumer(name)
         case (.users, .post), (.newUser, _): try await createUser()
         case (.users, _): try await listUsers()
         case (.user(let name), .put): try await changeUser(name)

@@ -60,7 +60,7 @@ struct ChangeDecoderTests {
 
         private func take(_ change: Change, _ position: ChangePosition) {
             let output = OutputBytes()
-            change.append(to: output, subscription: 1, shape: [], told: position, now: 0)
+            EventFormat(subscription: 1, shape: []).append(change, at: StreamPosition(position), to: output)
             let event = try! MessagePackValue(decoding: output.bytes)
             events.append(event)
             positions.append(position)

@@ -12,13 +12,13 @@ struct ResumeTokenTests {
     ]
 
     @Test(arguments: positions) func comesBackAsItWas(_ position: ChangePosition) {
-        let token = ResumeToken.encode(position)
+        let token = ResumeToken.encode(StreamPosition(position))
         #expect(token.count == ResumeToken.byteCount)
-        #expect(withBytes(token) { ResumeToken.decode($0) } == position)
+        #expect(withBytes(token) { ResumeToken.decode($0) } == StreamPosition(position))
     }
 
     @Test(arguments: positions) func everyFlippedBitIsSeen(_ position: ChangePosition) {
-        let token = ResumeToken.encode(position)
+        let token = ResumeToken.encode(StreamPosition(position))
         for bit in 0..<token.count * 8 {
             var damaged = token
             damaged[bit / 8] ^= 1 << UInt8(bit % 8)
@@ -26,8 +26,14 @@ struct ResumeTokenTests {
         }
     }
 
+    @Test(arguments: [0, 1, 1_024]) func carriesTheScanKeyOfALiveQuery(_ count: Int) {
+        let position = StreamPosition(Self.positions[2], scanKey: [UInt8](repeating: 7, count: count))
+        #expect(withBytes(ResumeToken.encode(position)) { ResumeToken.decode($0) } == position)
+        #expect(position.precedes(StreamPosition(position.log)) && !StreamPosition(position.log).precedes(position))
+    }
+
     @Test func nothingElseIsAToken() {
-        let token = ResumeToken.encode(Self.positions[2])
+        let token = ResumeToken.encode(StreamPosition(Self.positions[2]))
         for count in 0..<token.count { #expect(withBytes(Array(token[..<count])) { ResumeToken.decode($0) } == nil) }
         #expect(withBytes(token + [0]) { ResumeToken.decode($0) } == nil)
         #expect(withBytes([UInt8](repeating: 0, count: 33)) { ResumeToken.decode($0) } == nil)

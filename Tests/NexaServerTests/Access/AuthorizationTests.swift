@@ -14,12 +14,12 @@ import Testing
     private static let reading: Set<MessageType> = [
         .read, .query, .vectorSearch, .multiRead, .count, .aggregate, .explain, .queryToon, .exportToon, .listCollections,
         .listDatabases, .listIndexes, .collectionStats, .getDatabaseStats, .getVectors, .bind, .subscribeChanges, .distinct,
-        .textSearch, .hybridSearch, .begin, .splitPoints, .describeCollection,
+        .textSearch, .hybridSearch, .begin, .splitPoints, .describeCollection, .listConsumers,
     ]
     private static let writing: Set<MessageType> = [
         .create, .update, .delete, .batchWrite, .importToon, .createCollection, .dropCollection, .createDatabase, .createIndex,
         .dropIndex, .buildHNSWIndex, .updateByFilter, .deleteByFilter, .renameCollection, .alterCollection, .alterIndex,
-        .materialize,
+        .materialize, .createConsumer, .advanceConsumer, .dropConsumer,
     ]
     private static let administering: Set<MessageType> = [
         .dropDatabase, .createUser, .deleteUser, .listUsers, .alterUser, .compact,

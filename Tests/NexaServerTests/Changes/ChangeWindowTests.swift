@@ -1,68 +1,79 @@
 import NexaCommands
+import NexaDocumentModel
 import NexaDocuments
 import NexaSystem
 import NexaTestKit
 import Testing
 
 struct ChangeWindowTests {
-    private func chunk(_ lsns: ClosedRange<LSN>, byteCount: Int = 10) -> ChangeChunk {
-        let chunk = ChangeChunk()
-        for lsn in lsns {
-            withBytes([UInt8](repeating: UInt8(lsn & 255), count: byteCount)) { payload in
-                chunk.append(
-                    ChangeRecord(
-                        position: LogPosition(epoch: 3, lsn: lsn), isCatalog: lsn % 2 == 0, chainInFront: lsn * 10,
-                        chainBehind: lsn * 10 + 10, payload: payload))
+    private static func route(floor: LSN = 1) -> ChangeRoute {
+        ChangeRoute(ChangeSelector(ChangeFilter()).interest, loop: 0, floorLSN: floor)
+    }
+
+    private static func position(_ lsn: LSN) -> ChangePosition {
+        ChangePosition(LogPosition(epoch: 3, lsn: lsn), chain: lsn * 10)
+    }
+
+    /// One record with one document of this size, whose bytes are the low byte of the LSN.
+    @discardableResult
+    private static func write(_ lsn: LSN, byteCount: Int = 10, to routes: [ChangeRoute], _ window: inout ChangeWindow)
+        -> [ChangeRoute]
+    {
+        withBytes([UInt8](repeating: UInt8(lsn & 255), count: byteCount)) { bytes in
+            let document = DocumentView(key: .init(rebasing: bytes[..<1]), bytes: bytes, flags: [], lsn: lsn)
+            let change = Change(initial: document, in: CollectionName(database: "d", collection: "c"))
+            for route in routes { window.add(change, at: position(lsn), to: route) }
+        }
+        return window.seal(at: position(lsn))
+    }
+
+    private static func lsns(_ window: ChangeWindow, _ route: ChangeRoute, from lsn: LSN) -> [LSN]? {
+        window.backlog(of: route, from: lsn)?.segments.flatMap { segment in
+            segment.places.map { place in
+                let entry = segment.chunk.entries[Int(place)]
+                #expect(entry.change.document?.bytes.allSatisfy { $0 == UInt8(entry.position.record.lsn & 255) } == true)
+                return entry.position.record.lsn
             }
         }
-        return chunk
     }
 
-    private func lsns(_ look: ChangeWindow.Look, from lsn: LSN) -> [LSN]? {
-        guard case .chunks(let chunks) = look else { return nil }
-        var found: [LSN] = []
-        for chunk in chunks {
-            chunk.forEach(from: lsn) { record in
-                #expect(record.position.epoch == 3 && record.isCatalog == (record.position.lsn % 2 == 0))
-                #expect(record.chainInFront == record.position.lsn * 10 && record.chainBehind == record.chainInFront + 10)
-                #expect(record.payload.allSatisfy { $0 == UInt8(record.position.lsn & 255) })
-                found.append(record.position.lsn)
-                return true
-            }
-        }
-        return found
-    }
-
-    @Test func knowsWhatIsBehindWithinAndAhead() {
+    @Test func eachRouteHasItsOwnChangesOnce() {
         var window = ChangeWindow()
-        if case .ahead = window.look(7) {} else { Issue.record("nothing was read yet") }
-        window.restart(at: 7)
-        window.append(chunk(7...9))
-        window.append(chunk(10...10))
-        if case .behind = window.look(6) {} else { Issue.record("6 was never here") }
-        #expect(lsns(window.look(7), from: 7) == [7, 8, 9, 10])
-        #expect(lsns(window.look(9), from: 9) == [9, 10])
-        #expect(lsns(window.look(10), from: 10) == [10])
-        if case .ahead = window.look(11) {} else { Issue.record("11 was not read yet") }
-        #expect(window.nextLSN == 11)
+        let (one, other) = (Self.route(), Self.route(floor: 3))
+        #expect(Self.write(1, to: [one], &window) == [one])
+        #expect(Self.write(2, to: [other], &window).isEmpty, "it has joined later")
+        Self.write(3, to: [one, other, one], &window)
+        Self.write(4, to: [], &window)
+        #expect(Self.lsns(window, one, from: 1) == [1, 3])
+        #expect(Self.lsns(window, one, from: 2) == [3])
+        #expect(Self.lsns(window, other, from: 2) == nil)
+        #expect(Self.lsns(window, other, from: 4) == [])
+        #expect(window.backlog(of: one, from: 4)?.end == Self.position(4))
     }
 
-    @Test func theOldestLeaveWhenItIsFull() {
+    @Test func anEvictionLeavesIdleRoutesInPlace() {
         var window = ChangeWindow()
-        window.restart(at: 1)
-        for lsn in LSN(1)...20 { window.append(chunk(lsn...lsn, byteCount: 1 << 20)) }
-        if case .behind = window.look(10) {} else { Issue.record("20 MiB do not fit") }
-        #expect(lsns(window.look(20), from: 20) == [20])
-        window.append(chunk(21...21, byteCount: 8 << 20))
-        #expect(lsns(window.look(21), from: 21) == [21], "the newest stays, whatever its size")
-        if case .behind = window.look(20) {} else { Issue.record("no room beside it") }
+        let (busy, idle) = (Self.route(), Self.route())
+        for lsn in LSN(1)...20 { Self.write(lsn, byteCount: 1 << 20, to: [busy], &window) }
+        #expect(Self.lsns(window, busy, from: 10) == nil, "11 MiB do not fit")
+        #expect(Self.lsns(window, busy, from: 19) == [19, 20])
+        #expect(window.backlog(of: idle, from: 1)?.end == Self.position(20))
     }
 
-    @Test func beginsAnewInFrontOfAnyRecord() {
+    @Test func aLargeChangeWakesItsRouteToReadTheLog() {
         var window = ChangeWindow()
-        window.append(chunk(1...5))
-        window.restart(at: 100)
-        if case .behind = window.look(5) {} else { Issue.record("5 has left") }
-        if case .ahead = window.look(100) {} else { Issue.record("100 was not read yet") }
+        let route = Self.route()
+        #expect(Self.write(1, byteCount: 2 << 20, to: [route], &window) == [route])
+        #expect(Self.lsns(window, route, from: 1) == nil)
+        #expect(Self.lsns(window, route, from: 2) == [])
+    }
+
+    @Test func aLongBacklogComesInParts() {
+        var window = ChangeWindow()
+        let route = Self.route()
+        for lsn in LSN(1)...100 { Self.write(lsn, to: [route], &window) }
+        #expect(Self.lsns(window, route, from: 1) == Array(1...64))
+        #expect(window.backlog(of: route, from: 1)?.end == nil)
+        #expect(window.backlog(of: route, from: 65)?.end == Self.position(100))
     }
 }

@@ -183,7 +183,9 @@ package struct CollectionCopy {
         for index in collection.indexes where !index.isKept {
             outcome.notes.append("the index \(name).\(index.name) is left out: its build had failed")
         }
-        if let validator = collection.validator { _ = try request(.alterCollection, staging, validator.entries) }
+        if case let settings = collection.settings.entries, !settings.isEmpty {
+            _ = try request(.alterCollection, staging, settings)
+        }
         return count
     }
 

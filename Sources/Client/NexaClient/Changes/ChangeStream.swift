@@ -22,7 +22,7 @@ public struct ChangeStream<Element: Codable & Sendable>: AsyncSequence, Sendable
 
         public mutating func next(isolation actor: isolated (any Actor)?) async throws(NexaError) -> ChangeEvent<Element>? {
             guard let reply = try await source.next() else { return nil }
-            return try ChangeEvent(reply)
+            return try ChangeEvent(reply, consumer: source.consumer)
         }
 
         public mutating func next() async throws(NexaError) -> ChangeEvent<Element>? { try await next(isolation: nil) }

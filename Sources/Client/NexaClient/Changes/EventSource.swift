@@ -24,6 +24,8 @@ final class EventSource: @unchecked Sendable {
             subscription?.connection.subscriptionCount.add(1, ordering: .relaxed)
         }
     }
+    /// Set by the first subscription, if the options name one.
+    private(set) var consumer: ConsumerPosition?
     private var failureCount = 0
     /// The last node had stopped receiving changes. The read preference might select it again.
     private var wasStale = false
@@ -79,9 +81,17 @@ final class EventSource: @unchecked Sendable {
         switch reply.type {
         case .changeEvent:
             failureCount = 0
-            return document["operationType"]?.stringValue == "heartbeat" ? nil : reply
+            let isHeartbeat = document["operationType"]?.stringValue == "heartbeat"
+            if let resumeAfter { consumer?.received(resumeAfter, isHeartbeat: isHeartbeat) }
+            return isHeartbeat ? nil : reply
         case .success:
             subscription?.number = document["subscription"]
+            if options.filter?.isEmpty == false || options.projection != nil || options.isLive, document["applied"] == nil {
+                leave()
+                throw NexaError(refusal: [
+                    "code": "UNSUPPORTED", "error": "This node has no filters, projections or live queries in change streams",
+                ])
+            }
             (historyLost, asked) = (nil, [])
             return nil
         case .error:
@@ -126,6 +136,11 @@ final class EventSource: @unchecked Sendable {
 
     private func subscribe() async throws(NexaError) {
         guard client.scope == nil else { throw .unsupportedInTransaction("A change stream") }
+        if consumer == nil, let name = options.consumer {
+            guard resumeAfter == nil else { throw NexaError(.validation, "'consumer' and 'resumeAfter' exclude each other") }
+            resumeAfter = try await client.createConsumer(name, database: database, isLive: options.isLive)
+            consumer = ConsumerPosition(client, name, database: database)
+        }
         let deadline = client.configuration.timeout.map { NIODeadline.now().uptimeNanoseconds &+ UInt64($0.nanoseconds) } ?? .max
         let preference = exchange(&wasStale, with: false) ? .primaryPreferred : client.configuration.readPreference
         let connection: Connection
@@ -142,7 +157,9 @@ final class EventSource: @unchecked Sendable {
         }
         let request = Request.subscribeChanges(
             database: database, collection: collection, operations: options.operations.map { .array($0.map { .string($0) }) },
-            resumeAfter: resumeAfter?.bytes, heartbeatMilliseconds: 10_000)
+            resumeAfter: resumeAfter?.bytes, heartbeatMilliseconds: 10_000, filters: options.filter ?? [:],
+            projection: options.projection.map(DocumentValue.document), beforeImages: options.beforeImages,
+            live: options.isLive ? true : nil)
         let stream = AnswerStream(subscriptionByteCountMax: options.bufferByteCount)
         let ticket = connection.nextTicket()
         if let refusal = connection.open(stream, request, Attempt(), StandingFields(), ticket: ticket, deadline: .max) {

@@ -115,7 +115,7 @@ extension NexaClient {
             if made == nil, request.isWrite {
                 let pause = connection.slowDown.pause
                 if pause > .zero { try await rest(pause, deadline: deadline, isInDoubt: retries?.isInDoubt == true) }
-                if let retries, retries.isInDoubt, !connection.takesForRepetition(since: began) {
+                if let retries, retries.isInDoubt, !request.isIdempotent, !connection.takesForRepetition(since: began) {
                     throw .inDoubt(NexaError(.connection, "\(connection.host) would not recognize a retry"))
                 }
                 if request.hasGuards, !connection.hello.hasGuards {
@@ -140,7 +140,7 @@ extension NexaClient {
             made = nil
             // The node remembers operation ids only for a limited time: after that it would execute a repeated request as a new
             // write.
-            let isRemembered = attempt.operationID != nil && connection.takesForRepetition(since: began)
+            let isRemembered = request.isIdempotent || (attempt.operationID != nil && connection.takesForRepetition(since: began))
             let failure: RetryState.Failure
             switch outcome {
             case .reply(let reply):

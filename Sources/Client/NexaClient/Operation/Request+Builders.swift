@@ -371,12 +371,13 @@ extension Request {
     /// Creates a collection.
     static func createCollection(
         database: String? = nil, collection: String, dimensions: Int? = nil, validator: DocumentValue? = nil,
-        validationLevel: String? = nil
+        validationLevel: String? = nil, beforeImages: Bool? = nil
     ) -> Request {
         var request = Request(.createCollection, isWrite: true, database: database, collection: collection)
         request.add("dimensions", scalar: dimensions)
         request.add("validator", validator)
         request.add("validation_level", scalar: validationLevel)
+        request.add("before_images", scalar: beforeImages)
         return request
     }
 
@@ -385,13 +386,15 @@ extension Request {
         Request(.describeCollection, database: database, collection: collection)
     }
 
-    /// Sets or removes the validator of a collection.
+    /// Changes the validator or the before-images of a collection.
     static func alterCollection(
-        database: String? = nil, collection: String, validator: DocumentValue? = nil, validationLevel: String? = nil
+        database: String? = nil, collection: String, validator: DocumentValue? = nil, validationLevel: String? = nil,
+        beforeImages: Bool? = nil
     ) -> Request {
         var request = Request(.alterCollection, isWrite: true, database: database, collection: collection)
         request.add("validator", validator)
         request.add("validation_level", scalar: validationLevel)
+        request.add("before_images", scalar: beforeImages)
         return request
     }
 
@@ -609,7 +612,8 @@ extension Request {
     static func subscribeChanges(
         database: String? = nil, collection: String? = nil, operations: DocumentValue? = nil,
         resumeAfter: [UInt8]? = nil, after: DocumentValue? = nil, heartbeatMilliseconds: Int? = nil,
-        includeVector: Bool? = nil
+        includeVector: Bool? = nil, filters: Document = [:], eventFilters: Document = [:],
+        projection: DocumentValue? = nil, beforeImages: Bool? = nil, live: Bool? = nil
     ) -> Request {
         var request = Request(.subscribeChanges, database: database, collection: collection)
         request.add("operations", operations)
@@ -617,6 +621,11 @@ extension Request {
         request.add("after", after)
         request.add("heartbeat_ms", scalar: heartbeatMilliseconds)
         request.add("include_vector", scalar: includeVector)
+        request.add(filter: filters)
+        request.add(filter: eventFilters)
+        request.add("projection", projection)
+        request.add("before_images", scalar: beforeImages)
+        request.add("live", scalar: live)
         return request
     }
 
@@ -627,5 +636,39 @@ extension Request {
         var request = Request(.unsubscribeChanges, database: database, collection: collection)
         request.add("subscription", scalar: subscription)
         return request
+    }
+
+    /// Creates a named consumer unless it exists, and returns its position.
+    static func createConsumer(
+        database: String? = nil, name: String, resumeAfter: [UInt8]? = nil, live: Bool? = nil
+    ) -> Request {
+        var request = Request(.createConsumer, isWrite: true, database: database)
+        request.add("name", scalar: name)
+        request.add("resume_after", scalar: resumeAfter)
+        request.add("live", scalar: live)
+        return request
+    }
+
+    /// Acknowledges the events of a consumer up to a position.
+    static func advanceConsumer(
+        database: String? = nil, name: String, resumeAfter: [UInt8]? = nil, toEnd: Bool? = nil
+    ) -> Request {
+        var request = Request(.advanceConsumer, isWrite: true, database: database)
+        request.add("name", scalar: name)
+        request.add("resume_after", scalar: resumeAfter)
+        request.add("to_end", scalar: toEnd)
+        return request
+    }
+
+    /// Drops a consumer, and releases the WAL that was retained for it.
+    static func dropConsumer(database: String? = nil, name: String) -> Request {
+        var request = Request(.dropConsumer, isWrite: true, database: database)
+        request.add("name", scalar: name)
+        return request
+    }
+
+    /// Lists the consumers of a database, with their lag on this node.
+    static func listConsumers(database: String? = nil) -> Request {
+        Request(.listConsumers, database: database)
     }
 }

@@ -9,6 +9,8 @@ package struct Request: Sendable {
     package let isWrite: Bool
     /// Whether the node recognises a repetition of this write by its operation id. Changes of accounts have none.
     package let takesOperationID: Bool
+    /// A write that can be repeated without an `op_id`.
+    var isIdempotent: Bool { type == .createConsumer || type == .advanceConsumer || type == .dropConsumer }
     package var database: String?
     package var collection: String?
     package var key: DocumentValue?

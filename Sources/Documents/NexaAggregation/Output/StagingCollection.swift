@@ -19,7 +19,7 @@ struct StagingCollection {
 
     private struct Definition: Equatable {
         let indexes: [[MessagePackValue.Entry]]
-        let validator: [MessagePackValue.Entry]?
+        let settings: [MessagePackValue.Entry]
     }
 
     /// Refuses a target whose indexes cannot be copied.
@@ -42,7 +42,7 @@ struct StagingCollection {
         let name: String = "tmp.out." + String(UInt64.random(in: 1 << 60...UInt64.max), radix: 16) + suffix
         definition = Self.definition(of: model)
         collection = try catalog.createCollection(
-            database: database, name: name, validator: model?.validator, durability: durability
+            database: database, name: name, settings: model?.settings ?? CollectionSettings(), durability: durability
         ).collection
         do throws(DocumentError) {
             for index in Self.indexes(of: model) {
@@ -76,6 +76,6 @@ struct StagingCollection {
 
     private static func definition(of collection: Collection?) -> Definition {
         Definition(
-            indexes: indexes(of: collection).map(\.entries), validator: collection?.validator?.entries)
+            indexes: indexes(of: collection).map(\.entries), settings: collection?.settings.entries ?? [])
     }
 }

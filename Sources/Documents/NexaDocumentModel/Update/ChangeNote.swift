@@ -56,6 +56,35 @@ package enum ChangeNote {
         bitmap.append(contentsOf: list.bytes)
     }
 
+    /// The note of several updates that together made `new` of `old`. Updates keep the order of
+    /// fields, so one pass over both suffices; a field that has moved counts as updated.
+    package static func difference(from old: UnsafeRawBufferPointer, to new: UnsafeRawBufferPointer) -> ContiguousArray<UInt8> {
+        guard var before = FieldWalk(old), var after = FieldWalk(new) else { return [] }
+        // The server's own three come first.
+        for _ in 0..<3 { guard before.next(), after.next() else { return [] } }
+        var (note, missing): (ContiguousArray<UInt8>, ContiguousArray<UnsafeRawBufferPointer>) = ([0], [])
+        var (place, hasField) = (0, after.next())
+        while before.next() {
+            guard hasField, areEqual(before.name, after.name) else {
+                missing.append(before.name)
+                continue
+            }
+            if !areEqual(before.value, after.value) { mark(place, in: &note) }
+            (place, hasField) = (place + 1, after.next())
+        }
+        var appended: Set<[UInt8]> = []
+        while hasField {
+            mark(place, in: &note)
+            if !missing.isEmpty { appended.insert(Array(after.name)) }
+            (place, hasField) = (place + 1, after.next())
+        }
+        missing.removeAll { appended.contains(Array($0)) }
+        guard !missing.isEmpty else { return note }
+        if place == 0 { note = [] }
+        markRemoved(missing, [], fieldCount: place, in: &note)
+        return note
+    }
+
     /// The list of removed names behind the bitmap, and the map of truncated arrays; no bytes where there is none.
     package static func removed(
         in note: UnsafeRawBufferPointer, fieldCount: Int

@@ -75,6 +75,7 @@ extension BatchWriter {
                 return true
             }
             try versions.set(state.number, to: state.place.map { worker.changes.value(at: $0) } ?? .none, item: place)
+            if scratch.plan.items[place].operation != .update { versions.noteReplacement(at: state.number) }
             byteCount += worker.changes.batch.byteCount
             worker.changes.batch.truncate(to: empty)
             return true
@@ -104,7 +105,8 @@ extension BatchWriter {
                     }
                 } else if !value.isEmpty {
                     try worker.changes.put(
-                        engineKey, value: value, in: collection, replacing: old, transaction: item.options.transaction)
+                        engineKey, value: value, in: collection, replacing: old, isUpdate: versions.isUpdate(at: place),
+                        transaction: item.options.transaction)
                     try versions.set(place, to: .none, item: 0)
                 } else if let old {
                     try worker.changes.delete(

@@ -7,6 +7,7 @@ final class FinalVersions {
         let item: Int
         var memory: UnsafeMutableRawBufferPointer = .init(start: nil, count: 0)
         var byteCount: Int = 0
+        var isUpdate: Bool = true
     }
 
     /// An entry of a list that doubles, and the allocator's header.
@@ -26,6 +27,11 @@ final class FinalVersions {
     var count: Int { versions.count }
 
     func item(at place: Int) -> Int { versions[place].item }
+
+    /// Whether no write of the document has replaced or deleted it.
+    func isUpdate(at place: Int) -> Bool { versions[place].isUpdate }
+
+    func noteReplacement(at place: Int) { versions[place].isUpdate = false }
 
     /// The stored value; empty if the document is deleted. Valid until the next `set` of this place.
     subscript(place: Int) -> UnsafeRawBufferPointer {

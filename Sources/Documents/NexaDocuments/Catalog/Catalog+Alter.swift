@@ -4,7 +4,7 @@ import NexaSystem
 import NexaWire
 import Synchronization
 
-/// Changes of an existing collection: its name and its validator. Each rewrites the collection's
+/// Changes of an existing collection: its name and its settings. Each rewrites the collection's
 /// catalog entry in one WAL record, and touches no document.
 extension Catalog {
     /// The LSN of the last rename since the store was opened; `max` while one is being applied.
@@ -42,7 +42,7 @@ extension Catalog {
         // The note of a drop on a put: only the name ends here.
         ChangeNote.drop(database: source.database, collection: source.collection, at: now).withUnsafeBytes { batch.note($0) }
         let value: [UInt8] = CatalogRecord.collectionValue(
-            target, dimensions: collection.vectorDimensions, validator: collection.validator, createdAt: collection.createdAt)
+            target, dimensions: collection.vectorDimensions, settings: collection.settings, createdAt: collection.createdAt)
         Self.key(of: collection).withUnsafeBytes { key in value.withUnsafeBytes { batch.put(key: key, value: $0) } }
 
         // Under the latches, so that every later record of the WAL finds the new name in the catalog.
@@ -69,23 +69,22 @@ extension Catalog {
         table.put(collection)
     }
 
-    /// Replaces the validator with what `change` makes of the current one. Stored documents are not
-    /// checked.
-    package func alterValidator(
+    /// Replaces the settings with what `change` makes of them. Stored documents are not validated.
+    package func alterSettings(
         of name: CollectionName, durability: Durability = .disk, note: OperationNote? = nil,
-        _ change: (Validator?) throws(DocumentError) -> Validator?
+        _ change: (CollectionSettings) throws(DocumentError) -> CollectionSettings
     ) throws(DocumentError) -> LSN {
         changes.lock()
         defer { changes.unlock() }
         let collection: Collection = try existing(name)
-        let validator: Validator? = try change(collection.validator)
+        let settings: CollectionSettings = try change(collection.settings)
         let batch = WriteBatch(reserve: 512)
         let value: [UInt8] = CatalogRecord.collectionValue(
-            name, dimensions: collection.vectorDimensions, validator: validator, createdAt: collection.createdAt)
+            name, dimensions: collection.vectorDimensions, settings: settings, createdAt: collection.createdAt)
         put(Self.key(of: collection), value, to: batch)
         let lsn: LSN = try withAllLatches { () throws(DocumentError) -> LSN in
             let lsn: LSN = try commit(batch, durability, note)
-            collection.setValidator(validator)
+            collection.settings = settings
             noteIndexChange()
             return lsn
         }

@@ -87,7 +87,7 @@ private struct FollowedChange {
                 catalog.rename(known, to: CollectionName(collection), in: &table, at: lsn)
                 hasRenamed = true
             }
-            known.setValidator(collection.validator)
+            known.settings = collection.settings
             if let dimensions = collection.vectorDimensions { known.setVectorDimensions(dimensions) }
         } else {
             // A collection that replaces another one keeps its indexes.

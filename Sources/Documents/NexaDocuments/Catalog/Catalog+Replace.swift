@@ -7,7 +7,7 @@ extension Catalog {
     /// Replaces the collection of this name, or creates it, with one record of the log that also
     /// has all documents that `fill` adds to `batch`. The new collection has the id of the old one,
     /// so a reader finds either the old content or the new one complete, whichever of the two
-    /// objects it holds and whatever position it reads. The validator stays. So do the indexes,
+    /// objects it holds and whatever position it reads. The settings stay. So do the indexes,
     /// which get entries of the new content. `fill` returns the dimensions of the vectors.
     func replaceCollection(
         database: String, name: String, in batch: WriteBatch, durability: Durability,
@@ -34,7 +34,7 @@ extension Catalog {
             namedAt: replaced?.currentName.since ?? 0)
         if let replaced {
             made.setIndexes(replaced.indexes.map { $0.successor() })
-            made.setValidator(replaced.validator)
+            made.settings = replaced.settings
         }
         let dimensions = try fill(made)
         if let dimensions { made.setVectorDimensions(dimensions) }

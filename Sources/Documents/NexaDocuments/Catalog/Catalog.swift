@@ -122,9 +122,9 @@ package final class Catalog: Sendable {
     // MARK: Collections
 
     /// Finds or makes a collection, and its database with it. `vectorDimensions`, when given, are declared if none are yet; a
-    /// different earlier declaration is BAD_REQUEST. `validator` applies only to a new collection.
+    /// different earlier declaration is BAD_REQUEST. `settings` apply only to a new collection.
     package func createCollection(
-        database: String, name: String, vectorDimensions: Int? = nil, validator: Validator? = nil,
+        database: String, name: String, vectorDimensions: Int? = nil, settings: CollectionSettings = CollectionSettings(),
         durability: Durability = .disk, note: OperationNote? = nil
     ) throws(DocumentError) -> (collection: Collection, isNew: Bool, lsn: LSN) {
         try Self.check(database, isNameOf: "database")
@@ -143,7 +143,7 @@ package final class Catalog: Sendable {
         let collection = Collection(
             id: before.nextCollectionID, database: database, name: name, vectorDimensions: vectorDimensions,
             createdAt: clock.microseconds())
-        collection.setValidator(validator)
+        collection.settings = settings
         put(CatalogRecord.key(.nextID, []), CatalogRecord.bytes(of: collection.id + 1), to: batch)
         put(collection, dimensions: vectorDimensions, to: batch)
         let lsn = try commit(batch, durability, note)
@@ -250,7 +250,7 @@ package final class Catalog: Sendable {
 
     func put(_ collection: Collection, dimensions: Int?, to batch: WriteBatch) {
         let value = CatalogRecord.collectionValue(
-            CollectionName(collection), dimensions: dimensions, validator: collection.validator, createdAt: collection.createdAt)
+            CollectionName(collection), dimensions: dimensions, settings: collection.settings, createdAt: collection.createdAt)
         put(CatalogRecord.key(.collection, CatalogRecord.bytes(of: collection.id)), value, to: batch)
     }
 

@@ -72,7 +72,8 @@ enum CatalogLoader {
         let collection = Collection(
             id: id, database: database, name: name, vectorDimensions: dimensions, createdAt: createdAt, namedAt: namedAt)
         do throws(DocumentError) {
-            collection.setValidator(try Validator(stored: map))
+            collection.settings = CollectionSettings(
+                validator: try Validator(stored: map), hasBeforeImages: map["before_images"] == true)
         } catch {
             return nil
         }

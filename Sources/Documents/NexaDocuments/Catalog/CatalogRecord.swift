@@ -8,13 +8,14 @@ import NexaWire
 ///     [0 0 0 0] 'f'                         MessagePack map {keys: 2}: see `KeyFormat`
 ///     [0 0 0 0] 'd' [name]                  MessagePack map {created_at: microseconds}
 ///     [0 0 0 0] 'c' [u32 BE id]             MessagePack map {database, name, created_at, dimensions?, validator?,
-///                                           validation_level?}
+///                                           validation_level?, before_images?}
 ///     [0 0 0 0] tag [u32 BE id]             MessagePack map {collection, created_at, ...}: an index, with the tag and
 ///                                           the fields of its `IndexAccessMethod`
 ///     [0 0 0 0] 'u' [name]                  MessagePack map {role, password, created_at, password_changed_at?, key?,
 ///                                           key_prefix?, databases?}
 ///
-/// The entries of idempotency records follow these (`IdempotencyRecord`).
+/// The entries of idempotency records follow these (`IdempotencyRecord`), then those of
+/// `ConsumerTable` and the key of `BeforeImage`.
 /// Ids start at 1 and are never reused: 'n' grows in the batch that creates a collection or an index, and never shrinks.
 /// Unknown fields of the maps are ignored by a reader, so that later versions may add some.
 package enum CatalogRecord {
@@ -53,12 +54,14 @@ package enum CatalogRecord {
         MessagePackValue.map([.init("created_at", .int(createdAt))]).encoded()
     }
 
-    static func collectionValue(_ name: CollectionName, dimensions: Int?, validator: Validator?, createdAt: Int64) -> [UInt8] {
+    static func collectionValue(_ name: CollectionName, dimensions: Int?, settings: CollectionSettings, createdAt: Int64)
+        -> [UInt8]
+    {
         var entries: [MessagePackValue.Entry] = [
             .init("database", .string(name.database)), .init("name", .string(name.collection)),
             .init("created_at", .int(createdAt)),
         ]
         if let dimensions { entries.append(.init("dimensions", .int(Int64(dimensions)))) }
-        return MessagePackValue.map(entries + (validator?.entries ?? [])).encoded()
+        return MessagePackValue.map(entries + settings.entries).encoded()
     }
 }

@@ -60,6 +60,7 @@ package final class Collection: Sendable {
     nonisolated(unsafe) private var laterNaming: Naming  // guarded by `indexLock`
     private let isValidated = Atomic<Bool>(false)
     nonisolated(unsafe) private var currentValidator: Validator?  // guarded by `indexLock`
+    private let logsImages = Atomic<Bool>(false)
     /// 0: none declared yet.
     private let dimensions: Atomic<Int>
     private let dropped = Atomic<Bool>(false)
@@ -121,11 +122,23 @@ package final class Collection: Sendable {
 
     package var validator: Validator? { hasValidator ? indexLock.withLock { currentValidator } : nil }
 
-    func setValidator(_ validator: Validator?) {
+    private func setValidator(_ validator: Validator?) {
         indexLock.withLock {
             guard validator !== currentValidator else { return }
             currentValidator = validator
             didChange(semantics: false)
+        }
+    }
+
+    /// Whether updates and deletes log a `BeforeImage`. Changes under all key latches.
+    @inline(__always)
+    package var hasBeforeImages: Bool { logsImages.load(ordering: .relaxed) }
+
+    package internal(set) var settings: CollectionSettings {
+        get { CollectionSettings(validator: validator, hasBeforeImages: hasBeforeImages) }
+        set {
+            setValidator(newValue.validator)
+            logsImages.store(newValue.hasBeforeImages, ordering: .releasing)
         }
     }
 

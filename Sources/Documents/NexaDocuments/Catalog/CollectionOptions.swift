@@ -1,6 +1,21 @@
 import NexaDocumentModel
 import NexaWire
 
+/// What ALTER_COLLECTION can change.
+package struct CollectionSettings {
+    package var validator: Validator?
+    package var hasBeforeImages: Bool
+
+    package init(validator: Validator? = nil, hasBeforeImages: Bool = false) {
+        (self.validator, self.hasBeforeImages) = (validator, hasBeforeImages)
+    }
+
+    /// As in the catalog and in requests.
+    package var entries: [MessagePackValue.Entry] {
+        (validator?.entries ?? []) + (hasBeforeImages ? [.init("before_images", true)] : [])
+    }
+}
+
 /// The fields of CREATE_COLLECTION, ALTER_COLLECTION and RENAME_COLLECTION that the server does not
 /// index. A null counts as absent.
 package struct CollectionOptions {
@@ -19,11 +34,18 @@ package struct CollectionOptions {
 
     /// A validator is part of the catalog, and therefore always in memory.
     private static let byteCountMax: Int = 256 << 10
-    package static let validatorFields: [String] = ["validator", "validation_level"]
+    package static let settingFields: [String] = ["validator", "validation_level", "before_images"]
 
     package var isEmpty: Bool { values.isEmpty }
 
-    /// What these options make of a collection's validator.
+    /// What these options make of a collection's settings.
+    package func settings(replacing current: CollectionSettings) throws(DocumentError) -> CollectionSettings {
+        guard let hasImages = (values["before_images"] ?? .bool(current.hasBeforeImages)).boolValue else {
+            throw Self.refusal("before_images", "must be true or false")
+        }
+        return CollectionSettings(validator: try validator(replacing: current.validator), hasBeforeImages: hasImages)
+    }
+
     package func validator(replacing current: Validator?) throws(DocumentError) -> Validator? {
         let levelName: String = try text("validation_level") ?? (current?.level ?? .strict).rawValue
         guard let level = Validator.Level(rawValue: levelName) else {
@@ -64,6 +86,6 @@ extension Collection {
             .init("database", .string(name.database)), .init("collection", .string(name.collection)),
         ]
         if let vectorDimensions { entries.append(.init("dimensions", .int(Int64(vectorDimensions)))) }
-        return .map(entries + (validator?.entries ?? []))
+        return .map(entries + settings.entries)
     }
 }

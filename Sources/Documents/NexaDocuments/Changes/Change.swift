@@ -1,16 +1,15 @@
-/// One change as subscribers get it: borrowed bytes of a log record, and the names that belong to them.
-
 import NexaDocumentModel
 import NexaStorage
 import NexaSystem
 import NexaWire
 
+/// One change of a document or of the catalog. Its bytes are borrowed from a WAL record.
 package struct Change {
     package enum Kind: String, Sendable {
         case insert, update, delete, dropCollection, dropDatabase, renameCollection
 
         /// The operation that a subscription has to ask for to get this change; nil: every subscription gets it.
-        var operation: ChangeOperations? {
+        package var operation: ChangeOperations? {
             switch self {
             case .insert: .insert
             case .update: .update
@@ -20,20 +19,46 @@ package struct Change {
         }
     }
 
-    package let kind: Kind
-    package let database: String
+    /// Why a live query reports an insert or delete that is none in the WAL.
+    package enum Cause: String, Sendable {
+        /// The document matched when the query was read.
+        case initial
+        /// An update made it enter or leave the result.
+        case update
+    }
+
+    package var kind: Kind
+    package var database: String
     /// Nil for the drop of a database.
-    package let collection: String?
+    package var collection: String?
     /// The document's key; empty for drops and renames.
-    package let key: UnsafeRawBufferPointer
+    package var key: UnsafeRawBufferPointer
     /// The document after an insert or update.
-    package let document: DocumentView?
-    let note: UnsafeRawBufferPointer
+    package var document: DocumentView?
+    /// See `ChangeNote`.
+    package var note: UnsafeRawBufferPointer
     /// Of a rename.
     package var newName: CollectionName?
-
+    /// The document before an update or delete, if its collection logs before-images.
+    package var before: DocumentView?
+    package var cause: Cause?
     /// When the change was made, in microseconds since 1970; nil: the log does not tell.
-    package var microseconds: Int64? {
+    package var microseconds: Int64?
+    /// A drop or rename that is sent although the subscription's `event_filters` reject it.
+    package var isExcluded = false
+}
+
+extension Change {
+    /// A document that a live query has found in its collection.
+    package init(initial document: DocumentView, in name: CollectionName) {
+        self.init(
+            kind: .insert, database: name.database, collection: name.collection, key: document.key, document: document,
+            note: .none, cause: .initial)
+    }
+
+    /// `microseconds`, or what the note and the document tell.
+    package var time: Int64? {
+        if let microseconds { return microseconds }
         switch kind {
         case .insert, .update:
             if let time = ChangeNote.restoreTime(in: note) { return time }
@@ -45,104 +70,17 @@ package struct Change {
         }
     }
 
-    /// The parts of an event that are left out if it would be too large.
-    package struct Parts: OptionSet, Sendable {
-        package let rawValue: UInt8
-        package init(rawValue: UInt8) { self.rawValue = rawValue }
+    /// The size of its documents.
+    package var byteCount: Int { (document?.bytes.count ?? 0) + (before?.bytes.count ?? 0) }
 
-        package static let document = Parts(rawValue: 1)
-        package static let description = Parts(rawValue: 2)
-        /// The combinations that are tried, the largest first, until the event is small enough.
-        package static let bySize: [Parts] = [[.document, .description], .document, .description, []]
-    }
-
-    /// Appends the map of a CHANGE_EVENT. `told` is the position behind this change; `now` is used where the log does not tell
-    /// the time. The document's bytes are copied as they are stored.
-    package func append(
-        to output: OutputBytes, subscription: UInt64, shape: DocumentShape, told: ChangePosition, now: Double,
-        parts: Parts = Parts.bySize[0]
-    ) {
-        let showsDocument = document != nil && parts.contains(.document)
-        let describesUpdate = kind == .update && note.count > 0 && parts.contains(.description)
-        output.writeMapHeader(7 + (key.isEmpty && newName == nil ? 0 : 1) + (showsDocument ? 1 : 0) + (describesUpdate ? 1 : 0))
-        output.writeString("operationType")
-        output.writeString(kind.rawValue)
-        output.writeString("ns")
-        output.writeMapHeader(collection == nil ? 1 : 2)
-        output.writeString("db")
-        output.writeString(database)
-        if let collection {
-            output.writeString("coll")
-            output.writeString(collection)
+    /// The same change with its bytes where `copy` puts them.
+    package func copied(by copy: (UnsafeRawBufferPointer) -> UnsafeRawBufferPointer) -> Change {
+        var result: Change = self
+        (result.key, result.note) = (copy(key), copy(note))
+        func copied(_ view: DocumentView) -> DocumentView {
+            DocumentView(key: result.key, bytes: copy(view.bytes), flags: view.flags, lsn: view.lsn)
         }
-        if let newName {
-            output.writeString("to")
-            MessagePackValue.map([.init("db", .string(newName.database)), .init("coll", .string(newName.collection))])
-                .encode(into: output)
-        }
-        output.writeString("timestamp")
-        output.writeDouble(microseconds.map { Double($0) / 1e6 } ?? now)
-        if !key.isEmpty {
-            output.writeString("documentKey")
-            output.writeMapHeader(1)
-            output.writeString("_id")
-            output.writeID(key: key)
-        }
-        if let document, showsDocument {
-            output.writeString("fullDocument")
-            document.append(to: output, shape: shape)
-        }
-        if let document, describesUpdate { appendUpdatedFields(of: document, to: output) }
-        Self.appendPosition(told, subscription: subscription, to: output)
-    }
-
-    /// The last fields of every CHANGE_EVENT.
-    package static func appendPosition(_ told: ChangePosition, subscription: UInt64, to output: OutputBytes) {
-        output.writeString("subscription")
-        output.writeUInt(subscription)
-        output.writeString("resume_token")
-        ResumeToken.withBytes(of: told) { output.writeBin($0) }
-        output.writeString("epoch")
-        output.writeUInt(told.record.epoch)
-        output.writeString("lsn")
-        output.writeUInt(told.record.lsn)
-    }
-
-    /// The fields that the note marks, as they are now.
-    private func appendUpdatedFields(of document: DocumentView, to output: OutputBytes) {
-        var count = 0
-        forEachUpdatedField(of: document) { _ in count += 1 }
-        let userFieldCount = (FieldWalk(document.bytes)?.fieldCount ?? 3) - 3
-        let removed = ChangeNote.removed(in: note, fieldCount: userFieldCount)
-        output.writeString("updateDescription")
-        output.writeMapHeader(1 + (removed.names.isEmpty ? 0 : 1) + (removed.arrays.isEmpty ? 0 : 1))
-        output.writeString("updatedFields")
-        output.writeMapHeader(count)
-        forEachUpdatedField(of: document) { output.append($0) }
-        if !removed.names.isEmpty {
-            output.writeString("removedFields")
-            output.append(removed.names)
-        }
-        if var arrays = FieldWalk(removed.arrays) {
-            output.writeString("truncatedArrays")
-            output.writeArrayHeader(arrays.fieldCount)
-            while arrays.next() {
-                output.writeMapHeader(2)
-                output.writeString("field")
-                output.writeString(bytes: arrays.name)
-                output.writeString("newSize")
-                output.append(arrays.value)
-            }
-        }
-    }
-
-    private func forEachUpdatedField(of document: DocumentView, _ body: (UnsafeRawBufferPointer) -> Void) {
-        // The server's own three come first.
-        guard var walk = FieldWalk(document.bytes), walk.next(), walk.next(), walk.next() else { return }
-        var place = 0
-        while walk.next() {
-            if ChangeNote.isMarked(place, in: note) { body(walk.entry) }
-            place += 1
-        }
+        (result.document, result.before) = (document.map(copied), before.map(copied))
+        return result
     }
 }

@@ -68,6 +68,7 @@ package struct ChangeDecoder {
         let whole = ChangePosition(record.position, chain: record.chainBehind)
         var cursor = BatchCursor(record.payload)
         var index: UInt32 = 0
+        var nextImage: UnsafeRawBufferPointer = .none
         while true {
             let operation: NexaStorage.BatchOperation
             do throws(MalformedBatch) {
@@ -77,13 +78,15 @@ package struct ChangeDecoder {
                 return .damaged
             }
             index += 1
+            let image: UnsafeRawBufferPointer = exchange(&nextImage, with: BeforeImage.value(in: operation))
             guard index > position.toldCount else { continue }
-            let change: Change?
+            var change: Change?
             switch try look(operation, record, searches: searches) {
             case .unknown: return .unknownKeySpace
             case .nothing: change = nil
             case .change(let found): change = found
             }
+            if !image.isEmpty, let key = change?.key { change?.before = DocumentView(key: key, value: image, lsn: 0) }
             let told =
                 cursor.isAtEnd ? whole : ChangePosition(record.position, index: index, chain: record.chainInFront)
             let goesOn = change.map { body($0, told) } ?? true
@@ -130,15 +133,15 @@ package struct ChangeDecoder {
             wanted[id] = found
             name = found
         }
-        return documentChange(operation, name).map(Look.change) ?? .nothing
+        return documentChange(operation, name, record.position.lsn).map(Look.change) ?? .nothing
     }
 
-    private func documentChange(_ operation: NexaStorage.BatchOperation, _ name: CollectionName) -> Change? {
+    private func documentChange(_ operation: NexaStorage.BatchOperation, _ name: CollectionName, _ lsn: LSN) -> Change? {
         let key = DocumentWorker.documentKey(operation.key)
         var document: DocumentView?
         let kind: Change.Kind
         if operation.kind == .put {
-            guard let view = DocumentView(key: key, value: operation.value, lsn: 0) else { return nil }
+            guard let view = DocumentView(key: key, value: operation.value, lsn: lsn) else { return nil }
             kind = view.flags.contains(.replaced) ? .update : .insert
             document = view
         } else {

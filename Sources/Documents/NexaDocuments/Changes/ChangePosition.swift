@@ -4,7 +4,7 @@
 import NexaStorage
 import NexaSystem
 
-package struct ChangePosition: Equatable, Sendable {
+package struct ChangePosition: Hashable, Sendable {
     /// `index` of a position behind all operations of its record.
     package static let wholeRecord = UInt32.max
 
@@ -26,4 +26,6 @@ package struct ChangePosition: Equatable, Sendable {
     package var nextLSN: LSN { index == Self.wholeRecord && record.lsn < .max ? record.lsn + 1 : record.lsn }
     /// How many operations of that record the subscriber has.
     package var toldCount: UInt32 { index == Self.wholeRecord ? 0 : index }
+
+    package func precedes(_ other: ChangePosition) -> Bool { (nextLSN, toldCount) < (other.nextLSN, other.toldCount) }
 }

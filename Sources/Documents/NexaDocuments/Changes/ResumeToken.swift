@@ -1,51 +1,58 @@
-/// A position as clients keep it: opaque to them, 33 bytes, big-endian.
+/// A position as clients keep it: opaque to them, big-endian.
 ///
-///      0  1  version, 1
+///      0  1  version: 1, or 2 with a scan key
 ///      1  8  epoch          9  8  lsn        17  4  operations told, FFFFFFFF: all
 ///     21  8  chain in front of the record that comes next, 0: not known
-///     29  4  check: the low half of the XXH3-64 of the 29 bytes in front of it
+///     29  n  version 2 only: `StreamPosition.scanKey`
+///         4  check: the low half of the XXH3-64 of the bytes in front of it
 ///
 /// The check detects a token that was cut off or mistyped. Epoch and chain then tell whether the position belongs to the history
 /// of this log.
 
 import CSupport
+import NexaDocumentModel
 import NexaStorage
 import NexaSystem
 
 package enum ResumeToken {
+    /// Of version 1.
     package static let byteCount = 33
-    private static let version: UInt8 = 1
-    private static let checkedByteCount = 29
+    private static let keyOffset = 29
 
-    /// Calls `body` with the 33 bytes.
-    package static func withBytes<R>(of position: ChangePosition, _ body: (UnsafeRawBufferPointer) -> R) -> R {
-        withUnsafeTemporaryAllocation(byteCount: byteCount, alignment: 8) { bytes in
+    package static func withBytes<R>(of position: StreamPosition, _ body: (UnsafeRawBufferPointer) -> R) -> R {
+        let (log, keyByteCount): (ChangePosition, Int) = (position.log, position.scanKey?.count ?? 0)
+        return withUnsafeTemporaryAllocation(byteCount: byteCount + keyByteCount, alignment: 8) { bytes in
             let base = bytes.baseAddress!
-            base.storeBytes(of: version, as: UInt8.self)
-            ByteOrder.storeBE(position.record.epoch, to: base, at: 1)
-            ByteOrder.storeBE(position.record.lsn, to: base, at: 9)
-            ByteOrder.storeBE(position.index, to: base, at: 17)
-            ByteOrder.storeBE(position.chain, to: base, at: 21)
-            ByteOrder.storeBE(check(base), to: base, at: checkedByteCount)
+            base.storeBytes(of: position.scanKey == nil ? 1 : 2, as: UInt8.self)
+            ByteOrder.storeBE(log.record.epoch, to: base, at: 1)
+            ByteOrder.storeBE(log.record.lsn, to: base, at: 9)
+            ByteOrder.storeBE(log.index, to: base, at: 17)
+            ByteOrder.storeBE(log.chain, to: base, at: 21)
+            if let key = position.scanKey { (base + keyOffset).copyMemory(from: key, byteCount: key.count) }
+            ByteOrder.storeBE(check(base, keyOffset + keyByteCount), to: base, at: keyOffset + keyByteCount)
             return body(UnsafeRawBufferPointer(bytes))
         }
     }
 
-    package static func encode(_ position: ChangePosition) -> [UInt8] { withBytes(of: position) { Array($0) } }
+    package static func encode(_ position: StreamPosition) -> [UInt8] { withBytes(of: position) { Array($0) } }
 
     /// Nil for bytes that are no token, whatever they are.
-    package static func decode(_ bytes: UnsafeRawBufferPointer) -> ChangePosition? {
-        guard bytes.count == byteCount, let base = bytes.baseAddress, bytes[0] == version,
-            ByteOrder.loadBE(base, at: checkedByteCount) == check(base)
+    package static func decode(_ bytes: UnsafeRawBufferPointer) -> StreamPosition? {
+        let keyByteCount: Int = bytes.count - byteCount
+        guard (0...NameRules.keyByteCountMax).contains(keyByteCount), let base = bytes.baseAddress,
+            bytes[0] == 2 || (bytes[0] == 1 && keyByteCount == 0),
+            ByteOrder.loadBE(base, at: keyOffset + keyByteCount) == check(base, keyOffset + keyByteCount)
         else { return nil }
         let lsn: LSN = ByteOrder.loadBE(base, at: 9)
         let index: UInt32 = ByteOrder.loadBE(base, at: 17)
         guard lsn < .max, lsn > 0 || index == ChangePosition.wholeRecord else { return nil }
-        return ChangePosition(
-            LogPosition(epoch: ByteOrder.loadBE(base, at: 1), lsn: lsn), index: index, chain: ByteOrder.loadBE(base, at: 21))
+        return StreamPosition(
+            ChangePosition(
+                LogPosition(epoch: ByteOrder.loadBE(base, at: 1), lsn: lsn), index: index, chain: ByteOrder.loadBE(base, at: 21)),
+            scanKey: bytes[0] == 2 ? Array(bytes[keyOffset..<keyOffset + keyByteCount]) : nil)
     }
 
-    private static func check(_ base: UnsafeRawPointer) -> UInt32 {
-        UInt32(truncatingIfNeeded: nexa_xxh3(base, checkedByteCount, 0))
+    private static func check(_ base: UnsafeRawPointer, _ count: Int) -> UInt32 {
+        UInt32(truncatingIfNeeded: nexa_xxh3(base, count, 0))
     }
 }

@@ -194,7 +194,8 @@ package final class TTLSweep {
 }
 
 extension DocumentWorker {
-    /// Deletes those of the documents that have expired, in one WAL record. Returns their count.
+    /// Deletes those of the documents that have expired, in one WAL record unless their
+    /// before-images are large. Returns their count.
     package func purgeExpired(_ keys: [[UInt8]], of collection: Collection, transaction: Transaction?) throws(DocumentError)
         -> Int
     {
@@ -219,8 +220,11 @@ extension DocumentWorker {
                     try changes.delete(key, in: collection, stored, at: nowMicroseconds, transaction: transaction)
                     count += 1
                 }
+                guard collection.hasBeforeImages, changes.batch.byteCount > 1 << 20 else { continue }
+                _ = try commitWrites(options)
+                changes.removeAll()
             }
-            if count > 0 { _ = try commitWrites(options) }
+            if !changes.isEmpty { _ = try commitWrites(options) }
             return count
         }
     }

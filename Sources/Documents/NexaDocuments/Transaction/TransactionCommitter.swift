@@ -230,7 +230,8 @@ package struct TransactionCommitter {
             try worker.budget.spend(1 + entry.value.count >> 10)
             if !entry.isDelete {
                 try worker.changes.put(
-                    entry.key, value: entry.value, in: write.collection, replacing: old, note: entry.note, transaction: nil)
+                    entry.key, value: entry.value, in: write.collection, replacing: old, note: entry.note,
+                    isUpdate: entry.isRewrite && !entry.note.isEmpty, transaction: nil)
             } else if let old {
                 try worker.changes.delete(entry.key, in: write.collection, old, at: worker.nowMicroseconds, transaction: nil)
             } else {

@@ -77,6 +77,9 @@ package struct ChangeSet: ~Copyable {
         try budget.reserveRecord(batch.byteCount + note.count + engineKey.count + byteCount)
         try budget.spend(byteCount >> 10)
         let before = batch.mark
+        if let old, collection.hasBeforeImages {
+            try addImage(old, beside: note.count + engineKey.count + byteCount, transaction)
+        }
         if !note.isEmpty { note.withUnsafeBytes { batch.note($0) } }
         batch.put(key: engineKey, valueByteCount: byteCount) { target in
             splice.write(to: target, flags: flags, key: key, createdAt: createdAt, updatedAt: updatedAt)
@@ -94,6 +97,14 @@ package struct ChangeSet: ~Copyable {
         return place
     }
 
+    /// The statements of a transaction add none: its commit writes the documents again.
+    @inline(never)
+    private func addImage(_ old: DocumentView, beside byteCount: Int, _ transaction: Transaction?) throws(DocumentError) {
+        guard transaction == nil else { return }
+        try budget.reserveRecord(batch.byteCount + BeforeImage.byteCount(of: old) + byteCount)
+        BeforeImage.add(old, to: batch)
+    }
+
     @inline(never)
     private func validate(
         _ document: DocumentView, _ old: DocumentView?, _ collection: Collection, orUndoTo mark: WriteBatch.Mark
@@ -105,11 +116,21 @@ package struct ChangeSet: ~Copyable {
     }
 
     /// Stores the final version of a coalesced batch or a transaction. Without a note, readers of the log see a replacement.
+    /// `isUpdate`: the note is the difference from `old`.
     func put(
         _ engineKey: UnsafeRawBufferPointer, value: UnsafeRawBufferPointer, in collection: Collection,
-        replacing old: DocumentView?, note: UnsafeRawBufferPointer = .none, transaction: Transaction?
+        replacing old: DocumentView?, note: UnsafeRawBufferPointer = .none, isUpdate: Bool = false, transaction: Transaction?
     ) throws(DocumentError) {
+        if isUpdate, let old {
+            let note = ChangeNote.difference(from: old.bytes, to: UnsafeRawBufferPointer(rebasing: value[1...]))
+            return try note.span.withUnsafeBytes { note throws(DocumentError) in
+                try put(engineKey, value: value, in: collection, replacing: old, note: note, transaction: transaction)
+            }
+        }
         try budget.reserveRecord(batch.byteCount + note.count + engineKey.count + value.count)
+        if let old, collection.hasBeforeImages {
+            try addImage(old, beside: note.count + engineKey.count + value.count, transaction)
+        }
         if !note.isEmpty { batch.note(note) }
         let flags = DocumentFlags(rawValue: value[0])
         batch.put(key: engineKey, valueByteCount: value.count) { target in
@@ -129,6 +150,7 @@ package struct ChangeSet: ~Copyable {
     ) throws(DocumentError) {
         assert(collection.owns(engineKey) && areEqual(old.key, DocumentWorker.documentKey(engineKey)))
         try budget.reserveRecord(batch.byteCount + engineKey.count)
+        if collection.hasBeforeImages { try addImage(old, beside: engineKey.count, transaction) }
         withUnsafeBytes(of: ChangeNote.time(microseconds)) { batch.note($0) }
         batch.delete(key: engineKey)
         if collection.hasEntries { try indexes.delete(old, in: collection, from: batch, transaction: transaction) }

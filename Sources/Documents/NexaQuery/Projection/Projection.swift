@@ -1,4 +1,5 @@
 import NexaDocumentModel
+import NexaDocuments
 import NexaWire
 
 /// The `projection` of a request, applied to a document's bytes: whole entries are copied, and
@@ -12,7 +13,7 @@ import NexaWire
 ///
 /// `_id` is kept unless it is excluded. A dotted path enters the maps within arrays; other elements
 /// are left out when including and kept when excluding.
-package final class Projection {
+package final class Projection: EventProjection {
     private static let pathCountMax = 1000
     private static let parentByteCountMax = 1024
 
@@ -153,6 +154,16 @@ package final class Projection {
             throw DocumentError(
                 error.code, error.message, details: error.details + [.init("id", MessagePackValue(key: document.key))])
         }
+    }
+
+    /// For a projection without operators.
+    package func appendEvent(_ document: DocumentView, to output: OutputBytes, shape: DocumentShape) {
+        precondition(operators == nil, "operators can fail")
+        appendMap(document, to: output, shape: shape)
+    }
+
+    package func keeps(_ name: UnsafeRawBufferPointer) -> Bool {
+        root.find(name).map { isIncluding || root.nodes[$0].action == .enter } ?? !isIncluding
     }
 
     /// Throws what `append` would throw.

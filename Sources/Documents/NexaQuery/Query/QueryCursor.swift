@@ -26,6 +26,8 @@ package final class QueryCursor: TriedRead {
     package var scannedCount: Int { matches.scannedCount }
     /// Index entries that were read so far.
     package var entryCount: Int { matches.entryCount }
+    /// If set, it gets each document and appends to the output in the cursor's place.
+    package var encode: ((DocumentView, OutputBytes) throws(DocumentError) -> Void)?
     /// The query answers a page.
     package let isPage: Bool
     /// Once done: the token of the page behind this one; nil: there is none.
@@ -67,7 +69,9 @@ package final class QueryCursor: TriedRead {
     /// The filter as in the request, which each helper compiles; nil: the query uses no helpers.
     private let filterBytes: [UInt8]?
 
-    init(_ store: DocumentStore, _ collection: Collection, _ spec: QuerySpec, at snapshot: Snapshot?, _ context: WorkContext)
+    package init(
+        _ store: DocumentStore, _ collection: Collection, _ spec: QuerySpec, at snapshot: Snapshot?, _ context: WorkContext
+    )
         throws(DocumentError)
     {
         self.context = context
@@ -148,6 +152,7 @@ package final class QueryCursor: TriedRead {
         guard spec.limit != 0 else {
             throw DocumentError(.badRequest, "'limit' of a page must be 1 or more", details: [.init("field", "limit")])
         }
+        if case .behindKey(let key) = page { return PagePosition(behind: key) }
         guard case .behind(let token) = page else { return nil }
         guard spec.skip == 0 else {
             throw DocumentError(
@@ -296,7 +301,9 @@ package final class QueryCursor: TriedRead {
 
     @inline(__always)
     private func emit(_ view: DocumentView, to output: OutputBytes) throws(DocumentError) {
-        if let projection {
+        if let encode {
+            try encode(view, output)
+        } else if let projection {
             try projection.append(view, to: output, shape: shape)
         } else {
             view.append(to: output, shape: shape)

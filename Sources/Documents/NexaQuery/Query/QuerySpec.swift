@@ -8,6 +8,8 @@ package enum Page {
     case first
     /// The one behind this token (`QueryCursor.nextPage`).
     case behind(UnsafeRawBufferPointer)
+    /// Without a sort: the one behind the document with this key.
+    case behindKey([UInt8])
 }
 
 /// A QUERY or COUNT: bytes of the request (compiled by `DocumentWorker.makeQuery`, not kept), already validated as MessagePack.

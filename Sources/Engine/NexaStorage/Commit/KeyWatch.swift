@@ -16,6 +16,11 @@ package final class KeyWatch: Sendable {
     private let pipeline: CommitPipeline
     private let token: ObserverToken
 
+    fileprivate init(_ pipeline: CommitPipeline, batches body: @escaping @Sendable (LSN, UnsafeRawBufferPointer) -> Void) {
+        self.pipeline = pipeline
+        (token, start) = pipeline.watch(.all, body)
+    }
+
     fileprivate init(_ pipeline: CommitPipeline, prefix: UInt32, _ body: @escaping @Sendable (BatchOperation, LSN) -> Void) {
         self.pipeline = pipeline
         (token, start) = pipeline.watch(PrefixMask(prefix)) { Self.tell(body, of: $1, under: prefix, at: $0) }
@@ -79,6 +84,11 @@ extension CommitPipeline {
 }
 
 extension Engine {
+    /// Passes the payload of every batch to `body`, under the rules of `KeyWatch.Body`.
+    package func watchBatches(_ body: @escaping @Sendable (LSN, UnsafeRawBufferPointer) -> Void) -> KeyWatch {
+        KeyWatch(pipeline, batches: body)
+    }
+
     /// `prefix`: the first four bytes of the keys, big-endian.
     package func watch(prefix: UInt32, _ body: @escaping KeyWatch.Body) -> KeyWatch {
         KeyWatch(pipeline, prefix: prefix) { body($0.kind == .rangeDelete ? nil : $0.key, $1) }

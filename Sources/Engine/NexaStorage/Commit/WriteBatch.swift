@@ -114,14 +114,18 @@ package final class WriteBatch {
 
     /// Puts a note in front of the operation that is added next, which must follow: for readers of the log, see
     /// `BatchOperation.note`.
-    package func note(_ bytes: UnsafeRawBufferPointer) {
-        let needed = byteCount + 1 + Varint.byteCountMax + bytes.count
+    package func note(_ bytes: UnsafeRawBufferPointer) { note(byteCount: bytes.count) { $0.copyMemory(from: bytes) } }
+
+    /// The same for bytes that `fill` writes.
+    @inline(__always)
+    package func note(byteCount count: Int, fill: (UnsafeMutableRawBufferPointer) -> Void) {
+        let needed = byteCount + 1 + Varint.byteCountMax + count
         if needed > capacity { grow(to: needed) }
         storage.storeBytes(of: BatchCursor.noteKind, toByteOffset: byteCount, as: UInt8.self)
         byteCount += 1
-        byteCount += Varint.encode(UInt64(bytes.count), to: storage + byteCount)
-        UnsafeMutableRawBufferPointer(start: storage + byteCount, count: bytes.count).copyMemory(from: bytes)
-        byteCount += bytes.count
+        byteCount += Varint.encode(UInt64(count), to: storage + byteCount)
+        fill(UnsafeMutableRawBufferPointer(start: storage + byteCount, count: count))
+        byteCount += count
     }
 
     /// Sets `key` to `value`.

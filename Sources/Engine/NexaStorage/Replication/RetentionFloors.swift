@@ -13,6 +13,8 @@ package enum RetentionNames {
     package static let start = "start"
     /// The first record that is not known to be archived.
     package static let archive = "archive"
+    /// The first record that a named consumer of change streams has not acknowledged.
+    package static let consumers = "consumers"
     private static let checkpointPrefix = "checkpoint "
 
     /// The log after a checkpoint that a follower is fetching.
@@ -23,6 +25,7 @@ package enum RetentionNames {
         case slots: .slots
         case start: .startupHold
         case archive: .archive
+        case consumers: .consumers
         default: name.hasPrefix(checkpointPrefix) ? .checkpoints : nil
         }
     }

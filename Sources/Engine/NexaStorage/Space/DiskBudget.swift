@@ -3,6 +3,7 @@
 //
 //     available below       what happens
 //     2 reserves            spare WAL segments are removed, then the change log is shortened
+//     1.875                 the WAL of named consumers is released
 //     1.75                  temporary files stop growing
 //     1.5                   checkpoints, the startup hold and replication slots are released
 //     1.25                  WAL that is not archived is released
@@ -16,6 +17,7 @@
 package enum SpaceHolder: String, CaseIterable, Sendable {
     case spareSegments = "spare_segments"
     case changeLog = "change_log"
+    case consumers
     case temporaryFiles = "temporary_files"
     case checkpoints
     case startupHold = "startup_hold"
@@ -53,6 +55,7 @@ package struct DiskBudget: Equatable, Sendable {
     package func watermark(of holder: SpaceHolder) -> UInt64 {
         switch holder {
         case .spareSegments, .changeLog: reserveByteCount / 4 * 8
+        case .consumers: reserveByteCount / 8 * 15
         case .temporaryFiles: reserveByteCount / 4 * 7
         case .checkpoints, .startupHold, .slots: reserveByteCount / 4 * 6
         case .archive: reserveByteCount / 4 * 5
@@ -71,7 +74,7 @@ package struct DiskBudget: Equatable, Sendable {
     private func minimum(of holder: SpaceHolder, available: UInt64) -> UInt64 {
         switch holder {
         case .spareSegments, .temporaryFiles: 0
-        case .changeLog: available < reserveByteCount ? 0 : reserveByteCount / 8
+        case .changeLog, .consumers: available < reserveByteCount ? 0 : reserveByteCount / 8
         case .checkpoints, .startupHold, .slots, .archive: reserveByteCount / 2
         }
     }

@@ -47,6 +47,12 @@ extension Engine {
         if logLow(flushedLSN: flushedLSN) != before { space.noteYield(of: .changeLog) }
     }
 
+    /// By how many bytes the holder can grow before it has to yield; nil without a budget.
+    package func headroom(of holder: SpaceHolder) -> UInt64? {
+        let available: UInt64 = space.availableByteCount
+        return space.budget.map { available - min(available, $0.watermark(of: holder)) }
+    }
+
     private var ballastTarget: UInt64? {
         space.budget?.ballastByteCount(memTableByteCount: memTableByteCount, tableByteCount: diskUsage.tableByteCount)
     }

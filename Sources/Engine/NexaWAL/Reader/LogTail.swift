@@ -23,9 +23,9 @@ package final class LogTail {
     package private(set) var nextLSN: LSN
     /// The chain of everything in front of `nextLSN`; nil until the first read has found its place.
     package private(set) var chain: UInt64?
-    /// Asked before a record is loaded. If it refuses, `read` throws `wouldBlock` and stays in front
-    /// of the record. With it, records in front of the first one are passed by their headers alone.
-    package var admits: ((RecordHeader) -> Bool)?
+    /// Records in front of the next one are passed by their headers alone, so that none is loaded
+    /// for which the caller has not reserved memory.
+    private var skipsPayloads = false
     private var current: (segment: LogSegments.Segment, scanner: LogScanner)?
 
     package init(segments: LogSegments, from lsn: LSN) {
@@ -62,6 +62,40 @@ package final class LogTail {
         return try scannerAtNext() == nil ? nil : chain
     }
 
+    /// The header of the next record, which must be durable; nil if the log no longer has it. The
+    /// payload is not loaded.
+    package func nextHeader() throws(StorageError) -> RecordHeader? {
+        skipsPayloads = true
+        refresh()
+        while let scanner = try scannerAtNext(), let header = try scanner.peekHeader() {
+            if header.type?.consumesLSN == true { return header }
+            scanner.move(to: scanner.offset + UInt64(header.recordByteCount))
+        }
+        guard case .record(let record) = try next() else { return nil }
+        return record.header
+    }
+
+    /// After `nextHeader`: passes that record to `visit`, and moves on if it returns true. Returns
+    /// false if the log no longer has the record.
+    package func visitNext(_ visit: (LogRecord) throws(StorageError) -> Bool) throws(StorageError) -> Bool {
+        guard case .record(let record) = try next() else { return false }
+        if try visit(record) { advance(over: record.header) }
+        return true
+    }
+
+    /// Moves forward to `lsn`, at most the one after the durable end, reading only headers.
+    package func skip(to lsn: LSN) throws(StorageError) {
+        precondition(lsn >= nextLSN, "a tail moves forward")
+        let from: LSN = exchange(&nextLSN, with: lsn)
+        guard lsn > from, let (segment, scanner) = current else { return }
+        skipsPayloads = true
+        refresh()
+        let isNear: Bool = (segments.mark(upTo: lsn - 1, inSegment: segment.id)?.lsn ?? 0) < from
+        if isNear, segments.segment(holding: lsn)?.id == segment.id, try seek(scanner, from: from) { return }
+        scanner.file.closeOrLog()
+        current = nil
+    }
+
     // MARK: - Steps
 
     enum Step {
@@ -81,7 +115,6 @@ package final class LogTail {
     func next() throws(StorageError) -> Step {
         while true {
             guard let scanner = try scannerAtNext() else { return .gone(oldest: segments.oldestLSN(after: nextLSN)) }
-            if let admits, let header = try scanner.peekHeader(), !admits(header) { throw .wouldBlock }
             let (decoded, bytes) = try scanner.peek()
             guard case .record(let header) = decoded else {
                 guard segments.segment(id: scanner.fileID) != nil else {
@@ -131,7 +164,7 @@ package final class LogTail {
     }
 
     private func headerToPass(_ scanner: LogScanner) throws(StorageError) -> RecordHeader? {
-        if admits != nil { return try scanner.peekHeader() }
+        if skipsPayloads { return try scanner.peekHeader() }
         if case .record(let header) = try scanner.peek().record { return header }
         return nil
     }

@@ -63,6 +63,10 @@ public enum MessageType: UInt8, Sendable, CaseIterable {
     case alterIndex = 0x48
     case describeCollection = 0x49
     case materialize = 0x4B
+    case createConsumer = 0x4C
+    case advanceConsumer = 0x4D
+    case dropConsumer = 0x4E
+    case listConsumers = 0x4F
     case replHello = 0x60
     case snapshotBegin = 0x61
     case snapshotGet = 0x62

@@ -140,7 +140,7 @@ extension MessageType {
             MessageRow("CREATE_COLLECTION", .write, .pool, isWrite: true, fields: [
                 .collection, .dimensions, .opID, .database, .durability, .writeConcern, .writeTimeoutMilliseconds,
                 .timeoutMilliseconds, .name
-            ], others: "validator validation_level")
+            ], others: "validator validation_level before_images")
         case .describeCollection:
             MessageRow("DESCRIBE_COLLECTION", .read, .pool, fields: [
                 .collection, .database, .after, .waitMilliseconds, .maxStalenessMilliseconds, .readConcern,
@@ -150,7 +150,7 @@ extension MessageType {
             MessageRow("ALTER_COLLECTION", .write, .pool, isWrite: true, fields: [
                 .collection, .opID, .database, .durability, .writeConcern, .writeTimeoutMilliseconds,
                 .timeoutMilliseconds
-            ], others: "validator validation_level", leniency: .strict)
+            ], others: "validator validation_level before_images", leniency: .strict)
         case .renameCollection:
             MessageRow("RENAME_COLLECTION", .write, .pool, isWrite: true, fields: [
                 .collection, .opID, .database, .durability, .writeConcern, .writeTimeoutMilliseconds,
@@ -248,12 +248,31 @@ extension MessageType {
             ])
         case .subscribeChanges:
             MessageRow("SUBSCRIBE_CHANGES", .read, .connection, fields: [
-                .database, .collection, .operations, .resumeAfter, .after, .heartbeatMilliseconds, .includeVector
-            ])
+                .database, .collection, .operations, .resumeAfter, .after, .heartbeatMilliseconds, .includeVector,
+                .filters, .projection
+            ], others: "event_filters before_images live")
         case .unsubscribeChanges:
             MessageRow("UNSUBSCRIBE_CHANGES", .login, .connection, fields: [
                 .database, .collection, .subscription
             ], rules: [FieldRule(.collection, excludes: .subscription)])
+        case .createConsumer:
+            MessageRow("CREATE_CONSUMER", .write, .pool, isWrite: true, fields: [
+                .name, .resumeAfter, .database, .durability, .writeConcern, .writeTimeoutMilliseconds,
+                .timeoutMilliseconds
+            ], others: "live")
+        case .advanceConsumer:
+            MessageRow("ADVANCE_CONSUMER", .write, .pool, isWrite: true, fields: [
+                .name, .resumeAfter, .database, .durability, .writeConcern, .writeTimeoutMilliseconds,
+                .timeoutMilliseconds
+            ], others: "to_end")
+        case .dropConsumer:
+            MessageRow("DROP_CONSUMER", .write, .pool, isWrite: true, fields: [
+                .name, .database, .durability, .writeConcern, .writeTimeoutMilliseconds, .timeoutMilliseconds
+            ])
+        case .listConsumers:
+            MessageRow("LIST_CONSUMERS", .read, .pool, fields: [
+                .database, .after, .waitMilliseconds, .maxStalenessMilliseconds, .readConcern, .timeoutMilliseconds
+            ])
         case .queryToon:
             MessageRow("QUERY_TOON", .read, .pool, fields: [
                 .collection, .filters, .sort, .limit, .skip, .projection, .includeVector, .database, .after,

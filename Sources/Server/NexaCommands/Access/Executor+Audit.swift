@@ -22,12 +22,12 @@ private enum AuditRule {
         switch type {
         case .createUser, .alterUser, .changePassword, .deleteUser, .createDatabase, .dropDatabase, .createCollection,
             .alterCollection, .renameCollection, .dropCollection, .createIndex, .alterIndex, .dropIndex, .buildHNSWIndex,
-            .materialize, .compact, .killOperation, .snapshotBegin, .snapshotDone:
+            .materialize, .compact, .killOperation, .snapshotBegin, .snapshotDone, .createConsumer, .dropConsumer:
             self = .always
         case .commit, .abort: self = .outcome
         case .connect, .disconnect, .ping, .bind, .cancel, .cursorCredit, .unsubscribeChanges, .begin, .status, .listOperations,
             .slowQueries, .collectionLoad, .listUsers, .listDatabases, .listCollections, .describeCollection, .listIndexes,
-            .collectionStats, .getDatabaseStats, .snapshotGet, .snapshotHash:
+            .collectionStats, .getDatabaseStats, .snapshotGet, .snapshotHash, .advanceConsumer, .listConsumers:
             self = .exempt
         // A new request is audited unless it is added above.
         default: self = .chosen
@@ -42,7 +42,7 @@ extension Executor {
         ("api_key_ttl_s", "api_key_ttl_s"), ("api_key_overlap_s", "api_key_overlap_s"), ("name", "name"), ("to", "to"),
         ("to_database", "to_database"), ("drop_target", "drop_target"), ("drop_database", "drop_database"), ("keys", "keys"),
         ("unique", "unique"), ("expire_after", "expire_after"), ("validator", "validator"),
-        ("validation_level", "validation_level"), ("operation", "operation"),
+        ("validation_level", "validation_level"), ("before_images", "before_images"), ("operation", "operation"),
     ]
     /// The fields by which a batch or a stage names another collection.
     private static let collectionFields: Set<String> = outputFields.union(["collection", "from", "$unionWith"])

@@ -1,6 +1,9 @@
-/// The change stream counters of `/metrics` and STATUS. Events and bytes are counted per loop.
+/// The limits on a node's change streams, and their counters in `/metrics` and STATUS. Events and
+/// bytes are counted per loop.
 
+import NexaDocumentModel
 import NexaSystem
+import NexaWire
 import Synchronization
 
 /// Why the server ended a subscription.
@@ -19,11 +22,59 @@ package enum SubscriptionEnd: String, CaseIterable, Sendable {
 }
 
 package final class ChangeCounters: Sendable {
+    /// WAL files that subscriptions keep open between their turns.
+    private static let fileCountMax: Int = 128
+    private static let loanStepByteCount: Int = 1 << 20
+
     package let subscriptionCount = Atomic<Int>(0)
-    private let lock = NexaLock()
-    nonisolated(unsafe) private var ends: [SubscriptionEnd: UInt64] = [:]  // guarded by `lock`
+    private let fileCount = Atomic<Int>(0)
+    private let byteCountMax: Int
+    private let lend: @Sendable (Int) -> Void
+    private let byteCount = Mutex<Int>(0)
+    private let ends = Mutex<[SubscriptionEnd: UInt64]>([:])
 
-    package func count(_ end: SubscriptionEnd) { lock.withLock { ends[end, default: 0] += 1 } }
+    /// `lend` takes the memory of subscriptions from the block cache, or returns it.
+    init(byteCountMax: Int, lend: @escaping @Sendable (Int) -> Void) { (self.byteCountMax, self.lend) = (byteCountMax, lend) }
 
-    package func ended(_ end: SubscriptionEnd) -> UInt64 { lock.withLock { ends[end] ?? 0 } }
+    package var memoryByteCount: Int { byteCount.withLock { $0 } }
+
+    /// Counts one more subscription of this size, or throws OVERLOADED.
+    package func admit(byteCount added: Int, countMax: Int) throws(DocumentError) {
+        let (count, total): (Int, Int) = (subscriptionCount.add(1, ordering: .relaxed).newValue, charge(added))
+        guard count > countMax || total > byteCountMax else { return }
+        leave(byteCount: added)
+        throw DocumentError(
+            .overloaded,
+            count > countMax
+                ? "This node has \(countMax) subscriptions already (max-node-subscriptions)"
+                : "The subscriptions of this node and their filters would use more than \(byteCountMax >> 20) MiB (memory)")
+    }
+
+    package func leave(byteCount: Int) {
+        subscriptionCount.subtract(1, ordering: .relaxed)
+        _ = charge(-byteCount)
+    }
+
+    private func charge(_ added: Int) -> Int {
+        let total: Int = byteCount.withLock { total in
+            total += added
+            return total
+        }
+        let steps: Int = total / Self.loanStepByteCount - (total - added) / Self.loanStepByteCount
+        if steps != 0 { lend(steps * Self.loanStepByteCount) }
+        return total
+    }
+
+    /// Whether one more file may stay open; if so, `closeFile` has to follow.
+    func openFile() -> Bool {
+        if fileCount.add(1, ordering: .relaxed).newValue <= Self.fileCountMax { return true }
+        closeFile()
+        return false
+    }
+
+    func closeFile() { fileCount.subtract(1, ordering: .relaxed) }
+
+    package func count(_ end: SubscriptionEnd) { ends.withLock { $0[end, default: 0] += 1 } }
+
+    package func ended(_ end: SubscriptionEnd) -> UInt64 { ends.withLock { $0[end] ?? 0 } }
 }

@@ -1,53 +1,65 @@
-/// The change streams of a node: decides which WAL records are visible, and reads the newest into
-/// memory once for all subscriptions.
+/// The change streams of a node: one reader follows the WAL and dispatches to the routes.
 ///
-///     log thread ── durable, committed ──► LoopPort ──► loop: polls its subscriptions
-///                                                        │ ahead of the window: fill
-///                                                        ▼
-///                     pool thread: LogTail ──► ChangeWindow ──► all loops: emit events
+///     commit ── concerns a route? ──► `wanted`        no: that is all that the write costs
+///     WAL committed ── `logMoved` ──► pool thread: ChangeReader ──► ChangeWindow ──► event loops
 ///
-/// Only records that every future leader must have are visible, so no event is ever rolled back.
+/// Only records that every future leader must have are dispatched, so no event is ever rolled back.
 /// Nothing here runs without subscriptions.
 
 import Logging
 import NexaCluster
+import NexaDocumentModel
 import NexaDocuments
 import NexaResources
 import NexaStorage
 import NexaSystem
-import NexaWAL
 import Synchronization
 
-package final class ChangeFeed: Sendable {
-    let spaces: KeySpaces
-    package let counters = ChangeCounters()
-    private let engine: Engine
-    private let replicationState: ReplicationState
-    private let isClustered: Bool
-    private let logger: Logger
-    private let lock = NexaLock()
-    nonisolated(unsafe) private var window = ChangeWindow()  // guarded by `lock`
-    nonisolated(unsafe) private var isFilling = false  // guarded by `lock`
-    /// Used by the pool thread that runs `fill`, and under `lock` while `isFilling` is false.
-    nonisolated(unsafe) private var tail: LogTail?
-    /// Set once, before the first connection.
-    nonisolated(unsafe) private var ports: [LoopPort] = []
+/// `@unchecked Sendable`: `lock` guards every variable but those that `connect` sets.
+package final class ChangeFeed: @unchecked Sendable {
+    private struct RouteKey: Hashable {
+        let interest: ChangeInterest
+        let loop: Int
+    }
 
-    init(_ store: DocumentStore, replicationState: ReplicationState, isClustered: Bool, logger: Logger) {
-        spaces = KeySpaces(store)
-        engine = store.engine
-        self.replicationState = replicationState
-        self.isClustered = isClustered
+    package let counters: ChangeCounters
+    package let log: ChangeLog
+    private let logger: Logger
+    private var ports: [LoopPort] = []
+    private weak var pool: WorkPool<Executor>?
+
+    private let lock = NexaLock()
+    private let router = ChangeRouter()
+    private var routes: [RouteKey: ChangeRoute] = [:]
+    private var window = ChangeWindow()
+    private var screen: CommitScreen
+    private var watch: KeyWatch?
+    /// Contains every record after the window's end that concerns a route.
+    private var wanted: ClosedRange<LSN>?
+    /// Routes to wake once a record is committed, whether or not it concerns them.
+    private var waiting: [ChangeRoute: LSN] = [:]
+    /// The reader has to run once this record is committed.
+    private let dueLSN = Atomic<LSN>(.max)
+    /// Nil while a pool thread has it.
+    private var reader: ChangeReader?
+    /// By event loop.
+    private var ready: [[ChangeRoute]] = []
+
+    init(_ store: DocumentStore, replicationState: ReplicationState, isClustered: Bool, memoryByteCount: Int, logger: Logger) {
+        log = ChangeLog(store, replicationState: replicationState, isClustered: isClustered)
+        counters = ChangeCounters(byteCountMax: memoryByteCount / 4, lend: store.engine.lendCache)
+        screen = CommitScreen(store.catalog, router)
+        reader = ChangeReader(log)
         self.logger = logger
     }
 
-    package func connect(_ ports: [LoopPort]) { self.ports = ports }
+    /// Called once, before the first connection.
+    package func connect(_ ports: [LoopPort], _ pool: WorkPool<Executor>) {
+        (self.ports, self.pool, ready) = (ports, pool, ports.map { _ in [] })
+    }
 
     /// The last record visible to subscriptions.
-    package var shownLSN: LSN {
-        let here = min(engine.durableLSN, engine.visibleLSN)
-        return isClustered ? min(here, replicationState.committedLSN) : here
-    }
+    package var shownLSN: LSN { log.committedLSN }
 
     /// How many records the slowest subscription was behind at the last tick of its loop.
     package var lag: UInt64 {
@@ -56,112 +68,155 @@ package final class ChangeFeed: Sendable {
         return end - min(oldest, end)
     }
 
-    package func look(_ lsn: LSN) -> ChangeWindow.Look { lock.withLock { window.look(lsn) } }
+    // MARK: On an event loop
 
-    // MARK: Subscriptions
-
-    /// Counts one more subscription, unless the node has `limit` already.
-    package func admit(limit: Int) -> Bool {
-        if counters.subscriptionCount.wrappingAdd(1, ordering: .relaxed).newValue <= limit { return true }
-        leave()
-        return false
+    /// The route of this interest on the loop of `port`. The caller adds a listener.
+    package func join(_ interest: ChangeInterest, on port: LoopPort) -> ChangeRoute {
+        let key = RouteKey(interest: interest, loop: ports.firstIndex { $0 === port }!)
+        return lock.withLock {
+            if let route = routes[key] { return route }
+            if watch == nil { watch = log.engine.watchBatches { [self] lsn, payload in committed(lsn, payload) } }
+            // Batches that have an LSN already may have been screened without this route.
+            let route = ChangeRoute(interest, loop: key.loop, floorLSN: log.engine.newestLSN + 1)
+            routes[key] = route
+            router.add(route)
+            screen.forget()
+            return route
+        }
     }
 
-    package func leave() {
-        guard counters.subscriptionCount.wrappingSubtract(1, ordering: .relaxed).newValue == 0 else { return }
+    /// Called after a listener was removed.
+    package func leave(_ route: ChangeRoute) {
+        guard route.listeners.isEmpty else { return }
         lock.withLock {
-            // With no subscriptions left, free the window and close the WAL file. A deleted segment
-            // would otherwise keep its disk space.
-            if isFilling { return }
-            window.restart(at: window.nextLSN)
-            tail = nil
+            routes[RouteKey(interest: route.interest, loop: route.loop)] = nil
+            router.remove(route)
+            screen.forget()
+            waiting[route] = nil
+            if routes.isEmpty { watch = nil }
+            releaseIfUnused()
         }
     }
 
-    // MARK: The window
-
-    /// Starts reading the records from `lsn` on into the window, and wakes all loops when they are
-    /// there.
-    package func fill(from lsn: LSN, _ pool: WorkPool<Executor>) {
-        let begins = lock.withLock {
-            guard !isFilling else { return false }
-            if lsn > window.nextLSN { window.restart(at: lsn) }
-            isFilling = true
-            return true
-        }
-        guard begins else { return }
-        if !pool.submit({ [self] _ in fill() }) { lock.withLock { isFilling = false } }
+    package func backlog(of route: ChangeRoute, from lsn: LSN) -> ChangeWindow.Backlog? {
+        lock.withLock { window.backlog(of: route, from: lsn) }
     }
+
+    /// Calls the route's listeners once the record is committed.
+    package func wake(_ route: ChangeRoute, at lsn: LSN) {
+        lock.withLock {
+            waiting[route] = min(waiting[route] ?? .max, lsn)
+            lowerDue(to: lsn)
+        }
+        logMoved()
+    }
+
+    /// Moves the window's end over records that concern no route, so that heartbeats advance.
+    package func tick() {
+        let shown: LSN = shownLSN
+        lock.withLock { if window.end?.record.lsn ?? 0 < shown { lowerDue(to: shown) } }
+        logMoved()
+    }
+
+    /// The routes of this loop whose listeners are to be called.
+    package func takeReady(on port: LoopPort) -> [ChangeRoute] {
+        let loop: Int = ports.firstIndex { $0 === port }!
+        return lock.withLock {
+            for route in ready[loop] { route.isReady = false }
+            return exchange(&ready[loop], with: [])
+        }
+    }
+
+    // MARK: On any thread
+
+    /// Runs before the batch can be committed.
+    private func committed(_ lsn: LSN, _ payload: UnsafeRawBufferPointer) {
+        guard screen.concerns(payload, lock) else { return }
+        lock.withLock { want(lsn...lsn) }
+    }
+
+    private func want(_ lsns: ClosedRange<LSN>) {
+        wanted = wanted.map { min($0.lowerBound, lsns.lowerBound)...max($0.upperBound, lsns.upperBound) } ?? lsns
+        lowerDue(to: lsns.lowerBound)
+    }
+
+    /// Under the lock. `Atomic.min` would compare as signed integers in Swift 6.3, so `.max` would stay.
+    private func lowerDue(to lsn: LSN) { dueLSN.store(min(dueLSN.load(ordering: .relaxed), lsn), ordering: .relaxed) }
+
+    /// Called when `shownLSN` may have advanced. The fence pairs with itself: whichever of the two
+    /// positions moves last, its writer sees the other.
+    package func logMoved() {
+        atomicMemoryFence(ordering: .sequentiallyConsistent)
+        let due: LSN = dueLSN.load(ordering: .relaxed)
+        guard due != .max, due <= shownLSN, let reader = lock.withLock({ self.reader.take() }) else { return }
+        // With a full queue the next commit or tick tries again.
+        if pool?.submit({ [self] _ in dispatch(reader) }) != true { lock.withLock { self.reader = reader } }
+    }
+
+    // MARK: On a pool thread
 
     /// A chunk ends after the record with which it reaches this size.
-    private static let chunkByteCount = 512 << 10
+    private static let chunkByteCount: Int = 256 << 10
 
-    private func fill() {
-        let start = lock.withLock { window.nextLSN }
-        let limit = shownLSN
-        if tail?.nextLSN != start { tail = engine.tail(from: start) }
-        var chunk = ChangeChunk()
-        var skipped: LSN?
-        do throws(StorageError) {
-            (chunk, skipped) = try read(tail!, upTo: limit)
-        } catch {
-            logger.error("the log cannot be read for change streams", metadata: ["error": "\(error)"])
-            skipped = limit
-        }
-        if skipped != nil { tail = nil }
-        lock.withLock {
-            if !chunk.isEmpty { window.append(chunk) }
-            // Subscriptions read from the files what the window leaves out: a record that is too
-            // large, or one that could not be read.
-            if let skipped { window.restart(at: skipped + 1) }
-            if counters.subscriptionCount.load(ordering: .relaxed) == 0 {
-                window.restart(at: window.nextLSN)
-                tail = nil
+    private func dispatch(_ reader: ChangeReader) {
+        let limit: LSN = max(shownLSN, lock.withLock { window.end?.record.lsn ?? 0 })
+        let lsns: ClosedRange<LSN>? = lock.withLock { wanted?.lowerBound ?? .max <= limit ? wanted.take() : nil }
+        var scopes: (name: CollectionName, version: UInt64, all: [ChangeRouter.Scope])?
+        let read: ChangeReader.Result = reader.read(from: lsns?.lowerBound ?? limit + 1, through: limit) { change, position in
+            lock.withLock {
+                route(change, at: position, &scopes)
+                return window.openByteCount < Self.chunkByteCount
             }
-            isFilling = false
         }
-        for port in ports { port.changesRead() }
+        if let error = read.error { logger.error("the log cannot be read for change streams", metadata: ["error": "\(error)"]) }
+        let loops: [Int] = lock.withLock {
+            var woken: [ChangeRoute] = window.seal(at: read.end)
+            if !read.isComplete {
+                // Each subscription reads these records itself, and meets the cause.
+                for route in routes.values { route.floorLSN = max(route.floorLSN, read.end.nextLSN) }
+                woken += routes.values
+            }
+            for (route, lsn) in waiting where lsn < read.end.nextLSN {
+                waiting[route] = nil
+                woken.append(route)
+            }
+            for route in woken where !exchange(&route.isReady, with: true) { ready[route.loop].append(route) }
+            if let last = lsns?.upperBound, last >= read.end.nextLSN { want(read.end.nextLSN...last) }
+            dueLSN.store(min(wanted?.lowerBound ?? .max, waiting.values.min() ?? .max), ordering: .relaxed)
+            self.reader = reader
+            releaseIfUnused()
+            return ready.indices.filter { !ready[$0].isEmpty }
+        }
+        for loop in loops { ports[loop].changesRead() }
+        logMoved()
     }
 
-    /// The next records; `skipped` is the last one that the window leaves out.
-    private func read(_ tail: LogTail, upTo limit: LSN) throws(StorageError) -> (chunk: ChangeChunk, skipped: LSN?) {
-        let chunk = ChangeChunk()
-        let expander = PayloadExpander()
-        tail.admits = { Int(max($0.rawByteCount, $0.storedByteCount)) <= ChangeWindow.byteCountMax }
-        var skipped: LSN?
-        while tail.nextLSN <= limit, chunk.byteCount < Self.chunkByteCount, skipped == nil {
-            let progress: LogTail.Progress
-            do throws(StorageError) {
-                progress = try tail.readRecord(upTo: limit, expander) { chunk.append($0) }
-            } catch .wouldBlock {
-                return (chunk, tail.nextLSN)
-            }
-            if case .gone(let oldest) = progress { skipped = max(oldest, tail.nextLSN) - 1 }
+    private func route(
+        _ change: Change, at position: ChangePosition,
+        _ scopes: inout (name: CollectionName, version: UInt64, all: [ChangeRouter.Scope])?
+    ) {
+        guard let operation = change.kind.operation, let collection = change.collection else {
+            return router.route(catalog: change) { window.add(change, at: position, to: $0) }
         }
-        return (chunk, skipped)
+        let name = CollectionName(database: change.database, collection: collection)
+        if scopes?.name != name || scopes?.version != screen.routesVersion {
+            scopes = (name, screen.routesVersion, router.scopes(database: change.database, collection: collection))
+        }
+        for scope in scopes!.all {
+            _ = router.route(
+                operation, key: change.key, new: change.document?.bytes ?? .none, old: change.before?.bytes ?? .none, in: scope
+            ) {
+                window.add(change, at: position, to: $0)
+                return false
+            }
+        }
     }
-}
 
-extension LogTail {
-    /// Calls `body` with the next record and its decompressed payload. An epoch start has none.
-    func readRecord(
-        upTo limit: LSN, _ expander: PayloadExpander, _ body: (ChangeRecord) throws(StorageError) -> Void
-    ) throws(StorageError) -> Progress {
-        try read(upTo: limit, byteCountMax: 1) { record throws(StorageError) in
-            let header = record.header
-            let isBatch = header.type == .batch || header.type == .ddl
-            guard let payload = isBatch ? expander.expand(record.stored, header) : UnsafeRawBufferPointer(start: nil, count: 0)
-            else {
-                throw .corruption(
-                    Corruption(
-                        file: "log segment \(Hex.string(record.segmentID))", offset: record.offset, lsn: header.lsn - 1,
-                        reason: "a payload cannot be decompressed", remedy: "Run `nexadb check` on the data directory"))
-            }
-            let before = chain ?? 0
-            try body(
-                ChangeRecord(
-                    position: LogPosition(epoch: header.epoch, lsn: header.lsn), isCatalog: header.type == .ddl,
-                    chainInFront: before, chainBehind: LogChain.advanced(before, by: header.recordHash), payload: payload))
-        }
+    /// Frees the window and closes the WAL file, which would keep a deleted segment's disk space.
+    private func releaseIfUnused() {
+        guard routes.isEmpty, let reader else { return }
+        reader.close()
+        (window, wanted) = (ChangeWindow(), nil)
+        dueLSN.store(.max, ordering: .relaxed)
     }
 }

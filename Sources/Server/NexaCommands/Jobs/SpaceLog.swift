@@ -35,6 +35,7 @@ struct SpaceLog {
         switch holder {
         case .spareSegments: "spare WAL segments were removed"
         case .changeLog: "the change log is shorter than change-log-bytes"
+        case .consumers: "WAL was released that named consumers have not acknowledged"
         case .temporaryFiles: "requests that spill to disk fail"
         case .checkpoints: "a checkpoint was released, and its backup or snapshot transfer starts again"
         case .startupHold, .slots: "WAL was released that followers may need; they then fetch a snapshot"

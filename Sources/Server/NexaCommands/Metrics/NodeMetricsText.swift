@@ -131,6 +131,10 @@ extension NodeContext {
         text.gauge(
             "nexadb_subscription_lag_records", "Lag of the slowest change stream, in records.",
             Int(clamping: changes.lag))
+        text.gauge(
+            "nexadb_subscription_memory_bytes", "Memory charged to change streams and their filters.",
+            changes.counters.memoryByteCount)
+        consumers.writeMetrics(to: &text)
         text.family("nexadb_subscriptions_lost_total", "counter", "Change streams terminated by the node, by reason.")
         for end in SubscriptionEnd.allCases {
             text.sample("nexadb_subscriptions_lost_total", "reason=\"\(end.rawValue)\"", changes.counters.ended(end))

@@ -54,6 +54,7 @@ package final class NodeContext: Sendable {
     let indexAdvisor: IndexAdvisor
     package let limits: ConnectionLimits
     package let changes: ChangeFeed
+    package let consumers: ConsumerRetention
     package let buffers: BufferBudget
     package let running = RunningOperations()
     package let transactions: TransactionManager
@@ -128,13 +129,17 @@ package final class NodeContext: Sendable {
         buffers = BufferBudget(capacity: configuration.bufferByteCountMax.value, logger: logger) { [engine = store.engine] in
             engine.lendCache($0)
         }
-        changes = ChangeFeed(store, replicationState: replicationState, isClustered: replication != nil, logger: logger)
+        changes = ChangeFeed(
+            store, replicationState: replicationState, isClustered: replication != nil,
+            memoryByteCount: configuration.memory.value, logger: logger)
+        consumers = ConsumerRetention(store, byteCountMax: configuration.consumerLogByteCountMax.value)
         startedAt = .now()
         startedNanoseconds = MonotonicClock.nanoseconds()
     }
 
     package func startJobs() {
         indexes.start()
+        jobs.add(consumers)
         jobs.add(space)
         jobs.add(memoryAdvisor)
     }

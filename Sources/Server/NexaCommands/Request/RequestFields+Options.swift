@@ -33,10 +33,16 @@ extension RequestFields {
     }
 
     func anyOrder(_ payload: Bytes, of type: MessageType) throws(DocumentError) -> Bool {
-        guard let value = other("any_order", in: payload, of: type) else { return false }
+        try otherFlag("any_order", in: payload, of: type) ?? false
+    }
+
+    /// A Boolean field that is not indexed.
+    @inline(__always)
+    func otherFlag(_ name: StaticString, in payload: Bytes, of type: MessageType) throws(DocumentError) -> Bool? {
+        guard let value = other(name, in: payload, of: type) else { return nil }
         var reader = MessagePackReader(value)
         guard let isSet = try? reader.readBool() else {
-            throw DocumentError(.badRequest, "'any_order' must be true or false", details: [.init("field", "any_order")])
+            throw DocumentError(.badRequest, "'\(name)' must be true or false", details: [.init("field", .string("\(name)"))])
         }
         return isSet
     }

@@ -27,7 +27,7 @@ package final class RequestPools: Sendable {
             let isSmall = payloadByteCount <= BatchWriteCommand.inlineBatchByteCountMax
             switch type {
             case .read, .begin, .abort: self = .pointRead
-            case .commit: self = .pointWrite
+            case .commit, .advanceConsumer: self = .pointWrite
             case .multiRead where isSmall: self = .pointRead
             case .create, .update, .delete: self = payloadByteCount <= 256 << 10 ? .pointWrite : .largeWrite
             case .batchWrite: self = isSmall ? .pointWrite : .largeWrite

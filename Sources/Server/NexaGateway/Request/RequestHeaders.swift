@@ -4,7 +4,7 @@ package enum RequestHeader: UInt8, CaseIterable, Sendable {
     case host, apiKey, authorization
     case accept, contentEncoding, contentLength, contentType, expect, transferEncoding
     case fetchSite, origin, requestedWith
-    case idempotencyKey, ifMatch, ifNoneMatch, prefer, requestID, traceParent
+    case idempotencyKey, ifMatch, ifNoneMatch, lastEventID, prefer, requestID, traceParent
     case nexaAfter, nexaDatabase, nexaDurability, nexaMaxStaleness, nexaReadConcern, nexaTimeout, nexaWait
     case nexaWriteConcern, nexaWriteTimeout
 
@@ -25,6 +25,7 @@ package enum RequestHeader: UInt8, CaseIterable, Sendable {
         case .idempotencyKey: "Idempotency-Key"
         case .ifMatch: "If-Match"
         case .ifNoneMatch: "If-None-Match"
+        case .lastEventID: "Last-Event-ID"
         case .prefer: "Prefer"
         case .requestID: "X-Request-Id"
         case .traceParent: "traceparent"

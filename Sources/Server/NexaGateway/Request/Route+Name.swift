@@ -33,6 +33,8 @@ extension Route {
         case .session: "/auth/session"
         case .batch: "/batch"
         case .changes: "/changes"
+        case .consumers: "/consumers"
+        case .consumer: "/consumers/{name}"
         case .users: "/users"
         case .newUser: "/users/create"
         case .user: "/users/{name}"

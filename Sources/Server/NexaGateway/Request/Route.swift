@@ -49,6 +49,8 @@ package enum Route: Equatable, Sendable {
     case databaseStatistics(String)
     case batch(database: String?)
     case changes
+    case consumers
+    case consumer(String)
     case logIn
     case session
     case users
@@ -126,6 +128,8 @@ package enum Route: Equatable, Sendable {
         case ("auth", 2) where path[1] == "session": .session
         case ("batch", 1): .batch(database: nil)
         case ("changes", 1): .changes
+        case ("consumers", 1): .consumers
+        case ("consumers", 2): .consumer(path[1])
         case ("users", 1): .users
         case ("users", 2): path[1] == "create" && method == .post ? .newUser : .user(path[1])
         case ("slow-queries", 1): .slowQueries
@@ -185,6 +189,8 @@ package enum Route: Equatable, Sendable {
         case .action, .batch, .logIn, .newUser, .compactions: [.post]
         case .compaction, .session: [.get, .head]
         case .changes: [.get]
+        case .consumers: [.get, .head]
+        case .consumer: [.put, .patch, .delete]
         case .databases, .users: [.get, .head, .post]
         case .database, .operation: [.delete]
         case .user: [.put, .delete]

@@ -109,11 +109,11 @@ extension RouteFields {
         RouteFields(
             .put, "/collections/{collection}",
             parameters: FieldNames("database", tolerated: "bigints keep_types _ nocache bare include_vector rev"),
-            body: FieldNames("dimensions|vector_dimensions validator validation_level", tolerated: "comment")),
+            body: FieldNames("dimensions|vector_dimensions validator validation_level before_images", tolerated: "comment")),
         RouteFields(
             .post, "/databases/{database}/collections",
             parameters: FieldNames("", tolerated: "bigints keep_types _ nocache bare include_vector rev"),
-            body: FieldNames("name|collection dimensions|vector_dimensions validator validation_level", tolerated: "comment")),
+            body: FieldNames("name|collection dimensions|vector_dimensions validator validation_level before_images", tolerated: "comment")),
         RouteFields(
             .post, "/collections/{collection}/describe",
             parameters: FieldNames("database", tolerated: "bigints keep_types _ nocache"),
@@ -121,7 +121,7 @@ extension RouteFields {
         RouteFields(
             .post, "/collections/{collection}/alter",
             parameters: FieldNames("database", tolerated: "bigints keep_types _ nocache bare include_vector rev"),
-            body: FieldNames("validator validation_level", tolerated: "comment")),
+            body: FieldNames("validator validation_level before_images", tolerated: "comment")),
         RouteFields(
             .post, "/collections/{collection}/rename",
             parameters: FieldNames("database", tolerated: "bigints keep_types _ nocache bare include_vector rev"),
@@ -196,7 +196,23 @@ extension RouteFields {
             body: FieldNames("", tolerated: "comment")),
         RouteFields(
             .get, "/changes",
-            parameters: FieldNames("database collection operations resume_after after heartbeat_ms include_vector bigints keep_types", tolerated: "_ nocache"),
+            parameters: FieldNames("database collection operations filter|filters|query fields|projection live before_images resume_after after heartbeat_ms include_vector bigints keep_types", tolerated: "_ nocache"),
+            body: FieldNames("", tolerated: "comment")),
+        RouteFields(
+            .put, "/consumers/{name}",
+            parameters: FieldNames("database", tolerated: "bigints keep_types _ nocache bare include_vector rev"),
+            body: FieldNames("resume_after live", tolerated: "comment")),
+        RouteFields(
+            .patch, "/consumers/{name}",
+            parameters: FieldNames("database", tolerated: "bigints keep_types _ nocache bare include_vector rev"),
+            body: FieldNames("resume_after to_end", tolerated: "comment")),
+        RouteFields(
+            .delete, "/consumers/{name}",
+            parameters: FieldNames("database", tolerated: "bigints keep_types _ nocache bare include_vector rev"),
+            body: FieldNames("", tolerated: "comment")),
+        RouteFields(
+            .get, "/consumers",
+            parameters: FieldNames("database", tolerated: "bigints keep_types _ nocache"),
             body: FieldNames("", tolerated: "comment")),
         RouteFields(
             .post, "/auth/login",

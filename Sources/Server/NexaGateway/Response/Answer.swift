@@ -76,6 +76,7 @@ package enum MediaType {
     static let json = "application/json"
     static let problem = "application/problem+json"
     static let lines = "application/x-ndjson"
+    static let events = "text/event-stream"
     static let mergePatch = "application/merge-patch+json"
     /// Update operators: `{"$inc": {"n": 1}}`.
     static let operators = "application/vnd.nexadb.update+json"

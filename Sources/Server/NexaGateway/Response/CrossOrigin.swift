@@ -49,7 +49,7 @@ package struct CrossOrigin: Sendable {
         answer.fields[.accessControlAllowMethods] = route.methods.map(\.rawValue).joined(separator: ", ")
         answer.fields[.accessControlAllowHeaders] =
             "Authorization, Content-Type, If-Match, If-None-Match, Idempotency-Key, Prefer, X-API-Key, X-Request-Id, "
-            + "traceparent, tracestate, "
+            + "traceparent, tracestate, Last-Event-ID, "
             + "X-Nexa-Database, X-Nexa-After, X-Nexa-Read-Concern, X-Nexa-Max-Staleness-Ms, X-Nexa-Wait-Ms, X-Nexa-Timeout-Ms, "
             + "X-Nexa-W, X-Nexa-Wtimeout-Ms, X-Nexa-Durability, X-Requested-With"
         answer.fields[.accessControlMaxAge] = "600"

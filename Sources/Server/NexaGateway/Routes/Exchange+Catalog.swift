@@ -32,8 +32,8 @@ extension Exchange {
         } catch {
             guard error.code == ErrorCode.conflict.rawValue else { throw error }
             if onlyCreates { throw Self.preconditionFailed("The collection exists") }
-            // The validator has not been applied.
-            if map.value("validator") != nil { throw error }
+            // The settings have not been applied.
+            if map.value("validator") != nil || map.value("before_images") != nil { throw error }
             return Answer(
                 value: .map([
                     .init("status", "success"), .init("database", .string(target.database ?? database ?? "default")),
@@ -61,7 +61,7 @@ extension Exchange {
         return try await success(try await ask(describe.frame()))
     }
 
-    /// POST /collections/{c}/alter `{validator, validation_level}`
+    /// POST /collections/{c}/alter `{validator, validation_level, before_images}`
     func alterCollection(_ target: Target) async throws(Problem) -> Answer {
         let map = try await map()
         try checkTagless()

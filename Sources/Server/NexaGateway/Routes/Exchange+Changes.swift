@@ -1,5 +1,5 @@
-/// Change streams as NDJSON: one line for each event, and a last line with the error that ended the
-/// stream.
+/// Change streams as NDJSON or as server-sent events. The last line or event is the error that ended
+/// the stream.
 ///
 /// The next events are requested only after the previous ones were written, so a slow client holds
 /// one batch and a position in the log.
@@ -27,12 +27,15 @@ extension Exchange {
         do throws(Problem) { response = try await subscription.start(frame) } catch { throw Self.withTextToken(error) }
         // The node has already ended the subscriptions that it had when the shutdown began.
         if node.isDraining { throw Gateway.stopping }
-        let first: ByteBuffer = try Self.firstHeartbeat(response)
+        let isEventStream: Bool = Acceptance(request.headers[.accept]).names(MediaType.events)
+        let first: ByteBuffer = try Self.firstHeartbeat(response, isEventStream: isEventStream)
         // `X-Accel-Buffering` makes nginx forward each line at once.
-        var answer = Answer(status: 200, type: MediaType.lines, fields: [.accelBuffering: "no"])
+        var answer = Answer(
+            status: 200, type: isEventStream ? MediaType.events : MediaType.lines, fields: [.accelBuffering: "no"])
+        if isEventStream { answer.fields[.cacheControl] = "no-store" }
         answer.body = .stream { writer in
             try await writer.write(first)
-            try await self.write(subscription, to: writer)
+            try await self.write(subscription, isEventStream: isEventStream, to: writer)
         }
         return answer
     }
@@ -48,11 +51,22 @@ extension Exchange {
             let names: [UInt8] = MessagePackValue.array(FieldList(text).map { .string(String($0)) }).encoded()
             names.withUnsafeBytes { request.add("operations", raw: $0) }
         }
-        if let text = parameters.text("resume_after") {
-            guard let token = Base64URL.decode(text) else { throw QueryParameters.bad("resume_after", "must be a resume_token") }
+        let query = try QueryDescription(parameters, json)
+        query.filter?.withUnsafeBytes { request.add("filters", raw: $0) }
+        query.projection?.withUnsafeBytes { request.add("projection", raw: $0) }
+        if let isLive = try parameters.flag("live") { request.add("live", isLive) }
+        if let isShown = try parameters.flag("before_images") { request.add("before_images", isShown) }
+        // A browser that reconnects repeats the URL, so the header takes precedence over its position.
+        let lastEventID: String? = self.request.headers[.lastEventID].flatMap { $0.isEmpty ? nil : $0 }
+        if let text = lastEventID ?? parameters.text("resume_after") {
+            guard let token = Base64URL.decode(text) else {
+                if lastEventID == nil { throw QueryParameters.bad("resume_after", "must be a resume_token") }
+                throw Problem(
+                    .badRequest, "Last-Event-ID must be the id of an event", details: [.init("header", "Last-Event-ID")])
+            }
             request.add("resume_after", binary: token)
         }
-        if let text = parameters.text("after") {
+        if lastEventID == nil, let text = parameters.text("after") {
             guard let position = PositionToken(text: text) else {
                 throw QueryParameters.bad("after", "must be EPOCH:LSN, as returned in X-Nexa-Token")
             }
@@ -67,7 +81,7 @@ extension Exchange {
         return request.frame()
     }
 
-    private func write(_ subscription: NodeSubscription, to writer: AnswerWriter) async throws {
+    private func write(_ subscription: NodeSubscription, isEventStream: Bool, to writer: AnswerWriter) async throws {
         var end: Problem?
         while end == nil {
             // The frames hold their buffer claims until their lines are written.
@@ -80,16 +94,23 @@ extension Exchange {
             guard byteCount > 0 else { continue }
             let lines: ByteBuffer = try await work(on: byteCount) { () throws(Problem) in
                 let body = JSONBody(style: style, capacity: byteCount * 2)
-                for event in events { try body.appendEvent(event.payload) }
+                for event in events {
+                    if isEventStream {
+                        try body.appendServerSentEvent(event.payload)
+                    } else {
+                        try body.appendEvent(event.payload)
+                    }
+                }
                 return ByteBuffer(bytes: body.output.bytes)
             }
             try await writer.write(lines)
         }
-        if let end { try await writer.write(ByteBuffer(string: lastLine(end))) }
+        guard let end else { return }
+        try await writer.write(ByteBuffer(string: isEventStream ? "event: end\ndata: \(lastLine(end))\n" : lastLine(end)))
     }
 
     /// The starting position as a heartbeat, so that a client can resume before any event.
-    private static func firstHeartbeat(_ response: LocalFrame) throws(Problem) -> ByteBuffer {
+    private static func firstHeartbeat(_ response: LocalFrame, isEventStream: Bool) throws(Problem) -> ByteBuffer {
         let value: MessagePackValue? = response.payload.withUnsafeReadableBytes { try? MessagePackValue(decoding: $0) }
         guard let token = value?["resume_token"], let epoch = value?["epoch"], let lsn = value?["lsn"] else {
             throw JSONBody.unreadable
@@ -98,24 +119,42 @@ extension Exchange {
             .init("operationType", "heartbeat"), .init("timestamp", .double(Double(WallClock.system.microseconds()) / 1e6)),
             .init("resume_token", text(ofToken: token)), .init("epoch", epoch), .init("lsn", lsn),
         ])
-        return ByteBuffer(string: compact(heartbeat) + "\n")
+        let line: String = compact(heartbeat) + "\n"
+        guard isEventStream else { return ByteBuffer(string: line) }
+        return ByteBuffer(string: "retry: 1000\nid: \(text(ofToken: token).stringValue ?? "")\nevent: heartbeat\ndata: \(line)\n")
     }
 
     /// The node's error with its token as text, and without the id of the subscription.
-    private static func withTextToken(_ problem: Problem) -> Problem {
+    static func withTextToken(_ problem: Problem) -> Problem {
         var problem = problem
         problem.details = problem.details.filter { $0.key != "subscription" }
             .map { $0.key == "resume_token" ? .init("resume_token", text(ofToken: $0.value)) : $0 }
         return problem
     }
 
-    private static func text(ofToken token: MessagePackValue) -> MessagePackValue {
+    static func text(ofToken token: MessagePackValue) -> MessagePackValue {
         guard case .binary(let bytes) = token else { return token }
         return .string(bytes.withUnsafeBytes(Base64URL.encode))
     }
 }
 
 extension JSONBody {
+    /// Appends a CHANGE_EVENT with its token as the id. A heartbeat has its own event type, so that
+    /// `onmessage` does not get it. JSON text has no raw line breaks.
+    fileprivate func appendServerSentEvent(_ payload: ByteBuffer) throws(Problem) {
+        try payload.withUnsafeReadableBytes { event -> Result<Void, Problem> in
+            var token = MessagePackReader(findValue("resume_token", in: event) ?? .none)
+            guard let bytes = try? token.readBinBytes() else { return .failure(Self.unreadable) }
+            append("id: ")
+            output.append(Array(Base64URL.encode(bytes).utf8))
+            let isHeartbeat: Bool = findValue("operationType", in: event)?.textBytes?.equals("heartbeat") == true
+            append(isHeartbeat ? "\nevent: heartbeat\ndata: " : "\ndata: ")
+            return .success(())
+        }.get()
+        try appendEvent(payload)
+        append("\n")
+    }
+
     /// Appends a CHANGE_EVENT as a line, with its token as text and without the id of the subscription.
     fileprivate func appendEvent(_ payload: ByteBuffer) throws(Problem) {
         try payload.withMessagePack { (reader: inout MessagePackReader) throws(MessagePackError) in

@@ -24,7 +24,6 @@ package final class LoopPort: Sendable {
     package let eventLoop: any EventLoop
     private let isWaiting = Atomic<Bool>(false)
     private let isPosted = Atomic<Bool>(false)
-    private let watcherCount = Atomic<Int>(0)
     private let isReadPosted = Atomic<Bool>(false)
     /// See `oldestChange`; `.max`: none.
     private let oldest = Atomic<LSN>(.max)
@@ -52,21 +51,14 @@ package final class LoopPort: Sendable {
 
     // MARK: Change streams
 
-    /// On the loop: how many of its connections have subscriptions.
-    package func noteWatchers(_ count: Int) {
-        watcherCount.store(count, ordering: .releasing)
-        if count == 0 { oldest.store(.max, ordering: .relaxed) }
-    }
-
     /// On the loop, periodically: publishes the LSN that its slowest subscription needs next.
     package func noteOldestChange(_ lsn: LSN?) { oldest.store(lsn ?? .max, ordering: .relaxed) }
 
     /// The value last published by `noteOldestChange`.
     package var oldestChange: LSN { oldest.load(ordering: .relaxed) }
 
-    /// On any thread: records were read that subscriptions may have waited for.
+    /// On any thread: changes were dispatched to subscriptions of this loop.
     package func changesRead() {
-        guard watcherCount.load(ordering: .acquiring) > 0 else { return }
         guard !isReadPosted.exchange(true, ordering: .acquiringAndReleasing) else { return }
         eventLoop.execute {
             _ = self.isReadPosted.exchange(false, ordering: .acquiringAndReleasing)

@@ -28,7 +28,8 @@ extension ConnectionHandler {
         // Until the new credentials are accepted the connection has no user, not even the one who
         // was logged in before.
         session.principal = nil
-        (session.usersVersion, subscriptionsUsersVersion) = (0, 0)
+        session.usersVersion = 0
+        changes?.usersVersion = 0
         let attempt = LogInAttempt(
             credentials: credentials, address: remoteAddress, requestID: frame.requestID, wantsToken: wantsToken,
             payload: Array(payload), arrival: arrival)

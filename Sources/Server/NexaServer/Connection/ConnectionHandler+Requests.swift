@@ -223,9 +223,9 @@ extension ConnectionHandler {
         case .credit(let stream, let count): credit(stream, count)
         case .subscribe(let request):
             // A refusal sets the executor's `errorCode`.
-            subscribe(request, requestID: frame.requestID)
+            makeChangePump().subscribe(request, requestID: frame.requestID)
             if loop.executor.audits { audit(type, payload, loop.executor) }
-        case .unsubscribe(let target): unsubscribe(target, requestID: frame.requestID)
+        case .unsubscribe(let target): makeChangePump().unsubscribe(target, requestID: frame.requestID)
         case .responded, .work, .waitForMemory:
             preconditionFailure("answers are dealt with, and long work does not begin on an event loop")
         }
@@ -235,7 +235,7 @@ extension ConnectionHandler {
     /// Called after the response to CONNECT, whether success or error.
     func connected() {
         session.transactions?.client = peer
-        subscriptionsUsersVersion = 0
+        changes?.usersVersion = 0
         if session.features.contains(.lz4) { machine.acceptCompressedRequests() }
         if session.isUnlimited || session.principal != nil { machine.loggedIn(restores: session.features.contains(.restore)) }
         if isReserved, loop.executor.errorCode != nil { drain() }

@@ -269,7 +269,7 @@ extension ConnectionHandler {
         machine.complete(holds: task.order.holdsConnection, byteCount: task.payloadByteCount)
         assert(machine.phase == .closed || poolCount == tasks.count(where: \.state.holdsPoolSlot), "each pool slot has its task")
         assert(claimedOffloadedByteCount <= machine.offloadedByteCount, "claimed input belongs to an offloaded request")
-        sendPendingError()
+        changes?.sendPendingError()
     }
 
     /// Responds to the request with an error and ends it.
@@ -357,7 +357,7 @@ extension ConnectionHandler {
         }
         if let task { cancel(task) }
         var isCancelled = task != nil
-        if !isCancelled, case .request(let id) = target { isCancelled = cancelSubscription(requestID: id) }
+        if !isCancelled, case .request(let id) = target { isCancelled = changes?.cancel(requestID: id) ?? false }
         let output = machine.responses.bytes
         let mark = output.beginFrame(.success, requestID: requestID)
         output.writeMapHeader(1)

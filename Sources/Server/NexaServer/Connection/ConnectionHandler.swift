@@ -44,12 +44,8 @@ final class ConnectionHandler {
     var logIn: LogInAttempt?
     /// The deadlines of the BEGINs that wait for a claim, by transaction number.
     var claimDeadlines: [UInt64: UInt64] = [:]
-    var subscriptions: [ChangeSubscription] = []
-    /// The `Catalog.usersVersion` at which they were last authorized; 0: they have to be again.
-    var subscriptionsUsersVersion: UInt64 = 0
-    /// The ERROR that ends the subscription without a request id. It is sent when the stream that
-    /// holds the connection has ended.
-    var pendingError: DocumentError?
+    /// Nil until its first subscription.
+    private(set) var changes: ChangePump?
     /// Index in the loop's list of connections; -1: not in it.
     var place = -1
     private(set) var outlet: ConnectionOutlet?
@@ -107,7 +103,6 @@ final class ConnectionHandler {
     var nextConcernCheck = UInt64.max
     var pendingConcernCheckCount = 0
     private var nextStreamID: UInt64 = 1
-    private var nextSubscriptionNumber: UInt64 = 1
 
     init(loop: LoopContext, slot: ConnectionSlot? = nil) {
         self.loop = loop
@@ -181,7 +176,7 @@ final class ConnectionHandler {
         tasks.removeAll()
         claimDeadlines = [:]
         session.transactions?.removeAll()
-        dropSubscriptions()
+        changes?.remove()
         releaseBuffers()
         if place >= 0 { loop.remove(at: place) }
         place = -1
@@ -198,9 +193,9 @@ final class ConnectionHandler {
     /// Whether the connection has no work in flight and no timers, so that it can move to another
     /// loop.
     var isAtRest: Bool {
-        inbound == nil && machine.responses.byteCount == 0 && tasks.isEmpty && subscriptions.isEmpty && logIn == nil && !isWaiting
+        inbound == nil && machine.responses.byteCount == 0 && tasks.isEmpty && !hasSubscriptions && logIn == nil && !isWaiting
             && !isResumeScheduled && pendingConcernCheckCount == 0 && machine.phase == .open && !machine.inputHasEnded
-            && !isWatchingDisconnect && largeFrame == nil && !isInOverflow
+            && !isWatchingDisconnect && changes?.isBusy != true && largeFrame == nil && !isInOverflow
     }
 
     func leaveLoop() {
@@ -222,7 +217,7 @@ final class ConnectionHandler {
         guard machine.phase != .closed else { return }
         endBurst()
         serveRestSoon()
-        pumpChanges()
+        changes?.pump()
         readOn()
     }
 
@@ -238,7 +233,7 @@ final class ConnectionHandler {
         endBurst()
         serveRestSoon()
         pumpStreams()
-        pumpChanges()
+        changes?.pump()
         readOn()
     }
 
@@ -279,7 +274,7 @@ final class ConnectionHandler {
     /// Stops accepting requests. Streams that wait for credit end, since none can arrive.
     func drain() {
         machine.drain()
-        dropSubscriptions()
+        changes?.remove()
         pumpStreams()
     }
 
@@ -296,7 +291,7 @@ final class ConnectionHandler {
         guard let outlet else { return }
         if isForced || outlet.awaitsHandshake { return outlet.close() }
         endParked()
-        endSubscriptions(.shuttingDown)
+        changes?.endAll(.shuttingDown)
         guard outlet.isRemote else { return flush() }
         drain()
         inbound = nil
@@ -321,9 +316,9 @@ final class ConnectionHandler {
         spoolIdleStreams(now)
         for task in tasks where task.state != .inPool { task.releasePins(loop.node.engine) }
         // A connection with subscriptions sends no requests but is not idle.
-        if !subscriptions.isEmpty { machine.clock.served(at: now) }
+        if hasSubscriptions { machine.clock.served(at: now) }
         machine.clock.received(inbound?.readableBytes ?? 0, at: now)
-        tickChanges(now)
+        changes?.tick(now)
         let isBusy = !tasks.isEmpty || logIn != nil || machine.responses.byteCount > 0 || largeFrame?.hasRoom == false
         if outlet.isRemote, let limit = machine.clock.passed(machine.limits, isBusy: isBusy, at: now) {
             loop.metrics.add(to: .connectionsTimedOut)
@@ -349,10 +344,12 @@ final class ConnectionHandler {
         return nextStreamID
     }
 
-    func takeSubscriptionNumber() -> UInt64 {
-        defer { nextSubscriptionNumber += 1 }
-        return nextSubscriptionNumber
+    func makeChangePump() -> ChangePump {
+        if changes == nil { changes = ChangePump(self) }
+        return changes!
     }
+
+    private var hasSubscriptions: Bool { changes?.subscriptions.isEmpty == false }
 
     /// Whether the socket accepts writes.
     var canSend: Bool { isWritable && outlet != nil }

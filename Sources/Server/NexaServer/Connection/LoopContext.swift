@@ -24,6 +24,7 @@ final class LoopContext {
     let executor: Executor
     let metrics: LoopMetrics
     let policy: LogSyncPolicy
+    let changes: ChangeScheduler
     var sampler: RequestSampler
     /// `slow-query-threshold`.
     let slowNanoseconds: UInt64
@@ -43,9 +44,6 @@ final class LoopContext {
     private var parkedByteCount = 0
     private static let parkedCountMax = 100_000
     private static let parkedByteCountMax = 64 << 20
-    /// Connections with subscriptions, and those among them that can write more events at once.
-    private var watchers: [ConnectionHandler] = []
-    private var pumped: [ConnectionHandler] = []
     /// Connections that continue after other connections were served, oldest first.
     private var delayed = CircularBuffer<ConnectionHandler>()
     private var isDelayScheduled = false
@@ -65,6 +63,7 @@ final class LoopContext {
         self.eventLoop = eventLoop
         eventLoop.partNanosecondsMax = policy.partNanosecondsMax
         self.policy = policy
+        changes = ChangeScheduler(node, eventLoop)
         executor = Executor(
             node: node, mayBlock: false, takeSpareTime: eventLoop.takeSpareTime,
             releaseAfterResponse: eventLoop.releaseAfterResponse)
@@ -72,7 +71,7 @@ final class LoopContext {
         port = LoopPort(
             eventLoop: eventLoop,
             callbacks: LoopPort.Callbacks(
-                logMoved: { self.releaseHeldResponses(isWake: true) }, changesRead: { self.pumpWatchers() }))
+                logMoved: { self.releaseHeldResponses(isWake: true) }, changesRead: { self.changes.wake(self.port) }))
         let bound = NIOLoopBound(self, eventLoop: eventLoop)
         endRoundTask = { bound.value.endRound() }
         // In a cluster the loop has acknowledgements to pass on during a sync.
@@ -124,7 +123,7 @@ final class LoopContext {
             index -= 1
         }
         if node.replication != nil { releaseHeldResponses(isWake: false) }
-        if !watchers.isEmpty { port.noteOldestChange(watchers.lazy.compactMap(\.oldestChange).min()) }
+        changes.endTick(port)
         tickCount &+= 1
         let generation: UInt64 = node.engine.pinGeneration
         if tickCount % 20 == 0 || generation != pinGeneration { executor.releaseViews() }
@@ -161,42 +160,10 @@ final class LoopContext {
         if !delayed.isEmpty { scheduleDelayed() }
     }
 
-    // MARK: Change streams
+    // MARK: Durability
 
     /// Whether no connection or request of this loop waits for the WAL.
-    private var isIdle: Bool { waiting.isEmpty && parked.isEmpty && watchers.isEmpty }
-
-    /// The connection has subscriptions: `pumpChanges` is called when there may be new events.
-    func watch(_ connection: ConnectionHandler) {
-        if isIdle { port.beginWaiting() }
-        watchers.append(connection)
-        port.noteWatchers(watchers.count)
-    }
-
-    func unwatch(_ connection: ConnectionHandler) {
-        watchers.removeAll { $0 === connection }
-        port.noteWatchers(watchers.count)
-        if isIdle { port.endWaiting() }
-    }
-
-    /// There may be new events.
-    func pumpWatchers() {
-        for connection in watchers { connection.pumpChanges() }
-    }
-
-    /// Calls `pumpChanges` of the connection again after other connections were served.
-    func pumpLater(_ connection: ConnectionHandler) {
-        pumped.append(connection)
-        guard pumped.count == 1 else { return }
-        let bound = NIOLoopBound(self, eventLoop: eventLoop)
-        eventLoop.execute {
-            var due: [ConnectionHandler] = []
-            swap(&due, &bound.value.pumped)
-            for connection in due { connection.pumpChanges() }
-        }
-    }
-
-    // MARK: Durability
+    private var isIdle: Bool { waiting.isEmpty && parked.isEmpty }
 
     /// A connection committed batches in this round.
     @inline(__always)
@@ -254,7 +221,6 @@ final class LoopContext {
     func releaseHeldResponses(isWake: Bool) {
         if isWake { metrics.add(to: .durabilityWakes) }
         if !parked.isEmpty { resumeParked() }
-        if !watchers.isEmpty { pumpWatchers() }
         guard !waiting.isEmpty else { return }
         // A connection that still waits adds itself to `waiting` again, so that list is replaced
         // first.

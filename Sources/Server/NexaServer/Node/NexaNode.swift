@@ -118,12 +118,13 @@ package final class NexaNode: Sendable {
             http.contexts = try await makeContexts(http.loops)
             sockets.contexts = try await makeContexts(sockets.loops)
             sockets.balance(balance)
-            context.changes.connect(ports)
+            context.changes.connect(ports, pools.work)
             let observer = context.engine.addDurabilityObserver { [ports] _, error in
                 if let error, !context.logHasFailed, !context.engine.isDiskFull {
                     context.logger.critical("writes are refused until a restart", metadata: ["reason": "\(error)"])
                 }
                 context.noteLog(failed: error != nil)
+                context.changes.logMoved()
                 for port in ports { port.logMoved() }
             }
             let slots = ConnectionSlots(context)
@@ -133,7 +134,9 @@ package final class NexaNode: Sendable {
             }
             let admin = try ChannelListener.admin(of: context, slots: slots, loops: http.loops)
             let listener = try sockets.listen(configuration, slots: slots)
-            try await context.replication?.start(port: listener.address.port ?? configuration.port) { [ports] in
+            try await context.replication?.start(port: listener.address.port ?? configuration.port) {
+                [ports, changes = context.changes] in
+                changes.logMoved()
                 for port in ports { port.logMoved() }
             }
             memberCheck?.announce()
@@ -179,6 +182,7 @@ package final class NexaNode: Sendable {
         options.reserveByteCount = UInt64(configuration.diskReserve.value)
         options.tableFormatVersion = UInt16(configuration.tableFormat)
         options.follows = configuration.replicates
+        options.retention[RetentionNames.consumers] = 1
         if configuration.replicates { options.retention[RetentionNames.start] = 1 }
         if configuration.archives { options.retention[RetentionNames.archive] = 1 }
         try ProcessSetup.createDirectories(above: configuration.dataDirectory)

@@ -145,6 +145,8 @@ package struct ServerConfiguration: Equatable, Sendable {
     package var operationByteCountMax: ByteCount = .init(1 << 30)
     @Configured(.byteCount("change-log-bytes", "WAL retained for resuming change streams", \.changeLogByteCount))
     package var changeLogByteCount: ByteCount = .init(256 << 20)
+    @Configured(.byteCount("consumer-log-bytes", "maximum WAL retained for a named consumer", \.consumerLogByteCountMax))
+    package var consumerLogByteCountMax: ByteCount = .init(10 << 30)
     @Configured(
         .byteCount("disk-reserve", "free disk space below which writes that add data are refused, 0: automatic", \.diskReserve))
     package var diskReserve: ByteCount = .init(0)
@@ -332,7 +334,7 @@ package struct ServerConfiguration: Equatable, Sendable {
     @Configured(.number("max-subscriptions", "maximum change streams per connection", \.subscriptionCountMax, 1...10_000))
     package var subscriptionCountMax: Int = 16
     @Configured(.number("max-node-subscriptions", "maximum change streams per node", \.nodeSubscriptionCountMax, 1...1_000_000))
-    package var nodeSubscriptionCountMax: Int = 10_000
+    package var nodeSubscriptionCountMax: Int = 100_000
     @Configured(
         .byteCount("max-output", "output buffer per connection; when full, reading from the client pauses", \.outputByteCountMax))
     package var outputByteCountMax: ByteCount = .init(1 << 20)

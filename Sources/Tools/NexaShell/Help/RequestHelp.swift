@@ -750,6 +750,8 @@ enum RequestHelp {
                 A validator.
             validation_level?: string
                 strict (default) or moderate.
+            before_images?: bool
+                Logs the old document of each update and delete.
             op_id?: bytes
                 An idempotency key of 24 bytes for retries.
             Also: database, durability, w, wtimeout_ms, timeout_ms.
@@ -768,14 +770,16 @@ enum RequestHelp {
             #"""
             ALTER_COLLECTION {"collection": "users", "validator": {"$jsonSchema":
             {"required": ["name"]}}}
-                Sets or removes the validator of a collection. Stored documents are not
-                checked.
+                Changes the validator or the before-images of a collection. Stored
+                documents are not checked.
             collection: string
                 The collection.
             validator?: object
                 The new validator; an empty map removes it.
             validation_level?: string
                 strict, or moderate, which exempts stored documents that are invalid.
+            before_images?: bool
+                Whether to log the old document of each update and delete.
             op_id?: bytes
                 An idempotency key of 24 bytes for retries.
             Also: database, durability, w, wtimeout_ms, timeout_ms.
@@ -1120,6 +1124,18 @@ enum RequestHelp {
                 Sends a heartbeat event after this much idle time, to within 250 ms.
             include_vector?: bool
                 Whether returned documents include the field vector.
+            filters?: filter
+                A filter on the new document of an insert or update, and on the old one of
+                a delete.
+            event_filters?: filter
+                A filter on the fields of the event, like MongoDB's $match.
+            projection?: Projection
+                The fields of documents to include or exclude, without operators.
+            before_images?: bool
+                With false, events omit fullDocumentBeforeChange.
+            live?: bool
+                A live query: the current matches of filters, then the changes of that
+                set.
             Permission: read.
             """#
         case "UNSUBSCRIBE_CHANGES":
@@ -1135,6 +1151,52 @@ enum RequestHelp {
             subscription?: uint
                 The id of the subscription.
             Permission: login.
+            """#
+        case "CREATE_CONSUMER":
+            #"""
+            CREATE_CONSUMER {"name": "indexer"}
+                Creates a named consumer unless it exists, and returns its position. The
+                WAL after that is retained for it.
+            name: string
+                The name of the consumer, unique in its database.
+            resume_after?: bytes
+                The position of a new consumer. Default: now.
+            live?: bool
+                It serves a live query, and by default starts before the current matches.
+                CONFLICT if it was created without.
+            Also: database, durability, w, wtimeout_ms, timeout_ms.
+            Permission: write.
+            """#
+        case "ADVANCE_CONSUMER":
+            #"""
+            ADVANCE_CONSUMER {"name": "indexer", "to_end": true}
+                Acknowledges the events of a consumer up to a position. An earlier
+                position has no effect.
+            name: string
+                The name of the consumer.
+            resume_after?: bytes
+                The resume_token of the last processed event.
+            to_end?: bool
+                Instead of resume_after: skips all events so far, also those that are
+                lost. A live query then starts again.
+            Also: database, durability, w, wtimeout_ms, timeout_ms.
+            Permission: write.
+            """#
+        case "DROP_CONSUMER":
+            #"""
+            DROP_CONSUMER {"name": "indexer"}
+                Drops a consumer, and releases the WAL that was retained for it.
+            name: string
+                The name of the consumer.
+            Also: database, durability, w, wtimeout_ms, timeout_ms.
+            Permission: write.
+            """#
+        case "LIST_CONSUMERS":
+            #"""
+            LIST_CONSUMERS {}
+                Lists the consumers of a database, with their lag on this node.
+            Also: database, after, wait_ms, max_staleness_ms, read_concern, timeout_ms.
+            Permission: read.
             """#
         case "QUERY_TOON":
             #"""

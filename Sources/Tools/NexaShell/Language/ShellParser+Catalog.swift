@@ -2,7 +2,9 @@ import NexaWire
 
 /// Parses `createCollection`, `renameCollection` and `collMod`, with the options of MongoDB's shell.
 extension ShellParser {
-    private static let validationOptions: [String] = ["validationAction", "validationLevel", "validation_level", "validator"]
+    private static let validationOptions: [String] = [
+        "validationAction", "validationLevel", "validation_level", "validator", "before_images",
+    ]
     private static let fieldNames: [MessagePackValue.Entry] = [
         .init("validationLevel", "validation_level"), .init("dropTarget", "drop_target"),
     ]

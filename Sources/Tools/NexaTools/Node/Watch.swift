@@ -16,6 +16,7 @@ struct Watch: ParsableCommand {
             EXAMPLES
               nexadb watch
               nexadb watch orders --operations insert,update
+              nexadb watch orders --live --filter '{state: "new"}' --fields total
               nexadb watch orders --resume AQAAAAAAAAABAAAAAAAAACr/////...
 
             EXIT CODES  0 --count was reached, 1 the stream ended, 2 invalid request, 5 the node cannot be reached.
@@ -25,6 +26,9 @@ struct Watch: ParsableCommand {
     @Argument(help: "Collection to watch; all when absent.") var collection: String?
     @Option(help: "Database to watch. (default: with a collection \"default\", else all)") var database: String?
     @Option(help: "Comma-separated list of insert, update and delete. (default: all)") var operations: String?
+    @Option(help: "Print only changes of matching documents; JSON in the shell's syntax.") var filter: String?
+    @Option(help: ArgumentHelp("Fields or dotted paths of documents. (default: all)", valueName: "a,b.c,...")) var fields: String?
+    @Flag(help: "Print the current matches, then each document that enters, changes or leaves them.") var live = false
     @Option(help: ArgumentHelp("Resume after this resume_token.", valueName: "token")) var resume: String?
     @Option(name: .shortAndLong, help: "Exit after this many events.") var count: Int?
 
@@ -35,18 +39,23 @@ struct Watch: ParsableCommand {
     }
 
     func run() throws {
+        let request: [MessagePackValue.Entry] = try request()
         try ToolExit.guarded {
             let topology = Topology([try node.endpoint()], try node.clientOptions(name: "nexadb-watch"))
             let stream: ResumingChangeStream = try ResumingChangeStream(
-                topology, fields: fields, resumeAfter: token, notify: Console.note)
+                topology, fields: request, resumeAfter: token, notify: Console.note)
             for _ in 0..<(count ?? .max) { Console.say(JSONText.write(Self.printable(try stream.next()), style: .exact(.named))) }
         }
     }
 
     private var token: [UInt8]? { resume.flatMap { text in Array(text.utf8).withUnsafeBytes { Base64.decode($0) } } }
 
-    private var fields: [MessagePackValue.Entry] {
-        var fields: [MessagePackValue.Entry] = []
+    private func request() throws -> [MessagePackValue.Entry] {
+        var fields: [MessagePackValue.Entry] = live ? [.init("live", true)] : []
+        if let filter = try Export.parse(filter: filter) { fields.append(.init("filters", filter.value)) }
+        if let names = self.fields {
+            fields.append(.init("projection", .array(names.split(separator: ",").map { .string(String($0)) })))
+        }
         if let collection { fields.append(.init("collection", .string(collection))) }
         if let database { fields.append(.init("database", .string(database))) }
         if let operations {

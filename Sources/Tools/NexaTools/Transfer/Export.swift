@@ -107,7 +107,9 @@ struct Export: ParsableCommand {
         return plan
     }
 
-    private func parsedFilter() throws -> (value: MessagePackValue, losesTypes: Bool)? {
+    private func parsedFilter() throws -> (value: MessagePackValue, losesTypes: Bool)? { try Self.parse(filter: filter) }
+
+    static func parse(filter: String?) throws -> (value: MessagePackValue, losesTypes: Bool)? {
         guard let filter else { return nil }
         let parsed = try Self.json(filter, "--filter", defersTypes: true)
         var resolver = WrapperResolver(convertsData: true)

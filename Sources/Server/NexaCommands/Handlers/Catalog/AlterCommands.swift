@@ -43,10 +43,18 @@ struct AlterCommands: RequestHandler {
                 try catalog.renameCollection(name, to: target, replacing: replaces, durability: durability, note: note)
             }
         case .alterCollection:
-            let options: CollectionOptions = try CollectionOptions(fields, payload, known: CollectionOptions.validatorFields)
-            if options.isEmpty { throw DocumentError(.badRequest, "Missing 'validator' field: {} removes the validator") }
+            let options: CollectionOptions = try CollectionOptions(fields, payload, known: CollectionOptions.settingFields)
+            if options.isEmpty {
+                throw DocumentError(.badRequest, "Missing 'validator' field or 'before_images': {} removes the validator")
+            }
             return try run(.alterCollection, "", name, "Collection altered") { note throws(DocumentError) in
-                try catalog.alterValidator(of: name, durability: durability, note: note, options.validator(replacing:))
+                try catalog.alterSettings(of: name, durability: durability, note: note) { current throws(DocumentError) in
+                    let settings: CollectionSettings = try options.settings(replacing: current)
+                    if settings.hasBeforeImages, !current.hasBeforeImages {
+                        try replicationState.requireFormatsOf11(for: "'before_images'")
+                    }
+                    return settings
+                }
             }
         default:
             guard let index = try fields.text(.name)?.text else { throw DocumentError(RequestFields.missing(.name)) }

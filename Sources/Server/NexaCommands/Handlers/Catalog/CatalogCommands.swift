@@ -121,9 +121,10 @@ struct CatalogCommands: RequestHandler {
     ) throws(DocumentError) -> Outcome {
         let (database, name) = try fields.requiredCollection(session)
         let dimensions = try fields.count(.dimensions)
-        let validator: Validator? = try CollectionOptions(fields, payload, known: CollectionOptions.validatorFields)
-            .validator(replacing: nil)
-        if validator != nil { try replicationState.requireCurrentFormats(for: "A validator") }
+        let settings: CollectionSettings = try CollectionOptions(fields, payload, known: CollectionOptions.settingFields)
+            .settings(replacing: CollectionSettings())
+        if settings.validator != nil { try replicationState.requireCurrentFormats(for: "A validator") }
+        if settings.hasBeforeImages { try replicationState.requireFormatsOf11(for: "'before_images'") }
         try call.applyWriteConcern(fields, node)
         let (catalog, durability) = (node.store.catalog, try fields.catalogDurability(node))
         let lsn = try IdempotentWriter(worker).changeCatalog(
@@ -131,7 +132,7 @@ struct CatalogCommands: RequestHandler {
             durability: durability
         ) { note throws(DocumentError) in
             let made = try catalog.createCollection(
-                database: database, name: name, vectorDimensions: dimensions, validator: validator, durability: durability,
+                database: database, name: name, vectorDimensions: dimensions, settings: settings, durability: durability,
                 note: note)
             if !made.isNew { throw Catalog.collectionExists(name, database: database) }
             return made.lsn

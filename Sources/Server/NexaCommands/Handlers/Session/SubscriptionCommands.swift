@@ -2,20 +2,26 @@ import NexaAccess
 import NexaCluster
 import NexaDocumentModel
 import NexaDocuments
-import NexaReplication
+import NexaQuery
 import NexaStorage
 import NexaSystem
 import NexaWire
 
 /// A subscription that can begin.
-package struct SubscriptionRequest: Sendable {
-    var filter: ChangeFilter
-    var shape: DocumentShape
+package struct SubscriptionRequest {
+    package let selector: ChangeSelector
+    let projection: Projection?
+    let shape: DocumentShape
+    let showsBeforeImages: Bool
+    let liveFilter: [UInt8]
     /// Position up to which the client knows all changes.
-    var position: ChangePosition
-    /// The position was found in this node's history. If not, it is checked when the node has reached it.
-    var isPlaced: Bool
-    var heartbeatMilliseconds: Int?
+    let position: StreamPosition
+    let trust: SubscriptionMachine.Trust
+    let heartbeatMilliseconds: Int?
+    /// The options of the request that release 1.0 would have ignored.
+    package let applied: [String]
+    /// The memory of the idle subscription and its route.
+    package let byteCount: Int
 }
 
 /// Which subscriptions an UNSUBSCRIBE_CHANGES names.
@@ -30,17 +36,81 @@ struct SubscriptionCommands {
     let node: NodeContext
     let fields: RequestFields
 
-    func subscribe(_ session: Session) throws(DocumentError) -> Outcome {
+    /// Of a subscription and its route, without filters.
+    private static let baseByteCount: Int = 1 << 10
+
+    func subscribe(_ payload: Bytes, _ session: Session) throws(DocumentError) -> Outcome {
         var shape = session.shape
         // Events have whole documents, with the vector unless the client does not want it.
         shape.remove(.dropsVector)
         if fields.has(.includeVector), try fields.flag(.includeVector) == false { shape.insert(.dropsVector) }
         let heartbeat = try fields.count(.heartbeatMilliseconds)
-        let (position, isPlaced) = try changePosition()
+        let isLive: Bool = try fields.otherFlag("live", in: payload, of: .subscribeChanges) ?? false
+        let (position, trust) = try start(isLive: isLive)
+        let (filterBytes, projectionBytes): (Bytes?, Bytes?) = (try fields.mapBytes(.filters), fields.raw(.projection))
+        let eventBytes: Bytes? = fields.other("event_filters", in: payload, of: .subscribeChanges)
+        if eventBytes?.isMap == false {
+            throw DocumentError(.badRequest, "'event_filters' must be a map", details: [.init("field", "event_filters")])
+        }
+        let filter: CompiledFilter? = try Self.compile(filterBytes, on: FilterSubject(documents: shape))
+        let eventFilter: CompiledFilter? = try Self.compile(eventBytes, on: FilterSubject())
+        let selector = ChangeSelector(try changeFilter(session), filter: filter, eventFilter: eventFilter, isLive: isLive)
+        try check(
+            selector, hasEventFilter: eventBytes != nil, isPlaced: trust != .ahead,
+            isNew: !fields.has(.resumeAfter) || position.neededLSN == nil)
+        let projection: Projection? = try Projection.compile(projectionBytes ?? .none, shape: shape, filter: .none)
+        if projection?.hasOperators == true {
+            throw DocumentError.badField(.projection, "The 'projection' of a change stream takes no $slice, $elemMatch or $")
+        }
+        let options: [(String, Bytes?)] = [
+            ("filters", filterBytes), ("event_filters", eventBytes), ("projection", projectionBytes),
+        ]
         return .subscribe(
             SubscriptionRequest(
-                filter: try changeFilter(session), shape: shape, position: position, isPlaced: isPlaced,
-                heartbeatMilliseconds: heartbeat == 0 ? nil : heartbeat))
+                selector: selector, projection: projection, shape: shape,
+                showsBeforeImages: try fields.otherFlag("before_images", in: payload, of: .subscribeChanges) ?? true,
+                liveFilter: isLive ? Array(filterBytes ?? .none) : [], position: position, trust: trust,
+                heartbeatMilliseconds: heartbeat == 0 ? nil : heartbeat,
+                applied: options.filter { $0.1 != nil }.map(\.0) + (isLive ? ["live"] : []),
+                byteCount: Self.baseByteCount + 2 * ((filter?.byteCount ?? 0) + (eventFilter?.byteCount ?? 0))
+                    + 32 * (projectionBytes?.count ?? 0)))
+    }
+
+    /// `$text`, `$expr` and `$near` need an index, a clock or an order, and are refused.
+    private static func compile(_ bytes: Bytes?, on subject: FilterSubject) throws(DocumentError) -> CompiledFilter? {
+        guard let bytes else { return nil }
+        var subject: FilterSubject = subject
+        subject.geo = .regions
+        do throws(DocumentError) {
+            let filter: CompiledFilter = try CompiledFilter.compile(bytes, on: subject, limits: FilterLimits(mayBlock: false))
+            guard filter.computedFields.contains(.revision) else { return filter }
+        } catch {
+            throw error.isDeferral
+                ? DocumentError(.badFilter, "Bad filter: it is too costly to compile for a change stream") : error
+        }
+        throw DocumentError(.badFilter, "Bad filter: a change stream cannot filter on '_rev'", details: [.init("path", "_rev")])
+    }
+
+    /// `isPlaced`: the catalog of this node is at least as new as the start of the stream. Otherwise
+    /// the first change without a before-image ends it.
+    private func check(_ selector: ChangeSelector, hasEventFilter: Bool, isPlaced: Bool, isNew: Bool) throws(DocumentError) {
+        if selector.isLive, selector.scope.collection == nil {
+            throw DocumentError.badField(.collection, "A live query needs a 'collection'")
+        }
+        if selector.isLive, hasEventFilter || selector.scope.operations != .all {
+            throw DocumentError(
+                .badRequest, "A live query reports every change of its result: it takes no 'operations' or 'event_filters'",
+                details: [.init("field", "live")])
+        }
+        guard !selector.needingImages.isEmpty else { return }
+        guard let database = selector.scope.database, let name = selector.scope.collection else {
+            throw DocumentError.badField(.filters, "'filters' need a 'collection', or 'operations' without \"delete\"")
+        }
+        let collection: Collection? = node.store.catalog.view.collection(database: database, name: name)
+        // A stream that resumes may have the drop of its collection ahead of it.
+        guard isPlaced, collection.map({ !$0.hasBeforeImages }) ?? isNew else { return }
+        throw ChangeSelector.missingImages(
+            CollectionName(database: database, collection: name), exists: collection != nil, isLive: selector.isLive)
     }
 
     func unsubscribe() throws(DocumentError) -> Outcome {
@@ -89,54 +159,34 @@ struct SubscriptionCommands {
             details: [.init("field", "operations")])
     }
 
-    // MARK: Start position
-
-    private func changePosition() throws(DocumentError) -> (ChangePosition, isPlaced: Bool) {
-        let shown = node.changes.shownLSN
-        let view = node.replicationState.readView(node.engine, visible: node.engine.visibleLSN)
-        guard let asked = try askedPosition() else {
+    private func start(isLive: Bool) throws(DocumentError) -> (StreamPosition, SubscriptionMachine.Trust) {
+        let (log, after): (ChangeLog, LogPosition?) = (node.changes.log, try fields.token())
+        let token: StreamPosition? = try fields.resumeToken()
+        if token != nil, after != nil { throw RequestFields.badResumeToken }
+        if token?.scanKey != nil, !isLive {
+            throw DocumentError.badField(.resumeAfter, "'resume_after' is the token of a live query, and needs 'live'")
+        }
+        guard let asked = token ?? after.map({ StreamPosition(ChangePosition($0), scanKey: isLive ? [] : nil) }) else {
             // A node of a cluster that has just started does not know yet what is committed. The subscription then begins at the
             // visible position, and its events wait until that is committed.
-            return (ChangePosition(view.history.position(at: shown > 0 ? shown : view.visible)), shown > 0)
+            let committed: LSN = log.committedLSN
+            let position: ChangePosition = log.position(at: committed > 0 ? committed : node.engine.visibleLSN)
+            return (StreamPosition(position, scanKey: isLive ? [] : nil), position.record.lsn <= committed ? .verified : .ahead)
         }
-        if let oldest = node.engine.oldestLogLSN, asked.nextLSN < oldest { throw historyLost(oldest, view.history) }
-        switch ReadGate.decide(ReadRequest(after: asked.record), view) {
-        case .tokenLost(let common): throw Self.tokenLost(common, view.history)
-        case .read: return (asked, asked.record.lsn <= shown)
-        case .wait, .stale:
-            // A node of a cluster may still receive the position.
-            guard node.replication != nil else { throw Self.tokenLost(view.visible, view.history) }
-            return (asked, false)
-        }
+        try log.checkRetained(asked)
+        return (asked, try log.check(asked.log, isToken: token != nil) ? .placed : .ahead)
     }
+}
 
-    private func askedPosition() throws(DocumentError) -> ChangePosition? {
-        let after = try fields.token()
-        guard let raw = fields.raw(.resumeAfter) else { return after.map { ChangePosition($0) } }
+extension RequestFields {
+    func resumeToken() throws(DocumentError) -> StreamPosition? {
+        guard let raw = raw(.resumeAfter) else { return nil }
         var reader = MessagePackReader(raw)
-        guard after == nil, let bytes = try? reader.readBinBytes(), let position = ResumeToken.decode(bytes) else {
-            throw DocumentError(
-                .badRequest, "'resume_after' must be a resume_token and cannot be used with 'after'",
-                details: [.init("field", "resume_after")])
-        }
+        guard let bytes = try? reader.readBinBytes(), let position = ResumeToken.decode(bytes) else { throw Self.badResumeToken }
         return position
     }
 
-    private static func tokenLost(_ common: LSN, _ history: EpochHistory) -> DocumentError {
-        DocumentError(
-            .tokenLost,
-            "The position is not part of this history, which diverges after LSN \(common): read the data again",
-            details: [.init("common_lsn", .uint(common)), .init("epoch", .uint(history.lastEpoch))])
-    }
-
-    private func historyLost(_ oldest: LSN, _ history: EpochHistory) -> DocumentError {
-        let first = ChangePosition(history.position(at: oldest - 1))
-        return DocumentError(
-            .historyLost,
-            "The changes after this position are no longer in the log, which begins at LSN \(oldest): read the data again "
-                + "(change-log-bytes sets the retention)",
-            details: [
-                .init("oldest_lsn", .uint(oldest)), .init("resume_token", .binary(ResumeToken.encode(first))),
-            ])
+    fileprivate static var badResumeToken: DocumentError {
+        DocumentError.badField(.resumeAfter, "'resume_after' must be a resume_token and cannot be used with 'after'")
     }
 }

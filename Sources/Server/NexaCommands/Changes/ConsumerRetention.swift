@@ -1,0 +1,123 @@
+import NexaDocumentModel
+import NexaDocuments
+import NexaStorage
+import NexaSystem
+import NexaWire
+import Synchronization
+
+/// A consumer, and what this node retains for it.
+package struct ConsumerLag: Sendable {
+    package let consumer: Consumer
+    package let recordCount: UInt64
+    /// The WAL from the segment of its position on.
+    package let retainedByteCount: UInt64
+    /// The share of what the node can retain; at 1 its history may be lost at any moment.
+    package let retentionUsed: Double
+    package let isLost: Bool
+
+    var value: MessagePackValue {
+        [
+            "database": .string(consumer.database), "name": .string(consumer.name), "live": .bool(consumer.isLive),
+            "resume_token": .binary(ResumeToken.encode(consumer.position)), "epoch": .uint(consumer.position.log.record.epoch),
+            "lsn": .uint(consumer.position.log.record.lsn), "updated_at": .double(Double(consumer.updatedAt) / 1e6),
+            "lag_records": .uint(recordCount), "retained_bytes": .uint(retainedByteCount),
+            "retention_used": .double(retentionUsed), "lost": .bool(isLost),
+        ]
+    }
+}
+
+/// Retains the WAL for named consumers, up to `consumer-log-bytes` and within the disk budget. It
+/// runs on every node, so a consumer can resume on any.
+package final class ConsumerRetention: Job, Sendable {
+    private struct State {
+        /// As of `lsn`.
+        var consumers: [Consumer] = []
+        var lsn: LSN?
+        /// The engine starts with a floor of 1.
+        var floor: LSN? = 1
+    }
+
+    /// The most consumers that have series in the metrics.
+    private static let seriesCountMax: Int = 20
+
+    package let priority = JobPriority.system
+    let table: ConsumerTable
+    private let engine: Engine
+    private let byteCountMax: UInt64
+    /// Held while the table is read, so that an older result cannot replace a newer one.
+    private let refreshing = NexaLock()
+    private let state = Mutex(State())
+
+    init(_ store: DocumentStore, byteCountMax: Int) {
+        (table, engine, self.byteCountMax) = (ConsumerTable(store), store.engine, UInt64(byteCountMax))
+    }
+
+    package func step() throws(DocumentError) -> JobStep {
+        try refresh(at: engine.appliedLSN)
+        return .idle
+    }
+
+    /// Moves the WAL's floor to the oldest consumer that is within the limits.
+    func refresh(at lsn: LSN) throws(DocumentError) {
+        refreshing.lock()
+        defer { refreshing.unlock() }
+        guard state.withLock({ $0.lsn.map { $0 < lsn } ?? true }) else { return }
+        let consumers: [Consumer] = try table.list(at: lsn)
+        let floor: LSN? = lags(of: consumers).filter { !$0.isLost && $0.retainedByteCount <= byteCountMax }
+            .compactMap(\.consumer.position.neededLSN).min()
+        let before: State = state.withLock { exchange(&$0, with: State(consumers: consumers, lsn: lsn, floor: floor)) }
+        guard floor != before.floor else { return }
+        if let floor {
+            engine.setRetention(RetentionNames.consumers, oldestNeededLSN: floor)
+        } else {
+            engine.dropRetention(RetentionNames.consumers)
+        }
+    }
+
+    func lags(of consumers: [Consumer]) -> [ConsumerLag] {
+        let (oldest, end): (LSN, LSN) = (engine.oldestLogLSN ?? 0, engine.visibleLSN + 1)
+        let headroom: UInt64 = engine.headroom(of: .consumers) ?? byteCountMax
+        var byteCounts: [LSN: UInt64] = [:]
+        return consumers.map { consumer in
+            let lsn: LSN = min(consumer.position.neededLSN ?? end, end)
+            let byteCount: UInt64 = lsn < oldest || lsn == end ? 0 : byteCounts[lsn] ?? engine.logByteCount(from: lsn)
+            byteCounts[lsn] = byteCount
+            let used = Double(byteCount) / Double(max(min(byteCountMax, byteCount + headroom), 1))
+            return ConsumerLag(
+                consumer: consumer, recordCount: end - lsn, retainedByteCount: byteCount,
+                retentionUsed: lsn < oldest ? 1 : min(used, 1), isLost: lsn < oldest)
+        }
+    }
+
+    /// For STATUS; nil without consumers in the databases that are shown.
+    func status(_ isShown: (String) -> Bool) -> MessagePackValue? {
+        let (oldest, all) = (engine.oldestLogLSN ?? 0, state.withLock { $0.consumers }.filter { isShown($0.database) })
+        let held: [Consumer] = all.filter { $0.position.neededLSN ?? .max >= oldest }
+        guard !all.isEmpty else { return nil }
+        let slowest: Consumer? = held.min { $0.position.neededLSN ?? .max < $1.position.neededLSN ?? .max }
+        return [
+            "count": .int(Int64(all.count)), "lost": .int(Int64(all.count - held.count)),
+            "first_lost": all.first { $0.position.neededLSN ?? .max < oldest }.map { .string("\($0.database).\($0.name)") }
+                ?? .null,
+            "slowest": slowest.flatMap { lags(of: [$0])[0].value.mapValue }.map { .map($0.filter { $0.key != "resume_token" }) }
+                ?? .null,
+        ]
+    }
+
+    func writeMetrics(to text: inout PrometheusText) {
+        let all: [ConsumerLag] = lags(of: state.withLock { $0.consumers })
+        let held: [ConsumerLag] = all.filter { !$0.isLost }
+        text.gauge("nexadb_consumers", "Named consumers of change streams.", all.count)
+        text.gauge("nexadb_consumers_lost", "Named consumers whose position is no longer in the WAL.", all.count - held.count)
+        let slowest = held.sorted { $0.recordCount > $1.recordCount }.prefix(Self.seriesCountMax)
+        func family(_ name: String, _ help: String, _ value: (ConsumerLag) -> Double) {
+            text.family(name, "gauge", help + " The \(Self.seriesCountMax) slowest have a series.")
+            for lag in slowest {
+                text.sample(name, "database=\"\(lag.consumer.database)\",consumer=\"\(lag.consumer.name)\"", value(lag))
+            }
+        }
+        family("nexadb_consumer_lag_records", "WAL records after a consumer's position.") { Double($0.recordCount) }
+        family("nexadb_consumer_retained_bytes", "WAL retained for a consumer.") { Double($0.retainedByteCount) }
+        family("nexadb_consumer_retention_used_ratio", "Its share of the WAL that can be retained.", \.retentionUsed)
+    }
+}
