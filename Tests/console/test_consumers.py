@@ -52,4 +52,4 @@ def test_the_overview_warns_of_a_lagging_consumer_and_then_of_its_loss(tmp_path,
         wait_until(lambda: write_and_look()["lost"], "the loss of the consumer")
         expect(row).to_contain_text("lost")
         console.check("consumers-lost")
-        expect(console.open("#/overview").page.get_by_role("alert")).to_contain_text("1 consumer is lost")
+        expect(console.open("#/overview").page.get_by_role("alert")).to_contain_text("1 consumer is lost: default.idle")

@@ -48,12 +48,13 @@ export default function consumers({ root, signal }) {
 
 /**
  * The Overview page's notices.
- * @param {{lost: number, slowest: Consumer | null}} summary `consumers` of the node's status.
+ * @param {{lost: number, first_lost: string | null, slowest: Consumer | null}} summary From STATUS.
  */
-export function consumerWarnings({ lost, slowest }) {
+export function consumerWarnings({ lost, first_lost: firstLost, slowest }) {
   const link = () => h("a", { href: "#/consumers" }, "Show consumers");
   return [
-    lost > 0 && notice("danger", h("strong", `${plural(lost, "consumer is", "consumers are")} lost. `), link()),
+    lost > 0 && notice("danger", h("strong", `${plural(lost, "consumer is", "consumers are")} lost: `),
+      h("span.name", firstLost), lost > 1 ? " and more. " : ". ", link()),
     slowest && isLagging(slowest) && notice("warn", h("strong", "A consumer is lagging: "),
       h("span.name", fullName(slowest)),
       ` uses ${formatPercent(slowest.retention_used)} of the log that can be retained. `, link()),
