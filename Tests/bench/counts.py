@@ -4,6 +4,7 @@ baseline of this toolchain or with another binary. Exits with 1 on a regression,
 is nothing to compare with. The method is described in docs/reference/benchmarks.md."""
 
 import argparse
+import contextlib
 import json
 import os
 import platform
@@ -13,12 +14,13 @@ import subprocess
 import sys
 import tempfile
 from collections import Counter
+from collections.abc import Iterator
 from fnmatch import fnmatch
 from pathlib import Path
 from typing import Any
 
 sys.path.insert(1, str(Path(__file__).resolve().parents[1] / "e2e"))
-from counts_rig import callgrind, compare
+from counts_rig import callgrind, compare, streams
 from counts_rig.measure import Result, measure
 from counts_rig.workloads import REPLICATED, SINGLE_NODE
 
@@ -36,9 +38,14 @@ def parse_arguments() -> argparse.Namespace:
     reference = parser.add_mutually_exclusive_group()
     reference.add_argument("--baseline", type=Path, metavar="BIN", help="compare with this binary")
     reference.add_argument("--update", action="store_true", help="record the counts as the baseline of this toolchain")
+    reference.add_argument("--streams", action="store_true", help=f"instead compare writes beside {streams.STREAM_COUNT:,} change streams "
+                           f"that they do not concern with writes alone; fails above {streams.RATIO_MAX} times the instructions")
     parser.add_argument("--functions", type=int, default=0, metavar="N", help="list the N functions that cost most, or differ most from --baseline")
     parser.add_argument("--keep", type=Path, metavar="DIR", help="keep the profiles of one round, for callgrind_annotate")
-    return parser.parse_args()
+    options = parser.parse_args()
+    if options.streams and options.only != NAMES:
+        parser.error("--streams has its own workloads, and takes no --only")
+    return options
 
 
 def select(patterns: str) -> list[str]:
@@ -62,19 +69,30 @@ def libraries() -> str:
     return f"{'-'.join(platform.libc_ver())}, {output('valgrind', '--version').strip()}"
 
 
-def count(binary: Path, names: list[str], keep: Path | None) -> dict[str, Result]:
+@contextlib.contextmanager
+def prepared(binary: Path) -> Iterator[tuple[Path, Path, Path]]:
+    """The binary to run, a path for the nodes' data, and the library to preload."""
     with tempfile.TemporaryDirectory(prefix="nexadb-counts-") as directory:
         preload, stripped = Path(directory, "preload.so"), Path(directory, "nexadb")
         # Valgrind 3.19 cannot read clang's DWARF 5, and starts faster without any.
         subprocess.run(["objcopy", "--strip-debug", binary, stripped], check=True)
         subprocess.run([shutil.which("cc") or "clang", "-O2", "-shared", "-fPIC", RIG / "preload.c", "-o", preload], check=True)
-        results = {result.workload.name: result for result in measure(stripped, names, Path(directory, "nodes"), preload)}
+        yield stripped, Path(directory, "nodes"), preload
+
+
+def count(binary: Path, names: list[str], keep: Path | None) -> dict[str, Result]:
+    with prepared(binary) as (stripped, directory, preload):
+        results = {result.workload.name: result for result in measure(stripped, names, directory, preload)}
+    save_profiles(results, keep)
+    return results
+
+
+def save_profiles(results: dict[str, Result], keep: Path | None) -> None:
     if keep:
         keep.mkdir(parents=True, exist_ok=True)
         for name, result in results.items():
             for index, dump in enumerate(sorted(result.dumps, key=len, reverse=True)):
                 (keep / f"{name}.{index}.callgrind").write_text(dump)
-    return results
 
 
 def functions(result: Result | None, metric: str) -> dict[str, float]:
@@ -95,11 +113,32 @@ def print_functions(before: dict[str, Result], after: dict[str, Result], limit: 
                 print(f"{name}: {metric.replace('_', ' ')} by function", *lines, "", sep="\n")
 
 
+def compare_streams(options: argparse.Namespace) -> int:
+    results: dict[str, dict[str, Result]] = {}
+    with prepared(options.nexadb) as (stripped, directory, preload):
+        directory.mkdir()
+        for setting, interest in streams.SETTINGS.items():
+            name = setting.replace(" ", "-")
+            results[setting] = streams.measure(stripped, directory / name, preload, interest)
+            save_profiles(results[setting], options.keep and options.keep / name)
+            if interest and options.functions:
+                print(f"Beside streams on {setting}:\n")
+                print_functions(results[streams.ALONE], results[setting], options.functions)
+    rows, failures = streams.report({setting: {name: result.counts["instructions"] for name, result in writes.items()}
+                                     for setting, writes in results.items()})
+    print(f"Instructions per request beside {streams.STREAM_COUNT:,} streams:", compare.aligned(rows), sep="\n")
+    for failure in failures:
+        print(f"FAIL {failure}")
+    return 1 if failures else 0
+
+
 def main() -> int:
     options = parse_arguments()
     if not shutil.which("valgrind"):
         print("valgrind is missing: apt install valgrind", file=sys.stderr)
         return 2
+    if options.streams:
+        return compare_streams(options)
     path = baseline_path()
     recorded: dict[str, Any] = json.loads(path.read_text()) if path.exists() else {"libraries": libraries(), "workloads": {}}
     older = count(options.baseline, options.only, options.keep and options.keep / "baseline") if options.baseline else {}

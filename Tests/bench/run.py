@@ -38,6 +38,7 @@ BENCHMARKS = {
     "shapes": ("shapes", "Query shapes beside MongoDB"),
     "soak": ("soak", "Throughput, latency, memory and disk under churn"),
     "stages": ("stages", "Joins, windows and writing pipelines beside MongoDB"),
+    "streams": ("streams", "Change streams beside MongoDB"),
     "text": ("text_search", "Text searches beside tantivy, PostgreSQL and MongoDB, queries a second"),
     "tracing": ("tracing", "The cost of the slow-query log and of traces"),
     "transactions": ("transactions", "Transactions beside MongoDB and PostgreSQL"),

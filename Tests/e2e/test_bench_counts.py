@@ -8,7 +8,7 @@ from rig import wire
 from rig.node import ROOT
 
 sys.path.insert(0, str(ROOT / "Tests/bench"))
-from counts_rig import callgrind, client, compare, data  # noqa: E402
+from counts_rig import callgrind, client, compare, data, streams  # noqa: E402
 
 DUMP = """\
 version: 1
@@ -96,6 +96,12 @@ def test_a_read_from_memory_must_not_allocate_whatever_the_baseline():
 def test_functions_are_listed_by_the_size_of_their_difference():
     lines = compare.by_function({"same": 500, "gone": 30, "grew": 10}, {"same": 500, "grew": 15, "new": 40}, 10)
     assert [line.split() for line in lines] == [["+40.00", "40.00", "new"], ["-30.00", "0.00", "gone"], ["+5.00", "15.00", "grew"]]
+
+
+def test_a_write_beside_streams_may_cost_a_fifth_more():
+    rows, failures = streams.report({streams.ALONE: {"create": 1000, "batch": 2000}, "others": {"create": 1200, "batch": 2402}})
+    assert rows[1:] == [["create", "1,000", "1,200 (1.200)"], ["batch", "2,000", "2,402 (1.201)"]]
+    assert failures == ["batch, others: 1.201 exceeds 1.2"]
 
 
 def test_requests_are_valid_messagepack():

@@ -46,6 +46,10 @@ def table(before: Mapping[str, Counts], after: Mapping[str, Counts]) -> str:
     rows = [["workload", *(metric.replace("_", " ") for metric in METRICS)]]
     for name, counts in after.items():
         rows.append([name, *(cell(metric, before.get(name, {}).get(metric), counts[metric]) for metric in METRICS)])
+    return aligned(rows)
+
+
+def aligned(rows: list[list[str]]) -> str:
     widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
     return "\n".join("   ".join(map(str.ljust, row, widths)).rstrip() for row in rows)
 
