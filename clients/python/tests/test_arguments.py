@@ -37,7 +37,7 @@ NAMES, NUMBERS, MAPS = ("a", "b"), (11, 12), ({"a": 1}, {"b": 1})
 #: Two values for each parameter, by its name or by "method.name". A Boolean needs none.
 VALUES = {
     **dict.fromkeys(["collection", "database", "name", "key", "to", "to_database", "field", "hint", "text", "like", "start_after"], NAMES),
-    **dict.fromkeys(["username", "password", "new_password", "role", "metric", "match", "validation_level"], NAMES),
+    **dict.fromkeys(["username", "password", "new_password", "role", "metric", "match", "validation_level", "consumer"], NAMES),
     **dict.fromkeys(["limit", "skip", "size", "count", "batch_size", "if_match", "expire_after", "min_score", "effort"], NUMBERS),
     **dict.fromkeys(["w", "wtimeout_ms", "candidates", "rank_constant", "compact.operation", "api_key_ttl_s", "api_key_overlap_s"], NUMBERS),
     **dict.fromkeys(["filters", "sort", "projection", "collation", "updates", "data", "document", "validator", "databases"], MAPS),
@@ -48,7 +48,7 @@ VALUES = {
     "pipeline": ([{"$skip": 1}], [{"$skip": 2}]),
     "vector": ([1.0], [2.0]),
     "vectors": ([[1.0]], [[2.0]]),
-    "rev": (False, True),
+    **dict.fromkeys(["rev", "alter.before_images"], (False, True)),
     "durability": ("disk", "os"),
     "read_concern": ("local", "committed"),
     "read_preference": ("primary", "nearest"),
@@ -148,6 +148,7 @@ class Observer:
     def _respond(self, send, kind, request_id):
         value = {"_id": "a", "ids": ["a", "b"], "count": 1, "matched": 1, "modified": 1, "deleted": 1, "done": True, "state": "ready"}
         value |= {name: [] for name in ("values", "points", "indexes", "databases", "collections", "users", "operations", "documents")}
+        value |= {"consumers": [], "applied": [], "resume_token": b"a"}
         if kind in (Request.VECTOR_SEARCH, Request.TEXT_SEARCH, Request.HYBRID_SEARCH):
             value = []
         elif kind in (Request.QUERY, Request.AGGREGATE, Request.MULTI_READ) and "'page'" not in repr(self.node.requests[-1]):

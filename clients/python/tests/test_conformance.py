@@ -27,7 +27,13 @@ BY_FILTER = {
     "distinct": "distinct",
     "pages": "pages",
 }
-NAMES = {"batchSize": "batch_size", "ifMatch": "if_match"}
+NAMES = {"batchSize": "batch_size", "ifMatch": "if_match", "beforeImages": "before_images"}
+
+
+def written_event(event):
+    fields = {name: getattr(event, name) for name in ("operation", "key", "cause", "document", "before")}
+    fields |= {"updatedFields": event.updated_fields, "removedFields": event.removed_fields, "truncatedArrays": event.truncated_arrays}
+    return {name: value for name, value in fields.items() if value not in (None, [], {})}
 
 
 class Runner:
@@ -97,6 +103,7 @@ class Runner:
                     await inner.do(each)
 
             return await db.transaction(body, read_only=step.get("readOnly", False))
+        steps = step.pop("steps", [])
         step = {NAMES.get(name, name): value_of(each, self.saved) for name, each in step.items()}
         if "collection" in step:
             collection = self.collection(step.pop("collection"))
@@ -133,7 +140,27 @@ class Runner:
             return await db.list_collections()
         if op == "dropCollection":
             return await db.drop_collection(collection, **step)
+        if op == "createCollection":
+            return await db.create_collection(collection, **step)
+        if op == "watch":
+            return await self.watch(collection, steps, **step)
+        if op == "hasConsumer":
+            return collection in [each["name"] for each in await db.list_consumers()]
+        if op == "dropConsumer":
+            return await db.drop_consumer(collection)
         raise AssertionError(f"no such op: {op}")
+
+    async def watch(self, collection, steps, take, ack=False, consumer=False, **options):
+        events = []
+        async with self.db.collection(collection).watch(consumer=collection if consumer else None, **options) as changes:
+            while options.get("live") and (not events or events[-1].operation != "ready"):
+                events.append(await anext(changes))
+            for each in steps:
+                await self.do(each)
+            events += [await anext(changes) for _ in range(take - len(events))]
+            if ack:
+                await changes.ack()
+        return [written_event(each) for each in events]
 
     async def by_filter(self, collection, op, step):
         if op == "pages":

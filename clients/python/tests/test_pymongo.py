@@ -162,8 +162,11 @@ REFUSED = {
     "_created_at": lambda items: items.insert_one({"_created_at": 1}),
     "MinKey": lambda items: items.with_options(write_concern=pymongo.WriteConcern(w=0)).insert_one({"a": MinKey()}),
     "mapReduce": lambda items: items.database.command("mapReduce", items.name),
-    "$project": lambda items: items.watch([{"$project": {"ns": 1}}]),
-    "fullDocument.a": lambda items: items.watch([{"$match": {"fullDocument.a": 1}}]),
+    "$addFields": lambda items: items.watch([{"$addFields": {"a": 1}}]),
+    "clusterTime": lambda items: items.watch([{"$match": {"$or": [{"clusterTime": {"$gt": Timestamp(1, 1)}}]}}]),
+    "$expr": lambda items: items.watch([{"$match": {"$expr": True}}]),
+    "$match after $project": lambda items: items.watch([{"$project": {"ns": 1}}, {"$match": {"ns.db": "shop"}}]),
+    "expression at key": lambda items: items.watch([{"$project": {"key": "$documentKey._id"}}]),
 }
 
 

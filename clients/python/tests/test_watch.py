@@ -1,13 +1,17 @@
 """Change streams: every change once and in order, even if connections fail."""
 
 import asyncio
+import dataclasses
 import random
 import time
 
+import faces
 import pytest
 from faces import FLAVOURS, client
+from scripted_node import Scripted, answer
 
-from nexadb import ClosedError, HistoryLostError, StaleReadError
+from nexadb import ClosedError, HistoryLostError, ServerError, StaleReadError, ValidationError
+from nexadb._core.messages import CHANGE_EVENT, ERROR, Request
 
 
 async def taken(stream, count, within_ms=10_000):
@@ -143,3 +147,141 @@ def test_a_step_without_time_returns_an_event_that_has_arrived(node, name, flavo
         assert found == ["0", "1", "2"]
 
     asyncio.run(run())
+
+
+@dataclasses.dataclass
+class Task:
+    _id: str
+    owner: str
+
+
+@pytest.mark.parametrize("flavour", FLAVOURS)
+def test_events_have_a_typed_before_image_and_the_new_name(node, name, flavour):
+    async def body(db):
+        tasks = db.collection(name, Task)
+        await tasks.insert_one(Task("a", "ann"))
+        await tasks.alter(before_images=True)
+        async with tasks.watch() as stream, tasks.watch(before_images=False) as lean:
+            await tasks.update("a", {"owner": "bob"})
+            await tasks.rename(f"{name}_new")
+            update, rename = await taken(stream, 2)
+            assert (update.before, update.document, update.renamed_to) == (Task("a", "ann"), Task("a", "bob"), None)
+            assert rename.renamed_to == ("default", f"{name}_new")
+            assert (await anext(lean)).before is None
+
+    faces.run(flavour, node, body)
+
+
+@pytest.mark.parametrize("flavour", FLAVOURS)
+def test_a_stream_keeps_the_filter_that_it_was_given(node, name, flavour):
+    async def body(db):
+        filters = {"owner": "ann"}
+        unopened = db.watch(["insert"], filters=filters, projection=["n"])
+        filters["owner"] = "bob"
+        async with unopened as stream:
+            await db.collection(name).insert_many([{"_id": "b", "owner": "bob"}, {"_id": "a", "owner": "ann", "n": 1}])
+            event = await anext(stream)
+        assert (event.key, event.document["n"], "owner" in event.document) == ("a", 1, False)
+
+    faces.run(flavour, node, body)
+
+
+@pytest.mark.parametrize("flavour", FLAVOURS)
+def test_a_live_query_resumes_among_its_first_matches(node, name, flavour):
+    keys = [letter * 200 for letter in "abc"]
+
+    async def body(db):
+        await db.collection(name).insert_many([{"_id": key} for key in keys])
+        async with db.collection(name).watch(filters={}, live=True) as stream:
+            first = await anext(stream)
+        async with db.collection(name).watch(live=True, resume_after=first.resume_token) as stream:
+            assert [event.key for event in (first, *await taken(stream, 3))] == [*keys, None]
+
+    faces.run(flavour, node, body)
+
+
+@pytest.mark.parametrize("flavour", FLAVOURS)
+def test_invalid_options_of_a_stream_are_refused(node, name, flavour):
+    async def body(db):
+        tasks = db.collection(name)
+        for options in ({"resume_after": b"a"}, {"after": (1, 1)}, {"consumer": ""}, {"filters": []}, {"filters": {"$or": [Task("a", "b")]}}):
+            with pytest.raises(ValidationError, match=r"consumer|filter"):
+                tasks.watch(**{"consumer": name, **options})
+        with pytest.raises(ValidationError, match="consumer"):
+            await tasks.watch().ack()
+
+    faces.run(flavour, node, body)
+
+
+@pytest.mark.parametrize("flavour", FLAVOURS)
+def test_heartbeats_advance_a_consumer_only_while_all_events_are_acknowledged(node, name, flavour):
+    async def body(db):
+        async def position():
+            return next(each["lsn"] for each in await db.list_consumers() if each["name"] == name)
+
+        assert [await db.create_consumer(name), await db.create_consumer(name)] == [True, False]
+        async with db.collection(name).watch(consumer=name, heartbeat_ms=500) as stream:
+            start = await position()
+            await db.collection(name).insert_one({"_id": "a"})
+            event = await anext(stream)
+            await db.collection(f"{name}_other").insert_one({"_id": "b"})
+            while stream.resume_token == event.resume_token:
+                assert await stream.next(50) is None
+            assert await position() == start
+            await stream.ack()
+            assert await position() == event.position[1]
+            while await position() == event.position[1]:
+                assert await stream.next(50) is None
+        assert await db.drop_consumer(name)
+
+    faces.run(flavour, node, body)
+
+
+@pytest.mark.parametrize("flavour", FLAVOURS)
+def test_a_failure_to_advance_by_heartbeat_does_not_end_the_stream(flavour, caplog):
+    subscriptions = []
+
+    def respond(send, kind, request_id):
+        if kind == Request.ADVANCE_CONSUMER:
+            send(answer(request_id, {"code": "FORBIDDEN", "error": "no longer a writer"}, ERROR))
+            subscriptions[0]({"operationType": "insert", "resume_token": b"event"})
+            return
+        send(answer(request_id, {"resume_token": b"start"}))
+        if kind == Request.SUBSCRIBE_CHANGES:
+            subscriptions.append(lambda event: send(answer(request_id, event, CHANGE_EVENT)))
+            subscriptions[0]({"operationType": "heartbeat", "resume_token": b"heartbeat"})
+
+    async def body(db):
+        async with db.collection("c").watch(consumer="billing") as stream:
+            assert (await anext(stream)).operation == "insert"
+
+    with Scripted(None, respond, features=["request_id"]) as scripted:
+        faces.run(flavour, scripted, body)
+    assert [fields.get("resume_after") for _, fields in scripted.requests] == [None, b"start", b"heartbeat"]
+    assert "no longer a writer" in caplog.text
+
+
+@pytest.mark.parametrize("flavour", FLAVOURS)
+def test_the_write_of_a_consumer_is_repeated_after_a_lost_connection(flavour):
+    def respond(send, kind, request_id):
+        if len(scripted.requests) == 1:
+            raise ConnectionResetError
+        send(answer(request_id, {"created": True}))
+
+    with Scripted(None, respond, features=["request_id"]) as scripted:
+        assert faces.run(flavour, scripted, lambda db: db.create_consumer("billing"))
+    assert [(kind, "op_id" in fields) for kind, fields in scripted.requests] == [(Request.CREATE_CONSUMER, False)] * 2
+
+
+@pytest.mark.parametrize("flavour", FLAVOURS)
+@pytest.mark.parametrize("options", [{"filters": {"a": 1}}, {"projection": ["a"]}, {"live": True}], ids=str)
+def test_a_node_that_ignores_an_option_of_a_stream_is_reported(flavour, options):
+    async def body(db):
+        async with db.collection("c").watch(before_images=False) as plain:
+            assert plain.resume_token == b"start"
+        with pytest.raises(ServerError, match=next(iter(options))) as raised:
+            await db.collection("c").watch(**options).open()
+        assert raised.value.code == "UNSUPPORTED"
+
+    with Scripted(None, lambda send, kind, request_id: send(answer(request_id, {"resume_token": b"start"}))) as scripted:
+        faces.run(flavour, scripted, body)

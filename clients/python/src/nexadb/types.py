@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import date
 from decimal import Decimal
 from typing import Any, Generic, TypeVar, Union
@@ -97,7 +97,7 @@ class Page(Generic[T]):
 
 @dataclass(frozen=True)
 class ChangeEvent(Generic[T]):
-    """A committed change. `operation` is `insert`, `update`, `delete`, `dropCollection`, ...
+    """A committed change. `operation` is `insert`, `update`, `delete`, `dropCollection`, `ready`, ...
 
     A stream that is opened with `resume_token` starts with the next event.
     """
@@ -114,3 +114,15 @@ class ChangeEvent(Generic[T]):
     position: tuple[int, int] | None
     #: Of `renameCollection`: the new database and collection.
     to: tuple[str, str] | None = None
+    #: The document before an update or delete, if the collection has `before_images`.
+    before: T | None = None
+    #: In a live query: `initial` for a current match, `update` if a document enters or leaves the result.
+    cause: str | None = None
+    removed_fields: list[str] = field(default_factory=list[str], hash=False)
+    #: The new sizes of arrays that only lost trailing elements, by path. They are not in `updated_fields`.
+    truncated_arrays: dict[str, int] = field(default_factory=dict[str, int], hash=False)
+
+    @property
+    def renamed_to(self) -> tuple[str, str] | None:
+        """Of `renameCollection`: the new database and collection. `to` is its older name."""
+        return self.to

@@ -84,10 +84,20 @@ class AsyncAdministration:
         return list((await self._map(requests.list_collections(), database=database))["collections"])
 
     async def create_collection(
-        self, name: str, *, database: str | None = None, validator: Mapping[str, Any] | None = None, validation_level: str | None = None
+        self,
+        name: str,
+        *,
+        database: str | None = None,
+        validator: Mapping[str, Any] | None = None,
+        validation_level: str | None = None,
+        before_images: bool = False,
     ) -> None:
-        """`validator` and `validation_level` are as in a collection's `alter`."""
-        fields: requests.CreateCollectionOptions = {"validator": validator, "validation_level": validation_level}
+        """`validator`, `validation_level` and `before_images` are as in a collection's `alter`."""
+        fields: requests.CreateCollectionOptions = {
+            "validator": validator,
+            "validation_level": validation_level,
+            "before_images": before_images or None,
+        }
         await self._map(requests.create_collection(fields), collection=named("collection", name), database=database)
 
     async def drop_collection(self, name: str, *, database: str | None = None) -> None:

@@ -11,6 +11,8 @@ from .._core.arguments import (
     checked_preference,
     client_options,
     documents_of,
+    named,
+    packed_selection,
     watch_fields,
 )
 from .._core.calls import Position, checked_position
@@ -187,13 +189,40 @@ class AsyncNexaClient(AsyncDocuments, AsyncAdministration):
         operations: Iterable[str] | None = None,
         *,
         database: str | None = None,
+        filters: Filter | None = None,
+        projection: Projection | None = None,
+        before_images: bool = True,
+        consumer: str | None = None,
         resume_after: bytes | None = None,
         after: tuple[int, int] | None = None,
         heartbeat_ms: int = 10_000,
         read_preference: ReadPreference | None = None,
     ) -> AsyncChangeStream[Document]:
-        """The committed changes of all collections of a database."""
-        fields = {"database": database, **watch_fields(operations, resume_after, after)}
+        """The committed changes of all collections of a database. The arguments are described in `AsyncCollection.watch`."""
         return AsyncChangeStream(
-            self._runner, fields, heartbeat_ms, Shape[Document](None), read_preference and checked_preference(read_preference)
+            self._runner,
+            {"database": database, **watch_fields(operations, resume_after, after, before_images)},
+            heartbeat_ms,
+            Shape[Document](None),
+            read_preference and checked_preference(read_preference),
+            selection=packed_selection(filters, projection),
+            consumer=consumer,
         )
+
+    async def create_consumer(self, name: str, *, resume_after: bytes | None = None, live: bool = False, database: str | None = None) -> bool:
+        """Creates a named consumer, for which the nodes retain the log. False if it exists, and then its position stays.
+
+        It starts now, after the token `resume_after`, or with `live` before the current matches of a live query.
+        """
+        message = requests.create_consumer({"name": named("consumer", name), "resume_after": resume_after, "live": live or None})
+        return (await self._map(message, database=database)).get("created") is True
+
+    async def list_consumers(self, *, database: str | None = None) -> list[Document]:
+        """The consumers of a database with `name`, `resume_token`, `lag_records`, `retention_used` and `lost`."""
+        return documents_of((await self._map(requests.list_consumers(), database=database)).get("consumers"))
+
+    async def drop_consumer(self, name: str, *, database: str | None = None) -> bool:
+        """Drops a consumer, and releases the log that was retained for it. Returns whether it existed."""
+        if database is not None:
+            named("database", database)
+        return (await self._map(requests.drop_consumer({"name": named("consumer", name)}), database=database)).get("dropped") is True

@@ -15,6 +15,7 @@ from .._core.arguments import (
     named,
     packed_document,
     packed_filter,
+    packed_selection,
     packed_update,
     row_of,
     watch_fields,
@@ -239,13 +240,33 @@ class AsyncCollection(AsyncText[T]):
         self,
         operations: Iterable[str] | None = None,
         *,
+        filters: Filter | None = None,
+        projection: Projection | None = None,
+        live: bool = False,
+        before_images: bool = True,
+        consumer: str | None = None,
         resume_after: bytes | None = None,
         after: tuple[int, int] | None = None,
         heartbeat_ms: int = 10_000,
     ) -> AsyncChangeStream[T]:
-        """The committed changes of this collection."""
-        fields = {"collection": self.name, "database": self.database, **watch_fields(operations, resume_after, after)}
-        return AsyncChangeStream(self._runner, fields, heartbeat_ms, self._shape, self._preference)
+        """The committed changes of this collection.
+
+        `filters` apply to the new document of an insert or update, and to the old one of a delete.
+        With `live`, the stream begins with the current matches and `ready`, and then reports each
+        document that enters, changes or leaves that set. `before_images=False` omits `before`.
+        With a `consumer`, the stream starts at its position, and creates it if it is new.
+        """
+        fields = {"collection": self.name, "database": self.database, "live": live or None}
+        return AsyncChangeStream(
+            self._runner,
+            fields | watch_fields(operations, resume_after, after, before_images),
+            heartbeat_ms,
+            self._shape,
+            self._preference,
+            selection=packed_selection(self._shape.filters(filters), projection),
+            consumer=consumer,
+            write=self._write,
+        )
 
     # The collection itself
 
@@ -254,15 +275,19 @@ class AsyncCollection(AsyncText[T]):
         return document_of(await self._result(self._call(requests.collection_stats())))
 
     async def describe(self) -> Document:
-        """The options of the collection: `validator`, `validation_level` and `dimensions`, if it has them."""
+        """The options of the collection: `validator`, `validation_level`, `before_images` and `dimensions`, if it has them."""
         return document_of(await self._result(self._call(requests.describe_collection())))
 
-    async def alter(self, *, validator: Mapping[str, Any] | None = None, validation_level: str | None = None) -> None:
+    async def alter(
+        self, *, validator: Mapping[str, Any] | None = None, validation_level: str | None = None, before_images: bool | None = None
+    ) -> None:
         """Sets the validator, `{"$jsonSchema": {...}}`, or removes it with `{}`. Stored documents are not checked.
 
         With `validation_level="moderate"`, stored documents that are invalid can still be updated.
+        With `before_images`, the change events of updates and deletes have the old document.
         """
-        await self._result(self._call(requests.alter_collection({"validator": validator, "validation_level": validation_level})))
+        fields: requests.AlterCollectionOptions = {"validator": validator, "validation_level": validation_level, "before_images": before_images}
+        await self._result(self._call(requests.alter_collection(fields)))
 
     async def rename(self, to: str, *, to_database: str | None = None, drop_target: bool = False) -> None:
         """Renames the collection atomically; `drop_target` replaces a collection of that name. This object keeps the old name."""

@@ -3,21 +3,23 @@
 from __future__ import annotations
 
 import asyncio
+import logging
 from collections.abc import Mapping
 from contextlib import AsyncExitStack
 from types import TracebackType
 from typing import Any, Generic, TypeVar
 
 from .._core import requests
-from .._core.changes import backoff, event_of, is_resumable, is_stale, subscription_token
+from .._core.arguments import named
+from .._core.changes import backoff, check_applied, consumer_token, event_of, is_resumable, is_stale, subscription_token
 from .._core.engine import clock
 from .._core.identity import reports_mismatch
-from .._core.messages import CHANGE_EVENT, ERROR
+from .._core.messages import CHANGE_EVENT, ERROR, Request
 from .._core.retry import Sent, midway
 from .._core.topology import Server
 from .._core.typed import Shape
 from .._core.values import text_of
-from ..errors import ClosedError, HistoryLostError, NexaError, ServerError, ServerSelectionError
+from ..errors import ClosedError, HistoryLostError, NexaError, ServerError, ServerSelectionError, invalid
 from ..options import Address, ReadPreference
 from ..types import ChangeEvent
 from .connection import Expired, Sink
@@ -25,18 +27,42 @@ from .runner import Runner
 
 T = TypeVar("T")
 
+log = logging.getLogger("nexadb")
+#: The stream delivers nothing while a heartbeat advances its consumer, so that does not wait for a failover.
+_ADVANCE_MS = 1000
+
 
 class AsyncChangeStream(Generic[T]):
     """Iterate over it to get all changes from now on, or after `resume_after`. It has its own connection.
 
     If the connection or the node fails, the stream continues on another node without missing or repeating a change. If no node
     has that part of the log any more, it ends with HistoryLostError. Store `resume_token` to continue after a restart of your
-    program.
+    program, or use a named consumer and `ack`.
     """
 
-    def __init__(self, runner: Runner, fields: Mapping[str, Any], heartbeat_ms: int, shape: Shape[T], preference: ReadPreference | None):
+    def __init__(
+        self,
+        runner: Runner,
+        fields: Mapping[str, Any],
+        heartbeat_ms: int,
+        shape: Shape[T],
+        preference: ReadPreference | None,
+        *,
+        selection: Mapping[str, bytes] | None = None,
+        consumer: str | None = None,
+        write: Mapping[str, Any] | None = None,
+    ):
+        """`selection` has the encoded filters and projection, and `write` the options for the writes of the consumer."""
+        if consumer is not None and (fields.get("resume_after") is not None or fields.get("after") is not None):
+            raise invalid("a stream with a consumer starts at its position, and takes no resume_after or after", "consumer")
         self._runner, self._shape, self._preference = runner, shape, preference
         self._fields = {**fields, "heartbeat_ms": heartbeat_ms or None}
+        self._database = text_of(self._fields.pop("database", None))
+        self._selection = selection or {}
+        #: The fields of every request for the consumer.
+        self._consumer: Any = None if consumer is None else {**(write or {}), "name": named("consumer", consumer)}
+        #: The token of the last event that was returned, until it is acknowledged.
+        self._unacknowledged: bytes | None = None
         self._silence_seconds = heartbeat_ms * 3 / 1000
         self._resources = AsyncExitStack()
         self._sink: Sink | None = None
@@ -71,6 +97,16 @@ class AsyncChangeStream(Generic[T]):
         """Subscribes now, so that all later changes are included. Raises ServerSelectionError if there is no node."""
         while self._sink is None:
             await self._step(clock())
+
+    async def ack(self) -> None:
+        """Advances the stream's consumer to the last event that the stream has returned."""
+        if self._consumer is None:
+            raise invalid("only a change stream with a consumer can acknowledge events", "consumer")
+        if (token := self._unacknowledged) is not None:
+            await self._advance(token, None)
+            # Another task or thread may have taken an event in the meantime.
+            if self._unacknowledged is token:
+                self._unacknowledged = None
 
     async def close(self) -> None:
         self._is_closed = True
@@ -114,12 +150,15 @@ class AsyncChangeStream(Generic[T]):
 
     async def _subscribe(self) -> None:
         fields: Any = dict(self._fields)
+        if self._consumer is not None and self.resume_token is None:
+            message = requests.create_consumer(self._consumer | {"live": fields.get("live")})
+            self.resume_token = consumer_token(await self._write(message, None))
         if self.resume_token is not None:
             fields["resume_after"] = self.resume_token
             fields.pop("after", None)
-        database = text_of(fields.pop("database", None))
         preference = "primaryPreferred" if self._was_stale else self._preference
-        call = self._runner.engine.call(requests.subscribe_changes(fields), database=database, preference=preference)
+        message = Request.SUBSCRIBE_CHANGES, tuple(self._selection.values()), fields, tuple(self._selection)
+        call = self._runner.engine.call(message, database=self._database, preference=preference)
         resources = self._resources
         opening = self._runner.subscription(call) if self._candidate is None else self._runner.subscription_at(self._candidate, call)
         sink, reply = await resources.enter_async_context(opening)
@@ -132,7 +171,9 @@ class AsyncChangeStream(Generic[T]):
                 self._history_lost = error
                 self._asked.add(sink.connection.server.address)
             raise error
-        token = subscription_token(self._runner.engine.result(reply))
+        answer = self._runner.engine.result(reply)
+        check_applied(answer, [*self._selection, "live"] if fields.get("live") else self._selection)
+        token = subscription_token(answer)
         if token is not None:
             self.resume_token = token
         self._sink, self._has_begun = sink, True
@@ -163,7 +204,23 @@ class AsyncChangeStream(Generic[T]):
         event = self._event(reply[2])
         self._failures = 0
         self.resume_token = event.resume_token
-        return None if event.operation == "heartbeat" else event
+        if event.operation != "heartbeat":
+            self._unacknowledged = event.resume_token
+            return event
+        # A program that has paused finds many heartbeats, of which only the last is worth a write.
+        if self._consumer is not None and self._unacknowledged is None and not sink.state:
+            try:
+                await self._advance(event.resume_token, _ADVANCE_MS)
+            except NexaError as error:
+                log.warning("a heartbeat did not advance the consumer %r: %s", self._consumer["name"], error)
+        return None
+
+    async def _advance(self, token: bytes, timeout_ms: int | None) -> None:
+        await self._write(requests.advance_consumer(self._consumer | {"resume_after": token}), timeout_ms)
+
+    async def _write(self, message: requests.Message, timeout_ms: int | None) -> object:
+        engine = self._runner.engine
+        return engine.result(await self._runner.run(engine.call(message, database=self._database), timeout_ms))
 
     def _event(self, body: bytes | memoryview) -> ChangeEvent[T]:
         return event_of(body, self._shape)

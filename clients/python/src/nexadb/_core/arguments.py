@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import fields
 from typing import Any, Protocol, cast, get_args
 
@@ -65,14 +65,23 @@ def packed_filter(filters: Mapping[str, Any] | None) -> bytes:
     return _EMPTY_MAP if filters is None else packed_conditions(filters)
 
 
-def watch_fields(operations: Iterable[str] | None, resume_after: bytes | None, after: tuple[int, int] | None) -> dict[str, Any]:
+def watch_fields(
+    operations: Iterable[str] | None, resume_after: bytes | None, after: tuple[int, int] | None, before_images: bool
+) -> dict[str, Any]:
     if resume_after is not None and after is not None:
         ignored("after", "the change stream starts at resume_after")
     return {
         "operations": None if operations is None else list(operations),
         "resume_after": resume_after,
         "after": None if after is None else list(after),
+        "before_images": None if before_images else False,
     }
+
+
+def packed_selection(filters: Mapping[str, Any] | None, projection: Mapping[str, Any] | Sequence[str] | None) -> dict[str, bytes]:
+    """Encodes these options of a change stream once, so that it resumes with the same even if the caller changes them."""
+    packed = {} if filters is None else {"filters": packed_conditions(filters)}
+    return packed if projection is None else packed | {"projection": encode(projection)}
 
 
 def documents_of(value: Any) -> list[dict[str, Any]]:

@@ -20,6 +20,8 @@ from .messages import NAMES, READS, Request
 EXPLICIT_DATABASE = frozenset({Request.CREATE_DATABASE, Request.DROP_DATABASE, Request.COMPACT})
 #: Reads that are sent with a minimum position: all but those of names and sizes.
 POSITIONED_READS = READS - {Request.LIST_DATABASES, Request.LIST_COLLECTIONS, Request.COLLECTION_STATS, Request.GET_DATABASE_STATS}
+#: Writes that can be repeated without an `op_id`.
+IDEMPOTENT_WRITES = frozenset({Request.CREATE_CONSUMER, Request.ADVANCE_CONSUMER, Request.DROP_CONSUMER})
 
 _COLLECTION, _DATABASE = encode("collection"), encode("database")
 _TIMEOUT, _OP_ID, _AFTER = encode("timeout_ms"), encode("op_id") + b"\xc4\x18", encode("after")

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import random
+from collections.abc import Collection
 from typing import TypeVar
 
 from ..errors import ConnectionError, NexaError, ProtocolError, ServerError, TimeoutError
 from ..types import ChangeEvent
 from .codec import decode
 from .typed import Shape
-from .values import map_of
+from .values import list_of, map_of, text_of
 
 T = TypeVar("T")
 
@@ -23,24 +24,42 @@ def event_of(body: bytes | memoryview, shape: Shape[T]) -> ChangeEvent[T]:
     token, epoch, lsn = fields.get("resume_token"), fields.get("epoch"), fields.get("lsn")
     if not isinstance(token, bytes):
         raise ProtocolError("the node sent a change event without a resume token")
-    to = map_of(fields.get("to"))
+    to, description, before = map_of(fields.get("to")), map_of(fields.get("updateDescription")), fields.get("fullDocumentBeforeChange")
+    truncated = map(map_of, list_of(description.get("truncatedArrays")))
     return ChangeEvent(
         operation=str(fields.get("operationType", "")),
         database=str(namespace.get("db", "")),
         collection=str(namespace.get("coll", "")),
         key=key.get("_id"),
         document=None if document is None else shape.of(map_of(document)),
-        updated_fields=map_of(fields.get("updateDescription")).get("updatedFields"),
+        updated_fields=description.get("updatedFields"),
         timestamp=float(fields.get("timestamp") or 0.0),
         resume_token=token,
         position=(epoch, lsn) if isinstance(epoch, int) and isinstance(lsn, int) else None,
         to=(str(to.get("db")), str(to.get("coll"))) if to else None,
+        before=None if before is None else shape.of(map_of(before)),
+        cause=text_of(fields.get("cause")),
+        removed_fields=list_of(description.get("removedFields")),
+        truncated_arrays={each["field"]: each["newSize"] for each in truncated if "field" in each and "newSize" in each},
     )
 
 
 def subscription_token(answer: object) -> bytes | None:
     token = map_of(answer).get("resume_token")
     return token if isinstance(token, bytes) else None
+
+
+def consumer_token(answer: object) -> bytes:
+    token = subscription_token(answer)
+    if token is None:
+        raise ProtocolError("the node sent a consumer without a resume token")
+    return token
+
+
+def check_applied(answer: object, options: Collection[str]) -> None:
+    """Release 1.0 ignores these options of a subscription, and would send other events."""
+    if options and "applied" not in map_of(answer):
+        raise ServerError("UNSUPPORTED", f"the node is too old for a change stream with {' and '.join(options)}")
 
 
 def is_stale(error: NexaError) -> bool:

@@ -61,6 +61,10 @@ class Request(IntEnum):
     ALTER_INDEX = 0x48
     DESCRIBE_COLLECTION = 0x49
     MATERIALIZE = 0x4B
+    CREATE_CONSUMER = 0x4C
+    ADVANCE_CONSUMER = 0x4D
+    DROP_CONSUMER = 0x4E
+    LIST_CONSUMERS = 0x4F
 
 
 SUCCESS = 0x81
@@ -81,7 +85,7 @@ READS = frozenset({
     Request.READ, Request.QUERY, Request.VECTOR_SEARCH, Request.LIST_COLLECTIONS, Request.COLLECTION_STATS,
     Request.LIST_INDEXES, Request.COUNT, Request.AGGREGATE, Request.EXPLAIN, Request.MULTI_READ, Request.DISTINCT,
     Request.TEXT_SEARCH, Request.HYBRID_SEARCH, Request.SPLIT_POINTS, Request.LIST_DATABASES,
-    Request.GET_DATABASE_STATS, Request.DESCRIBE_COLLECTION
+    Request.GET_DATABASE_STATS, Request.DESCRIBE_COLLECTION, Request.LIST_CONSUMERS
 })
 #: Writes that take an `op_id`.
 WRITES = frozenset({
@@ -92,7 +96,8 @@ WRITES = frozenset({
 })
 #: Writes without an `op_id`.
 UNRETRYABLE_WRITES = frozenset({
-    Request.CREATE_USER, Request.DELETE_USER, Request.CHANGE_PASSWORD, Request.ALTER_USER, Request.MATERIALIZE
+    Request.CREATE_USER, Request.DELETE_USER, Request.CHANGE_PASSWORD, Request.ALTER_USER, Request.MATERIALIZE,
+    Request.CREATE_CONSUMER, Request.ADVANCE_CONSUMER, Request.DROP_CONSUMER
 })
 #: Requests in which the server rejects unknown fields.
 STRICT = frozenset({

@@ -318,6 +318,7 @@ if TYPE_CHECKING:
         "dimensions": int | None,
         "validator": Mapping[str, Any] | None,
         "validation_level": str | None,
+        "before_images": bool | None,
         "durability": str | None,
         "w": int | str | None,
         "wtimeout_ms": int | None,
@@ -333,6 +334,7 @@ if TYPE_CHECKING:
     AlterCollectionOptions = TypedDict("AlterCollectionOptions", {
         "validator": Mapping[str, Any] | None,
         "validation_level": str | None,
+        "before_images": bool | None,
         "durability": str | None,
         "w": int | str | None,
         "wtimeout_ms": int | None,
@@ -487,11 +489,48 @@ if TYPE_CHECKING:
         "after": Sequence[int] | None,
         "heartbeat_ms": int | None,
         "include_vector": bool | None,
+        "filters": Mapping[str, Any] | None,
+        "event_filters": Mapping[str, Any] | None,
+        "projection": Mapping[str, Any] | Sequence[str] | None,
+        "before_images": bool | None,
+        "live": bool | None,
     }, total=False)
 
     UnsubscribeChangesOptions = TypedDict("UnsubscribeChangesOptions", {
         "collection": str | None,
         "subscription": int | None,
+    }, total=False)
+
+    CreateConsumerOptions = TypedDict("CreateConsumerOptions", {
+        "name": Required[str],
+        "resume_after": bytes | None,
+        "live": bool | None,
+        "durability": str | None,
+        "w": int | str | None,
+        "wtimeout_ms": int | None,
+    }, total=False)
+
+    AdvanceConsumerOptions = TypedDict("AdvanceConsumerOptions", {
+        "name": Required[str],
+        "resume_after": bytes | None,
+        "to_end": bool | None,
+        "durability": str | None,
+        "w": int | str | None,
+        "wtimeout_ms": int | None,
+    }, total=False)
+
+    DropConsumerOptions = TypedDict("DropConsumerOptions", {
+        "name": Required[str],
+        "durability": str | None,
+        "w": int | str | None,
+        "wtimeout_ms": int | None,
+    }, total=False)
+
+    ListConsumersOptions = TypedDict("ListConsumersOptions", {
+        "after": Sequence[int] | None,
+        "wait_ms": int | None,
+        "max_staleness_ms": int | None,
+        "read_concern": str | None,
     }, total=False)
 
 
@@ -661,7 +700,7 @@ def describe_collection(options: DescribeCollectionOptions | None = None) -> Mes
 
 
 def alter_collection(options: AlterCollectionOptions | None = None) -> Message:
-    """Sets or removes the validator of a collection."""
+    """Changes the validator or the before-images of a collection."""
     return Request.ALTER_COLLECTION, (), options, ()
 
 
@@ -798,3 +837,23 @@ def subscribe_changes(options: SubscribeChangesOptions | None = None) -> Message
 def unsubscribe_changes(options: UnsubscribeChangesOptions | None = None) -> Message:
     """Ends one subscription, those of a collection or database, or all."""
     return Request.UNSUBSCRIBE_CHANGES, (), options, ()
+
+
+def create_consumer(options: CreateConsumerOptions) -> Message:
+    """Creates a named consumer unless it exists, and returns its position."""
+    return Request.CREATE_CONSUMER, (), options, ()
+
+
+def advance_consumer(options: AdvanceConsumerOptions) -> Message:
+    """Acknowledges the events of a consumer up to a position."""
+    return Request.ADVANCE_CONSUMER, (), options, ()
+
+
+def drop_consumer(options: DropConsumerOptions) -> Message:
+    """Drops a consumer, and releases the WAL that was retained for it."""
+    return Request.DROP_CONSUMER, (), options, ()
+
+
+def list_consumers(options: ListConsumersOptions | None = None) -> Message:
+    """Lists the consumers of a database, with their lag on this node."""
+    return Request.LIST_CONSUMERS, (), options, ()

@@ -1,9 +1,9 @@
 """Decides what to do after a failed call: repeat it, and after which pause, or raise an error. Pure functions.
 
 A read whose connection was lost is retried once, in a cluster three times. A write is retried only
-if it was certainly not executed (never sent, or refused as a whole), or if the node recognises its
-`op_id`. The retry is the same request, so it waits for the same write concern. All attempts are
-within the time limit of the operation.
+if it was certainly not executed (never sent, or refused as a whole), if it is idempotent, or if the
+node recognises its `op_id`. The retry is the same request, so it waits for the same write concern.
+All attempts are within the time limit of the operation.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from ..errors import (
     UnknownOutcomeError,
 )
 from ..options import ClientOptions
-from .calls import Call
+from .calls import IDEMPOTENT_WRITES, Call
 from .messages import Request
 
 #: The number of retries after an error that sends the call to another node or connection.
@@ -90,6 +90,8 @@ def _may_resend(call: Call, options: ClientOptions, has_op_id: bool, window: flo
     """Whether a call that may have been executed can be sent again."""
     if not call.is_write:
         return options.retry_reads
+    if call.type in IDEMPOTENT_WRITES:
+        return options.retry_writes
     return has_op_id and options.retry_writes and call.op_id is not None and _is_remembered(call, window, now)
 
 
@@ -125,7 +127,7 @@ def _is_remembered(call: Call, window: float, now: float) -> bool:
 
 def check_repetition(call: Call, has_op_ids: bool, window: float, now: float) -> None:
     """Raises an error if the node may not know the `op_id` any more, because it would execute the write a second time."""
-    if not has_op_ids or not _is_remembered(call, window, now):
+    if call.type not in IDEMPOTENT_WRITES and not (has_op_ids and _is_remembered(call, window, now)):
         raise UnknownOutcomeError("a write was sent, no response arrived, and the node would not recognize a retry")
 
 

@@ -5,12 +5,11 @@ from __future__ import annotations
 from bson import Timestamp
 
 from ..types import Document
-from ._commands import check_fields, document_in, matches
-from ._errors import BAD_VALUE, failure, unsupported
-from ._values import Decoder
-
-_OPERATIONS = {"dropCollection": "drop", "renameCollection": "rename"}
-_SUBJECT = "a change stream"
+from ._commands import check_fields, document_in
+from ._errors import BAD_VALUE, NO_MATCHING_DOCUMENT, failure, unsupported
+from ._event_filter import BEFORE, OPERATIONS, SUBJECT, EventFilter
+from ._event_projection import EventProjection
+from ._values import Decoder, pack
 
 
 def token_of(token: bytes) -> Document:
@@ -20,29 +19,28 @@ def token_of(token: bytes) -> Document:
 class Subscription:
     def __init__(self, database: str, collection: str | None, pipeline: list[Document]):
         options = document_in(pipeline[0], "$changeStream")
-        check_fields(options, {"fullDocument", "resumeAfter", "startAfter", "allChangesForCluster"}, _SUBJECT)
-        mode = options.get("fullDocument", "default")
-        if mode not in ("default", "updateLookup", "whenAvailable", "required"):
-            raise failure(BAD_VALUE, f"{mode!r} is not a value of fullDocument")
-        self._has_documents = mode != "default"
+        check_fields(options, {"fullDocument", BEFORE, "resumeAfter", "startAfter", "allChangesForCluster"}, SUBJECT)
+        self._has_documents = _mode(options, "fullDocument", "default", "updateLookup") != "default"
+        self._before_mode = _mode(options, BEFORE, "off")
+        has_before = self._before_mode != "off"
         self._database, self._collection = None if options.get("allChangesForCluster") else database, collection
-        for stage in pipeline[1:]:
-            for name in stage.keys() - {"$match"}:
-                raise unsupported(f"the stage {name} in {_SUBJECT}")
-        self._filters = [document_in(stage, "$match") for stage in pipeline[1:]]
-        # Refuses an unsupported filter now, and not at the first event.
-        self._matches("", {})
+        filters, self._projections = _stages(pipeline[1:])
+        #: The encoded options by which the node selects events and fields.
+        self.selection: dict[str, bytes] = {}
+        self._shows_invalidate = True
+        if filters:
+            event_filters, self._shows_invalidate = EventFilter(self._has_documents, has_before).translate({"$and": filters})
+            self.selection["event_filters"] = pack(event_filters)
+        if self._projections and (projection := self._projections[0].pushed_down(has_before)):
+            self.selection["projection"] = pack(projection)
         self.fields: Document = {"database": self._database, "collection": collection, "resume_after": _position(options)}
+        self.fields["before_images"] = has_before
         #: Whether the stream was invalidated.
         self.is_over = False
 
-    def _matches(self, operation: str, namespace: Document) -> bool:
-        row = {"operationType": operation, "ns.db": namespace.get("db", ""), "ns.coll": namespace.get("coll", "")}
-        return all([matches(each, row, _SUBJECT) for each in self._filters])  # noqa: C419 - checks each filter
-
     def events(self, change: Document, decoder: Decoder) -> list[Document]:
         """The events for one of the node's."""
-        operation: str = _OPERATIONS.get(change["operationType"]) or change["operationType"]
+        operation: str = OPERATIONS.get(change["operationType"]) or change["operationType"]
         if operation == "update" and "updateDescription" not in change:
             operation = "replace"
         seconds = change["timestamp"]
@@ -56,12 +54,44 @@ class Subscription:
             event["fullDocument"] = change["fullDocument"]
         if operation == "update":
             event["updateDescription"] = {"updatedFields": {}, "removedFields": [], "truncatedArrays": []} | change["updateDescription"]
-        events = [event] if self._matches(operation, change["ns"]) else []
+        if operation in ("update", "replace", "delete") and self._before_mode != "off":
+            event[BEFORE] = change.get(BEFORE)
+            if event[BEFORE] is None and self._before_mode == "required":
+                raise failure(NO_MATCHING_DOCUMENT, "an event lacks the required pre-image: enable changeStreamPreAndPostImages")
+        events = [] if change.get("excluded") else [event]
         ends = ("drop", "rename", "dropDatabase") if self._collection else ("dropDatabase",) if self._database else ()
         if operation in ends:
             self.is_over = True
-            events += [head | {"operationType": "invalidate"}] if self._matches("invalidate", {}) else []
+            events += [head | {"operationType": "invalidate"}] if self._shows_invalidate else []
+        for projection in self._projections:
+            events = [projection.apply(each) for each in events]
         return events
+
+
+def _mode(options: Document, name: str, default: str, *others: str) -> str:
+    mode: str = options.get(name, default)
+    if mode not in (default, *others, "whenAvailable", "required"):
+        raise failure(BAD_VALUE, f"{mode!r} is not a value of {name}")
+    return mode
+
+
+def _stages(pipeline: list[Document]) -> tuple[list[Document], list[EventProjection]]:
+    """The filters of `$match`, without empty ones, and the `$project` stages after them."""
+    filters: list[Document] = []
+    projections: list[EventProjection] = []
+    for stage in pipeline:
+        if len(stage) != 1:
+            raise failure(BAD_VALUE, "a stage of a pipeline must have exactly one field")
+        (name,) = stage
+        if name == "$project":
+            projections.append(EventProjection(document_in(stage, name)))
+        elif name != "$match":
+            raise unsupported(f"the stage {name} in {SUBJECT}")
+        elif projections:
+            raise unsupported(f"$match after $project in {SUBJECT}")
+        elif conditions := document_in(stage, name):
+            filters.append(conditions)
+    return filters, projections
 
 
 def _position(options: Document) -> bytes | None:

@@ -20,11 +20,11 @@ _FIELDS = {
     "aggregate": "pipeline cursor hint collation allowDiskUse",
     "buildinfo": "",
     "bulkwrite": "ops nsInfo errorsOnly ordered",
-    "collmod": "validator validationLevel index",
+    "collmod": "validator validationLevel changeStreamPreAndPostImages index",
     "collstats": "",
     "committransaction": "",
     "count": "query hint collation skip limit",
-    "create": "validator validationLevel",
+    "create": "validator validationLevel changeStreamPreAndPostImages",
     "createindexes": "indexes",
     "dbstats": "",
     "delete": "deletes ordered",
@@ -55,7 +55,6 @@ _DEFAULTS: Document = {
     "caseFirst": "off",
     "alternate": "non-ignorable",
     "language_override": "language",
-    "fullDocumentBeforeChange": "off",
     "maxStalenessSeconds": -1,
     "tags": [{}],
 }
@@ -155,7 +154,7 @@ def any_order(fields: Document) -> Document:
 
 
 def matches(filters: Document, row: Mapping[str, str], subject: str) -> bool:
-    """Evaluates a filter on the strings in `row`, for listings and events, which the node does not filter."""
+    """Evaluates a filter on the strings in `row`, for listings, which the node does not filter, and the names of operations."""
     for name in filters.keys() - row.keys():
         raise unsupported(f"a filter on {name} in {subject}")
     return all([_satisfies(row[name], condition, subject) for name, condition in filters.items()])  # noqa: C419 - checks each condition

@@ -18,6 +18,7 @@ from .cursors import exhausted
 #: The version that ODMs are told, and its wire version.
 VERSION, WIRE_VERSION = (8, 0, 0), 25
 DOCUMENT_BYTE_COUNT_MAX, MESSAGE_BYTE_COUNT_MAX, BATCH_COUNT_MAX, SESSION_MINUTES = 16 << 20, 48_000_000, 100_000, 30
+_IMAGES = "changeStreamPreAndPostImages"
 
 
 async def ping(context: Context) -> Document:
@@ -72,21 +73,33 @@ async def list_collections(context: Context) -> Document:
                 described = await context.ask(Request.DESCRIBE_COLLECTION)
             except NotFoundError:
                 continue
-            options = (
+            options: Document = (
                 {"validator": described["validator"], "validationLevel": described.get("validation_level")} if "validator" in described else {}
             )
+            if described.get("before_images"):
+                options[_IMAGES] = {"enabled": True}
             listed |= {"options": options, "info": {"readOnly": False}, "idIndex": {"v": 2, "key": {"_id": 1}, "name": ID_INDEX}}
         collections.append(listed)
     return exhausted(f"{context.database}.$cmd.listCollections", collections)
 
 
-def _validation(command: Document) -> Document:
-    return {"validator": command.get("validator"), "validation_level": command.get("validationLevel")}
+def _settings(command: Document) -> Document:
+    """The options of a collection that the command has."""
+    images = document_in(command, _IMAGES)
+    check_fields(images, {"enabled"}, _IMAGES)
+    if command.get(_IMAGES) is not None and not isinstance(images.get("enabled"), bool):
+        raise failure(BAD_VALUE, f"{_IMAGES}.enabled must be a Boolean")
+    settings = {
+        "validator": command.get("validator"),
+        "validation_level": command.get("validationLevel"),
+        "before_images": images.get("enabled"),
+    }
+    return {name: value for name, value in settings.items() if value is not None}
 
 
 async def create(context: Context) -> Document:
     try:
-        await context.ask(Request.CREATE_COLLECTION, **_validation(context.command))
+        await context.ask(Request.CREATE_COLLECTION, **_settings(context.command))
     except (ConflictError, DuplicateKeyError) as error:
         raise failure(NAMESPACE_EXISTS, str(error)) from None
     return {}
@@ -101,13 +114,12 @@ async def _index_name(context: Context, index: object) -> object:
 
 
 async def modify(context: Context) -> Document:
-    command, index = context.command, document_in(context.command, "index")
+    settings, index = _settings(context.command), document_in(context.command, "index")
     check_fields(index, {"name", "keyPattern", "expireAfterSeconds"}, "the index of collMod")
     if index:
         name = await _index_name(context, index.get("name") or index.get("keyPattern"))
         await context.ask(Request.ALTER_INDEX, name=name, expire_after=count_in(index, "expireAfterSeconds"))
-    has_validation = "validator" in command or "validationLevel" in command
-    await context.ask(Request.ALTER_COLLECTION if has_validation else Request.DESCRIBE_COLLECTION, **_validation(command))
+    await context.ask(Request.ALTER_COLLECTION if settings else Request.DESCRIBE_COLLECTION, **settings)
     return {}
 
 

@@ -57,7 +57,8 @@ class Rows(Cursor[Document]):
 
 class Changes(ChangeStream[Any]):
     def __init__(self, context: Context, subscription: Subscription):
-        super().__init__(context.runner, subscription.fields, _HEARTBEAT_MS, cast("Any", None), cast("Any", context.preference))
+        shape, preference = cast("Any", None), cast("Any", context.preference)
+        super().__init__(context.runner, subscription.fields, _HEARTBEAT_MS, shape, preference, selection=subscription.selection)
         self._subscription, self._decoder = subscription, context.backend.decoder
 
     def _event(self, body: bytes | memoryview) -> ChangeEvent[Any]:
