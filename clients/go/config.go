@@ -92,7 +92,7 @@ type Config struct {
 	// spans then continue that trace.
 	TraceParent func(ctx context.Context) string
 	// Logf receives warnings about dangerous settings, rejected TLS files and options that have no
-	// effect. The default is log.Printf.
+	// effect, and about heartbeats that fail to advance a consumer. The default is log.Printf.
 	Logf func(format string, args ...any)
 
 	tlsFiles *tlsFiles

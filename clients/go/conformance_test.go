@@ -294,6 +294,12 @@ func stepOptions(step M) (opts []Option) {
 			opts = append(opts, WithDatabase(text(v)))
 		case "exact":
 			opts = append(opts, WithExact())
+		case "beforeImages":
+			opts = append(opts, WithBeforeImages(v == true))
+		case "live":
+			opts = append(opts, WithLive())
+		case "consumer":
+			opts = append(opts, WithConsumer(text(step["collection"])))
 		case "return":
 			if v == "after" {
 				opts = append(opts, WithReturnAfter())
@@ -305,7 +311,7 @@ func stepOptions(step M) (opts []Option) {
 			}
 			opts = append(opts, WithSort(path))
 		case "filters":
-			if contains([]string{"vectorSearch", "create", "put", "update", "delete"}, text(step["op"])) {
+			if contains([]string{"vectorSearch", "watch", "create", "put", "update", "delete"}, text(step["op"])) {
 				opts = append(opts, WithFilter(object(v)))
 			}
 		}
@@ -382,7 +388,23 @@ func (r runner) perform(written M) (any, error) {
 		return orNull(c.FindOneAndDelete(ctx, filter, opts...))
 	case "distinct":
 		return Distinct[any](ctx, c, text(step["field"]), filter)
+	case "createCollection":
+		return nil, c.Declare(ctx, opts...)
+	case "hasConsumer":
+		consumers, err := r.client.ListConsumers(ctx)
+		for _, consumer := range consumers {
+			if consumer.Name == c.Name() {
+				return true, err
+			}
+		}
+		return false, err
+	case "dropConsumer":
+		return r.client.DropConsumer(ctx, c.Name())
 	case "watch":
+		if step["take"] != nil {
+			return r.watch(c, step, written["steps"], opts)
+		}
+		// That of hostile.json.
 		changes, err := c.Watch(ctx)
 		if err != nil {
 			return nil, err
@@ -451,6 +473,53 @@ func (r runner) perform(written M) (any, error) {
 		return nil, nil
 	}
 	return nil, fmt.Errorf("unknown op %v", step["op"])
+}
+
+func (r runner) watch(c *Collection[M], step M, steps any, opts []Option) (any, error) {
+	var operations []ChangeType
+	for _, name := range list(step["operations"]) {
+		operations = append(operations, ChangeType(text(name)))
+	}
+	if operations != nil {
+		opts = append(opts, WithOperations(operations...))
+	}
+	changes, err := c.Watch(ctx, opts...)
+	if err != nil {
+		return nil, err
+	}
+	defer changes.Close()
+	var events []M
+	next := func() ChangeType {
+		change := try(changes.Next(within(r.t, patience)))(r.t)
+		events = append(events, summary(change))
+		return change.Type
+	}
+	for isReady := step["live"] != true; !isReady; {
+		isReady = next() == ChangeTypeReady
+	}
+	r.steps(steps)
+	for len(events) < integer(step["take"]) {
+		next()
+	}
+	if step["ack"] == true {
+		err = changes.Ack(ctx)
+	}
+	return events, err
+}
+
+// summary returns a change in the notation of the cases.
+func summary(change Change[M]) M {
+	event := M{
+		"operation": change.Type, "key": change.KeyValue, "document": change.Document,
+		"before": change.Before, "cause": change.Cause, "updatedFields": change.UpdatedFields,
+		"removedFields": change.RemovedFields, "truncatedArrays": change.TruncatedArrays,
+	}
+	for name, value := range object(generic(event)) {
+		if value == nil || value == "" || reflect.DeepEqual(value, M{}) || reflect.DeepEqual(value, []any{}) {
+			delete(event, name)
+		}
+	}
+	return event
 }
 
 func pages(c *Collection[M], filter M, size int, opts []Option) (any, error) {

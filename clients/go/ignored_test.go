@@ -38,6 +38,7 @@ var sampleOptions = map[string]Option{
 	"ValidationLevel": WithValidationLevel("moderate"), "Validator": WithValidator(M{}),
 	"VectorIndex": WithVectorIndex(VectorIndex{}), "Wait": WithWait(false), "Weights": WithWeights(FusionWeights{}),
 	"WriteConcern": WithWriteConcern(Majority), "WriteConcernTimeout": WithWriteConcernTimeout(time.Hour),
+	"BeforeImages": WithBeforeImages(false), "Consumer": WithConsumer("other"), "Live": WithLive(),
 }
 
 // optionFunctions has the functions with options. Reflection finds only methods.

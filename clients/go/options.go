@@ -128,6 +128,21 @@ func WithExpireAfter(ttl time.Duration) Option {
 // WithCollection directs an operation of a batch to another collection of the same database.
 func WithCollection(name string) Option { return Option{"collection", name} }
 
+// WithBeforeImages sets whether a collection logs the old document of each update and delete, for
+// Change.Before. For Watch, false omits it from the changes.
+func WithBeforeImages(value bool) Option { return Option{"before_images", value} }
+
+// WithLive makes a change stream a live query: the current matches of its filter as inserts,
+// ChangeTypeReady, and then each document that enters, changes or leaves that set.
+func WithLive() Option { return Option{"live", true} }
+
+// consumerOption is applied by the client and never sent.
+const consumerOption = "consumer"
+
+// WithConsumer starts a change stream at the position of a named consumer, which is created if it
+// is new. ChangeStream.Ack advances it.
+func WithConsumer(name string) Option { return Option{consumerOption, name} }
+
 // roundUp keeps the sign, so that the node rejects a negative duration.
 func roundUp(d, unit time.Duration) int64 {
 	if d < 0 {

@@ -22,6 +22,11 @@ type spec struct {
 
 func (s *spec) has(field string) bool { return contains(s.fields, field) }
 
+// isIdempotent reports whether a write needs no op_id to be sent again.
+func (c Command) isIdempotent() bool {
+	return c == CommandCreateConsumer || c == CommandAdvanceConsumer || c == CommandDropConsumer
+}
+
 // depthMax is the node's limit for the nesting of a payload. The client enforces it, because a
 // write that the node cannot parse aborts all transactions of the shared connection.
 const depthMax = 100
@@ -56,6 +61,13 @@ type request struct {
 	reportsProgress bool
 
 	progress
+}
+
+// clone returns a copy to which fields can be added.
+func (r *request) clone() *request {
+	c := *r
+	c.names, c.body = append([]string(nil), r.names...), append([]byte(nil), r.body...)
+	return &c
 }
 
 func (r *request) reject(format string, args ...any) *request {

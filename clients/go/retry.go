@@ -56,7 +56,7 @@ func (r *request) retry(ctx context.Context, attempt func(*conn) error) error {
 		c, err := client.topology.acquire(ctx, r.deadline, r.preference)
 		if err != nil {
 			return r.outcome(err)
-		} else if r.isInDoubt && !r.isDeduplicated(c.info) {
+		} else if r.isInDoubt && !r.command.isIdempotent() && !r.isDeduplicated(c.info) {
 			return r.outcome(newError(ErrConnection, "the node would not recognize a retry"))
 		}
 		if r.place != nil || r.command == commandBegin {
@@ -113,7 +113,7 @@ func (r *request) retryDelay(e *Error, config *Config, info *nodeInfo) (time.Dur
 	tries := r.attempts - r.redirects
 	mayResend := config.RetryReads
 	if r.spec.isWrite {
-		mayResend = r.isDeduplicated(info)
+		mayResend = r.isDeduplicated(info) || config.RetryWrites && r.command.isIdempotent()
 	}
 	short := backoff(r.attempts, 10*time.Millisecond, 250*time.Millisecond)
 	switch {

@@ -18,6 +18,20 @@ const (
 	ChangeTypeDropDatabase     ChangeType = "dropDatabase"
 )
 
+// ChangeTypeReady follows the first matches of a live query.
+const ChangeTypeReady ChangeType = "ready"
+
+const changeTypeHeartbeat ChangeType = "heartbeat"
+
+// A ChangeCause says why a live query reports an insert or delete that was not written as one.
+type ChangeCause string
+
+// The values of ChangeCause.
+const (
+	ChangeCauseInitial ChangeCause = "initial" // the document matched at the start
+	ChangeCauseUpdate  ChangeCause = "update"  // an update made it enter or leave the result
+)
+
 // A Change is a committed write.
 type Change[T any] struct {
 	Type       ChangeType
@@ -37,6 +51,9 @@ type Change[T any] struct {
 	Time            time.Time
 	LSN             uint64 // the log position of the write, comparable to the _rev of a document
 	ResumeToken     []byte // for WithResumeAfter
+	// Before is the document before an update or delete, if the collection has WithBeforeImages.
+	Before *T
+	Cause  ChangeCause // empty outside a live query
 }
 
 type changeEvent struct {
@@ -53,7 +70,9 @@ type changeEvent struct {
 		ID    string `nexadb:"_id,key=Value"`
 		Value any    `nexadb:"-"`
 	} `nexadb:"documentKey"`
-	Document codec.Raw `nexadb:"fullDocument"`
+	Document codec.Raw   `nexadb:"fullDocument"`
+	Before   codec.Raw   `nexadb:"fullDocumentBeforeChange"`
+	Cause    ChangeCause `nexadb:"cause"`
 	Update   struct {
 		Updated   M        `nexadb:"updatedFields"`
 		Removed   []string `nexadb:"removedFields"`
@@ -62,17 +81,22 @@ type changeEvent struct {
 			Size  int    `nexadb:"newSize"`
 		} `nexadb:"truncatedArrays"`
 	} `nexadb:"updateDescription"`
-	Timestamp float64 `nexadb:"timestamp"`
-	LSN       uint64  `nexadb:"lsn"`
-	Token     []byte  `nexadb:"resume_token"`
+	Timestamp float64  `nexadb:"timestamp"`
+	LSN       uint64   `nexadb:"lsn"`
+	Token     []byte   `nexadb:"resume_token"`
+	Applied   []string `nexadb:"applied"` // only in the response to the subscription
 }
 
 // A ChangeStream delivers committed writes in order. If its node fails, it resumes on another
 // without missing or repeating one. It has its own connection, so a slow reader delays nothing
 // else, and it must be closed. It is not safe for concurrent use: interrupt Next by its context.
 type ChangeStream[T any] struct {
-	build    func() *request
-	opts     []Option
+	// template is encoded once, so that a later change of the filter does not affect a resumption.
+	template *request
+	// isSelective is set if the node has to confirm that it applies the options.
+	isSelective bool
+	consumer    *consumerPosition // nil without WithConsumer
+
 	token    []byte
 	conn     *conn // nil while it is not subscribed
 	waiter   *waiter
@@ -90,31 +114,51 @@ type historySearch struct {
 }
 
 // Watch subscribes to the changes of the collection from now on.
-// Options: WithResumeAfter, WithOperations, WithReadPreference.
+//
+// Options: WithFilter, WithProjection, WithLive, WithBeforeImages, WithOperations,
+// WithReadPreference, and WithResumeAfter or WithConsumer.
 func (c *Collection[T]) Watch(ctx context.Context, opts ...Option) (*ChangeStream[T], error) {
 	if c.tx != nil {
 		return nil, codeError("UNSUPPORTED", "a change stream cannot be part of a transaction")
 	}
-	return watch[T](ctx, opts, func() *request { return c.request(commandSubscribeChanges) })
+	return watch[T](ctx, c.request(commandSubscribeChanges), opts)
 }
 
 // Watch is Collection.Watch for the database of WithDatabase or Config.Database, or else for all.
 func (c *Client) Watch(ctx context.Context, opts ...Option) (*ChangeStream[M], error) {
-	return watch[M](ctx, opts, func() *request { return c.request(commandSubscribeChanges) })
+	return watch[M](ctx, c.request(commandSubscribeChanges), opts)
 }
 
-func watch[T any](ctx context.Context, opts []Option, build func() *request) (*ChangeStream[T], error) {
-	s := &ChangeStream[T]{build: build, opts: opts}
+func watch[T any](ctx context.Context, r *request, opts []Option) (*ChangeStream[T], error) {
+	start, opts := partition(opts, "resume_after", consumerOption)
+	if len(start) > 1 {
+		r.reject("a change stream takes WithResumeAfter or WithConsumer, and only once")
+	}
+	if r.set("heartbeat_ms", heartbeatInterval.Milliseconds()).with(opts); r.err != nil {
+		return nil, r.err
+	}
+	live, _ := partition(opts, "live")
+	projection, _ := find(opts, "projection").(M)
+	s := &ChangeStream[T]{template: r}
+	s.isSelective = live != nil || projection != nil || find(opts, "filters") != nil
+	s.token, _ = find(start, "resume_after").([]byte)
+	if name, ok := find(start, consumerOption).(string); ok {
+		database, _ := partition(opts, "database")
+		s.consumer = &consumerPosition{client: r.client, name: name, defaults: append(database, r.defaults...)}
+		var err error
+		if s.token, err = createConsumer(ctx, s.consumer.request(CommandCreateConsumer, live...)); err != nil {
+			return nil, err
+		}
+	}
 	if err := s.subscribe(ctx); err != nil {
 		return nil, err
 	}
-	_, s.opts = partition(opts, "resume_after")
 	runtime.SetFinalizer(s, (*ChangeStream[T]).Close)
 	return s, nil
 }
 
 func (s *ChangeStream[T]) subscribe(ctx context.Context) error {
-	r := s.build().set("heartbeat_ms", heartbeatInterval.Milliseconds()).with(s.opts)
+	r := s.template.clone()
 	if s.token != nil {
 		r.set("resume_after", s.token)
 	}
@@ -200,6 +244,9 @@ func (s *ChangeStream[T]) subscribeOn(ctx context.Context, r *request, c *conn) 
 	if err == nil {
 		err = decodeEvent(f, responseSuccess, &start)
 	}
+	if err == nil && s.isSelective && start.Applied == nil {
+		err = codeError("UNSUPPORTED", "the node is too old for a filter, a projection or a live query")
+	}
 	if err != nil {
 		c.close(errCursorClosed)
 		return err
@@ -225,7 +272,10 @@ func (s *ChangeStream[T]) Next(ctx context.Context) (Change[T], error) {
 		var event changeEvent
 		err := s.read(ctx, &event)
 		if err == nil {
-			if s.token, s.failures = event.Token, 0; event.Type != "heartbeat" {
+			if s.consumer != nil {
+				s.consumer.observe(&event)
+			}
+			if s.token, s.failures = event.Token, 0; event.Type != changeTypeHeartbeat {
 				return newChange[T](&event)
 			}
 			continue
@@ -283,7 +333,7 @@ func newChange[T any](e *changeEvent) (Change[T], error) {
 		Key: e.Key.ID, KeyValue: e.Key.Value,
 		ToDatabase: e.To.Database, ToCollection: e.To.Collection,
 		UpdatedFields: e.Update.Updated, RemovedFields: e.Update.Removed, ResumeToken: e.Token,
-		Time: time.UnixMicro(int64(e.Timestamp*1e6 + 0.5)).UTC(), LSN: e.LSN,
+		Time: time.UnixMicro(int64(e.Timestamp*1e6 + 0.5)).UTC(), LSN: e.LSN, Cause: e.Cause,
 	}
 	for _, array := range e.Update.Truncated {
 		if change.TruncatedArrays == nil {
@@ -291,14 +341,23 @@ func newChange[T any](e *changeEvent) (Change[T], error) {
 		}
 		change.TruncatedArrays[array.Field] = array.Size
 	}
-	if e.Document == nil {
-		return change, nil
-	}
-	document, err := decodeDocument[T](e.Document)
-	if err == nil {
-		change.Document = &document
+	var err error
+	if change.Document, err = decodeOptional[T](e.Document); err == nil {
+		change.Before, err = decodeOptional[T](e.Before)
 	}
 	return change, err
+}
+
+// decodeOptional returns nil for a document that the event lacks.
+func decodeOptional[T any](raw codec.Raw) (*T, error) {
+	if raw == nil {
+		return nil, nil
+	}
+	document, err := decodeDocument[T](raw)
+	if err != nil {
+		return nil, err
+	}
+	return &document, nil
 }
 
 // All returns an iterator, an iter.Seq2[Change[T], error], that calls Next. An error is its last

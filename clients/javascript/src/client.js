@@ -372,23 +372,26 @@ class NexaClient extends EventEmitter {
     return this.#read('listCollections', Type.LIST_COLLECTIONS, undefined, options, [], () => {}, (answer) => answer.collections);
   }
 
-  /** @param {object} [options] `validator`, `validationLevel`, and the options of all writes */
+  /** @param {object} [options] `validator`, `validationLevel`, `beforeImages`, and the options of all writes */
   createCollection(collection, options = none) {
     return this.#validate('createCollection', Type.CREATE_COLLECTION, collection, options);
   }
 
-  /** Sets the `validator`, `{$jsonSchema: {...}}`, or removes it with `{}`. Stored documents are not checked. */
+  /**
+   * Sets `beforeImages` or the `validator`, `{$jsonSchema: {...}}`, or removes that with `{}`.
+   * Stored documents are not checked.
+   */
   alterCollection(collection, options = none) {
     return this.#validate('alterCollection', Type.ALTER_COLLECTION, collection, options);
   }
 
   #validate(name, type, collection, options) {
-    return this.#write(name, type, collection, options, ['validator', 'validationLevel'], (writer) => {
-      writer.validator(options.validator).validationLevel(options.validationLevel);
+    return this.#write(name, type, collection, options, ['validator', 'validationLevel', 'beforeImages'], (writer) => {
+      writer.validator(options.validator).validationLevel(options.validationLevel).beforeImages(options.beforeImages);
     });
   }
 
-  /** The options of a collection: `validator`, `validation_level` and `dimensions`, if it has them. */
+  /** The options of a collection: `validator`, `validation_level`, `before_images` and `dimensions`, if it has them. */
   describeCollection(collection, options = none) {
     return this.#read('describeCollection', Type.DESCRIBE_COLLECTION, collection, options, [], () => {});
   }
@@ -524,6 +527,36 @@ class NexaClient extends EventEmitter {
     return this.#indexes.explain(collection, filters, options);
   }
 
+  // Named consumers
+
+  /**
+   * Creates a consumer unless it exists. A new one starts now, after `resumeAfter`, or with `live`
+   * before the current matches of a live query.
+   * @param {string} name @returns {Promise<Uint8Array>} its position, as a resume token
+   */
+  createConsumer(name, options = none) {
+    return this.#write('createConsumer', Type.CREATE_CONSUMER, undefined, options, ['resumeAfter', 'live'], (writer) => {
+      writer.name(checkText(name, 'consumer')).resumeAfter(options.resumeAfter).live(options.live);
+    }, asResumeToken);
+  }
+
+  /** @returns {Promise<object[]>} the consumers of the database, with their lag */
+  listConsumers(options = none) {
+    return this.#read('listConsumers', Type.LIST_CONSUMERS, undefined, options, [], () => {}, (answer) => answer.consumers);
+  }
+
+  /** @param {string} name @returns {Promise<boolean>} whether it existed */
+  dropConsumer(name, options = none) {
+    return this.#write('dropConsumer', Type.DROP_CONSUMER, undefined, options, [], (writer) => {
+      writer.name(checkText(name, 'consumer'));
+    }, (answer) => answer.dropped === true);
+  }
+
+  /** @param {string} name @param {Uint8Array} token @param {object} options */
+  #advanceConsumer(name, token, options) {
+    return this.#write('ack', Type.ADVANCE_CONSUMER, undefined, options, [], (writer) => writer.name(name).resumeAfter(token));
+  }
+
   // Users
 
   createUser(username, password, options = none) {
@@ -630,6 +663,7 @@ class NexaClient extends EventEmitter {
       collection,
       options,
       (ended) => this.#streams.delete(ended),
+      (...request) => this.#advanceConsumer(...request),
     );
     if (!stream.isClosed) this.#streams.add(stream);
     return stream;
@@ -771,9 +805,9 @@ class NexaClient extends EventEmitter {
 
 limitArguments(NexaClient, {
   1: `connect ping listDatabases listCollections databaseStats status listOperations slowQueries collectionLoad compact
-      listUsers db`,
+      listUsers listConsumers db`,
   2: `transaction createCollection alterCollection describeCollection dropCollection collectionStats createDatabase dropDatabase
-      killOperation listIndexes alterUser deleteUser collection watch bulk`,
+      killOperation listIndexes alterUser deleteUser collection watch bulk createConsumer dropConsumer`,
   3: `create get getMany delete query count batchWrite vectorSearch vectorSearchMany explainVectorSearch textSearch
       explainTextSearch renameCollection createIndex alterIndex dropIndex explain createUser changePassword find aggregate
       materialize`,
@@ -814,6 +848,11 @@ function checkSignal(signal) {
 function asDocument(answer) {
   if (answer === null || typeof answer !== 'object' || (answer._id ?? null) === null) throw new TypeError('it is not a document');
   return answer;
+}
+
+function asResumeToken(answer) {
+  if (!(answer?.resume_token instanceof Uint8Array)) throw new TypeError('it has no resume_token');
+  return answer.resume_token;
 }
 
 function asList(answer) {

@@ -108,7 +108,7 @@ class Dispatcher {
   }
 
   send(operation, host, connection) {
-    if (operation.isWrite && !this.mayRepeat(operation, connection)) {
+    if (operation.isWrite && !operation.isIdempotent && !this.mayRepeat(operation, connection)) {
       return this.fail(
         operation,
         new errors.UnknownOutcomeError(

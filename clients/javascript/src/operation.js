@@ -7,7 +7,10 @@
  * settled. `next` and `previous` link the list of unfinished operations.
  */
 
-const { REPEATABLE } = require('./wire/messages');
+const { Type, REPEATABLE } = require('./wire/messages');
+
+/** Writes that need no `op_id` to be sent again. */
+const IDEMPOTENT = new Set([Type.CREATE_CONSUMER, Type.ADVANCE_CONSUMER, Type.DROP_CONSUMER]);
 
 class Operation {
   /** @param {number} type @param {string} name for messages @param {string | undefined} collection @param {boolean} isWrite */
@@ -20,6 +23,7 @@ class Operation {
      * Whether the write has an `op_id`. A node that supports it executes the write only once, even if it is sent several times.
      */
     this.takesID = isWrite && REPEATABLE.has(type);
+    this.isIdempotent = isWrite && IDEMPOTENT.has(type);
     /** The entries of the request, `bodyStart..<bodyEnd` of `body`, and their number. */
     this.body = null;
     this.bodyStart = 0;

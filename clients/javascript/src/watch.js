@@ -10,6 +10,10 @@
  */
 
 const { Connection } = require('./connection');
+const { ConsumerPosition } = require('./consumer');
+const { checkFilter } = require('./filter');
+const { encode } = require('./msgpack');
+const { checkText } = require('./names');
 const { Type } = require('./wire/protocol');
 const { backOff } = require('./topology/selection');
 const { limitArguments, warnOptions } = require('./ignored');
@@ -29,6 +33,12 @@ const UNANSWERED_MS = 900;
 
 const known = new Set([
   'operations',
+  'filters',
+  'projection',
+  'live',
+  'beforeImages',
+  'consumer',
+  'ignoreUndefined',
   'includeVector',
   'resumeAfter',
   'startAfter',
@@ -43,6 +53,10 @@ const final = new Set([
   'UNAUTHENTICATED',
   'FORBIDDEN',
   'BAD_REQUEST',
+  'BAD_FILTER',
+  'CONFLICT',
+  'BAD_PAYLOAD',
+  'TOO_LARGE',
   'UNSUPPORTED',
   'UNKNOWN_TYPE',
   'CONFIGURATION',
@@ -55,6 +69,9 @@ class ChangeStream {
   #dispatcher;
   #collection;
   #options;
+  /** Encoded once, so that a later change of the arguments does not affect a resumption. */
+  #selection;
+  #consumer = null;
   #events = [];
   #waiters = [];
   #state = 'starting';
@@ -83,11 +100,21 @@ class ChangeStream {
    * @param {object} client @param {object} settings of its connections @param {() => object} dispatcher
    * @param {string | undefined} collection @param {object} options
    * @param {(stream: ChangeStream) => void} onEnd called once, when the stream has released its connection
+   * @param {(name: string, token: Uint8Array, options: object) => Promise<unknown>} advanceConsumer
    */
-  constructor(client, settings, dispatcher, collection, options, onEnd) {
+  constructor(client, settings, dispatcher, collection, options, onEnd, advanceConsumer) {
     checkOptions(options, known, []);
     checkReadPreference(options.readPreference);
     if (options.resumeAfter !== undefined) warnOptions('watch', options, ['startAfter'], 'resumeAfter replaces it');
+    this.#selection = encodeSelection(options, (options.ignoreUndefined ?? settings.ignoreUndefined) === true);
+    const { consumer, database } = options;
+    if (consumer !== undefined) {
+      checkText(consumer, 'consumer');
+      if (options.resumeAfter !== undefined || options.startAfter !== undefined) {
+        throw new errors.ValidationError('A consumer has its own position: it takes no resumeAfter or startAfter');
+      }
+      this.#consumer = new ConsumerPosition((token) => advanceConsumer(consumer, token, { database }));
+    }
     this.#client = client;
     this.#settings = settings;
     this.#dispatcher = dispatcher;
@@ -142,6 +169,12 @@ class ChangeStream {
     return this.#events.length > 0 ? this.#take() : null;
   }
 
+  /** Advances the consumer past the last event that was read. @returns {Promise<void>} */
+  async ack() {
+    if (this.#consumer === null) throw new errors.ValidationError('ack needs a change stream with a consumer');
+    await this.#consumer.ack();
+  }
+
   async close() {
     if (this.isClosed) return;
     this.#state = 'closed';
@@ -166,6 +199,7 @@ class ChangeStream {
   #take() {
     const event = this.#events.shift();
     this.#token = event.resumeToken;
+    this.#consumer?.delivered(event.resumeToken);
     if (this.#events.length === 0) this.#token = this.#sentToken;
     if (this.#isPaused && this.#events.length < BUFFER_LOW) {
       this.#isPaused = false;
@@ -180,7 +214,10 @@ class ChangeStream {
   async #connect(target = null) {
     let connection = null;
     try {
-      const { database } = this.#options;
+      const { database, consumer, live } = this.#options;
+      if (consumer !== undefined && this.#sentToken === undefined) {
+        this.#token = this.#sentToken = await this.#client.createConsumer(consumer, { database, live });
+      }
       const readPreference = this.#wasStale ? 'primaryPreferred' : this.#options.readPreference;
       if (target === null) await this.#client.ping({ readPreference });
       if (this.isClosed) return;
@@ -197,6 +234,7 @@ class ChangeStream {
         database,
         operations: this.#options.operations,
         include_vector: this.#options.includeVector,
+        before_images: this.#options.beforeImages,
         resume_after: this.#sentToken,
         heartbeat_ms: HEARTBEAT_MS,
       };
@@ -212,7 +250,7 @@ class ChangeStream {
         },
         Type.SUBSCRIBE_CHANGES,
         0,
-        (encoder) => encoder.writeValue(request),
+        (encoder) => writeRequest(encoder, request, this.#selection),
       );
     } catch (error) {
       this.#lost(connection, error);
@@ -231,6 +269,10 @@ class ChangeStream {
   }
 
   #subscribed(connection, value) {
+    if (this.#selection.length > 0 && !Array.isArray(value.applied)) {
+      const message = 'The node is too old for a change stream with filters, a projection or live';
+      return this.#fail(new errors.ServerError(message, { code: 'UNSUPPORTED' }));
+    }
     clearTimeout(this.#answerTimer);
     this.#attempt = 0;
     this.#historyLost = null;
@@ -265,9 +307,13 @@ class ChangeStream {
     if (!(resumeToken instanceof Uint8Array)) return this.#fail(new errors.ProtocolError('A change event has no resume_token'));
     this.#sentToken = resumeToken;
     if (event.operationType === 'heartbeat') {
-      if (this.#events.length === 0) this.#token = resumeToken;
+      if (this.#events.length > 0) return;
+      this.#token = resumeToken;
+      this.#consumer?.follow(resumeToken);
       return;
     }
+    // The node sends `ready` without `ns`, which the type of an event promises.
+    if (event.operationType === 'ready') event.ns = { db: this.#options.database ?? this.#client.database, coll: this.#collection };
     this.#events.push({ ...event, position: [epoch, lsn], resumeToken });
     if (this.#waiters.length > 0) this.#waiters.shift().resolve(this.#take());
     if (this.#events.length >= BUFFER_HIGH && !this.#isPaused) {
@@ -322,7 +368,32 @@ class ChangeStream {
   }
 }
 
-limitArguments(ChangeStream, { 0: 'ready next tryNext close' });
+/**
+ * The options that a node has to confirm with `applied`, as names and encoded values.
+ * @param {object} options @param {boolean} ignoreUndefined @returns {[string, Buffer][]}
+ */
+function encodeSelection({ filters, projection, live }, ignoreUndefined) {
+  if (filters !== undefined) checkFilter(filters, ignoreUndefined);
+  return encodeEntries({ filters, projection: projection ?? undefined, live: live || undefined });
+}
+
+/** @param {object} fields @returns {[string, Buffer][]} */
+function encodeEntries(fields) {
+  return Object.entries(fields).filter(([, value]) => value !== undefined).map(([name, value]) => [name, encode(value)]);
+}
+
+/** @param {object} encoder @param {object} request @param {[string, Buffer][]} selection */
+function writeRequest(encoder, request, selection) {
+  const entries = [...encodeEntries(request), ...selection];
+  encoder.writeMapHeader(entries.length);
+  for (const [name, bytes] of entries) {
+    encoder.writeString(name);
+    encoder.reserve(bytes.length);
+    encoder.position += bytes.copy(encoder.buffer, encoder.position);
+  }
+}
+
+limitArguments(ChangeStream, { 0: 'ready next tryNext ack close' });
 
 if (Symbol.asyncDispose) {
   ChangeStream.prototype[Symbol.asyncDispose] = function dispose() {

@@ -22,6 +22,8 @@ describe('a call whose argument is missing sends nothing and names the argument'
     dropDatabase: [(db, missing) => db.dropDatabase(missing), 'database'],
     createDatabase: [(db, missing) => db.createDatabase(missing), 'database'],
     createCollection: [(db, missing) => db.createCollection(missing), 'collection'],
+    dropConsumer: [(db, missing) => db.dropConsumer(missing), 'consumer'],
+    createConsumer: [(db, missing) => db.createConsumer(missing), 'consumer'],
     deleteUser: [(db, missing) => db.deleteUser(missing), 'username'],
     'changePassword of nobody': [(db, missing) => db.changePassword(missing, 'secret'), 'username'],
     'changePassword to nothing': [(db, missing) => db.changePassword('anna', missing), 'newPassword'],

@@ -156,9 +156,56 @@ async function perform(db, step, value, saved) {
       return db.listCollections();
     case 'dropCollection':
       return db.dropCollection(collection, { database: value('database') });
+    case 'createCollection':
+      return db.createCollection(collection, { beforeImages: step.beforeImages });
+    case 'watch':
+      return watch(db, step, value, saved);
+    case 'hasConsumer':
+      return (await db.listConsumers()).some(({ name }) => name === collection);
+    case 'dropConsumer':
+      return db.dropConsumer(collection);
     default:
       return changeByFilter(db.collection(collection), step, value);
   }
+}
+
+async function watch(db, step, value, saved) {
+  const stream = db.watch(value('collection'), {
+    filters: value('filters'),
+    projection: value('projection'),
+    operations: step.operations,
+    live: step.live,
+    consumer: step.consumer ? value('collection') : undefined,
+    signal: AbortSignal.timeout(60_000),
+  });
+  const events = [];
+  try {
+    await stream.ready();
+    while (step.live && events.at(-1)?.operationType !== 'ready') events.push(await stream.next());
+    await run(db, step.steps ?? [], saved);
+    while (events.length < step.take) events.push(await stream.next());
+    if (step.ack) await stream.ack();
+  } finally {
+    await stream.close();
+  }
+  return events.map(summary);
+}
+
+/** An event in the notation of the cases. */
+function summary(event) {
+  const { updatedFields = {}, removedFields = [], truncatedArrays = [] } = event.updateDescription ?? {};
+  const entries = Object.entries({
+    operation: event.operationType,
+    key: event.documentKey?._id,
+    document: event.fullDocument,
+    before: event.fullDocumentBeforeChange,
+    cause: event.cause,
+    updatedFields,
+    removedFields,
+    truncatedArrays: Object.fromEntries(truncatedArrays.map(({ field, newSize }) => [field, newSize])),
+  });
+  const isEmpty = (part) => part === undefined || (typeof part === 'object' && Object.keys(part).length === 0);
+  return Object.fromEntries(entries.filter(([, part]) => !isEmpty(part)));
 }
 
 async function changeByFilter(documents, step, value) {

@@ -36,10 +36,10 @@ const COLLECTION_AND_CLIENT = {
 const EXAMPLES = {
   NexaClient: {
     ...Object.fromEntries(Object.entries(COLLECTION_AND_CLIENT).map(([names, [one]]) => [names, [['c', ...one]]])),
-    'connect ping status listDatabases listCollections databaseStats listUsers': [[O]],
+    'connect ping status listDatabases listCollections databaseStats listUsers listConsumers': [[O]],
     'listOperations slowQueries collectionLoad compact disconnect close': [[O]],
     'createCollection alterCollection describeCollection dropCollection collectionStats collection': [['c', O]],
-    'createDatabase dropDatabase alterUser deleteUser': [['c', O]],
+    'createDatabase dropDatabase alterUser deleteUser createConsumer dropConsumer': [['c', O]],
     'get delete renameCollection createUser changePassword': [['c', 'k', O]],
     'create query count': [['c', FILTER, O]],
     getMany: [['c', ['k'], O]],
@@ -85,7 +85,7 @@ const EXAMPLES = {
     update: [['k', FILTER, O]],
     delete: [['k', O]],
   },
-  ChangeStream: { 'ready next tryNext close': [[]] },
+  ChangeStream: { 'ready next tryNext ack close': [[]] },
   ObjectId: {
     'getTimestamp toHexString': [[]],
     'equals isValid createFromHexString constructor': [[HEX]],
@@ -139,7 +139,7 @@ function respond(request, node) {
   if (isList.includes(type) && !value.page) return node.success(request, [KEY]);
   const counts = { count: 1, matched: 1, modified: 1, deleted: 1, done: true, ids: ['k'] };
   const lists = { documents: [KEY], indexes: [{ name: 'n' }], collections: ['c'], operations: [] };
-  node.success(request, { ...KEY, ...counts, ...lists });
+  node.success(request, { ...KEY, ...counts, ...lists, resume_token: Buffer.of(1) });
 }
 
 /** Uses a result as a program would, which sends the requests of lazy objects. */
@@ -164,7 +164,7 @@ async function observer(className, method) {
     Collection: () => db.collection('c'),
     Cursor: () => db.find('c'),
     BulkWriter: () => db.bulk('c'),
-    ChangeStream: () => db.watch('c').ready().then((stream) => stream.close().then(() => stream)),
+    ChangeStream: () => db.watch('c', { consumer: 'n' }).ready().then((stream) => stream.close().then(() => stream)),
     ObjectId: () => (method in ObjectId.prototype ? new ObjectId(HEX) : ObjectId),
     UUID: () => new UUID(UID),
     Decimal128: () => new Decimal128('1'),

@@ -697,7 +697,12 @@ export class NexaClient {
   bulk<T extends object = AnyDocument>(collection: string, options?: BulkOptions): BulkWriter<T>;
   /** A database with the methods of MongoDB's `Db`; by default that of the client. */
   db(name?: string): Db;
-  watch<T extends object = AnyDocument>(collection?: string, options?: WatchOptions): ChangeStream<T>;
+  watch<T extends object = AnyDocument>(collection?: string, options?: WatchOptions<T>): ChangeStream<T>;
+  /** Creates a named consumer unless it exists, and resolves to its position as a resume token. */
+  createConsumer(name: string, options?: ConsumerOptions): Promise<Uint8Array>;
+  listConsumers(options?: ReadOptions): Promise<Consumer[]>;
+  /** Resolves to whether it existed. */
+  dropConsumer(name: string, options?: WriteOptions): Promise<boolean>;
 
   /**
    * Runs `body` in a serializable transaction, commits it exactly once, and resolves to the result of `body`. After a conflict or
@@ -766,7 +771,7 @@ export class Collection<T extends object = AnyDocument> {
   /** What a vector search read and compared. */
   explainVectorSearch(vector: Vector, options?: ExplainVectorSearchOptions<T>): Promise<AnyDocument>;
   explainVectorSearch(vector: null | undefined, options: ExplainVectorSearchOptions<T> & LikeOption): Promise<AnyDocument>;
-  watch(options?: WatchOptions): ChangeStream<T>;
+  watch(options?: WatchOptions<T>): ChangeStream<T>;
   insertOne(document: NewDocument<T>, options?: WriteOptions): Promise<{ insertedId: KeyOf<T> }>;
   insertMany(documents: readonly NewDocument<T>[], options?: WriteOptions): Promise<{ insertedIds: KeyOf<T>[]; insertedCount: number }>;
   updateOne(filter: Filter<T>, update: Update<T>, options?: ChangeOptions<T>): Promise<UpdateResult<KeyOf<T>>>;
@@ -903,7 +908,7 @@ export class Db {
   dropCollection(name: string, options?: Omit<WriteOptions, 'database'>): Promise<boolean>;
   dropDatabase(options?: Omit<WriteOptions, 'database'>): Promise<boolean>;
   stats(options?: Omit<ReadOptions, 'database'>): Promise<AnyDocument>;
-  watch<T extends object = AnyDocument>(options?: Omit<WatchOptions, 'database'>): ChangeStream<T>;
+  watch<T extends object = AnyDocument>(options?: Omit<WatchOptions<T>, 'database'>): ChangeStream<T>;
 }
 
 export interface BulkOptions extends Omit<WriteOptions, 'signal'> {
@@ -948,7 +953,18 @@ export class BulkWriter<T extends object = AnyDocument> {
   [Symbol.asyncDispose](): Promise<void>;
 }
 
-export interface WatchOptions {
+export interface WatchOptions<T = any> {
+  /** Applies to the new document of an insert or update, and to the old one of a delete. */
+  filters?: Filter<T>;
+  projection?: Projection<T>;
+  /** A live query: the current matches as inserts, `ready`, and then the changes of that set. */
+  live?: boolean;
+  /** `false` omits `fullDocumentBeforeChange`. */
+  beforeImages?: boolean;
+  /** Starts at the position of this named consumer, and creates it if it is new. See `ack`. */
+  consumer?: string;
+  /** Omits the conditions of `filters` that are undefined, instead of failing. */
+  ignoreUndefined?: boolean;
   operations?: readonly ('insert' | 'update' | 'delete')[];
   /** `false` omits the field `vector` from documents. */
   includeVector?: boolean;
@@ -963,7 +979,35 @@ export interface WatchOptions {
   resumeTimeoutMS?: number;
 }
 
+export interface ConsumerOptions extends WriteOptions {
+  /** The position of a new consumer; by default now. */
+  resumeAfter?: Uint8Array;
+  /** A new consumer starts before the current matches of a live query. */
+  live?: boolean;
+}
+
+export interface Consumer {
+  database: string;
+  name: string;
+  resume_token: Uint8Array;
+  epoch: number;
+  lsn: number;
+  /** When it was created or last advanced, in Unix seconds. */
+  updated_at: number;
+  /** The log records after its position, of all collections. */
+  lag_records: number;
+  retained_bytes: number;
+  /** Its share, from 0 to 1, of the log that the node can retain. */
+  retention_used: number;
+  /** Whether the log of the node no longer has its position. */
+  lost: boolean;
+  /** Whether it was created for a live query. */
+  live: boolean;
+}
+
 export interface ValidationOptions extends WriteOptions {
+  /** Whether to log the old document of each update and delete, for change streams. */
+  beforeImages?: boolean;
   /** `{$jsonSchema: {...}}`, or `{}` for none. */
   validator?: AnyDocument;
   validationLevel?: 'strict' | 'moderate';
@@ -979,7 +1023,7 @@ export interface AlterIndexOptions extends WriteOptions {
 }
 
 export interface ChangeEvent<T extends object = AnyDocument> {
-  operationType: 'insert' | 'update' | 'delete' | 'dropCollection' | 'dropDatabase' | 'renameCollection' | (string & {});
+  operationType: 'insert' | 'update' | 'delete' | 'dropCollection' | 'dropDatabase' | 'renameCollection' | 'ready' | (string & {});
   ns: { db: string; coll?: string };
   /** Only in renameCollection events. */
   to?: { db: string; coll: string };
@@ -988,7 +1032,16 @@ export interface ChangeEvent<T extends object = AnyDocument> {
   /** Only in insert and update events. */
   fullDocument?: WithId<T>;
   /** Only in update events. */
-  updateDescription?: { updatedFields: Partial<T> };
+  updateDescription?: {
+    updatedFields: Partial<T>;
+    removedFields?: string[];
+    /** The arrays that only lost trailing elements. They are not in `updatedFields`. */
+    truncatedArrays?: { field: string; newSize: number }[];
+  };
+  /** Only in update and delete events of a collection with `beforeImages`. */
+  fullDocumentBeforeChange?: WithId<T>;
+  /** In a live query: a current match, or an update by which a document entered or left the result. */
+  cause?: 'initial' | 'update';
   position: Position;
   resumeToken: Uint8Array;
 }
@@ -1003,6 +1056,8 @@ export class ChangeStream<T extends object = AnyDocument> implements AsyncIterab
   readonly isClosed: boolean;
   next(): Promise<ChangeEvent<T> | null>;
   tryNext(): ChangeEvent<T> | null;
+  /** Advances the `consumer` past the last event that was read. */
+  ack(): Promise<void>;
   close(): Promise<void>;
   [Symbol.asyncIterator](): AsyncIterator<ChangeEvent<T>, undefined>;
   [Symbol.asyncDispose](): Promise<void>;

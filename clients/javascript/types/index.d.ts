@@ -75,6 +75,8 @@ declare namespace NexaClient {
   export import BulkResult = api.BulkResult;
   export import BulkWriter = api.BulkWriter;
   export import WatchOptions = api.WatchOptions;
+  export import ConsumerOptions = api.ConsumerOptions;
+  export import Consumer = api.Consumer;
   export import ChangeEvent = api.ChangeEvent;
   export import ChangeStream = api.ChangeStream;
   export import Extension = api.Extension;

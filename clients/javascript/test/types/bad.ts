@@ -63,6 +63,8 @@ users.updateOne({ _id: 'x' }, { $inc: { age: 1 }, name: 'x' });
 users.findOneAndUpdate({}, { age: 1 }, { returnDocument: 'during' });
 // @ts-expect-error no such field
 users.distinct('nome');
+// @ts-expect-error no such field
+users.watch({ filters: { nome: 'x' } });
 // @ts-expect-error a filter is no key
 db.get('users', { email: 'a@b.c' });
 // @ts-expect-error it may be null

@@ -1,6 +1,6 @@
 // Valid uses of the types. The file is checked by tsc and deno, but never run.
 
-import NexaClient, { Collection, DuplicateKeyError, type ChangeEvent, type Filter, type WithId } from 'nexaclient';
+import NexaClient, { Collection, DuplicateKeyError, type ChangeEvent, type Filter, type WatchOptions, type WithId } from 'nexaclient';
 
 interface User {
   name: string;
@@ -83,6 +83,15 @@ async function main(): Promise<void> {
     event.fullDocument?.name.trim();
     break;
   }
+  const shared: WatchOptions = { operations: ['insert'] };
+  users.watch(shared);
+  db.watch<User>('users', shared);
+  (await db.watch('users', { filters: { age: 3 } }).next())?.fullDocument?.anything;
+  await users.alter({ beforeImages: true });
+  const adults = users.watch({ filters: { age: { $gte: 18 } }, projection: ['name'], live: true, consumer: 'mail' });
+  (await adults.next())?.fullDocumentBeforeChange?.name.trim();
+  await adults.ack();
+  (await db.listConsumers())[0]?.retention_used.toFixed();
   other.position = db.position;
   await db.alterUser('ann', { role: 'write', databases: { shop: 'read' }, newPassword: 'another', newAPIKey: true });
 
