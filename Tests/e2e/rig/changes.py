@@ -119,6 +119,36 @@ class Replica:
         return self.documents.get((database, collection), {})
 
 
+class LiveCopy:
+    """The result of a live query, made of its events. Refuses a gap or a duplicate."""
+
+    def __init__(self):
+        self.documents: dict = {}
+        self.is_ready = False
+
+    def apply(self, event: dict):
+        self.change(event["operationType"], event.get("documentKey", {}).get("_id"), event.get("fullDocument"), event.get("fullDocumentBeforeChange"))
+
+    def change(self, kind: str, key: object, document: dict | None, before: dict | None) -> None:
+        if kind == "ready":
+            self.is_ready = True
+        elif kind == "dropCollection":
+            self.documents.clear()
+        elif kind != "heartbeat":
+            assert (key in self.documents) == (kind != "insert"), f"{kind} of {key}"
+            assert before in (None, self.documents.get(key)), f"{kind} of {key} follows another version"
+            if kind == "delete":
+                del self.documents[key]
+            else:
+                assert document, f"{kind} of {key} has no document"
+                self.documents[key] = document
+
+    def copy(self) -> "LiveCopy":
+        other = LiveCopy()
+        other.documents, other.is_ready = dict(self.documents), self.is_ready
+        return other
+
+
 def stored(node, collection: str, database: str = "default", within: float = 20) -> dict[str, dict]:
     """The collection as the node answers it."""
     with node.wire(timeout=within) as link:

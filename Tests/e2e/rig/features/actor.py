@@ -18,24 +18,22 @@ import nexadb
 from ..archive import Repository, moment
 from ..waiting import wait_until
 from . import model
-from .model import Collection, Key, Refusal
+from .model import Collection, Key, Refusal, stored
+from .streams import FilteredStream, LiveQuery, anywhere
 
 UNREACHABLE = 5
 NAMES = ("a", "b", "c")
+CONSUMER = "copy"
 #: Each step, and how often it occurs in a round.
 STEPS = {"write": 60, "batch": 10, "transaction": 10, "contend": 2, "write_many": 8, "find": 30, "pages": 4, "group": 4, "search": 8,
-         "expire": 1, "validate": 3, "rename": 2, "rebuild": 2, "merge": 3, "out": 1, "load": 2, "follow": 8, "scan": 2, "restore": 1}
-
-
-def stored(document: dict) -> dict:
-    return {name: value for name, value in document.items() if name not in ("id", "_created_at", "_updated_at")}
+         "expire": 1, "validate": 3, "rename": 2, "rebuild": 2, "merge": 3, "out": 1, "load": 2, "follow": 8, "scan": 2, "restore": 1,
+         "backfill": 6, "acknowledge": 4}
 
 
 def assert_same(found: Iterable[dict], expected: dict[Key, dict], context: object = "") -> None:
-    documents = [stored(each) for each in found]
-    actual = {each["_id"]: each for each in documents}
-    wrong = [(actual.get(key), expected.get(key)) for key in actual | expected if actual.get(key) != expected.get(key)]
-    assert not wrong and len(documents) == len(actual), f"{context}: {len(wrong)} differ; found and expected: {str(wrong[:2])[:2000]}"
+    documents = list(found)
+    wrong = model.differences(documents, expected)
+    assert not wrong and len(documents) == len(expected), f"{context}: {len(wrong)} differ; found and expected: {str(wrong[:2])[:2000]}"
 
 
 def read_all(open_cursor: Callable[[], Iterable[dict]]) -> list[dict]:
@@ -61,6 +59,13 @@ class Actor:
         self.stream = self.db.watch(read_preference="nearest")
         self.stream.open()
         self.load(NAMES[0])
+        #: Its use depends on when events arrive, so it must not decide the steps.
+        self.stream_rng, first = random.Random(f"streams {seed}"), self.db.collection(NAMES[0])
+        self.filtered = FilteredStream(self.stream_rng, first, self.stream.resume_token)
+        self.consumer = LiveQuery(self.stream_rng, first, consumer=CONSUMER)
+        self.live = self.live_query(NAMES[0])
+        #: Read a little at a time, so that writes and faults occur before it is ready.
+        self.starting = self.live_query(NAMES[0])
         self.saved = moment(), NAMES[0], self.model[NAMES[0]].copy()
 
     def run(self) -> None:
@@ -73,6 +78,8 @@ class Actor:
         for name in self.model:
             self.scan(name)
         self.follow("")
+        for query in (self.consumer, self.starting):
+            self.catch_up(query)
 
     def key(self) -> Key:
         return model.key_of(self.rng.randrange(self.rng.choice([24, self.key_count])))
@@ -81,11 +88,11 @@ class Actor:
         return self.rng.choice([each for each in NAMES if each != name])
 
     def reader(self, name: str) -> nexadb.Collection:
-        return self.db.collection(name).with_options(read_preference=self.rng.choice(["primary", "secondaryPreferred"]))
+        return anywhere(self.rng, self.db.collection(name))
 
     def created(self, name: str) -> Collection:
         if name not in self.model:
-            self.db.create_collection(name)
+            self.db.create_collection(name, before_images=True)
             for index, definition in (model.CONSTRAINTS | model.INDEXES).items():
                 self.db.collection(name).create_index(name=index, **definition)
         return self.model.setdefault(name, Collection())
@@ -319,24 +326,60 @@ class Actor:
             certain = 5 if is_exact else int(like is not None)
             assert len({hit.id for hit in hits}) == len(nearest) and found[:certain] == nearest[:certain], (vector, found, nearest)
 
+    # Change streams
+
+    def catch_up(self, query: LiveQuery) -> None:
+        query.catch_up(self.model.get(query.collection.name, Collection()))
+
+    def live_query(self, name: str) -> LiveQuery:
+        """Starts after the last write, because a follower may not have the collection yet."""
+        return LiveQuery(self.stream_rng, self.db.collection(name), after=self.db.position)
+
+    def backfill(self, name: str) -> None:
+        """Continues the newer live query on any node. Once it is ready, it replaces the older one."""
+        if self.stream_rng.random() < 0.7:
+            self.starting.restart()
+        self.starting.take_initial(self.key_count // 5)
+        if self.starting.copy.is_ready:
+            self.live.stream.close()
+            self.live = self.starting
+            self.starting = self.live_query(name)
+
+    def acknowledge(self, name: str) -> None:
+        """The consumer restarts from its stored position, which may be before `ready`."""
+        self.consumer.take_initial(self.key_count // 5)
+        self.consumer.acknowledge()
+        self.catch_up(self.consumer)
+        if self.stream_rng.random() < 0.3:
+            self.consumer.stream.close()
+            self.db.drop_consumer(CONSUMER)
+            self.consumer = LiveQuery(self.stream_rng, self.db.collection(name), consumer=CONSUMER)
+            return
+        if self.stream_rng.random() < 0.6:
+            self.consumer.acknowledge()
+        self.consumer.restart()
+
     def follow(self, _: str) -> None:
         """The change stream, up to a marker, yields the model. Expired documents may await their delete."""
         self.db.collection("marker").put(0, {"value": (value := self.rng.random())})
         self.consume(lambda: self.mirror["marker"].get(0, {}).get("value") == value)
         for name in NAMES:
             assert_same((each for each in self.mirror[name].values() if not model.is_expired(each)), self.model.get(name, Collection()).documents, name)
+        self.catch_up(self.live)
 
     def consume(self, is_done: Callable[[], bool]) -> None:
         while not is_done():
             change = self.stream.next(60_000)
             assert change, "no change event in a minute"
+            self.filtered.expect(change)
             documents = self.mirror[change.collection]
             if change.operation == "renameCollection":
                 self.mirror[change.to[1]] = self.mirror.pop(change.collection)
             elif change.operation == "dropCollection":
                 documents.clear()
             else:
-                assert (documents.pop(change.key, None) is None) == (change.operation == "insert"), change
+                old = documents.pop(change.key, None)
+                assert (old is None) == (change.operation == "insert") and (change.before == old or change.collection not in NAMES), change
                 if change.operation != "delete":
                     documents[change.key] = change.document
 

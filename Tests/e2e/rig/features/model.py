@@ -1,7 +1,7 @@
 """What a collection must contain, by the manual. Documents are never changed in place."""
 import random
 import uuid
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from decimal import Decimal
@@ -61,6 +61,15 @@ class Collection:
             del self.documents[key]
 
 
+def stored(document: dict) -> dict:
+    return {name: value for name, value in document.items() if name not in ("id", "_created_at", "_updated_at")}
+
+
+def differences(found: Iterable[dict], expected: dict[Key, dict]) -> list[tuple[dict | None, dict | None]]:
+    actual = {each["_id"]: stored(each) for each in found}
+    return [(actual.get(key), expected.get(key)) for key in actual | expected if actual.get(key) != expected.get(key)]
+
+
 def is_expired(document: dict) -> bool:
     return document.get("expires", FUTURE) != FUTURE
 
@@ -97,3 +106,11 @@ def condition(rng: random.Random, key: Key) -> tuple[dict, Callable[[dict], bool
         ({"$or": [{"_id": key}, {"tags": n}, {"n": n}]}, lambda d: d["_id"] == key or n in d["tags"] or d["n"] == n, {}),
         ({"n": n}, lambda d: d["n"] == n, {"hint": "none"}),
     ])
+
+
+def live_condition(rng: random.Random) -> tuple[dict, Callable[[dict], bool]]:
+    """Most match many documents. A live query takes no collation."""
+    n = rng.randrange(10, 30)
+    filters, predicate, options = condition(rng, key_of(n))
+    wide = [({"n": {"$lt": n}}, lambda d: d["n"] < n), ({"tags": {"$gte": n}}, lambda d: max(d["tags"], default=0) >= n), ({}, lambda _: True)]
+    return rng.choice(wide + [(filters, predicate)] * 2 * ("collation" not in options))
