@@ -60,7 +60,7 @@ const (
 	CommandCreateCollection Command = 0x44
 	// CommandDescribeCollection returns the options of a collection.
 	CommandDescribeCollection Command = 0x49
-	// CommandAlterCollection sets or removes the validator of a collection.
+	// CommandAlterCollection changes the validator or the before-images of a collection.
 	CommandAlterCollection Command = 0x47
 	// CommandRenameCollection renames a collection atomically.
 	CommandRenameCollection Command = 0x46
@@ -118,6 +118,14 @@ const (
 	commandSubscribeChanges Command = 0x30
 	// commandUnsubscribeChanges ends one subscription, those of a collection or database, or all.
 	commandUnsubscribeChanges Command = 0x31
+	// CommandCreateConsumer creates a named consumer unless it exists, and returns its position.
+	CommandCreateConsumer Command = 0x4C
+	// CommandAdvanceConsumer acknowledges the events of a consumer up to a position.
+	CommandAdvanceConsumer Command = 0x4D
+	// CommandDropConsumer drops a consumer, and releases the WAL that was retained for it.
+	CommandDropConsumer Command = 0x4E
+	// CommandListConsumers lists the consumers of a database, with their lag on this node.
+	CommandListConsumers Command = 0x4F
 )
 
 const (
@@ -271,8 +279,8 @@ var specs = [256]*spec{
 	}},
 
 	CommandCreateCollection: {"CREATE_COLLECTION", true, false, []string{
-		"collection", "dimensions", "validator", "validation_level", "op_id", "database",
-		"durability", "w", "wtimeout_ms", "timeout_ms",
+		"collection", "dimensions", "validator", "validation_level", "before_images", "op_id",
+		"database", "durability", "w", "wtimeout_ms", "timeout_ms",
 	}},
 
 	CommandDescribeCollection: {"DESCRIBE_COLLECTION", false, false, []string{
@@ -281,8 +289,8 @@ var specs = [256]*spec{
 	}},
 
 	CommandAlterCollection: {"ALTER_COLLECTION", true, false, []string{
-		"collection", "validator", "validation_level", "op_id", "database", "durability", "w",
-		"wtimeout_ms", "timeout_ms",
+		"collection", "validator", "validation_level", "before_images", "op_id", "database",
+		"durability", "w", "wtimeout_ms", "timeout_ms",
 	}},
 
 	CommandRenameCollection: {"RENAME_COLLECTION", true, false, []string{
@@ -385,11 +393,29 @@ var specs = [256]*spec{
 
 	commandSubscribeChanges: {"SUBSCRIBE_CHANGES", false, true, []string{
 		"database", "collection", "operations", "resume_after", "after", "heartbeat_ms",
-		"include_vector",
+		"include_vector", "filters", "event_filters", "projection", "before_images", "live",
 	}},
 
 	commandUnsubscribeChanges: {"UNSUBSCRIBE_CHANGES", false, true, []string{
 		"database", "collection", "subscription",
+	}},
+
+	CommandCreateConsumer: {"CREATE_CONSUMER", true, false, []string{
+		"name", "resume_after", "live", "database", "durability", "w", "wtimeout_ms",
+		"timeout_ms",
+	}},
+
+	CommandAdvanceConsumer: {"ADVANCE_CONSUMER", true, false, []string{
+		"name", "resume_after", "to_end", "database", "durability", "w", "wtimeout_ms",
+		"timeout_ms",
+	}},
+
+	CommandDropConsumer: {"DROP_CONSUMER", true, false, []string{
+		"name", "database", "durability", "w", "wtimeout_ms", "timeout_ms",
+	}},
+
+	CommandListConsumers: {"LIST_CONSUMERS", false, false, []string{
+		"database", "after", "wait_ms", "max_staleness_ms", "read_concern", "timeout_ms",
 	}},
 }
 

@@ -112,6 +112,8 @@ type DescribeCollectionResult struct {
 	Validator M `nexadb:"validator,omitempty"`
 	// strict or moderate.
 	ValidationLevel string `nexadb:"validation_level,omitempty"`
+	// True if it logs before-images.
+	BeforeImages bool `nexadb:"before_images,omitempty"`
 }
 
 // Describe returns the options of a collection.
@@ -120,7 +122,7 @@ func (c *Collection[T]) Describe(ctx context.Context, opts ...Option) (DescribeC
 	return result[DescribeCollectionResult](ctx, r)
 }
 
-// Alter sets or removes the validator of a collection.
+// Alter changes the validator or the before-images of a collection.
 func (c *Collection[T]) Alter(ctx context.Context, opts ...Option) error {
 	r := c.request(CommandAlterCollection).with(opts)
 	_, err := r.do(ctx)

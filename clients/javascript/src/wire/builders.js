@@ -254,12 +254,14 @@ class CreateCollectionBuilder extends Builder {
   dimensions(value) { this.writer.value('dimensions', value); return this; }
   validator(value) { this.writer.value('validator', value); return this; }
   validationLevel(value) { this.writer.value('validation_level', value); return this; }
+  beforeImages(value) { this.writer.value('before_images', value); return this; }
 }
 
-/** Sets or removes the validator of a collection. */
+/** Changes the validator or the before-images of a collection. */
 class AlterCollectionBuilder extends Builder {
   validator(value) { this.writer.value('validator', value); return this; }
   validationLevel(value) { this.writer.value('validation_level', value); return this; }
+  beforeImages(value) { this.writer.value('before_images', value); return this; }
 }
 
 /** Renames a collection atomically. */
@@ -381,11 +383,35 @@ class SubscribeChangesBuilder extends Builder {
   after(value) { this.writer.value('after', value); return this; }
   heartbeatMs(value) { this.writer.value('heartbeat_ms', value); return this; }
   includeVector(value) { this.writer.value('include_vector', value); return this; }
+  filters(value) { this.writer.filter(value); return this; }
+  eventFilters(value) { this.writer.filter(value); return this; }
+  projection(value) { this.writer.value('projection', value); return this; }
+  beforeImages(value) { this.writer.value('before_images', value); return this; }
+  live(value) { this.writer.value('live', value); return this; }
 }
 
 /** Ends one subscription, those of a collection or database, or all. */
 class UnsubscribeChangesBuilder extends Builder {
   subscription(value) { this.writer.value('subscription', value); return this; }
+}
+
+/** Creates a named consumer unless it exists, and returns its position. */
+class CreateConsumerBuilder extends Builder {
+  name(value) { this.writer.text('name', value); return this; }
+  resumeAfter(value) { this.writer.value('resume_after', value); return this; }
+  live(value) { this.writer.value('live', value); return this; }
+}
+
+/** Acknowledges the events of a consumer up to a position. */
+class AdvanceConsumerBuilder extends Builder {
+  name(value) { this.writer.text('name', value); return this; }
+  resumeAfter(value) { this.writer.value('resume_after', value); return this; }
+  toEnd(value) { this.writer.value('to_end', value); return this; }
+}
+
+/** Drops a consumer, and releases the WAL that was retained for it. */
+class DropConsumerBuilder extends Builder {
+  name(value) { this.writer.text('name', value); return this; }
 }
 
 const BUILDERS = {
@@ -444,6 +470,10 @@ const BUILDERS = {
   [Type.CURSOR_CREDIT]: CursorCreditBuilder,
   [Type.SUBSCRIBE_CHANGES]: SubscribeChangesBuilder,
   [Type.UNSUBSCRIBE_CHANGES]: UnsubscribeChangesBuilder,
+  [Type.CREATE_CONSUMER]: CreateConsumerBuilder,
+  [Type.ADVANCE_CONSUMER]: AdvanceConsumerBuilder,
+  [Type.DROP_CONSUMER]: DropConsumerBuilder,
+  [Type.LIST_CONSUMERS]: Builder,
 };
 
 module.exports = { BUILDERS };
