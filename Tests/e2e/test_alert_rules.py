@@ -17,6 +17,7 @@ EXPIRY, START = "nexadb_tls_certificate_expiry_timestamp_seconds", "nexadb_tls_c
 STALL, DELAY = "nexadb_engine_write_stall_nanoseconds_total", "nexadb_engine_write_delay_nanoseconds_total"
 FOUND, ROLE = "nexadb_damaged_tables_found_total", 'nexadb_role{role="leader"}'
 NODE = {"job": "nexadb", "cluster": "a", "instance": "db1"}
+CONSUMER = {"cluster": "a", "database": "shop", "consumer": "billing"}
 
 
 def disk(available, healthy=1):
@@ -76,6 +77,10 @@ def unarchived(size, available=50 * GIB):
 def last_backup(time, interval=DAY, node="a/db1"):
     return {f"{node} nexadb_backup_last_timestamp_seconds": time,
             f"{node} nexadb_backup_interval_seconds": interval}
+
+
+def retention(used, node="a/db1"):
+    return {f'{node} nexadb_consumer_retention_used_ratio{{database="shop",consumer="billing"}}': used}
 
 
 def events(counter):
@@ -160,6 +165,7 @@ CASES = {
         silent("during a compaction", disk(f"{20 * GIB}x5 {GIB}x2 {20 * GIB}x20"))],
     "DiskSpaceLow": [
         fires("a slot is lost", yields("slots", "0x15 1x20"), holder="slots"),
+        fires("a consumer is lost", yields("consumers", "0x15 1x20"), holder="consumers"),
         fires("before the first scrape", yields("startup_hold", 1, uptime=60), holder="startup_hold"),
         silent("long ago", yields("slots", 1)),
         silent("spare segments", yields("spare_segments", "0+1x90"))],
@@ -218,6 +224,16 @@ CASES = {
         silent("another member took it", last_backup(-2 * DAY) | last_backup(1, node="a/db2")),
         silent("no schedule", last_backup(-2 * DAY, interval=0))],
     "BackupFailed": events("nexadb_backup_failures_total"),
+    "ConsumerLagging": [
+        fires("60% on two nodes", retention(0.6) | retention(0.6, "a/db2"), CONSUMER),
+        fires("one node has a small disk", retention(0.1) | retention(0.6, "a/db2"), CONSUMER),
+        fires("the limit is half an hour away", retention("0+0.02x30"), CONSUMER),
+        silent("40%, and growing slowly", retention("0.38+0.001x30")),
+        silent("a bulk load", retention("0x5 0.6x2 0x20")),
+        silent("a short outage", retention("0+0.02x9 0x20"))],
+    "ConsumerLost": [
+        fires("on one node", {"nexadb_consumers_lost": "0x15 1x20", "a/db2 nexadb_consumers_lost": 0}),
+        silent("none", {"nexadb_consumers_lost": 0, "nexadb_consumers": 3})],
     "MemoryNearLimit": [
         fires("95%", {"process_resident_memory_bytes": 950 * MIB, "nexadb_memory_limit_bytes": 1000 * MIB}),
         silent("a full budget", {"process_resident_memory_bytes": 820 * MIB, "nexadb_memory_limit_bytes": 1000 * MIB})],

@@ -123,8 +123,9 @@ def write_table(node, rng):
 
 
 def work(node):
-    """Writes, reads, scans and a client's mistake."""
+    """Writes, reads, scans, a named consumer and a client's mistake."""
     with node.wire() as link:
+        assert link.ask(wire.CREATE_CONSUMER, {"name": "billing"}).type == wire.SUCCESS
         assert link.ask(wire.CREATE, {"collection": "events", "data": {}}).type == wire.SUCCESS
         assert link.ask(wire.READ, {"collection": "orders", "key": "1"}).type == wire.SUCCESS
         assert link.ask(wire.QUERY, {"collection": "orders", "filters": {"n": 1}}).type == wire.SUCCESS
@@ -221,6 +222,8 @@ def test_alerts_fire_for_faults_and_only_for_faults(site, rng):
     repaired = ("CorruptionRepaired", "shop", shop[0])
     site.wait_alerts(
         repaired, ("NodeDown", "shop", shop[2]), ("FollowerDisconnected", "shop", "n3"),
+        # The repair has copied a snapshot, which is newer than the consumer's position.
+        ("ConsumerLost", "shop", shop[0]),
         *(("ArchiveBehind", "shop", node) for node in shop.nodes[:2]),
         *(("CoordinatorUnreachable", "pair", node) for node in site.pair.nodes),
         ("Corruption", "secure", secure), ("CertificateExpiring", "secure", secure), ("CertificateExpiryImminent", "secure", secure),
@@ -231,6 +234,8 @@ def test_alerts_fire_for_faults_and_only_for_faults(site, rng):
     # The remedies of the manual.
     unmounted.rename(site.repository.location)
     shop[2].start()
+    with shop.wait_leader().wire() as link:
+        assert link.ask(wire.ADVANCE_CONSUMER, {"name": "billing", "to_end": True}).type == wire.SUCCESS
     site.witness.start()
     site.filler.unlink()
     site.issue_certificate("-days", "365")

@@ -152,6 +152,15 @@ ROWS: dict[str, list[Panel]] = {
               {NODE: "nexadb_archive_lag_bytes{@}",
                "limit": "min(nexadb_archive_lag_limit_bytes{@})"}),
     ],
+    "Change streams": [
+        graph("Consumer retention used", "percentunit",
+              "Share of the log that can be retained, for the slowest named consumers. At 100% one loses its history.",
+              {"{{database}}.{{consumer}}": "max by (database, consumer) (nexadb_consumer_retention_used_ratio{@})"}, top=1),
+        graph("Streams and consumers", "short", "Open change streams, and named consumers whose position is no longer in the log.",
+              {f"{NODE} streams": "nexadb_subscriptions{@}", f"{NODE} lost consumers": "nexadb_consumers_lost{@}"}),
+        graph("Change stream memory", "bytes", "Memory of change streams and their filters, which is taken from the block cache.",
+              {NODE: "nexadb_subscription_memory_bytes{@}"}),
+    ],
     "Memory and CPU": [
         graph("Resident memory", "bytes", "The limit is the setting memory. Caches fill it, and the process may exceed it by a quarter.",
               {NODE: "process_resident_memory_bytes{@}", "limit": "min(nexadb_memory_budget_bytes{@})"}),

@@ -377,6 +377,40 @@ groups:
             succeeds. If there is none, read the log and run `nexadb backup verify REPOSITORY`.
           runbook: docs/operating/alerts.md#nexadbbackupfailed
 
+  - name: nexadb-consumers
+    rules:
+      # Under heavy writes half is too late, so the second line fires if the limit is an hour away.
+      # Each node has its own log and disk; the one that is nearest to its limit counts.
+      - alert: NexaDBConsumerLagging
+        expr: |
+          max by (cluster, database, consumer) (
+            nexadb_consumer_retention_used_ratio > 0.5
+            or (nexadb_consumer_retention_used_ratio > 0.2
+              and predict_linear(nexadb_consumer_retention_used_ratio[10m], 3600) > 1)
+          )
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            Consumer {{ $labels.consumer }} in {{ $labels.database }} of {{ $labels.cluster }} uses
+            {{ $value | humanizePercentage }} of the log that can be retained.
+          description: >-
+            At the limit it loses its history. Start its program or drop it, or raise
+            consumer-log-bytes or enlarge the disk. `nexadb status --host NODE` shows the slowest
+            under consumers.
+          runbook: docs/operating/alerts.md#nexadbconsumerlagging
+
+      - alert: NexaDBConsumerLost
+        expr: nexadb_consumers_lost > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} of {{ $labels.cluster }} has lost a consumer's history."
+          description: >-
+            Its stream fails there with HISTORY_LOST. `nexadb status --host NODE` names it as
+            consumers.first_lost. Unless another node has its history, drop it and copy the data again.
+          runbook: docs/operating/alerts.md#nexadbconsumerlost
+
   - name: nexadb-limits
     rules:
       # A healthy node fills its budget with caches, so the budget is no threshold.
