@@ -127,7 +127,7 @@ def test_what_may_be_asked_is_told(api, node, name):
 def test_head_is_get_without_its_body(api, name):
     api("PUT", f"/collections/{name}/x", {"n": 1})
     for path in (f"/collections/{name}/x", f"/collections/{name}", "/collections", "/databases", "/databases/default/stats", "/status", "/openapi.json",
-                 f"/collections/{name}/none", "/nothing"):
+                 "/consumers", f"/collections/{name}/none", "/nothing"):
         status = api("GET", path)[0]
         names = ("ETag", "Content-Type", "Content-Length")
         told = [api.last.headers[each] for each in names]

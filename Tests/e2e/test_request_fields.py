@@ -267,6 +267,8 @@ BODIES = {
     "NewIndex": [{"keys": "n"}],
     "IndexChange": [{"expire_after": 1}],
     "CompactionScope": [{}],
+    "NewConsumer": [{}],
+    "Acknowledgement": [{"to_end": True}],
     "NewUser": [{"username": "bob", "password": "a long password"}],
     "UserChange": [{"role": "admin"}],
     "Credentials": [{"username": "ann", "password": "correct horse"}],
