@@ -42,7 +42,7 @@ struct MessageTableTests {
         2D CURSOR_CREDIT login connection stream credit
         2E BIND read connection database collection
         2F DISTINCT read loop collection field filters @reading limit hint
-        30 SUBSCRIBE_CHANGES read connection database collection operations resume_after after heartbeat_ms include_vector
+        30 SUBSCRIBE_CHANGES read connection database collection operations resume_after after heartbeat_ms include_vector filters projection
         31 UNSUBSCRIBE_CHANGES login connection database collection subscription
         32 UPDATE_BY_FILTER write loop changes collection filters updates @writing op_id data many sort upsert return \
         projection start_after rev include_vector hint

@@ -124,7 +124,7 @@ package final class WriteBudget {
         hasFailed = true
         return DocumentError(
             .tooLarge,
-            "The documents and index entries of the write exceed the \(recordByteCountMax >> 20) MiB of one log record: "
+            "The documents and index entries of the write, with any before-images, exceed the \(recordByteCountMax >> 20) MiB of one log record: "
                 + (recordByteCountMax < 64 << 20 ? "send smaller batches, or raise memory" : "send smaller batches"),
             details: [.init("limit", .int(Int64(recordByteCountMax)))])
     }

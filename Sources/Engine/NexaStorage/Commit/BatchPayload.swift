@@ -5,34 +5,44 @@ import NexaSystem
 import NexaWAL
 
 /// One operation of a payload; its bytes lie in the payload.
+@usableFromInline
 package struct BatchOperation {
-    package let kind: OpKind
-    package let key: UnsafeRawBufferPointer
+    @usableFromInline package let kind: OpKind
+    @usableFromInline package let key: UnsafeRawBufferPointer
     /// The value of a put, the end key of a range delete, empty for a delete.
-    package let value: UnsafeRawBufferPointer
+    @usableFromInline package let value: UnsafeRawBufferPointer
     /// What the writer noted for readers of the log; empty: nothing. It is in the log only, never in a memtable or a table.
-    package let note: UnsafeRawBufferPointer
+    @usableFromInline package let note: UnsafeRawBufferPointer
+
+    @inlinable
+    init(kind: OpKind, key: UnsafeRawBufferPointer, value: UnsafeRawBufferPointer, note: UnsafeRawBufferPointer) {
+        (self.kind, self.key, self.value, self.note) = (kind, key, value, note)
+    }
 }
 
 /// Why a payload is not a batch.
+@usableFromInline
 package struct MalformedBatch: Error, Equatable {
     /// Offset of the operation that does not parse.
-    package let offset: Int
+    @usableFromInline package let offset: Int
+
+    @inlinable init(offset: Int) { self.offset = offset }
 }
 
 /// Walks the operations of a payload in order.
+@usableFromInline
 package struct BatchCursor {
     /// Stands in front of a note where the kind of an operation would.
-    static let noteKind: UInt8 = 4
-    static let keyByteCountMax: Int = 65_535
+    @inlinable static var noteKind: UInt8 { 4 }
+    @inlinable static var keyByteCountMax: Int { 65_535 }
 
-    private let bytes: UnsafeRawBufferPointer
-    private var position = 0
+    @usableFromInline let bytes: UnsafeRawBufferPointer
+    @usableFromInline var position = 0
 
-    package init(_ payload: UnsafeRawBufferPointer) { bytes = payload }
+    @inlinable package init(_ payload: UnsafeRawBufferPointer) { bytes = payload }
 
     /// The next operation, nil at the end.
-    @inline(__always)
+    @inlinable @inline(__always)
     package mutating func next() throws(MalformedBatch) -> BatchOperation? {
         guard position < bytes.count else { return nil }
         let start = position
@@ -55,10 +65,10 @@ package struct BatchCursor {
     }
 
     /// Whether an operation follows.
-    package var isAtEnd: Bool { position >= bytes.count }
+    @inlinable package var isAtEnd: Bool { position >= bytes.count }
 
-    @inline(__always)
-    private mutating func slice() -> UnsafeRawBufferPointer? {
+    @inlinable @inline(__always)
+    mutating func slice() -> UnsafeRawBufferPointer? {
         guard let length = Varint.decode(bytes, at: &position), length <= UInt64(bytes.count - position) else { return nil }
         let start = position
         position += Int(length)

@@ -9,7 +9,7 @@ import NexaSystem
 package final class ChangeRoute: Hashable, @unchecked Sendable {
     struct Condition {
         let path: FieldPath
-        let hashes: Set<UInt64>
+        let hashes: Set<HashedValue>
     }
 
     /// The route's changes in one chunk, by their places.

@@ -12,6 +12,16 @@ package struct ChangeInterest: Hashable, Sendable {
     package var needingImages: ChangeOperations
 }
 
+/// A value by its `ValueHash`.
+struct HashedValue: Hashable {
+    private let bits: UInt64
+
+    init(_ value: ValueBytes, _ hash: ValueHash) { bits = hash(value) }
+
+    /// The hash is seeded already. SipHash over it would be a tenth of a probe's cost.
+    func _rawHashValue(seed: Int) -> Int { Int(truncatingIfNeeded: bits) ^ seed }
+}
+
 /// Finds the routes that a change may concern, in time that does not depend on the others.
 ///
 /// Routes are clustered by scope and by one of their equalities, the access predicate of Fabret et
@@ -33,18 +43,19 @@ package final class ChangeRouter {
     fileprivate final class PathIndex {
         let path: FieldPath
         let hash: ValueHash
-        var routes: [UInt64: Set<ChangeRoute>] = [:]
+        var routes: [HashedValue: Set<ChangeRoute>] = [:]
         /// The keys of `routes` that the last document has.
-        var hits: Set<UInt64> = []
+        var hits: Set<HashedValue> = []
 
         init(_ path: FieldPath, _ hash: ValueHash) { (self.path, self.hash) = (path, hash) }
 
         /// Allocates only if there are any.
         @inline(__always)
         func findsHits(in document: ValueBytes) -> Bool {
-            path.eachValue(in: document, expandsIndexed: true, Unmanaged.passUnretained(self).toOpaque()) { context, value, byteCount in
+            path.eachValue(in: document, expandsIndexed: true, Unmanaged.passUnretained(self).toOpaque()) {
+                context, value, byteCount in
                 Unmanaged<PathIndex>.fromOpaque(context!)._withUnsafeGuaranteedRef { index in
-                    let key: UInt64 = index.hash(ValueBytes(start: value, count: byteCount))
+                    let key = HashedValue(ValueBytes(start: value, count: byteCount), index.hash)
                     if index.routes.keys.contains(key) { index.hits.insert(key) }
                 }
                 return false
@@ -75,7 +86,7 @@ package final class ChangeRouter {
         scopesByName[name] = scope
         scope.all.insert(route)
         var conditions: [ChangeRoute.Condition] = route.interest.equalities.compactMap { equality in
-            let hashes = Set(equality.values.map { value in value.withUnsafeBytes { hash($0) } })
+            let hashes = Set(equality.values.map { value in value.withUnsafeBytes { HashedValue($0, hash) } })
             return equality.path.withUnsafeBytes { FieldPath($0) }.map { ChangeRoute.Condition(path: $0, hashes: hashes) }
         }
         func index(_ path: FieldPath) -> PathIndex? { scope.indexes.first { $0.path == path } }
@@ -164,13 +175,14 @@ package final class ChangeRouter {
     }
 
     private func holds(_ conditions: [ChangeRoute.Condition], _ document: ValueBytes) -> Bool {
-        typealias Search = (hash: ValueHash, hashes: Set<UInt64>, isFound: Bool)
+        typealias Search = (hash: ValueHash, hashes: Set<HashedValue>, isFound: Bool)
         return conditions.allSatisfy { condition in
             var search: Search = (hash, condition.hashes, false)
             withUnsafeMutablePointer(to: &search) { pointer in
                 condition.path.eachValue(in: document, expandsIndexed: true, pointer) { context, value, byteCount in
                     let search = context!.assumingMemoryBound(to: Search.self)
-                    search.pointee.isFound = search.pointee.hashes.contains(search.pointee.hash(ValueBytes(start: value, count: byteCount)))
+                    search.pointee.isFound = search.pointee.hashes.contains(
+                        HashedValue(ValueBytes(start: value, count: byteCount), search.pointee.hash))
                     return search.pointee.isFound
                 }
             }

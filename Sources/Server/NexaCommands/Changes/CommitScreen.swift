@@ -64,12 +64,14 @@ final class CommitScreen: @unchecked Sendable {
         let value: UnsafeRawBufferPointer = operation.value
         let kind: ChangeOperations =
             value.isEmpty ? .delete : DocumentFlags(rawValue: value[0]).contains(.replaced) ? .update : .insert
-        return lastScopes.contains { scope in
-            router.route(
-                kind, key: .init(rebasing: operation.key[Collection.prefixByteCount...]), new: .init(rebasing: value.dropFirst()),
-                old: .init(rebasing: old.dropFirst()), in: scope
-            ) { _ in true }
-        }
+        let (key, new, before) = (Self.drop(Collection.prefixByteCount, operation.key), Self.drop(1, value), Self.drop(1, old))
+        return lastScopes.contains { scope in router.route(kind, key: key, new: new, old: before, in: scope) { _ in true } }
+    }
+
+    /// A slice's range checks would cost more than the rest of an operation.
+    @inline(__always)
+    private static func drop(_ count: Int, _ bytes: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer {
+        bytes.count > count ? .init(start: bytes.baseAddress! + count, count: bytes.count &- count) : .init(start: nil, count: 0)
     }
 
     /// False if the catalog does not have the collection yet.

@@ -57,7 +57,7 @@ struct SubscriptionCommands {
         let selector = ChangeSelector(try changeFilter(session), filter: filter, eventFilter: eventFilter, isLive: isLive)
         try check(
             selector, hasEventFilter: eventBytes != nil, isPlaced: trust != .ahead,
-            isNew: !fields.has(.resumeAfter) || position.neededLSN == nil)
+            isNew: !fields.has(.resumeAfter))
         let projection: Projection? = try Projection.compile(projectionBytes ?? .none, shape: shape, filter: .none)
         if projection?.hasOperators == true {
             throw DocumentError.badField(.projection, "The 'projection' of a change stream takes no $slice, $elemMatch or $")
