@@ -42,6 +42,7 @@ RUNS = {
     "text": ("text", "--sizes 100000"),
     "http": ("http --only equal", ""),
     "import": ("import", ""),
+    "streams": ("streams", ""),
     "lag": ("replication --only lag", "--seconds 2"),
     "replicas": ("replicas", ""),
     "clients": ("", ""),

@@ -201,11 +201,24 @@ def clients(results: Results) -> list[str]:
     return table(["client", "connections", "reads/s"], ([each["client"], each["connections"], figure(each["rate"])] for each in results))
 
 
+def streams(results: Results) -> list[str]:
+    def row(subscribers: int, cell: Results) -> list[str]:
+        rates, delays = cell.where(part="throughput"), cell.where(part="latency")
+        ours, theirs = (delays.median("p99", peer=name) for name in ("NexaDB", "MongoDB"))
+        return [f"{subscribers:,}", number(rates.median("rate", peer="NexaDB")), ratio(rates.against("MongoDB")),
+                number(ours), number(theirs), ratio(divide(theirs, ours))]
+
+    rows = (row(subscribers, cell) for (subscribers,), cell in results.groups("subscribers").items() if subscribers)
+    memory = ([f"{each['per_connection']:,}", number(each["bytes"])] for each in results.where(part="memory"))
+    return [*table(["subscribers", "NexaDB events/s", "times MongoDB", "NexaDB p99, ms", "MongoDB p99, ms", "p99: times better"], rows),
+            *table(["idle streams on a connection", "resident bytes a stream"], memory)]
+
+
 #: The tables that are made of the run with their name.
 TABLES: dict[str, Callable[[Results], list[str]]] = {
     "deployed": deployed, "mixed": mixed, "shapes": shapes, "reports": reports, "cached": documents, "small-cache": documents, "growth": growth,
     "values": values, "indexes": indexes, "key-value": key_value, "engine": engine, "transactions": transactions, "vectors": vectors, "text": text,
-    "http": http, "import": imports, "lag": lag, "replicas": replicas, "clients": clients}
+    "http": http, "import": imports, "streams": streams, "lag": lag, "replicas": replicas, "clients": clients}
 
 
 def sections(runs: dict[str, Results]) -> dict[str, list[str]]:
