@@ -7,11 +7,11 @@ import importlib.metadata
 import time
 from collections.abc import Iterator
 from pathlib import Path
+from typing import Any
 
 import cache
 import search_servers
 import systems
-import tantivy
 from generators import replay
 from runner import Bench, timed
 from search_servers import COLLECTION, request
@@ -87,13 +87,15 @@ class Tantivy(Engine):
     """In this process, as one segment, with positions and the node's stop words. A search parses
     the query, counts no hits, and fetches the stored documents."""
 
-    version = f"tantivy-py {importlib.metadata.version('tantivy')}"
-
     def __init__(self, bench: Bench):
+        # Imported here, so that the other engines and `--help` work without it.
+        self.library = importlib.import_module("tantivy")
+        self.version = f"tantivy-py {importlib.metadata.version('tantivy')}"
         self.output = bench.output
         bench.note(self.version, "versions")
 
     def load(self, corpus: Corpus) -> None:
+        tantivy = self.library
         entry = cache.Entry(self.output, "tantivy", corpus.key, self.version, sorted(STOP_WORDS))
         directory = entry.directory / "index"
         directory.mkdir(exist_ok=True)
@@ -121,7 +123,8 @@ class Tantivy(Engine):
         if self.searcher.num_segments != 1:
             raise OSError(f"tantivy wrote {self.searcher.num_segments} segments instead of one")
 
-    def search(self, text: str, is_conjunction: bool, category: int | None) -> list[tantivy.Document]:
+    def search(self, text: str, is_conjunction: bool, category: int | None) -> list[Any]:
+        tantivy = self.library
         query = self.index.parse_query(text, ["body"], conjunction_by_default=is_conjunction)
         if category is not None:
             selected = tantivy.Query.const_score_query(tantivy.Query.term_query(self.schema, "category", category, "basic"), 0.0)

@@ -260,7 +260,7 @@ def test_a_limit_without_an_index_returns_the_ends_of_a_collection(make_node):
 
     def check(link, present):
         for direction, skip in ((1, 0), (-1, 0), (1, 7), (-1, 7)):
-            found = ask(link, wire.QUERY, sort={"_id": direction}, skip=skip, limit=20)["documents"]
+            found = ask(link, wire.QUERY, sort={"_id": direction}, skip=skip, limit=20)
             assert [(each["_id"], each["pad"]) for each in found] == [(each["_id"], each["pad"]) for each in present[::direction][skip:skip + 20]]
 
     with node.wire() as link:
