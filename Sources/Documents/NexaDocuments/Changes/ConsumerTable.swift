@@ -19,6 +19,9 @@ package struct Consumer: Equatable, Sendable {
 ///     key     [0 0 0 0] 7F [database] 00 [name]
 ///     value   [i64 BE updatedAt][u8 1: of a live query][resume token]
 ///
+///     key     [0 0 0 0] 81
+///     value   the roster: 8 bytes that change whenever a consumer is created or dropped
+///
 /// Every call may wait for the disk.
 package final class ConsumerTable: Sendable {
     package struct Entry: Equatable {
@@ -30,6 +33,7 @@ package final class ConsumerTable: Sendable {
 
     package static let countMax: Int = 10_000
     private static let prefix: [UInt8] = [0, 0, 0, 0, 0x7F]
+    private static let rosterKey: [UInt8] = [0, 0, 0, 0, 0x81]
 
     private let engine: Engine
     private let clock: WallClock
@@ -41,7 +45,32 @@ package final class ConsumerTable: Sendable {
     /// In the order of databases and names.
     package func list(in database: String? = nil, at lsn: LSN) throws(DocumentError) -> [Consumer] {
         let lower: [UInt8] = database.map { Self.key($0, "") } ?? Self.prefix
-        return try read(from: lower, below: KeySpace.upperBound(ofPrefix: lower), at: lsn)
+        try engine.waitUntilApplied(lsn, mayBlock: true)
+        let snapshot: Snapshot = engine.makeSnapshot(atLeast: lsn)
+        defer { snapshot.release() }
+        let entries = engine.makeReader().makeIterator(
+            lowerBound: lower, upperBound: KeySpace.upperBound(ofPrefix: lower), at: snapshot.lsn)
+        var consumers: [Consumer] = []
+        try DocumentError.mapping { () throws(StorageError) in try entries.seekToFirst() }
+        while entries.isValid {
+            consumers.append(try Self.consumer(Array(entries.key), Array(entries.value)))
+            try DocumentError.mapping { () throws(StorageError) in try entries.next() }
+        }
+        return consumers
+    }
+
+    /// The newest state of all consumers, given an earlier result. Unless one was created or dropped
+    /// since, this takes only point reads: an iterator would make a bulk load sort its memtable.
+    package func reread(_ known: [Consumer], roster: [UInt8]?) throws(DocumentError) -> (consumers: [Consumer], roster: [UInt8]?)
+    {
+        let reader: Reader = engine.makeReader()
+        let current: [UInt8]? = try get(Self.rosterKey, reader)
+        guard current == roster else { return (try list(at: engine.newestLSN), current) }
+        var consumers: [Consumer] = []
+        for each in known {
+            if let consumer = try find(Self.key(each.database, each.name), reader) { consumers.append(consumer) }
+        }
+        return (consumers, current)
     }
 
     /// Replaces the entry of a consumer by what `change` makes of it. Nil stands for a consumer
@@ -56,13 +85,16 @@ package final class ConsumerTable: Sendable {
         defer { lock.unlock() }
         let (key, lsn): ([UInt8], LSN) = (Self.key(database, name), engine.newestLSN)
         try engine.waitUntilApplied(lsn, mayBlock: true)
-        let old: Entry? = try read(from: key, below: key + [0], at: lsn).first.map { Entry($0.position, isLive: $0.isLive) }
+        let old: Entry? = try find(key, engine.makeReader()).map { Entry($0.position, isLive: $0.isLive) }
         let new: Entry? = try change(old)
         guard new != old else { return (old, false, lsn) }
         if old == nil, try list(at: lsn).count >= Self.countMax {
             throw DocumentError(.tooLarge, "A cluster holds at most \(Self.countMax) consumers")
         }
         let batch = WriteBatch(reserve: 256)
+        if old == nil || new == nil {
+            Self.rosterKey.withUnsafeBytes { key in withUnsafeBytes(of: lsn.bigEndian) { batch.put(key: key, value: $0) } }
+        }
         if let new {
             var value: [UInt8] = withUnsafeBytes(of: clock.microseconds().bigEndian) { Array($0) }
             value.append(new.isLive ? 1 : 0)
@@ -78,23 +110,28 @@ package final class ConsumerTable: Sendable {
 
     private static func key(_ database: String, _ name: String) -> [UInt8] { prefix + Array("\(database)\0\(name)".utf8) }
 
-    private func read(from lower: [UInt8], below upper: [UInt8], at lsn: LSN) throws(DocumentError) -> [Consumer] {
-        let snapshot: Snapshot = engine.makeSnapshot(atLeast: lsn)
-        defer { snapshot.release() }
-        let entries = engine.makeReader().makeIterator(lowerBound: lower, upperBound: upper, at: snapshot.lsn)
-        var consumers: [Consumer] = []
-        try DocumentError.mapping { () throws(StorageError) in try entries.seekToFirst() }
-        while entries.isValid {
-            let (names, value) = (entries.key.dropFirst(Self.prefix.count).split(separator: 0), entries.value)
-            guard names.count == 2, value.count > 9,
-                let position = ResumeToken.decode(UnsafeRawBufferPointer(rebasing: value[9...]))
-            else { throw DocumentError(.corruption, "The entry of a consumer cannot be read; run `nexadb check`") }
-            consumers.append(
-                Consumer(
-                    database: String(decoding: names[0], as: UTF8.self), name: String(decoding: names[1], as: UTF8.self),
-                    position: position, isLive: value[8] == 1, updatedAt: Int64(bigEndian: value.loadUnaligned(as: Int64.self))))
-            try DocumentError.mapping { () throws(StorageError) in try entries.next() }
+    private func get(_ key: [UInt8], _ reader: Reader) throws(DocumentError) -> [UInt8]? {
+        let result: Result<[UInt8]?, StorageError> = key.withUnsafeBytes { key in
+            Result { () throws(StorageError) in
+                try reader.get(key, hash: DocumentWorker.hash(key), at: .max, mayBlock: true).map { Array($0.bytes) }
+            }
         }
-        return consumers
+        return try result.mapError { DocumentError($0) }.get()
+    }
+
+    private func find(_ key: [UInt8], _ reader: Reader) throws(DocumentError) -> Consumer? {
+        guard let value = try get(key, reader) else { return nil }
+        return try Self.consumer(key, value)
+    }
+
+    private static func consumer(_ key: [UInt8], _ value: [UInt8]) throws(DocumentError) -> Consumer {
+        let names: [ArraySlice<UInt8>] = key.dropFirst(prefix.count).split(separator: 0)
+        guard names.count == 2, let position = value.dropFirst(9).withUnsafeBytes(ResumeToken.decode) else {
+            throw DocumentError(.corruption, "The entry of a consumer cannot be read; run `nexadb check`")
+        }
+        return Consumer(
+            database: String(decoding: names[0], as: UTF8.self), name: String(decoding: names[1], as: UTF8.self),
+            position: position, isLive: value[8] == 1,
+            updatedAt: value.withUnsafeBytes { Int64(bigEndian: $0.loadUnaligned(as: Int64.self)) })
     }
 }

@@ -32,6 +32,7 @@ package final class ConsumerRetention: Job, Sendable {
     private struct State {
         /// As of `lsn`.
         var consumers: [Consumer] = []
+        var roster: [UInt8]?
         var lsn: LSN?
         /// The engine starts with a floor of 1.
         var floor: LSN? = 1
@@ -62,10 +63,13 @@ package final class ConsumerRetention: Job, Sendable {
         refreshing.lock()
         defer { refreshing.unlock() }
         guard state.withLock({ $0.lsn.map { $0 < lsn } ?? true }) else { return }
-        let consumers: [Consumer] = try table.list(at: lsn)
+        let known: State = state.withLock { $0 }
+        let (consumers, roster) = try table.reread(known.consumers, roster: known.roster)
         let floor: LSN? = lags(of: consumers).filter { !$0.isLost && $0.retainedByteCount <= byteCountMax }
             .compactMap(\.consumer.position.neededLSN).min()
-        let before: State = state.withLock { exchange(&$0, with: State(consumers: consumers, lsn: lsn, floor: floor)) }
+        let before: State = state.withLock {
+            exchange(&$0, with: State(consumers: consumers, roster: roster, lsn: lsn, floor: floor))
+        }
         guard floor != before.floor else { return }
         if let floor {
             engine.setRetention(RetentionNames.consumers, oldestNeededLSN: floor)
