@@ -46,6 +46,18 @@ const (
 	commandCommit Command = 0x3C
 	// commandAbort ends a transaction and discards its writes.
 	commandAbort Command = 0x3D
+	// CommandLeaseSnapshot holds a snapshot on this node, for read-only transactions on any of its
+	// connections.
+	CommandLeaseSnapshot Command = 0x56
+	// CommandOpenChannel opens an ingest channel, fences its previous owner and returns its
+	// committed offset.
+	CommandOpenChannel Command = 0x52
+	// CommandChannelWrite commits a batch together with the offset of its channel, exactly once.
+	CommandChannelWrite Command = 0x53
+	// CommandDropChannel drops a channel with its offset, and fences its owner.
+	CommandDropChannel Command = 0x54
+	// CommandListChannels lists the channels of a collection with their offsets, and fences none.
+	CommandListChannels Command = 0x55
 	// CommandListDatabases lists the databases.
 	CommandListDatabases Command = 0x40
 	// CommandCreateDatabase creates a database.
@@ -246,8 +258,8 @@ var specs = [256]*spec{
 	}},
 
 	commandBegin: {"BEGIN", false, true, []string{
-		"txn", "read_only", "require_leader", "retry", "timeout_ms", "after", "wait_ms",
-		"max_staleness_ms",
+		"txn", "read_only", "require_leader", "retry", "snapshot", "timeout_ms", "after",
+		"wait_ms", "max_staleness_ms",
 	}},
 
 	commandCommit: {"COMMIT", true, true, []string{
@@ -256,6 +268,29 @@ var specs = [256]*spec{
 
 	commandAbort: {"ABORT", false, true, []string{
 		"txn",
+	}},
+
+	CommandLeaseSnapshot: {"LEASE_SNAPSHOT", false, false, []string{
+		"snapshot", "lease_ms", "database", "after", "wait_ms", "max_staleness_ms",
+		"read_concern", "timeout_ms",
+	}},
+
+	CommandOpenChannel: {"OPEN_CHANNEL", true, false, []string{
+		"collection", "name", "database", "durability", "w", "wtimeout_ms", "timeout_ms",
+	}},
+
+	CommandChannelWrite: {"CHANNEL_WRITE", true, false, []string{
+		"collection", "name", "owner", "sequence", "source_offset", "documents", "operations",
+		"dead_letters", "rejected", "database", "durability", "w", "wtimeout_ms", "timeout_ms",
+	}},
+
+	CommandDropChannel: {"DROP_CHANNEL", true, false, []string{
+		"collection", "name", "database", "durability", "w", "wtimeout_ms", "timeout_ms",
+	}},
+
+	CommandListChannels: {"LIST_CHANNELS", false, false, []string{
+		"collection", "database", "after", "wait_ms", "max_staleness_ms", "read_concern",
+		"timeout_ms",
 	}},
 
 	CommandListDatabases: {"LIST_DATABASES", false, false, []string{

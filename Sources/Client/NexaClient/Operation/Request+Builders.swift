@@ -311,7 +311,7 @@ extension Request {
 
     /// Begins a transaction on this connection, which needs the feature `transactions`.
     static func begin(
-        txn: Int, readOnly: Bool? = nil, requireLeader: Bool? = nil, retry: [UInt8]? = nil,
+        txn: Int, readOnly: Bool? = nil, requireLeader: Bool? = nil, retry: [UInt8]? = nil, snapshot: [UInt8]? = nil,
         timeoutMilliseconds: Int? = nil, after: DocumentValue? = nil, waitMilliseconds: Int? = nil,
         maxStalenessMilliseconds: Int? = nil
     ) -> Request {
@@ -320,6 +320,7 @@ extension Request {
         request.add("read_only", scalar: readOnly)
         request.add("require_leader", scalar: requireLeader)
         request.add("retry", scalar: retry)
+        request.add("snapshot", scalar: snapshot)
         request.add("timeout_ms", scalar: timeoutMilliseconds)
         request.add("after", after)
         request.add("wait_ms", scalar: waitMilliseconds)
@@ -339,6 +340,53 @@ extension Request {
         var request = Request(.abort)
         request.add("txn", scalar: txn)
         return request
+    }
+
+    /// Holds a snapshot on this node, for read-only transactions on any of its connections.
+    static func leaseSnapshot(
+        database: String? = nil, snapshot: [UInt8]? = nil, leaseMilliseconds: Int? = nil
+    ) -> Request {
+        var request = Request(.leaseSnapshot, database: database)
+        request.add("snapshot", scalar: snapshot)
+        request.add("lease_ms", scalar: leaseMilliseconds)
+        return request
+    }
+
+    /// Opens an ingest channel, fences its previous owner and returns its committed offset.
+    static func openChannel(database: String? = nil, collection: String, name: String) -> Request {
+        var request = Request(.openChannel, isWrite: true, database: database, collection: collection)
+        request.add("name", scalar: name)
+        return request
+    }
+
+    /// Commits a batch together with the offset of its channel, exactly once.
+    static func channelWrite(
+        database: String? = nil, collection: String, name: String, owner: Int, sequence: Int, sourceOffset: String,
+        documents: EncodedValue? = nil, operations: EncodedValue? = nil, deadLetters: String? = nil,
+        rejected: DocumentValue? = nil
+    ) -> Request {
+        var request = Request(.channelWrite, isWrite: true, database: database, collection: collection)
+        request.add("name", scalar: name)
+        request.add("owner", scalar: owner)
+        request.add("sequence", scalar: sequence)
+        request.add("source_offset", scalar: sourceOffset)
+        request.add("documents", encoded: documents)
+        request.add("operations", encoded: operations)
+        request.add("dead_letters", scalar: deadLetters)
+        request.add("rejected", rejected)
+        return request
+    }
+
+    /// Drops a channel with its offset, and fences its owner.
+    static func dropChannel(database: String? = nil, collection: String, name: String) -> Request {
+        var request = Request(.dropChannel, isWrite: true, database: database, collection: collection)
+        request.add("name", scalar: name)
+        return request
+    }
+
+    /// Lists the channels of a collection with their offsets, and fences none.
+    static func listChannels(database: String? = nil, collection: String) -> Request {
+        Request(.listChannels, database: database, collection: collection)
     }
 
     /// Lists the databases.

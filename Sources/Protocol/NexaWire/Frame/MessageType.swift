@@ -67,6 +67,11 @@ public enum MessageType: UInt8, Sendable, CaseIterable {
     case advanceConsumer = 0x4D
     case dropConsumer = 0x4E
     case listConsumers = 0x4F
+    case openChannel = 0x52
+    case channelWrite = 0x53
+    case dropChannel = 0x54
+    case listChannels = 0x55
+    case leaseSnapshot = 0x56
     case replHello = 0x60
     case snapshotBegin = 0x61
     case snapshotGet = 0x62

@@ -107,7 +107,7 @@ extension MessageType {
         case .begin:
             MessageRow("BEGIN", .read, .loop, fields: [
                 .txn, .timeoutMilliseconds, .after, .waitMilliseconds, .maxStalenessMilliseconds
-            ], tolerated: [.database, .writeTimeoutMilliseconds], others: "read_only require_leader retry", leniency: .strict)
+            ], tolerated: [.database, .writeTimeoutMilliseconds], others: "read_only require_leader retry snapshot", leniency: .strict)
         case .commit:
             MessageRow("COMMIT", .login, .loop, isWrite: true, fields: [
                 .txn, .opID, .database, .durability, .writeConcern, .writeTimeoutMilliseconds, .timeoutMilliseconds
@@ -115,6 +115,30 @@ extension MessageType {
         case .abort:
             MessageRow("ABORT", .login, .loop, fields: [
                 .txn
+            ])
+        case .leaseSnapshot:
+            MessageRow("LEASE_SNAPSHOT", .read, .pool, fields: [
+                .database, .after, .waitMilliseconds, .maxStalenessMilliseconds, .readConcern, .timeoutMilliseconds
+            ], others: "snapshot lease_ms")
+        case .openChannel:
+            MessageRow("OPEN_CHANNEL", .write, .pool, isWrite: true, fields: [
+                .collection, .name, .database, .durability, .writeConcern, .writeTimeoutMilliseconds,
+                .timeoutMilliseconds
+            ])
+        case .channelWrite:
+            MessageRow("CHANNEL_WRITE", .write, .loop, isWrite: true, fields: [
+                .collection, .name, .documents, .operations, .database, .durability, .writeConcern,
+                .writeTimeoutMilliseconds, .timeoutMilliseconds
+            ], others: "owner sequence source_offset dead_letters rejected")
+        case .dropChannel:
+            MessageRow("DROP_CHANNEL", .write, .pool, isWrite: true, fields: [
+                .collection, .name, .database, .durability, .writeConcern, .writeTimeoutMilliseconds,
+                .timeoutMilliseconds
+            ])
+        case .listChannels:
+            MessageRow("LIST_CHANNELS", .read, .pool, fields: [
+                .collection, .database, .after, .waitMilliseconds, .maxStalenessMilliseconds, .readConcern,
+                .timeoutMilliseconds
             ])
         case .listDatabases:
             MessageRow("LIST_DATABASES", .read, .loop, fields: [

@@ -662,6 +662,8 @@ enum RequestHelp {
                 A follower returns NOT_LEADER even if the transaction is read-only.
             retry?: bytes
                 The retry token of the conflict that ended the previous attempt.
+            snapshot?: bytes
+                Reads this leased snapshot, and renews its lease. Needs read_only.
             timeout_ms?: uint
                 The time limit, including any wait for after. Exceeding it is TIMEOUT, or
                 STALE_READ during that wait.
@@ -692,6 +694,81 @@ enum RequestHelp {
             txn: uint
                 The number of a transaction, which the client chooses.
             Permission: login.
+            """#
+        case "LEASE_SNAPSHOT":
+            #"""
+            LEASE_SNAPSHOT {"lease_ms": 60000}
+                Holds a snapshot on this node, for read-only transactions on any of its
+                connections.
+            snapshot?: bytes
+                Renews this snapshot, or takes the one that another node returned.
+                Default: a new one.
+            lease_ms?: uint
+                How long it is held after its last use. Default: 600,000; at most
+                3,600,000. 0 releases snapshot.
+            Also: database, after, wait_ms, max_staleness_ms, read_concern, timeout_ms.
+            Permission: read.
+            """#
+        case "OPEN_CHANNEL":
+            #"""
+            OPEN_CHANNEL {"collection": "events", "name": "partition-0"}
+                Opens an ingest channel, fences its previous owner and returns its
+                committed offset. Creates the channel and its collection if they do not
+                exist.
+            collection: string
+                The collection.
+            name: string
+                The name of the channel, unique in its collection.
+            Also: database, durability, w, wtimeout_ms, timeout_ms.
+            Permission: write.
+            """#
+        case "CHANNEL_WRITE":
+            #"""
+            CHANNEL_WRITE {"collection": "events", "name": "partition-0", "owner": 7,
+            "sequence": 1, "source_offset": "42", "documents": [{"n": 1}]}
+                Commits a batch together with the offset of its channel, exactly once. It
+                takes documents, operations or neither.
+            collection: string
+                The collection.
+            name: string
+                The name of the channel.
+            owner: uint
+                The fencing token that OPEN_CHANNEL returned.
+            sequence: uint
+                The number of the batch: 1 for the first after OPEN_CHANNEL.
+            source_offset: string
+                The position in the source after this batch, of up to 4,096 bytes.
+            documents?: array<document>
+                Documents to insert.
+            operations?: array<BatchOperation>
+                Writes of any kind, also to other collections of the database.
+            dead_letters?: string
+                The collection that receives rejected items. Without it, a rejected item
+                fails the batch.
+            rejected?: array<RejectedRecord>
+                Records that the writer has rejected itself. Needs dead_letters.
+            Also: database, durability, w, wtimeout_ms, timeout_ms.
+            Permission: write.
+            """#
+        case "DROP_CHANNEL":
+            #"""
+            DROP_CHANNEL {"collection": "events", "name": "partition-0"}
+                Drops a channel with its offset, and fences its owner.
+            collection: string
+                The collection.
+            name: string
+                The name of the channel.
+            Also: database, durability, w, wtimeout_ms, timeout_ms.
+            Permission: write.
+            """#
+        case "LIST_CHANNELS":
+            #"""
+            LIST_CHANNELS {"collection": "events"}
+                Lists the channels of a collection with their offsets, and fences none.
+            collection: string
+                The collection.
+            Also: database, after, wait_ms, max_staleness_ms, read_concern, timeout_ms.
+            Permission: read.
             """#
         case "LIST_DATABASES":
             #"""

@@ -228,6 +228,7 @@ class BeginBuilder extends Builder {
   readOnly(value) { this.writer.value('read_only', value); return this; }
   requireLeader(value) { this.writer.value('require_leader', value); return this; }
   retry(value) { this.writer.value('retry', value); return this; }
+  snapshot(value) { this.writer.value('snapshot', value); return this; }
   timeoutMs(value) { this.writer.value('timeout_ms', value); return this; }
   after(value) { this.writer.value('after', value); return this; }
   waitMs(value) { this.writer.value('wait_ms', value); return this; }
@@ -242,6 +243,36 @@ class CommitBuilder extends Builder {
 /** Ends a transaction and discards its writes. */
 class AbortBuilder extends Builder {
   txn(value) { this.writer.value('txn', value); return this; }
+}
+
+/** Holds a snapshot on this node, for read-only transactions on any of its connections. */
+class LeaseSnapshotBuilder extends Builder {
+  snapshot(value) { this.writer.value('snapshot', value); return this; }
+  leaseMs(value) { this.writer.value('lease_ms', value); return this; }
+}
+
+/** Opens an ingest channel, fences its previous owner and returns its committed offset. */
+class OpenChannelBuilder extends Builder {
+  name(value) { this.writer.text('name', value); return this; }
+}
+
+/** Commits a batch together with the offset of its channel, exactly once. */
+class ChannelWriteBuilder extends Builder {
+  name(value) { this.writer.text('name', value); return this; }
+  owner(value) { this.writer.value('owner', value); return this; }
+  sequence(value) { this.writer.value('sequence', value); return this; }
+  sourceOffset(value) { this.writer.text('source_offset', value); return this; }
+  documents(value) { this.writer.value('documents', value); return this; }
+  encodedDocuments(elements) { this.writer.encodedList('documents', elements); return this; }
+  operations(value) { this.writer.value('operations', value); return this; }
+  encodedOperations(elements) { this.writer.encodedList('operations', elements); return this; }
+  deadLetters(value) { this.writer.value('dead_letters', value); return this; }
+  rejected(value) { this.writer.value('rejected', value); return this; }
+}
+
+/** Drops a channel with its offset, and fences its owner. */
+class DropChannelBuilder extends Builder {
+  name(value) { this.writer.text('name', value); return this; }
 }
 
 /** Returns the size of a database. */
@@ -435,6 +466,11 @@ const BUILDERS = {
   [Type.BEGIN]: BeginBuilder,
   [Type.COMMIT]: CommitBuilder,
   [Type.ABORT]: AbortBuilder,
+  [Type.LEASE_SNAPSHOT]: LeaseSnapshotBuilder,
+  [Type.OPEN_CHANNEL]: OpenChannelBuilder,
+  [Type.CHANNEL_WRITE]: ChannelWriteBuilder,
+  [Type.DROP_CHANNEL]: DropChannelBuilder,
+  [Type.LIST_CHANNELS]: Builder,
   [Type.LIST_DATABASES]: Builder,
   [Type.CREATE_DATABASE]: Builder,
   [Type.DROP_DATABASE]: Builder,

@@ -99,7 +99,8 @@ request_types! {
     ];
     /// Begins a transaction on this connection, which needs the feature `transactions`.
     Begin = 0x3B, Other, [
-        "txn" "read_only" "require_leader" "retry" "timeout_ms" "after" "wait_ms" "max_staleness_ms"
+        "txn" "read_only" "require_leader" "retry" "snapshot" "timeout_ms" "after" "wait_ms"
+        "max_staleness_ms"
     ];
     /// Commits a transaction and ends it, whatever the result.
     Commit = 0x3C, Write, [
@@ -108,6 +109,28 @@ request_types! {
     /// Ends a transaction and discards its writes.
     Abort = 0x3D, Other, [
         "txn"
+    ];
+    /// Holds a snapshot on this node, for read-only transactions on any of its connections.
+    LeaseSnapshot = 0x56, Read, [
+        "snapshot" "lease_ms" "database" "after" "wait_ms" "max_staleness_ms" "read_concern"
+        "timeout_ms"
+    ];
+    /// Opens an ingest channel, fences its previous owner and returns its committed offset.
+    OpenChannel = 0x52, Write, [
+        "collection" "name" "database" "durability" "w" "wtimeout_ms" "timeout_ms"
+    ];
+    /// Commits a batch together with the offset of its channel, exactly once.
+    ChannelWrite = 0x53, Write, [
+        "collection" "name" "owner" "sequence" "source_offset" "documents" "operations"
+        "dead_letters" "rejected" "database" "durability" "w" "wtimeout_ms" "timeout_ms"
+    ];
+    /// Drops a channel with its offset, and fences its owner.
+    DropChannel = 0x54, Write, [
+        "collection" "name" "database" "durability" "w" "wtimeout_ms" "timeout_ms"
+    ];
+    /// Lists the channels of a collection with their offsets, and fences none.
+    ListChannels = 0x55, Read, [
+        "collection" "database" "after" "wait_ms" "max_staleness_ms" "read_concern" "timeout_ms"
     ];
     /// Lists the databases.
     ListDatabases = 0x40, Read, [

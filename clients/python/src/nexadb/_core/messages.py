@@ -65,6 +65,11 @@ class Request(IntEnum):
     ADVANCE_CONSUMER = 0x4D
     DROP_CONSUMER = 0x4E
     LIST_CONSUMERS = 0x4F
+    OPEN_CHANNEL = 0x52
+    CHANNEL_WRITE = 0x53
+    DROP_CHANNEL = 0x54
+    LIST_CHANNELS = 0x55
+    LEASE_SNAPSHOT = 0x56
 
 
 SUCCESS = 0x81
@@ -85,7 +90,8 @@ READS = frozenset({
     Request.READ, Request.QUERY, Request.VECTOR_SEARCH, Request.LIST_COLLECTIONS, Request.COLLECTION_STATS,
     Request.LIST_INDEXES, Request.COUNT, Request.AGGREGATE, Request.EXPLAIN, Request.MULTI_READ, Request.DISTINCT,
     Request.TEXT_SEARCH, Request.HYBRID_SEARCH, Request.SPLIT_POINTS, Request.LIST_DATABASES,
-    Request.GET_DATABASE_STATS, Request.DESCRIBE_COLLECTION, Request.LIST_CONSUMERS
+    Request.GET_DATABASE_STATS, Request.DESCRIBE_COLLECTION, Request.LIST_CONSUMERS, Request.LIST_CHANNELS,
+    Request.LEASE_SNAPSHOT
 })
 #: Writes that take an `op_id`.
 WRITES = frozenset({
@@ -97,7 +103,8 @@ WRITES = frozenset({
 #: Writes without an `op_id`.
 UNRETRYABLE_WRITES = frozenset({
     Request.CREATE_USER, Request.DELETE_USER, Request.CHANGE_PASSWORD, Request.ALTER_USER, Request.MATERIALIZE,
-    Request.CREATE_CONSUMER, Request.ADVANCE_CONSUMER, Request.DROP_CONSUMER
+    Request.CREATE_CONSUMER, Request.ADVANCE_CONSUMER, Request.DROP_CONSUMER, Request.OPEN_CHANNEL,
+    Request.CHANNEL_WRITE, Request.DROP_CHANNEL
 })
 #: Requests in which the server rejects unknown fields.
 STRICT = frozenset({

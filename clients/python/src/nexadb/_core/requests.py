@@ -264,6 +264,7 @@ if TYPE_CHECKING:
         "read_only": bool | None,
         "require_leader": bool | None,
         "retry": bytes | None,
+        "snapshot": bytes | None,
         "after": Sequence[int] | None,
         "wait_ms": int | None,
         "max_staleness_ms": int | None,
@@ -278,6 +279,50 @@ if TYPE_CHECKING:
 
     AbortOptions = TypedDict("AbortOptions", {
         "txn": Required[int],
+    }, total=False)
+
+    LeaseSnapshotOptions = TypedDict("LeaseSnapshotOptions", {
+        "snapshot": bytes | None,
+        "lease_ms": int | None,
+        "after": Sequence[int] | None,
+        "wait_ms": int | None,
+        "max_staleness_ms": int | None,
+        "read_concern": str | None,
+    }, total=False)
+
+    OpenChannelOptions = TypedDict("OpenChannelOptions", {
+        "name": Required[str],
+        "durability": str | None,
+        "w": int | str | None,
+        "wtimeout_ms": int | None,
+    }, total=False)
+
+    ChannelWriteOptions = TypedDict("ChannelWriteOptions", {
+        "name": Required[str],
+        "owner": Required[int],
+        "sequence": Required[int],
+        "source_offset": Required[str],
+        "documents": Sequence[object] | None,
+        "operations": Sequence[Mapping[str, Any]] | None,
+        "dead_letters": str | None,
+        "rejected": Sequence[Mapping[str, Any]] | None,
+        "durability": str | None,
+        "w": int | str | None,
+        "wtimeout_ms": int | None,
+    }, total=False)
+
+    DropChannelOptions = TypedDict("DropChannelOptions", {
+        "name": Required[str],
+        "durability": str | None,
+        "w": int | str | None,
+        "wtimeout_ms": int | None,
+    }, total=False)
+
+    ListChannelsOptions = TypedDict("ListChannelsOptions", {
+        "after": Sequence[int] | None,
+        "wait_ms": int | None,
+        "max_staleness_ms": int | None,
+        "read_concern": str | None,
     }, total=False)
 
     ListDatabasesOptions = TypedDict("ListDatabasesOptions", {
@@ -662,6 +707,31 @@ def commit(options: CommitOptions | None = None) -> Message:
 def abort(options: AbortOptions) -> Message:
     """Ends a transaction and discards its writes."""
     return Request.ABORT, (), options, ()
+
+
+def lease_snapshot(options: LeaseSnapshotOptions | None = None) -> Message:
+    """Holds a snapshot on this node, for read-only transactions on any of its connections."""
+    return Request.LEASE_SNAPSHOT, (), options, ()
+
+
+def open_channel(options: OpenChannelOptions) -> Message:
+    """Opens an ingest channel, fences its previous owner and returns its committed offset."""
+    return Request.OPEN_CHANNEL, (), options, ()
+
+
+def channel_write(options: ChannelWriteOptions) -> Message:
+    """Commits a batch together with the offset of its channel, exactly once."""
+    return Request.CHANNEL_WRITE, (), options, ()
+
+
+def drop_channel(options: DropChannelOptions) -> Message:
+    """Drops a channel with its offset, and fences its owner."""
+    return Request.DROP_CHANNEL, (), options, ()
+
+
+def list_channels(options: ListChannelsOptions | None = None) -> Message:
+    """Lists the channels of a collection with their offsets, and fences none."""
+    return Request.LIST_CHANNELS, (), options, ()
 
 
 def list_databases(options: ListDatabasesOptions | None = None) -> Message:

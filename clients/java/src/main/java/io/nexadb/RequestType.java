@@ -69,13 +69,28 @@ public enum RequestType {
                 + " database wait_ms"),
     /** Begins a transaction on this connection, which needs the feature {@code transactions}. */
     BEGIN(0x3B, Access.NONE, "",
-            "read_only require_leader retry wait_ms"),
+            "read_only require_leader retry snapshot wait_ms"),
     /** Commits a transaction and ends it, whatever the result. */
     COMMIT(0x3C, Access.RETRYABLE_WRITE, "",
             "database"),
     /** Ends a transaction and discards its writes. */
     ABORT(0x3D, Access.NONE, "",
             ""),
+    /** Holds a snapshot on this node, for read-only transactions on any of its connections. */
+    LEASE_SNAPSHOT(0x56, Access.READ, "",
+            "snapshot lease_ms database wait_ms"),
+    /** Opens an ingest channel, fences its previous owner and returns its committed offset. */
+    OPEN_CHANNEL(0x52, Access.WRITE, "collection name",
+            "database"),
+    /** Commits a batch together with the offset of its channel, exactly once. */
+    CHANNEL_WRITE(0x53, Access.WRITE, "collection name owner sequence source_offset",
+            "documents operations dead_letters rejected database"),
+    /** Drops a channel with its offset, and fences its owner. */
+    DROP_CHANNEL(0x54, Access.WRITE, "collection name",
+            "database"),
+    /** Lists the channels of a collection with their offsets, and fences none. */
+    LIST_CHANNELS(0x55, Access.READ, "collection",
+            "database wait_ms"),
     /** Lists the databases. */
     LIST_DATABASES(0x40, Access.READ, "",
             "database wait_ms"),
