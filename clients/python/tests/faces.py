@@ -31,7 +31,8 @@ class Blocking:
             return lambda *arguments, **options: Blocking(attribute(*arguments, **options))
 
         async def call(*arguments, **options):
-            return attribute(*arguments, **options)
+            result = attribute(*arguments, **options)
+            return Blocking(result) if name == "channel" else result
 
         return call
 

@@ -25,6 +25,9 @@ FILES = [
     "text.py",
     "cursor.py",
     "bulk.py",
+    "channels.py",
+    "channel_pipeline.py",
+    "channel_writer.py",
     "watch.py",
     "runner.py",
 ]
@@ -78,7 +81,7 @@ REPLACED = [
     (r"\basync (with|for)\b", r"\1"),
     (r"\bawait ", ""),
     (
-        r"\bAsync(NexaClient|Documents|Transaction|Administration|Indexes|Vectors|Text|Collection|CollectionBase|ByFilter|Cursor|BulkWriter|ChangeStream|ExitStack|Iterator)\b",
+        r"\bAsync(NexaClient|Documents|Transaction|Administration|Indexes|Vectors|Text|Collection|CollectionBase|ByFilter|Cursor|BulkWriter|Channels|ChannelWriter|ChangeStream|ExitStack|Iterator)\b",
         r"\1",
     ),
     (r"\benter_async_context\b", "enter_context"),

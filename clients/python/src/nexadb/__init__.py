@@ -7,6 +7,7 @@
 """
 
 from ._async.bulk import AsyncBulkWriter
+from ._async.channel_writer import AsyncChannelWriter
 from ._async.client import AsyncNexaClient
 from ._async.collection import AsyncCollection
 from ._async.cursor import AsyncCursor
@@ -16,6 +17,7 @@ from ._core.batching import BulkItemError, BulkResult
 from ._core.tracing import trace_context
 from ._core.writes import BulkWriteResult, DeleteMany, DeleteOne, InsertOne, ReplaceOne, UpdateMany, UpdateOne
 from ._sync.bulk import BulkWriter
+from ._sync.channel_writer import ChannelWriter
 from ._sync.client import NexaClient
 from ._sync.collection import Collection
 from ._sync.cursor import Cursor
@@ -25,6 +27,8 @@ from .errors import (
     AuthenticationError,
     BulkWriteError,
     CancelledError,
+    ChannelFencedError,
+    ChannelGapError,
     ClosedError,
     ConfigurationError,
     ConflictError,
@@ -45,6 +49,7 @@ from .errors import (
     SchemaError,
     ServerError,
     ServerSelectionError,
+    SnapshotLostError,
     StaleReadError,
     TimeoutError,
     TooLargeError,
@@ -71,6 +76,7 @@ __version__ = "2.0.0"
 __all__ = [
     "AsyncBulkWriter",
     "AsyncChangeStream",
+    "AsyncChannelWriter",
     "AsyncCollection",
     "AsyncCursor",
     "AsyncNexaClient",
@@ -84,6 +90,9 @@ __all__ = [
     "CancelledError",
     "ChangeEvent",
     "ChangeStream",
+    "ChannelFencedError",
+    "ChannelGapError",
+    "ChannelWriter",
     "ClientOptions",
     "ClosedError",
     "Collection",
@@ -125,6 +134,7 @@ __all__ = [
     "SchemaError",
     "ServerError",
     "ServerSelectionError",
+    "SnapshotLostError",
     "StaleReadError",
     "TextHit",
     "TimeoutError",

@@ -12,7 +12,8 @@
         ServerError                    the node responded with an error: `code`, `details`, `is_retryable`
             ValidationError            the request is invalid (the client may detect this before sending)
             AuthenticationError, PermissionError, NotFoundError, DuplicateKeyError, ConflictError, TooLargeError,
-            NotLeaderError, StaleReadError, OverloadedError, WriteConcernError, ReadOnlyError, CancelledError, HistoryLostError
+            NotLeaderError, StaleReadError, OverloadedError, WriteConcernError, ReadOnlyError, CancelledError, HistoryLostError,
+            SnapshotLostError, ChannelFencedError, ChannelGapError
             TransactionError           a transaction was not committed
                 TransactionConflictError, TransactionLostError, TransactionAbortedError, TransactionTimeoutError,
                 TransactionTooLargeError
@@ -201,6 +202,18 @@ class HistoryLostError(ServerError):
     """A change stream cannot continue, because no node has that part of the log any more."""
 
 
+class SnapshotLostError(ServerError):
+    """The node does not hold a leased snapshot, for example because the lease has expired."""
+
+
+class ChannelFencedError(ServerError):
+    """Another writer has opened the ingest channel, or it was dropped. This writer must stop."""
+
+
+class ChannelGapError(ServerError):
+    """A failover rolled back acknowledged batches of an ingest channel. Open it again, and continue from its offset."""
+
+
 class TransactionError(ServerError):
     """A transaction has ended without committing."""
 
@@ -293,6 +306,9 @@ _BY_CODE: dict[str, type[ServerError]] = {
     "TOKEN_LOST": StaleReadError,
     "WRITE_CONCERN_TIMEOUT": WriteConcernError,
     "HISTORY_LOST": HistoryLostError,
+    "SNAPSHOT_LOST": SnapshotLostError,
+    "CHANNEL_FENCED": ChannelFencedError,
+    "CHANNEL_GAP": ChannelGapError,
     "TRANSACTION_CONFLICT": TransactionConflictError,
     "TRANSACTION_LOST": TransactionLostError,
     "TRANSACTION_ABORTED": TransactionAbortedError,

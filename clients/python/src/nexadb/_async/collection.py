@@ -26,6 +26,7 @@ from ..errors import ConversionWarning
 from ..options import Durability, ReadConcern, ReadPreference, WriteConcern
 from ..types import Collation, Document, Filter, Key, Projection, Sort, Update
 from .bulk import AsyncBulkWriter
+from .channels import AsyncChannels
 from .cursor import AsyncCursor
 from .text import AsyncText
 from .watch import AsyncChangeStream
@@ -33,7 +34,7 @@ from .watch import AsyncChangeStream
 T = TypeVar("T")
 
 
-class AsyncCollection(AsyncText[T]):
+class AsyncCollection(AsyncText[T], AsyncChannels[T]):
     """Created by `client.collection(name)`. Documents are dicts, or instances of the class that was given there."""
 
     def with_options(

@@ -52,6 +52,12 @@ def named(what: str, name: str | None) -> str:
     return name
 
 
+def checked_name(what: str, name: object) -> str:
+    if not isinstance(name, str) or not name:
+        raise invalid(f"{what} must be a name, not {name!r:.100}", what)
+    return name
+
+
 def checked_preference(preference: object) -> ReadPreference:
     """Also accepts a `pymongo.ReadPreference`."""
     name = preference if isinstance(preference, str) else preference_name(preference)

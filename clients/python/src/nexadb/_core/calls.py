@@ -21,7 +21,16 @@ EXPLICIT_DATABASE = frozenset({Request.CREATE_DATABASE, Request.DROP_DATABASE, R
 #: Reads that are sent with a minimum position: all but those of names and sizes.
 POSITIONED_READS = READS - {Request.LIST_DATABASES, Request.LIST_COLLECTIONS, Request.COLLECTION_STATS, Request.GET_DATABASE_STATS}
 #: Writes that can be repeated without an `op_id`.
-IDEMPOTENT_WRITES = frozenset({Request.CREATE_CONSUMER, Request.ADVANCE_CONSUMER, Request.DROP_CONSUMER})
+IDEMPOTENT_WRITES = frozenset(
+    {
+        Request.CREATE_CONSUMER,
+        Request.ADVANCE_CONSUMER,
+        Request.DROP_CONSUMER,
+        Request.OPEN_CHANNEL,
+        Request.CHANNEL_WRITE,
+        Request.DROP_CHANNEL,
+    }
+)
 
 _COLLECTION, _DATABASE = encode("collection"), encode("database")
 _TIMEOUT, _OP_ID, _AFTER = encode("timeout_ms"), encode("op_id") + b"\xc4\x18", encode("after")

@@ -37,6 +37,10 @@ class Shape(Generic[T]):
         if self._make is None and kind is not None and dict not in getattr(kind, "__mro__", ()):
             raise ConfigurationError(f"{getattr(kind, '__name__', kind)} is neither a TypedDict nor a dataclass nor a pydantic model")
 
+    def untyped(self) -> Shape[Any]:
+        """The shape of the same client's collections without a type."""
+        return Shape(None, is_verbatim=self._is_verbatim)
+
     def of(self, document: dict[str, Any]) -> T:
         return cast(T, document if self._make is None else self._make(document))
 

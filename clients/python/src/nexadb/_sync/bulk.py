@@ -9,13 +9,11 @@ from types import TracebackType
 from typing import Any, Generic, TypeVar
 
 from .._core import requests
-from .._core.arguments import packed_document, packed_replacement
+from .._core.arguments import packed_document
 from .._core.batching import FRAME_OVERHEAD, Batcher, BulkResult
 from .._core.calls import array_header
-from .._core.codec import encode
-from .._core.conditions import packed_conditions
 from .._core.engine import clock
-from .._core.keys import checked_key, packed_key
+from .._core.operations import delete_operation, put_operation, update_operation, with_conditions
 from .._core.process import detect_fork
 from .._core.typed import Shape
 from ..errors import BulkWriteError, ClosedError
@@ -25,7 +23,6 @@ from .runner import Runner
 
 T = TypeVar("T")
 log = logging.getLogger("nexadb")
-_PUT, _DATA = encode("op") + encode("put") + encode("key"), encode("data")
 
 
 class BulkWriter(Generic[T]):
@@ -80,15 +77,13 @@ class BulkWriter(Generic[T]):
 
         `filters` and `if_match` are conditions on the stored document. If it does not meet them, the item fails with CONFLICT.
         """
-        fields = _PUT + packed_key(self._shape.key(key)) + _DATA + packed_replacement(self._shape.replacement(document))
-        self._add(self._guarded(b"\x83" + fields, filters, if_match))
+        self._add(self._guarded(put_operation(self._shape, key, document), filters, if_match))
 
     def update(self, key: Key, updates: Update, *, upsert: bool = False, filters: Filter | None = None, if_match: int | None = None) -> None:
-        item = encode({"op": "update", "key": checked_key(self._shape.key(key)), "updates": self._shape.updates(updates), "upsert": upsert})
-        self._add(self._guarded(item, filters, if_match))
+        self._add(self._guarded(update_operation(self._shape, key, updates, upsert), filters, if_match))
 
     def delete(self, key: Key, *, filters: Filter | None = None, if_match: int | None = None) -> None:
-        self._add(self._guarded(encode({"op": "delete", "key": checked_key(self._shape.key(key))}), filters, if_match))
+        self._add(self._guarded(delete_operation(self._shape, key), filters, if_match))
 
     def flush(self) -> BulkResult:
         """Sends the remaining items and returns the result of all items so far."""
@@ -113,12 +108,8 @@ class BulkWriter(Generic[T]):
                 self._beside.stop()
 
     def _guarded(self, item: bytes, filters: Filter | None, if_match: int | None) -> bytes:
-        """Adds conditions to an encoded operation. It is a small map, so its first byte counts its entries."""
-        if filters is not None:
-            item = bytes((item[0] + 1,)) + item[1:] + encode("filters") + packed_conditions(self._shape.filters(filters))
-            self._has_guards = True
-        if if_match is not None:
-            item = bytes((item[0] + 1,)) + item[1:] + encode("if_match") + encode(if_match)
+        item = with_conditions(item, self._shape, filters, if_match)
+        self._has_guards |= filters is not None
         return item
 
     def _add(self, item: bytes, *, is_document: bool = False) -> None:

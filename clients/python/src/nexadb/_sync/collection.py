@@ -27,6 +27,7 @@ from ..errors import ConversionWarning
 from ..options import Durability, ReadConcern, ReadPreference, WriteConcern
 from ..types import Collation, Document, Filter, Key, Projection, Sort, Update
 from .bulk import BulkWriter
+from .channels import Channels
 from .cursor import Cursor
 from .text import Text
 from .watch import ChangeStream
@@ -34,7 +35,7 @@ from .watch import ChangeStream
 T = TypeVar("T")
 
 
-class Collection(Text[T]):
+class Collection(Text[T], Channels[T]):
     """Created by `client.collection(name)`. Documents are dicts, or instances of the class that was given there."""
 
     def with_options(

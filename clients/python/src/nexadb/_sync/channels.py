@@ -1,0 +1,63 @@
+# Written by tools/make_sync.py from _async/channels.py: change that file.
+"""`Channels`: the methods of a collection for its ingest channels."""
+
+from __future__ import annotations
+
+from typing import TypeVar
+
+from .._core import requests
+from .._core.arguments import checked_name, document_of, documents_of
+from .._core.calls import Call
+from .._core.channels import Batch, ChannelBatcher, Progress, check_limits, counter
+from .._core.engine import clock
+from ..types import Document
+from .channel_pipeline import Pipeline
+from .channel_writer import ChannelWriter
+from .collection_base import CollectionBase
+
+T = TypeVar("T")
+
+
+class Channels(CollectionBase[T]):
+    def channel(
+        self,
+        name: str,
+        *,
+        dead_letters: str | None = None,
+        batch_size: int = 1000,
+        batch_bytes: int = 1 << 20,
+        batch_ms: int = 50,
+        in_flight: int = 4,
+    ) -> ChannelWriter[T]:
+        """Opens an ingest channel, fences its previous writer, and returns a writer with the committed `offset`.
+
+        Rejected items go to the collection `dead_letters`; without it, they fail their batch. A batch
+        is sent when it has enough items or bytes, or after `batch_ms`. Up to `in_flight` batches are
+        pipelined.
+        """
+        check_limits(batch_size, batch_bytes, batch_ms, in_flight)
+        if dead_letters is not None:
+            checked_name("dead_letters", dead_letters)
+        call = self._call(requests.open_channel({"name": checked_name("channel", name)}))
+        opened = self._result(call)
+        owner = counter(opened, "owner")
+        max_frame = (self._runner._connection(call, clock())).link.request_max
+
+        def build(sequence: int, batch: Batch) -> Call:
+            kind, _, options, _ = requests.channel_write(
+                {"name": name, "owner": owner, "sequence": sequence, "source_offset": batch.offset, "dead_letters": dead_letters}
+            )
+            return self._call((kind, tuple(batch.arrays.values()), options, tuple(batch.arrays)))
+
+        batcher = ChannelBatcher(batch_size, batch_bytes, batch_ms / 1000, max_frame)
+        pipeline = Pipeline(self._runner, Progress.of(opened), build, in_flight, self._timeout_ms)
+        return ChannelWriter(name, self.name, self._shape, batcher, pipeline, has_dead_letters=dead_letters is not None)
+
+    def list_channels(self) -> list[Document]:
+        """The channels with `name`, `source_offset`, `written`, `rejected` and `updated_at`. Fences no writer."""
+        return documents_of(document_of(self._result(self._call(requests.list_channels()))).get("channels"))
+
+    def drop_channel(self, name: str) -> bool:
+        """Drops a channel with its offset, and fences its writer. Returns whether it existed."""
+        call = self._call(requests.drop_channel({"name": checked_name("channel", name)}))
+        return document_of(self._result(call)).get("dropped") is True
