@@ -56,7 +56,7 @@ const (
 	CommandChannelWrite Command = 0x53
 	// CommandDropChannel drops a channel with its offset, and fences its owner.
 	CommandDropChannel Command = 0x54
-	// CommandListChannels lists the channels of a collection with their offsets, and fences none.
+	// CommandListChannels lists channels with their offsets, and fences none.
 	CommandListChannels Command = 0x55
 	// CommandListDatabases lists the databases.
 	CommandListDatabases Command = 0x40
@@ -289,8 +289,8 @@ var specs = [256]*spec{
 	}},
 
 	CommandListChannels: {"LIST_CHANNELS", false, false, []string{
-		"collection", "database", "after", "wait_ms", "max_staleness_ms", "read_concern",
-		"timeout_ms",
+		"collection", "all_databases", "limit", "database", "after", "wait_ms",
+		"max_staleness_ms", "read_concern", "timeout_ms",
 	}},
 
 	CommandListDatabases: {"LIST_DATABASES", false, false, []string{

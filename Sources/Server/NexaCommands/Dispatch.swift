@@ -61,6 +61,11 @@ extension Executor {
         case .delete: return try WriteCommands(executor: self).delete(&call, session, output)
         case .multiRead: return try ReadCommands(executor: self).multiRead(&call, session, output)
         case .batchWrite: return try BatchWriteCommand(executor: self).batchWrite(&call, payload, session, output)
+        case .channelWrite: return try channels.write(&call, payload, session, output)
+        case .openChannel: return respond(try channels.open(&call, session), call, session, output)
+        case .dropChannel: return respond(try channels.drop(&call, session), call, session, output)
+        case .listChannels: return respond(try channels.list(&call, payload, session), call, session, output)
+        case .leaseSnapshot: return respond(try LeaseCommand(executor: self).lease(&call, payload, session), call, session, output)
         case .query: return try QueryCommand(executor: self).query(&call, session, output)
         case .count: return try CountCommand(executor: self).count(&call, session, output)
         case .distinct: return try DistinctCommand(executor: self).distinct(&call, session, output)
@@ -124,6 +129,7 @@ extension Executor {
         }
     }
 
+    private var channels: ChannelCommands { ChannelCommands(executor: self) }
     private var users: UserCommands { UserCommands(node: node, fields: fields) }
     private var operations: OperationCommands { OperationCommands(node: node, fields: fields) }
     private var profiles: ProfileCommands { ProfileCommands(node: node, fields: fields) }

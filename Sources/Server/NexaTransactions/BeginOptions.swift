@@ -6,6 +6,7 @@ package struct BeginOptions {
     package private(set) var isReadOnly: Bool = false
     package private(set) var requiresLeader: Bool = false
     package private(set) var retry = RetryToken()
+    package private(set) var snapshot: SnapshotToken?
 
     package init(_ fields: RequestFields, _ payload: UnsafeRawBufferPointer) throws(DocumentError) {
         func bad(_ name: String, _ message: String) -> DocumentError {
@@ -27,7 +28,10 @@ package struct BeginOptions {
                     throw bad("retry", "'retry' must be the token of a TRANSACTION_CONFLICT")
                 }
                 retry = token
+            } else if name.elementsEqual("snapshot".utf8) {
+                snapshot = try SnapshotToken(field: value)
             }
         }
+        if snapshot != nil, !isReadOnly { throw bad("snapshot", "'snapshot' does not apply without 'read_only'") }
     }
 }

@@ -384,9 +384,14 @@ extension Request {
         return request
     }
 
-    /// Lists the channels of a collection with their offsets, and fences none.
-    static func listChannels(database: String? = nil, collection: String) -> Request {
-        Request(.listChannels, database: database, collection: collection)
+    /// Lists channels with their offsets, and fences none.
+    static func listChannels(
+        database: String? = nil, collection: String? = nil, allDatabases: Bool? = nil, limit: Int? = nil
+    ) -> Request {
+        var request = Request(.listChannels, database: database, collection: collection)
+        request.add("all_databases", scalar: allDatabases)
+        request.add("limit", scalar: limit)
+        return request
     }
 
     /// Lists the databases.

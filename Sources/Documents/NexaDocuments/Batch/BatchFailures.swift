@@ -7,8 +7,15 @@ struct BatchFailures {
         case goOn, stop
     }
 
+    /// The errors that the contents of an item cause.
+    private static let rejections: [ErrorCode] = [
+        .badPayload, .badRequest, .badFilter, .badUpdate, .duplicate, .conflict, .tooLarge,
+    ]
+
     let isAtomic: Bool
     let isOrdered: Bool
+    /// Failed items become dead letters, so one that a retry might write has to fail the batch.
+    var keepsRejectionsOnly: Bool = false
     private var errors: [BatchItemError] = []
     private var byteCount: Int = 0
 
@@ -21,6 +28,7 @@ struct BatchFailures {
     /// place is the one that counts: a later one, found earlier while planning, was never reached.
     mutating func note(_ error: DocumentError, index: Int, _ budget: WriteBudget) throws(DocumentError) -> Next {
         if error.isDeferral || budget.hasFailed { throw error }
+        if keepsRejectionsOnly, !Self.rejections.contains(error.code) { throw error }
         // `index` is the place of the item in the batch, so the name of an index is in another field.
         var error = error
         error.details = error.details.map { $0.key == "index" ? .init("index_name", $0.value) : $0 }

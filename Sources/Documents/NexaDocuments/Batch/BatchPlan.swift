@@ -69,6 +69,8 @@ struct BatchPlan: ~Copyable {
     var distrustedBatchCount: Int = 0
     /// Nothing is stored under any of the keys. Set by a caller that has checked this, or does so before the commit.
     var hasNewKeysOnly = false
+    /// A delete without a condition succeeds if its document is missing.
+    var toleratesMissing: Bool = false
     /// Whether an item may be the first of its collection with a vector.
     private(set) var hasUndeclaredVectors = false
     /// Dimensions of the first vectors that the batch stores in collections (by place) that have none declared.
@@ -91,6 +93,7 @@ struct BatchPlan: ~Copyable {
         hasDistinctKeys = false
         hasPlainDocumentsOnly = true
         hasNewKeysOnly = false
+        toleratesMissing = false
         hasUndeclaredVectors = false
         firstVectors.removeAll()
     }

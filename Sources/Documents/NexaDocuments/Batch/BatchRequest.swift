@@ -37,6 +37,8 @@ package struct BatchRequest {
     package var ownsItems: Bool = false
     /// The `op_id` of the batch, if it may be sent again.
     package var operation: OperationID?
+    /// Set for a batch of an ingest channel.
+    var channel: ChannelCommit?
 
     package init(items: Items, database: UnsafeRawBufferPointer, collection: Collection?) {
         self.items = items

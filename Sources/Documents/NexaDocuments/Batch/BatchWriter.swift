@@ -38,9 +38,16 @@ package struct BatchWriter {
         var failures = BatchFailures(isAtomic: request.isAtomic, isOrdered: request.isOrdered)
         scratch.plan.begin()
         worker.stampNow()
+        if let channel = request.channel {
+            (failures.keepsRejectionsOnly, scratch.plan.toleratesMissing) = (true, true)
+            _ = scratch.plan.place(of: channel.collection)
+            if let deadLetters = channel.deadLetters { _ = scratch.plan.place(of: deadLetters) }
+        }
         try planItems(request, &failures)
         try worker.awaitIndexJobs(of: scratch.plan.collections, request.options)
-        let hashes: [UInt64] = scratch.plan.latchedHashes
+        var hashes: [UInt64] = scratch.plan.latchedHashes
+        // A drop waits only for writers that hold a latch.
+        if hashes.isEmpty, let channel = request.channel { hashes = [channel.key.withUnsafeBytes(DocumentWorker.hash)] }
         // The wait for the latches may outlast a flush.
         if worker.budget.isLarge { worker.reader.release() }
         if scratch.plan.hasUndeclaredVectors {
@@ -60,14 +67,19 @@ package struct BatchWriter {
         let indexVersion = worker.store.catalog.indexVersion
         let isPrepared = try prepareNewDocuments(request.options)
         if isPrepared, let note, !worker.changes.isEmpty { record(note, result(lsn: 0, failures), request.options) }
-        if isPrepared, !worker.changes.isEmpty { try sealNewDocuments() }
+        if isPrepared, !worker.changes.isEmpty {
+            try request.channel?.add(failures.sorted(), to: worker, request.options)
+            try sealNewDocuments()
+        }
         let lsn = try worker.withLatches(hashes, request.options) { () throws(DocumentError) -> LSN in
+            try request.channel?.checkCollections()
             if isPrepared, !worker.changes.isEmpty, indexVersion == worker.store.catalog.indexVersion, try preparedKeysAreFree() {
                 return try worker.commitWrites(request.options)
             }
             scratch.plan.hasNewKeysOnly = false
             return try worker.guardingUniqueValues(of: scratch.plan.collections, request.options) { () throws(DocumentError) in
                 let isCoalesced: Bool = try buildRecord(&failures)
+                try request.channel?.add(failures.sorted(), to: worker, request.options)
                 if worker.changes.isEmpty, !isCoalesced { return worker.store.catalog.view.lsn }
                 if let note { record(note, result(lsn: 0, failures), request.options) }
                 // The writes of a coalesced batch may cancel out.
@@ -148,6 +160,9 @@ package struct BatchWriter {
             target = try worker.collection(
                 database: request.database, name: operation.collection, create: creates && request.options.mayBlock,
                 transaction: request.options.transaction)
+            if target == nil, !creates, scratch.plan.toleratesMissing, operation.ifMatch == nil, operation.filter.isEmpty {
+                return
+            }
             if target == nil { throw creates ? .mustOffload : Self.missing(operation.key) }
         }
         var options = request.options
@@ -314,6 +329,7 @@ package struct BatchWriter {
             if scratch.plan.itemsMayMeet { scratch.states.set(item, place, in: scratch.plan) }
         case .delete:
             guard let earlier = try guarded(item, engineKey, &guards) else {
+                if scratch.plan.toleratesMissing, item.options.ifMatch == nil { return }
                 throw Self.missing(DocumentWorker.documentKey(engineKey))
             }
             try checkMatch(item, earlier, engineKey)

@@ -38,7 +38,10 @@ extension Catalog {
 
         let (batch, now): (WriteBatch, Int64) = (WriteBatch(reserve: 512), clock.microseconds())
         if !before.hasDatabase(target.database) { try addDatabase(target.database, before, to: batch) }
-        if let replaced { addDropWithIndexes(of: replaced, at: now, to: batch) }
+        if let replaced {
+            addDropWithIndexes(of: replaced, at: now, to: batch)
+            try ChannelScan(engine).addDrops(of: [replaced], to: batch)
+        }
         // The note of a drop on a put: only the name ends here.
         ChangeNote.drop(database: source.database, collection: source.collection, at: now).withUnsafeBytes { batch.note($0) }
         let value: [UInt8] = CatalogRecord.collectionValue(

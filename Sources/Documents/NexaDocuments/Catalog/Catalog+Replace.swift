@@ -26,6 +26,7 @@ extension Catalog {
         // documents.
         if let replaced {
             addDrop(of: replaced, at: now, to: batch)
+            try ChannelScan(engine).addDrops(of: [replaced], to: batch)
             for index in replaced.indexes where index.isKept { index.removeKeys(from: batch) }
         }
         if !before.hasDatabase(database) { try addDatabase(database, before, to: batch) }

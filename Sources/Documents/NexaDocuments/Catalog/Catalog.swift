@@ -106,10 +106,12 @@ package final class Catalog: Sendable {
         defer { changes.unlock() }
         guard let collections = view.collections(of: name) else { throw Self.noSuchDatabase(name) }
         var rest = collections[...]
+        let withChannels: Set<UInt32> = try ChannelScan(engine).idsWithChannels(among: rest)
         while true {
             var spaceCount = 0
             let first = rest.prefix { collection in
                 spaceCount += 1 + collection.indexes.reduce(0) { $0 + max(1, $1.keySpaces.count) }
+                if withChannels.contains(collection.id) { spaceCount += 1 }
                 return spaceCount <= Self.dropCountMax
             }
             if first.count == rest.count { break }
@@ -271,6 +273,7 @@ package final class Catalog: Sendable {
         let batch = WriteBatch(reserve: 256)
         let now = clock.microseconds()
         for collection in collections { addDropWithIndexes(of: collection, at: now, to: batch) }
+        try ChannelScan(engine).addDrops(of: collections, to: batch)
         if let database {
             ChangeNote.drop(database: database, collection: nil, at: now).withUnsafeBytes { batch.note($0) }
             CatalogRecord.key(.database, database.utf8).withUnsafeBytes { batch.delete(key: $0) }

@@ -15,7 +15,7 @@ import NexaWire
 ///                                           key_prefix?, databases?}
 ///
 /// The entries of idempotency records follow these (`IdempotencyRecord`), then those of
-/// `ConsumerTable` and the key of `BeforeImage`.
+/// `ConsumerTable`, the key of `BeforeImage` and the entries of `ChannelRecord`.
 /// Ids start at 1 and are never reused: 'n' grows in the batch that creates a collection or an index, and never shrinks.
 /// Unknown fields of the maps are ignored by a reader, so that later versions may add some.
 package enum CatalogRecord {

@@ -16,6 +16,8 @@ package final class DocumentStore: Sendable {
     package let upserts = UpsertLatches()
     /// The latches of unique indexes, by the ids of the indexes. They are taken after the latches of keys.
     package let uniqueLatches = KeyLatches()
+    /// The latches of ingest channels, by the hashes of their keys. They are taken before all others.
+    let channelLatches = KeyLatches()
     package let optimizations: Optimizations
     private let following: ObserverToken
 

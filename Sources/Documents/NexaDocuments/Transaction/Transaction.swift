@@ -33,15 +33,35 @@ package final class Transaction: @unchecked Sendable {
 
     /// `readByteCountMax` is nil for a read-only transaction. The snapshot is at `lsn` or later.
     /// Returns nil if an earlier write or a catalog change is still in progress.
-    package init?(_ store: DocumentStore, atLeast lsn: LSN, readByteCountMax: Int?) {
+    package convenience init?(_ store: DocumentStore, atLeast lsn: LSN, readByteCountMax: Int?) {
+        self.init(store, microseconds: store.clock.expiryMicroseconds(), readByteCountMax: readByteCountMax) {
+            store.engine.makeSnapshot(atLeast: max(lsn, $0.lsn))
+        }
+    }
+
+    /// A read-only transaction at a position that another node has chosen. Returns nil if the engine
+    /// or the catalog no longer has that state.
+    package convenience init?(_ store: DocumentStore, exactly lsn: LSN, microseconds: Int64) {
+        self.init(store, microseconds: microseconds, readByteCountMax: nil) {
+            $0.lsn <= lsn ? store.engine.makeSnapshot(at: lsn) : nil
+        }
+    }
+
+    /// A read-only transaction on the snapshot and the catalog of another.
+    package init(sharing other: Transaction) {
+        (catalogVersion, catalog) = (other.catalogVersion, other.catalog)
+        workspace = Workspace(other.workspace.snapshot, microseconds: other.workspace.microseconds, reads: nil) { _ in false }
+    }
+
+    private init?(_ store: DocumentStore, microseconds: Int64, readByteCountMax: Int?, pin: (CatalogView) -> Snapshot?) {
         catalogVersion = Collection.latestVersion
         catalog = store.catalog.view
-        let snapshot: Snapshot = store.engine.makeSnapshot(atLeast: max(lsn, catalog.lsn))
+        guard let snapshot = pin(catalog) else { return nil }
         // A rename is applied before it is published: the snapshot would show its target empty.
         guard snapshot.lsn <= store.engine.appliedLSN, store.catalog.renameLSN != .max, catalog === store.catalog.view
         else { return nil }
         workspace = Workspace(
-            snapshot, microseconds: store.clock.expiryMicroseconds(), reads: readByteCountMax.map(ReadSet.init(byteCountMax:))
+            snapshot, microseconds: microseconds, reads: readByteCountMax.map(ReadSet.init(byteCountMax:))
         ) { KeySpace.id(of: $0) != KeySpace.catalogID && (!IndexNote.isKey($0) || IndexNote.affectsScans($0)) }
     }
 

@@ -137,9 +137,9 @@ extension MessageType {
             ])
         case .listChannels:
             MessageRow("LIST_CHANNELS", .read, .pool, fields: [
-                .collection, .database, .after, .waitMilliseconds, .maxStalenessMilliseconds, .readConcern,
+                .collection, .limit, .database, .after, .waitMilliseconds, .maxStalenessMilliseconds, .readConcern,
                 .timeoutMilliseconds
-            ])
+            ], others: "all_databases")
         case .listDatabases:
             MessageRow("LIST_DATABASES", .read, .loop, fields: [
                 .database, .after, .waitMilliseconds, .maxStalenessMilliseconds, .readConcern, .timeoutMilliseconds

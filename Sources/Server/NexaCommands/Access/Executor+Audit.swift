@@ -22,12 +22,14 @@ private enum AuditRule {
         switch type {
         case .createUser, .alterUser, .changePassword, .deleteUser, .createDatabase, .dropDatabase, .createCollection,
             .alterCollection, .renameCollection, .dropCollection, .createIndex, .alterIndex, .dropIndex, .buildHNSWIndex,
-            .materialize, .compact, .killOperation, .snapshotBegin, .snapshotDone, .createConsumer, .dropConsumer:
+            .materialize, .compact, .killOperation, .snapshotBegin, .snapshotDone, .createConsumer, .dropConsumer,
+            .dropChannel:
             self = .always
         case .commit, .abort: self = .outcome
         case .connect, .disconnect, .ping, .bind, .cancel, .cursorCredit, .unsubscribeChanges, .begin, .status, .listOperations,
             .slowQueries, .collectionLoad, .listUsers, .listDatabases, .listCollections, .describeCollection, .listIndexes,
-            .collectionStats, .getDatabaseStats, .snapshotGet, .snapshotHash, .advanceConsumer, .listConsumers:
+            .collectionStats, .getDatabaseStats, .snapshotGet, .snapshotHash, .advanceConsumer, .listConsumers,
+            .listChannels, .leaseSnapshot:
             self = .exempt
         // A new request is audited unless it is added above.
         default: self = .chosen
@@ -73,7 +75,7 @@ extension Executor {
         {
             record.add("key", raw: key)
         }
-        if type == .batchWrite, isSelected { describeBatch(in: &record) }
+        if type == .batchWrite || type == .channelWrite, isSelected { describeBatch(in: &record) }
         if let number = transactionNumber { record.details.append(.init("txn", .uint(number))) }
         if beginsRestore { record.details.append(.init("restore", true)) }
         if let database = record.database {
@@ -155,8 +157,13 @@ extension Executor {
     /// counts too, so there may be a record too many, but none is missing.
     private func otherCollections(_ type: MessageType, _ payload: Bytes, in names: Set<String> = collectionFields) -> Set<String>
     {
-        guard let value = fields.raw(.pipeline) ?? (type == .batchWrite ? fields.raw(.operations) : nil) else { return [] }
-        var (reader, previous, found): (MessagePackReader, Bytes?, Set<String>) = (MessagePackReader(value), nil, [])
+        var found: Set<String> = []
+        if type == .channelWrite, let name = findValue("dead_letters", in: payload)?.textBytes, NameRules.isValidName(name) {
+            found.insert(name.text)
+        }
+        let isBatch: Bool = type == .batchWrite || type == .channelWrite
+        guard let value = fields.raw(.pipeline) ?? (isBatch ? fields.raw(.operations) : nil) else { return found }
+        var (reader, previous): (MessagePackReader, Bytes?) = (MessagePackReader(value), nil)
         while let kind = reader.nextKind {
             if kind == .map || kind == .array {
                 guard (try? kind == .map ? reader.readMapHeader() : reader.readArrayHeader()) != nil else { break }

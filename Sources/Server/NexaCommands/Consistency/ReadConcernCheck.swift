@@ -32,9 +32,9 @@ struct ReadConcernCheck {
     private static let stalenessMillisecondsMax = 1_000_000_000_000
 
     @inline(never)
-    func position(_ call: inout Call, visible lsn: LSN) throws(DocumentError) -> LSN {
+    func position(_ call: inout Call, visible lsn: LSN, after: LogPosition? = nil) throws(DocumentError) -> LSN {
         var request = ReadRequest()
-        request.after = try fields.token()
+        request.after = after == nil ? try fields.token() : after
         if let bound = try fields.count(.maxStalenessMilliseconds) {
             request.stalenessMax = Microseconds(min(bound, Self.stalenessMillisecondsMax)) * 1000
         }

@@ -20,7 +20,8 @@ package final class JobScheduler: Sendable {
         fileprivate var activeSince: UInt64?
         private let done = Atomic<Bool>(false)
 
-        fileprivate init(_ job: any Job) {
+        /// The job first runs after `wake`.
+        init(_ job: any Job) {
             self.job = job
             priority = job.priority
         }

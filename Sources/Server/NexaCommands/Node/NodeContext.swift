@@ -58,6 +58,8 @@ package final class NodeContext: Sendable {
     package let buffers: BufferBudget
     package let running = RunningOperations()
     package let transactions: TransactionManager
+    let leases: SnapshotLeases
+    let leaseExpiry: JobScheduler.Handle
     package let profiler: Profiler
     let load: CollectionLoad
     package let http = HTTPCounters()
@@ -123,6 +125,8 @@ package final class NodeContext: Sendable {
         indexes = IndexLauncher(JobHost(store, logger: logger, parallelism: parallelism) { replicationState.leads }, jobs)
         indexAdvisor = IndexAdvisor(logger: logger)
         transactions = TransactionManager(configuration)
+        leases = SnapshotLeases(store, running: running)
+        leaseExpiry = JobScheduler.Handle(leases)
         profiler = Profiler(configuration, tracer: tracer, logger: logger)
         load = CollectionLoad { [catalog = store.catalog] in catalog.view.collection(id: $0) != nil }
         limits = ConnectionLimits(configuration)
@@ -146,6 +150,7 @@ package final class NodeContext: Sendable {
 
     package func stopJobs() {
         jobs.stop()
+        leases.expire(at: .max)
         indexes.stop()
         scrubber.report()
         compactor.stop()

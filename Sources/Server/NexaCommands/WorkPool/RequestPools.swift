@@ -27,10 +27,10 @@ package final class RequestPools: Sendable {
             let isSmall = payloadByteCount <= BatchWriteCommand.inlineBatchByteCountMax
             switch type {
             case .read, .begin, .abort: self = .pointRead
-            case .commit, .advanceConsumer: self = .pointWrite
+            case .commit, .advanceConsumer, .openChannel, .dropChannel: self = .pointWrite
             case .multiRead where isSmall: self = .pointRead
             case .create, .update, .delete: self = payloadByteCount <= 256 << 10 ? .pointWrite : .largeWrite
-            case .batchWrite: self = isSmall ? .pointWrite : .largeWrite
+            case .batchWrite, .channelWrite: self = isSmall ? .pointWrite : .largeWrite
             case .importToon: self = .largeWrite
             default: self = .work
             }

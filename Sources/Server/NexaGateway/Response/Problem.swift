@@ -96,9 +96,9 @@ package struct Problem: Error {
         case .forbidden: 403
         case .noSuchCollection, .noSuchDatabase, .noSuchIndex, .noSuchUser: 404
         // Not 503 for a killed request: proxies and HTTP clients would send it again.
-        case .duplicate, .conflict, .tokenLost, .cancelled: 409
+        case .duplicate, .conflict, .tokenLost, .cancelled, .channelFenced, .channelGap: 409
         case .transactionConflict, .transactionLost, .transactionAborted, .transactionTimeout, .transactionTooLarge: 409
-        case .historyLost, .subscriptionLost: 410
+        case .historyLost, .subscriptionLost, .snapshotLost: 410
         case .tooLarge, .resultTooLarge: 413
         case .notLeader: 421
         case .overloaded: 429

@@ -24,7 +24,8 @@ extension ConnectionHandler {
     /// Offloads a request to the pool. A write whose payload is validated there blocks the later
     /// requests of its connection even if it has an id, so writes stay ordered as on the event
     /// loop. So does an account change: it may be this connection's account, whose new password
-    /// takes effect only when the request returns (`passwordChanged`).
+    /// takes effect only when the request returns (`passwordChanged`). So does the batch of a
+    /// channel, which must not be overtaken by its successor.
     func offload(
         _ type: MessageType, _ frame: Frame, _ payload: UnsafeRawBufferPointer, wantsToken: Bool,
         inflatedByteCount: Int? = nil, isValidated: Bool = true, responseByteCount: Int? = nil, upcoming: UpcomingKeys? = nil,
@@ -33,7 +34,7 @@ extension ConnectionHandler {
         // A payload that the loop has inflated is in the inflater's memory.
         let isInPlace = frame.inflatedByteCount == inflatedByteCount
         let large = frameStorage != nil && largeFrame?.byteCount == frame.byteCount ? largeFrame.take() : nil
-        let holds = frame.requestID == nil || (type.isWrite && !isValidated) || Self.changesAccount(type)
+        let holds = frame.requestID == nil || (type.isWrite && !isValidated) || Self.changesAccount(type) || type == .channelWrite
         let task = PoolTask(
             type: type, requestID: frame.requestID, wantsToken: wantsToken, payload: payload,
             inflatedByteCount: inflatedByteCount, isValidated: isValidated, session: session, floor: floor,

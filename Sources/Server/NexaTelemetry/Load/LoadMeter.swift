@@ -34,7 +34,7 @@ package final class LoadMeter: @unchecked Sendable {
     package func count(_ type: MessageType, of collectionID: UInt32) {
         switch type {
         case .read, .multiRead: add(1, to: .reads, of: collectionID)
-        case .create, .update, .delete, .batchWrite, .updateByFilter, .deleteByFilter, .importToon:
+        case .create, .update, .delete, .batchWrite, .channelWrite, .updateByFilter, .deleteByFilter, .importToon:
             add(1, to: .writes, of: collectionID)
         case .query, .count, .distinct, .aggregate, .materialize, .explain, .vectorSearch, .textSearch, .hybridSearch, .queryToon,
             .exportToon:

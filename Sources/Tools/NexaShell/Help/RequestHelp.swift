@@ -764,9 +764,13 @@ enum RequestHelp {
         case "LIST_CHANNELS":
             #"""
             LIST_CHANNELS {"collection": "events"}
-                Lists the channels of a collection with their offsets, and fences none.
-            collection: string
-                The collection.
+                Lists channels with their offsets, and fences none.
+            collection?: string
+                The collection. Default: all of the database.
+            all_databases?: bool
+                Lists the channels of every database that the user may read.
+            limit?: uint
+                The maximum number of results.
             Also: database, after, wait_ms, max_staleness_ms, read_concern, timeout_ms.
             Permission: read.
             """#

@@ -268,11 +268,18 @@ class ChannelWriteBuilder extends Builder {
   encodedOperations(elements) { this.writer.encodedList('operations', elements); return this; }
   deadLetters(value) { this.writer.value('dead_letters', value); return this; }
   rejected(value) { this.writer.value('rejected', value); return this; }
+  encodedRejected(elements) { this.writer.encodedList('rejected', elements); return this; }
 }
 
 /** Drops a channel with its offset, and fences its owner. */
 class DropChannelBuilder extends Builder {
   name(value) { this.writer.text('name', value); return this; }
+}
+
+/** Lists channels with their offsets, and fences none. */
+class ListChannelsBuilder extends Builder {
+  allDatabases(value) { this.writer.value('all_databases', value); return this; }
+  limit(value) { this.writer.value('limit', value); return this; }
 }
 
 /** Returns the size of a database. */
@@ -470,7 +477,7 @@ const BUILDERS = {
   [Type.OPEN_CHANNEL]: OpenChannelBuilder,
   [Type.CHANNEL_WRITE]: ChannelWriteBuilder,
   [Type.DROP_CHANNEL]: DropChannelBuilder,
-  [Type.LIST_CHANNELS]: Builder,
+  [Type.LIST_CHANNELS]: ListChannelsBuilder,
   [Type.LIST_DATABASES]: Builder,
   [Type.CREATE_DATABASE]: Builder,
   [Type.DROP_DATABASE]: Builder,

@@ -128,9 +128,10 @@ request_types! {
     DropChannel = 0x54, Write, [
         "collection" "name" "database" "durability" "w" "wtimeout_ms" "timeout_ms"
     ];
-    /// Lists the channels of a collection with their offsets, and fences none.
+    /// Lists channels with their offsets, and fences none.
     ListChannels = 0x55, Read, [
-        "collection" "database" "after" "wait_ms" "max_staleness_ms" "read_concern" "timeout_ms"
+        "collection" "all_databases" "limit" "database" "after" "wait_ms" "max_staleness_ms"
+        "read_concern" "timeout_ms"
     ];
     /// Lists the databases.
     ListDatabases = 0x40, Read, [

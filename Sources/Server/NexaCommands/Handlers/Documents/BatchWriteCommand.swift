@@ -11,6 +11,11 @@ struct BatchWriteCommand: RequestHandler {
     /// Payloads above this do not run on an event loop.
     static let inlineBatchByteCountMax = 8 << 10
 
+    /// The check for values that an older member cannot read does not look into `stored`.
+    static var restoreNeedsUpgrade: DocumentError {
+        DocumentError(.unsupported, "A member of the cluster runs an older version: upgrade it before a restore")
+    }
+
     func batchWrite(
         _ call: inout Call, _ payload: Bytes, _ session: Session, _ output: OutputBytes
     ) throws(DocumentError) -> Outcome {
@@ -19,10 +24,7 @@ struct BatchWriteCommand: RequestHandler {
         if fields.raw(.returning) != nil, try !fields.returnsID() {
             throw DocumentError.badField(.returning, "'return' does not apply to a batch, which returns ids")
         }
-        // The check for values that an older member cannot read does not look into `stored`.
-        if session.features.contains(.restore), replicationState.hasOlderNode {
-            throw DocumentError(.unsupported, "A member of the cluster runs an older version: upgrade it before a restore")
-        }
+        if session.features.contains(.restore), replicationState.hasOlderNode { throw Self.restoreNeedsUpgrade }
         let missing: StaticString = "Missing 'collection' or 'documents' field"
         let operation = try fields.idempotencyKey()
         let items: BatchRequest.Items

@@ -109,7 +109,7 @@ struct Statements: RequestHandler {
     @inline(never)
     func yieldToClaims(_ call: inout Call, _ session: Session) throws(DocumentError) {
         guard !call.wait.isDelayed,
-            [.create, .update, .delete, .batchWrite, .updateByFilter, .deleteByFilter].contains(call.type)
+            [.create, .update, .delete, .batchWrite, .channelWrite, .updateByFilter, .deleteByFilter].contains(call.type)
         else { return }
         let names: CollectionNames = fields.requestedNames(session)
         let key: Bytes? = call.type == .update || call.type == .delete ? try? fields.requiredKey("") : nil

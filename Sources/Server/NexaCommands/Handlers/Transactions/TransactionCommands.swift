@@ -55,7 +55,10 @@ struct TransactionCommands: RequestHandler {
             }
         }
         do throws(DocumentError) {
-            let transaction: Transaction = try makeTransaction(atLeast: visible, isReadOnly: options.isReadOnly)
+            let transaction: Transaction =
+                if let token = options.snapshot { try share(token) } else {
+                    try makeTransaction(atLeast: visible, isReadOnly: options.isReadOnly)
+                }
             let open: OpenTransaction = try OpenTransaction(
                 transaction, id: id, leadership: leadership, retry: options.retry,
                 claimed: options.retry.isStarving || call.wait.claimOwner != nil ? targets : [], deadline: deadline, manager,
@@ -75,9 +78,16 @@ struct TransactionCommands: RequestHandler {
         }
     }
 
+    private func share(_ token: SnapshotToken) throws(DocumentError) -> Transaction {
+        guard let leased = node.leases.renew(token) else {
+            throw LeaseCommand.lost("its lease has ended, the node has restarted, or it was leased on another node")
+        }
+        return Transaction(sharing: leased)
+    }
+
     /// A transaction that may write reads everything applied, durable or not: it would conflict with
     /// those writes otherwise, and its own record follows them in the log.
-    private func makeTransaction(atLeast lsn: LSN, isReadOnly: Bool) throws(DocumentError) -> Transaction {
+    func makeTransaction(atLeast lsn: LSN, isReadOnly: Bool) throws(DocumentError) -> Transaction {
         let limit: Int? = isReadOnly ? nil : node.transactions.readByteCountMax
         for _ in 0..<1_000 {
             let least: LSN = isReadOnly ? lsn : max(lsn, engine.appliedLSN)

@@ -319,6 +319,9 @@ if TYPE_CHECKING:
     }, total=False)
 
     ListChannelsOptions = TypedDict("ListChannelsOptions", {
+        "collection": str | None,
+        "all_databases": bool | None,
+        "limit": int | None,
         "after": Sequence[int] | None,
         "wait_ms": int | None,
         "max_staleness_ms": int | None,
@@ -730,7 +733,7 @@ def drop_channel(options: DropChannelOptions) -> Message:
 
 
 def list_channels(options: ListChannelsOptions | None = None) -> Message:
-    """Lists the channels of a collection with their offsets, and fences none."""
+    """Lists channels with their offsets, and fences none."""
     return Request.LIST_CHANNELS, (), options, ()
 
 

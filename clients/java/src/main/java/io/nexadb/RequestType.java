@@ -88,9 +88,9 @@ public enum RequestType {
     /** Drops a channel with its offset, and fences its owner. */
     DROP_CHANNEL(0x54, Access.WRITE, "collection name",
             "database"),
-    /** Lists the channels of a collection with their offsets, and fences none. */
-    LIST_CHANNELS(0x55, Access.READ, "collection",
-            "database wait_ms"),
+    /** Lists channels with their offsets, and fences none. */
+    LIST_CHANNELS(0x55, Access.READ, "",
+            "collection all_databases limit database wait_ms"),
     /** Lists the databases. */
     LIST_DATABASES(0x40, Access.READ, "",
             "database wait_ms"),

@@ -1,0 +1,73 @@
+import NexaAccess
+import NexaCluster
+import NexaDocumentModel
+import NexaDocuments
+import NexaStorage
+import NexaSystem
+import NexaTransactions
+import NexaWire
+
+/// LEASE_SNAPSHOT (docs/reference/protocol.md). It runs in the work pool.
+struct LeaseCommand: RequestHandler {
+    let executor: Executor
+
+    private static let millisecondsDefault: UInt64 = 600_000
+    private static let millisecondsMax: UInt64 = 3_600_000
+
+    static func lost(_ cause: String) -> DocumentError {
+        DocumentError(.snapshotLost, "This node does not hold the snapshot: \(cause)")
+    }
+
+    func lease(_ call: inout Call, _ payload: Bytes, _ session: Session) throws(DocumentError) -> Reply {
+        _ = try fields.text(.database)
+        var given: SnapshotToken?
+        if let value = fields.other("snapshot", in: payload, of: .leaseSnapshot) { given = try SnapshotToken(field: value) }
+        let nanoseconds: UInt64 = try milliseconds(in: payload, mayBeZero: given != nil) * 1_000_000
+        let visible: LSN = try readPosition(&call)
+        let token: SnapshotToken
+        if let given {
+            token = given
+            if nanoseconds == 0 {
+                node.leases.release(given)
+            } else if node.leases.renew(given, for: nanoseconds) == nil {
+                try node.leases.add(try take(given, &call), as: given, for: nanoseconds, user: session.principal?.user.name)
+            }
+        } else {
+            let transaction: Transaction = try TransactionCommands(executor: executor).makeTransaction(
+                atLeast: visible, isReadOnly: true)
+            token = SnapshotToken(
+                epoch: replicationState.token(at: transaction.lsn, engine).epoch, lsn: transaction.lsn,
+                microseconds: transaction.workspace.microseconds)
+            try node.leases.add(transaction, as: token, for: nanoseconds, user: session.principal?.user.name)
+        }
+        node.jobs.wake(node.leaseExpiry)
+        let lsn: LSN = given == nil ? token.lsn : visible
+        call.concern?.lsn = lsn
+        return Reply(["snapshot": .binary(token.encoded), "epoch": .uint(token.epoch), "lsn": .uint(token.lsn)], at: lsn, hold: lsn)
+    }
+
+    /// Pins the position of a token, once this node has it in the same history.
+    private func take(_ token: SnapshotToken, _ call: inout Call) throws(DocumentError) -> Transaction {
+        let position = LogPosition(epoch: token.epoch, lsn: token.lsn)
+        _ = try executor.readConcern.position(&call, visible: engine.visibleLSN, after: position)
+        // An old time would show documents that have long expired.
+        guard token.microseconds > node.store.clock.expiryMicroseconds() - Int64(Self.millisecondsMax) * 1_000 else {
+            throw Self.lost("it is too old to be leased again")
+        }
+        guard let transaction = Transaction(node.store, exactly: token.lsn, microseconds: token.microseconds) else {
+            throw Self.lost("a flush, a compaction or a change of the catalog has passed it")
+        }
+        return transaction
+    }
+
+    private func milliseconds(in payload: Bytes, mayBeZero: Bool) throws(DocumentError) -> UInt64 {
+        guard let value = fields.other("lease_ms", in: payload, of: .leaseSnapshot) else { return Self.millisecondsDefault }
+        var reader = MessagePackReader(value)
+        guard let count = try? reader.readUInt64(), count <= Self.millisecondsMax, count > 0 || mayBeZero else {
+            throw DocumentError(
+                .badRequest, "'lease_ms' must be 1 to \(Self.millisecondsMax), or 0 to release a 'snapshot'",
+                details: [.init("field", "lease_ms")])
+        }
+        return count
+    }
+}
