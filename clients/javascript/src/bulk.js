@@ -23,6 +23,20 @@ const BULK_OPTIONS = [...Object.keys(defaults), 'onError'];
 const ERRORS_KEPT = 1000;
 const OVERLOAD_ATTEMPTS = 10;
 
+/** Repeats `send` with growing pauses while the node is overloaded, which means that it has written nothing. */
+async function whileOverloaded(send) {
+  for (let attempt = 1;; attempt++) {
+    try {
+      return await send();
+    } catch (error) {
+      if (!(error instanceof OverloadedError) || attempt >= OVERLOAD_ATTEMPTS) throw error;
+    }
+    await new Promise((resolve) => {
+      setTimeout(resolve, (0.5 + Math.random()) * Math.min(2_000, 50 * 2 ** attempt));
+    });
+  }
+}
+
 class BulkWriter {
   #send;
   #options;
@@ -180,24 +194,13 @@ class BulkWriter {
 
   /** Sends one batch and records the result of each item; never rejects. */
   async #write(batch) {
-    for (let attempt = 1;; attempt++) {
-      if (this.#hasStopped) return this.#note(batch, new Map());
-      try {
-        const answer = await this.#send(batch.map(({ bytes }) => bytes), {
-          ordered: this.#options.ordered,
-          hasGuards: batch.some(({ hasGuard }) => hasGuard),
-        });
-        return this.#note(batch, new Map((answer.errors ?? []).map((error) => [error.index, error])));
-      } catch (error) {
-        if (error instanceof OverloadedError && attempt < OVERLOAD_ATTEMPTS) {
-          // An overloaded node has written nothing, so the batch can be sent again.
-          await new Promise((resolve) => {
-            setTimeout(resolve, (0.5 + Math.random()) * Math.min(2_000, 50 * 2 ** attempt));
-          });
-          continue;
-        }
-        return this.#note(batch, null, error);
-      }
+    if (this.#hasStopped) return this.#note(batch, new Map());
+    try {
+      const options = { ordered: this.#options.ordered, hasGuards: batch.some(({ hasGuard }) => hasGuard) };
+      const answer = await whileOverloaded(() => this.#send(batch.map(({ bytes }) => bytes), options));
+      return this.#note(batch, new Map((answer.errors ?? []).map((error) => [error.index, error])));
+    } catch (error) {
+      return this.#note(batch, null, error);
     }
   }
 
@@ -254,4 +257,4 @@ if (Symbol.asyncDispose) {
   };
 }
 
-module.exports = { BulkWriter, BULK_OPTIONS };
+module.exports = { BulkWriter, BULK_OPTIONS, whileOverloaded };

@@ -32,12 +32,14 @@ const { Db } = require('./database');
 const { Cursor } = require('./cursor');
 const { ChangeStream } = require('./watch');
 const { BulkWriter, BULK_OPTIONS } = require('./bulk');
+const { ChannelWriter, CHANNEL_OPTIONS, channelSettings } = require('./channel');
 const { traceparentOf } = require('./traceparent');
 const { Attempt, runTransaction, checkStatement, TRANSACTION_OPTIONS } = require('./attempt');
 const { Transaction, TransactionCollection, refuseOthers } = require('./transaction');
 const { ValidationError } = require('./errors');
 
 const nodeOptions = new Set(['signal', 'timeoutMS', 'traceparent']);
+const writerOptions = new Set([...writeOptions].filter((name) => name !== 'signal'));
 /** Requests that concern no single database. */
 const WITHOUT_DATABASE = new Set([
   Type.PING,
@@ -672,16 +674,7 @@ class NexaClient extends EventEmitter {
   /** A writer that sends many documents in batches. */
   bulk(collection, options = none) {
     checkName(collection);
-    checkOptions(options, noOptions, [
-      ...BULK_OPTIONS,
-      'timeoutMS',
-      'durability',
-      'w',
-      'wtimeoutMS',
-      'database',
-      'ignoreUndefined',
-      'traceparent',
-    ]);
+    checkOptions(options, writerOptions, BULK_OPTIONS);
     const { timeoutMS, durability, w, wtimeoutMS, database, traceparent, ...more } = options;
     const common = { timeoutMS, durability, w, wtimeoutMS, database, traceparent };
     const send = (items, { ordered, hasGuards }) =>
@@ -690,6 +683,51 @@ class NexaClient extends EventEmitter {
         writer.encodedOperations(items).atomic(false).ordered(ordered);
       });
     return new BulkWriter(send, more);
+  }
+
+  /**
+   * Opens an ingest channel, which fences its previous writer.
+   * @param {string} collection @param {string} name @returns {Promise<ChannelWriter>}
+   */
+  async channel(collection, name, options = none) {
+    checkOptions(options, writerOptions, CHANNEL_OPTIONS);
+    const settings = channelSettings(options);
+    const { timeoutMS, durability, w, wtimeoutMS, database, traceparent } = options;
+    const common = { timeoutMS, durability, w, wtimeoutMS, database, traceparent };
+    const affinity = { connection: null };
+    const opened = await this.#write('channel', Type.OPEN_CHANNEL, collection, common, [], (writer, operation) => {
+      operation.affinity = affinity;
+      writer.name(checkText(name, 'channel'));
+    }, asChannelState);
+    const send = (batch, signal) =>
+      this.#write('channel', Type.CHANNEL_WRITE, collection, { ...common, signal }, [], (writer, operation) => {
+        operation.affinity = affinity;
+        writer.name(name).owner(opened.owner).sequence(batch.sequence).sourceOffset(batch.offset).deadLetters(settings.deadLetters);
+        if (batch.documents) writer.encodedDocuments(batch.documents);
+        if (batch.operations) writer.encodedOperations(batch.operations);
+        if (batch.rejected) writer.encodedRejected(batch.rejected);
+      }, asChannelState);
+    return new ChannelWriter(send, opened, affinity.connection.maxFrame, settings);
+  }
+
+  /** @returns {Promise<object[]>} the ingest channels of a collection, with their offsets */
+  listChannels(collection, options = none) {
+    return this.#read(
+      'listChannels',
+      Type.LIST_CHANNELS,
+      collection,
+      options,
+      [],
+      () => checkName(collection),
+      (answer) => asList(answer.channels),
+    );
+  }
+
+  /** Drops a channel with its offset, and fences its writer. @returns {Promise<boolean>} whether it existed */
+  dropChannel(collection, name, options = none) {
+    return this.#write('dropChannel', Type.DROP_CHANNEL, collection, options, [], (writer) => {
+      writer.name(checkText(name, 'channel'));
+    }, (answer) => answer.dropped === true);
   }
 
   [Symbol.for('nodejs.util.inspect.custom')]() {
@@ -807,10 +845,10 @@ limitArguments(NexaClient, {
   1: `connect ping listDatabases listCollections databaseStats status listOperations slowQueries collectionLoad compact
       listUsers listConsumers db`,
   2: `transaction createCollection alterCollection describeCollection dropCollection collectionStats createDatabase dropDatabase
-      killOperation listIndexes alterUser deleteUser collection watch bulk createConsumer dropConsumer`,
+      killOperation listIndexes alterUser deleteUser collection watch bulk createConsumer dropConsumer listChannels`,
   3: `create get getMany delete query count batchWrite vectorSearch vectorSearchMany explainVectorSearch textSearch
       explainTextSearch renameCollection createIndex alterIndex dropIndex explain createUser changePassword find aggregate
-      materialize`,
+      materialize channel dropChannel`,
   4: 'update hybridSearch explainHybridSearch',
 });
 refuseOthers(NexaClient);
@@ -853,6 +891,11 @@ function asDocument(answer) {
 function asResumeToken(answer) {
   if (!(answer?.resume_token instanceof Uint8Array)) throw new TypeError('it has no resume_token');
   return answer.resume_token;
+}
+
+function asChannelState({ owner, sequence, source_offset, written, rejected }) {
+  if (!Number.isInteger(sequence) || source_offset === undefined) throw new TypeError('it has no sequence or source_offset');
+  return { owner, sequence, source_offset, written, rejected };
 }
 
 function asList(answer) {

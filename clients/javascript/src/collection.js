@@ -259,6 +259,19 @@ class Collection {
     return this.#client.bulk(this.name, this.#with(options));
   }
 
+  /** Opens an ingest channel and fences its previous writer. @returns {Promise<ChannelWriter>} */
+  channel(name, options = {}) {
+    return this.#client.channel(this.name, name, this.#with(options));
+  }
+
+  listChannels(options = {}) {
+    return this.#client.listChannels(this.name, this.#with(options));
+  }
+
+  dropChannel(name, options = {}) {
+    return this.#client.dropChannel(this.name, name, this.#with(options));
+  }
+
   // Indexes
 
   /** Creates an index, or returns it if the same index exists. @returns {Promise<object>} the index as in `listIndexes` */
@@ -378,10 +391,10 @@ class Collection {
 }
 
 limitArguments(Collection, {
-  1: 'estimatedDocumentCount watch bulk listIndexes dropIndexes describe alter drop stats',
+  1: 'estimatedDocumentCount watch bulk listChannels listIndexes dropIndexes describe alter drop stats',
   2: `find findOne countDocuments page pages vectorSearch vectorSearchMany explainVectorSearch textSearch explainTextSearch
       insertOne insertMany deleteOne deleteMany findOneAndDelete bulkWrite createIndex createIndexes indexExists alterIndex
-      dropIndex explain aggregate materialize rename`,
+      dropIndex explain aggregate materialize rename channel dropChannel`,
   3: 'distinct hybridSearch explainHybridSearch updateOne updateMany replaceOne findOneAndUpdate findOneAndReplace',
 });
 

@@ -90,10 +90,14 @@ class Dispatcher {
 
   /** Sends the operation to a suitable node, or lets it wait for one. */
   route(operation) {
-    const { attempt } = operation;
+    const { attempt, affinity } = operation;
     const host = attempt?.host ?? this.topology.choose(operation);
-    const connection = attempt?.connection ?? host?.pick(attempt !== null || operation.streamQueue !== null) ?? null;
+    let connection = attempt?.connection ?? host?.pick(attempt !== null || operation.streamQueue !== null) ?? null;
     if (connection === null) return this.wait(operation);
+    if (affinity !== null) {
+      if (host.connections.includes(affinity.connection)) connection = affinity.connection;
+      affinity.connection = connection;
+    }
     if (operation.isWrite && host.slowUntil !== 0 && this.isSlowed(operation, host)) return;
     if (connection.unsentByteCount > this.settings.maxQueueBytes) {
       return this.fail(

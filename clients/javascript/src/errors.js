@@ -151,6 +151,16 @@ class ChangeStreamError extends ServerError {
   static code = 'SUBSCRIPTION_LOST';
 }
 
+/** Another writer has opened the channel, or it was dropped. */
+class ChannelFencedError extends ServerError {
+  static code = 'CHANNEL_FENCED';
+}
+
+/** A failover rolled back acknowledged batches of a channel, which must be opened again. */
+class ChannelGapError extends ServerError {
+  static code = 'CHANNEL_GAP';
+}
+
 /** A transaction has ended without committing. */
 class TransactionError extends ServerError {}
 
@@ -212,6 +222,8 @@ const classes = {
   BAD_FRAME: ProtocolError,
   SUBSCRIPTION_LOST: ChangeStreamError,
   HISTORY_LOST: ChangeStreamError,
+  CHANNEL_FENCED: ChannelFencedError,
+  CHANNEL_GAP: ChannelGapError,
   TRANSACTION_CONFLICT: TransactionConflictError,
   TRANSACTION_LOST: TransactionLostError,
   TRANSACTION_ABORTED: TransactionAbortedError,
@@ -253,6 +265,8 @@ module.exports = {
   TooLargeError,
   WriteConcernError,
   ChangeStreamError,
+  ChannelFencedError,
+  ChannelGapError,
   TransactionError,
   TransactionConflictError,
   TransactionLostError,

@@ -10,6 +10,7 @@ const { Collection } = require('./collection');
 const { Db } = require('./database');
 const { Cursor } = require('./cursor');
 const { BulkWriter } = require('./bulk');
+const { ChannelWriter } = require('./channel');
 const { ChangeStream } = require('./watch');
 const { parseAddress } = require('./address');
 const { encode, decode, Extension, Timestamp, bigintsAsText } = require('./msgpack');
@@ -24,6 +25,7 @@ module.exports = Object.assign(NexaClient, {
   Collection,
   Cursor,
   BulkWriter,
+  ChannelWriter,
   ChangeStream,
   parseAddress: limited('parseAddress', parseAddress, 1),
   encode: limited('encode', encode, 1),

@@ -10,7 +10,14 @@
 const { Type, REPEATABLE } = require('./wire/messages');
 
 /** Writes that need no `op_id` to be sent again. */
-const IDEMPOTENT = new Set([Type.CREATE_CONSUMER, Type.ADVANCE_CONSUMER, Type.DROP_CONSUMER]);
+const IDEMPOTENT = new Set([
+  Type.CREATE_CONSUMER,
+  Type.ADVANCE_CONSUMER,
+  Type.DROP_CONSUMER,
+  Type.OPEN_CHANNEL,
+  Type.CHANNEL_WRITE,
+  Type.DROP_CHANNEL,
+]);
 
 class Operation {
   /** @param {number} type @param {string} name for messages @param {string | undefined} collection @param {boolean} isWrite */
@@ -49,6 +56,8 @@ class Operation {
     this.traceparent = null;
     /** The attempt of the transaction that it belongs to, or null. Such an operation is never repeated. */
     this.attempt = null;
+    /** `{connection}`, shared by operations that should use one connection of the pool, or null. */
+    this.affinity = null;
 
     this.dispatcher = null;
     this.resolve = null;

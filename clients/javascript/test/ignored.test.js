@@ -29,9 +29,9 @@ const COLLECTION_AND_CLIENT = {
   vectorSearchMany: [[[VECTOR], O]],
   'textSearch explainTextSearch': [['mug', O]],
   'hybridSearch explainHybridSearch': [['mug', VECTOR, O]],
-  'createIndex alterIndex dropIndex': [['n', O]],
+  'createIndex alterIndex dropIndex channel dropChannel': [['n', O]],
   'aggregate materialize': [[[], O]],
-  'watch bulk listIndexes': [[O]],
+  'watch bulk listIndexes listChannels': [[O]],
 };
 const EXAMPLES = {
   NexaClient: {
@@ -84,6 +84,14 @@ const EXAMPLES = {
     add: [[{ op: 'delete', key: 'k' }]],
     update: [['k', FILTER, O]],
     delete: [['k', O]],
+  },
+  ChannelWriter: {
+    'flush close': [[]],
+    'insert put': [[KEY, O]],
+    update: [['k', FILTER, O]],
+    delete: [['k', O]],
+    reject: [['record', 'reason']],
+    advance: [['1']],
   },
   ChangeStream: { 'ready next tryNext ack close': [[]] },
   ObjectId: {
@@ -138,14 +146,15 @@ function respond(request, node) {
   const isList = [Type.QUERY, Type.AGGREGATE, Type.MULTI_READ, Type.VECTOR_SEARCH, Type.TEXT_SEARCH, Type.HYBRID_SEARCH];
   if (isList.includes(type) && !value.page) return node.success(request, [KEY]);
   const counts = { count: 1, matched: 1, modified: 1, deleted: 1, done: true, ids: ['k'] };
-  const lists = { documents: [KEY], indexes: [{ name: 'n' }], collections: ['c'], operations: [] };
-  node.success(request, { ...KEY, ...counts, ...lists, resume_token: Buffer.of(1) });
+  const lists = { documents: [KEY], indexes: [{ name: 'n' }], collections: ['c'], operations: [], channels: [] };
+  node.success(request, { ...KEY, ...counts, ...lists, resume_token: Buffer.of(1), sequence: 1, source_offset: '1' });
 }
 
 /** Uses a result as a program would, which sends the requests of lazy objects. */
 async function consume(result) {
   if (result instanceof nexaclient.ChangeStream) return await result.ready().then(() => result.close());
   if (result instanceof nexaclient.BulkWriter) return await result.insert(KEY).then(() => result.close());
+  if (result instanceof nexaclient.ChannelWriter) return await result.advance('1').then(() => result.close());
   if (result instanceof nexaclient.Collection) return await result.countDocuments();
   if (result?.[Symbol.asyncIterator] === undefined) return result;
   const items = [];
@@ -164,6 +173,7 @@ async function observer(className, method) {
     Collection: () => db.collection('c'),
     Cursor: () => db.find('c'),
     BulkWriter: () => db.bulk('c'),
+    ChannelWriter: () => db.channel('c', 'n', { deadLetters: 'd' }),
     ChangeStream: () => db.watch('c', { consumer: 'n' }).ready().then((stream) => stream.close().then(() => stream)),
     ObjectId: () => (method in ObjectId.prototype ? new ObjectId(HEX) : ObjectId),
     UUID: () => new UUID(UID),
@@ -182,6 +192,7 @@ async function observer(className, method) {
     try {
       const result = await consume(await (receiver === null ? new nexaclient[className](...values) : receiver[method](...values)));
       if (className === 'BulkWriter') await receiver.close();
+      if (className === 'ChannelWriter' && method !== 'close') await consume(receiver);
       if (className === 'Cursor') await receiver.close();
       const sent = nodes.map(({ requests }) => requests.filter(({ type }) => type !== Type.CANCEL).map(withoutIDs));
       return { text: inspect([sent, result], { depth: null }), warnings: [...warnings] };

@@ -695,6 +695,9 @@ export class NexaClient {
 
   collection<T extends object = AnyDocument>(name: string, options?: { database?: string }): Collection<T>;
   bulk<T extends object = AnyDocument>(collection: string, options?: BulkOptions): BulkWriter<T>;
+  channel<T extends object = AnyDocument>(collection: string, name: string, options?: ChannelOptions): Promise<ChannelWriter<T>>;
+  listChannels(collection: string, options?: ReadOptions): Promise<ChannelDescription[]>;
+  dropChannel(collection: string, name: string, options?: WriteOptions): Promise<boolean>;
   /** A database with the methods of MongoDB's `Db`; by default that of the client. */
   db(name?: string): Db;
   watch<T extends object = AnyDocument>(collection?: string, options?: WatchOptions<T>): ChangeStream<T>;
@@ -785,6 +788,11 @@ export class Collection<T extends object = AnyDocument> {
   findOneAndDelete(filter: Filter<T>, options?: Omit<FindAndChangeOptions<T>, 'upsert' | 'returnDocument'>): Promise<WithId<T> | null>;
   bulkWrite(operations: readonly BulkWriteOperation<T>[], options?: WriteOptions & { ordered?: boolean; byFilter?: boolean }): Promise<BulkWriteResult<KeyOf<T>>>;
   bulk(options?: BulkOptions): BulkWriter<T>;
+  /** Opens an ingest channel, which is created if it is new, and fences its previous writer. */
+  channel(name: string, options?: ChannelOptions): Promise<ChannelWriter<T>>;
+  listChannels(options?: ReadOptions): Promise<ChannelDescription[]>;
+  /** Drops a channel with its offset, and fences its writer. Resolves to whether it existed. */
+  dropChannel(name: string, options?: WriteOptions): Promise<boolean>;
   /** Resolves when the index is built, however long that takes, unless `wait` is false or `timeoutMS` is given. */
   createIndex(keys: IndexKeys<T> | TextIndexKeys<T>, options?: IndexOptions<T>): Promise<IndexDescription>;
   alterIndex(name: string, options: AlterIndexOptions): Promise<AnyDocument>;
@@ -826,7 +834,7 @@ export interface Transaction
 
 export type TransactionCollection<T extends object = AnyDocument> = Omit<
   Collection<T>,
-  `${string}Search${string}` | `${string}Index${string}` | 'watch' | 'bulk' | 'drop' | 'stats'
+  `${string}Search${string}` | `${string}Index${string}` | `${string}Channel${string}` | 'channel' | 'watch' | 'bulk' | 'drop' | 'stats'
 >;
 
 export interface UpdateResult<K = string> {
@@ -950,6 +958,60 @@ export class BulkWriter<T extends object = AnyDocument> {
   /** Waits for all items; rejects with `BulkWriteError` if items failed since the last call. */
   flush(): Promise<BulkResult>;
   close(): Promise<BulkResult>;
+  [Symbol.asyncDispose](): Promise<void>;
+}
+
+export interface ChannelOptions extends Omit<WriteOptions, 'signal'> {
+  /** The collection that receives rejected items. Without it, a rejected item fails its batch. */
+  deadLetters?: string;
+  /** The number of items at which a batch is sent (1,000). */
+  batchSize?: number;
+  /** The greatest number of bytes in a batch of several records (1 MiB). */
+  batchBytes?: number;
+  /** The longest time that the first record of a batch waits, in milliseconds (20). */
+  flushMS?: number;
+  /** The number of batches in flight (4). */
+  inFlight?: number;
+}
+
+export interface ChannelDescription {
+  database: string;
+  collection: string;
+  name: string;
+  source_offset: string | null;
+  /** The batches that its current writer has committed. */
+  sequence: number;
+  written: number;
+  rejected: number;
+  /** When it last committed a batch or was created, in Unix seconds. */
+  updated_at: number;
+}
+
+/** Commits writes together with their position in a source. A failed batch ends the writer. */
+export class ChannelWriter<T extends object = AnyDocument> {
+  private constructor();
+  /** The last acknowledged offset; null if the channel has none. */
+  readonly offset: string | null;
+  /** The items and the dead letters that the channel has written since its creation. */
+  readonly written: number;
+  readonly rejected: number;
+  /** These methods add an item to the current record. One that throws adds nothing. */
+  insert(document: NewDocument<T>): void;
+  insert(document: object, options: { collection: string }): void;
+  put(document: NewDocument<T>): void;
+  put(document: object, options: { collection: string }): void;
+  update(key: Key, updates: Update<T>, options?: { upsert?: boolean } & Guard<T>): void;
+  update(key: Key, updates: Update<AnyDocument>, options: { collection: string; upsert?: boolean } & Guard<AnyDocument>): void;
+  delete(key: Key, options?: Guard<T>): void;
+  delete(key: Key, options: { collection: string } & Guard<AnyDocument>): void;
+  /** Adds a dead letter. Needs `deadLetters`. */
+  reject(record: unknown, reason: string): void;
+  /** Ends the record: all items so far come from the source up to `offset`. Resolves when there is room for another. */
+  advance(offset: string): Promise<void>;
+  /** Commits everything up to the last `advance`. */
+  flush(): Promise<void>;
+  /** Flushes, and rejects if items follow the last `advance`. */
+  close(): Promise<void>;
   [Symbol.asyncDispose](): Promise<void>;
 }
 
@@ -1166,6 +1228,8 @@ export class DuplicateKeyError extends ServerError { readonly id: any }
 export class TooLargeError extends ServerError { readonly limit: number | undefined }
 export class WriteConcernError extends ServerError {}
 export class ChangeStreamError extends ServerError {}
+export class ChannelFencedError extends ServerError {}
+export class ChannelGapError extends ServerError {}
 export class TransactionError extends ServerError {}
 export class TransactionConflictError extends TransactionError {}
 export class TransactionLostError extends TransactionError {}

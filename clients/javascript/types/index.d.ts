@@ -74,6 +74,9 @@ declare namespace NexaClient {
   export import BulkItemError = api.BulkItemError;
   export import BulkResult = api.BulkResult;
   export import BulkWriter = api.BulkWriter;
+  export import ChannelOptions = api.ChannelOptions;
+  export import ChannelDescription = api.ChannelDescription;
+  export import ChannelWriter = api.ChannelWriter;
   export import WatchOptions = api.WatchOptions;
   export import ConsumerOptions = api.ConsumerOptions;
   export import Consumer = api.Consumer;
@@ -112,6 +115,8 @@ declare namespace NexaClient {
   export import DuplicateKeyError = api.DuplicateKeyError;
   export import TooLargeError = api.TooLargeError;
   export import WriteConcernError = api.WriteConcernError;
+  export import ChannelFencedError = api.ChannelFencedError;
+  export import ChannelGapError = api.ChannelGapError;
   export import ChangeStreamError = api.ChangeStreamError;
   export import TransactionError = api.TransactionError;
   export import TransactionConflictError = api.TransactionConflictError;

@@ -49,7 +49,7 @@ def methods(table: Table, field: Field) -> list[str]:
     else:
         call = f"value('{field.name}', value)"
     lines = [f"  {camel(field.name)}(value) {{ this.writer.{call}; return this; }}"]
-    if field.type.name == "array" and table.has_document(field.type):
+    if field.type.name == "array" and (table.has_document(field.type) or field.name == "rejected"):
         lines.append(f"  encoded{pascal(field.name)}(elements) {{ this.writer.encodedList('{field.name}', elements); return this; }}")
     return lines
 

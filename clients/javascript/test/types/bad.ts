@@ -69,6 +69,10 @@ users.watch({ filters: { nome: 'x' } });
 db.get('users', { email: 'a@b.c' });
 // @ts-expect-error it may be null
 users.findOne({ _id: 'x' }).then((user) => user.name);
+// @ts-expect-error an offset is a string
+users.channel('web').then((channel) => channel.advance(7));
+// @ts-expect-error the collection of the channel takes only its own documents
+users.channel('web').then((channel) => channel.insert({ logins: 1 }));
 // @ts-expect-error an operation of bulkWrite needs a filter
 users.bulkWrite([{ updateMany: { update: { age: 1 } } }]);
 // @ts-expect-error an event that is never told

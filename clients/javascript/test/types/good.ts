@@ -75,6 +75,11 @@ async function main(): Promise<void> {
   const bulk = users.bulk({ batchSize: 10, onError: ({ index, code }) => console.log(index, code) });
   await bulk.insert({ name: 'x', age: 1, tags: [], address: { city: 'y' }, visits: [] });
   (await bulk.close()).checkpoint.toFixed();
+  const channel = await users.channel('web', { deadLetters: 'rejects', inFlight: 2, w: 'majority' });
+  channel.update('x', { $inc: { age: 1 } });
+  channel.update('x', { $inc: { logins: 1 } }, { collection: 'totals', upsert: true });
+  await channel.advance(channel.offset ?? '0');
+  (await users.listChannels())[0]?.source_offset?.length;
 
   const changes = users.watch({ operations: ['insert'], resumeAfter: new Uint8Array(3) });
   await changes.ready();
