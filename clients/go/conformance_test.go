@@ -40,6 +40,7 @@ var kinds = map[string]error{
 	"DuplicateKey": ErrDuplicateKey, "Conflict": ErrConflict, "Validation": ErrValidation,
 	"NotLeader": ErrNotLeader, "Overloaded": ErrOverloaded, "TooLarge": ErrTooLarge, "Server": ErrServer,
 	"TransactionAborted": ErrTransactionAborted, "HistoryLost": ErrHistoryLost,
+	"Closed": ErrClosed, "ChannelFenced": ErrChannelFenced, "ChannelGap": ErrChannelGap,
 }
 
 func TestURIs(t *testing.T) {

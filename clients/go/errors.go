@@ -50,6 +50,8 @@ var (
 	ErrWriteConcern        = errors.New("write concern not met") // WRITE_CONCERN_TIMEOUT
 	ErrReadOnly            = errors.New("read-only")             // READ_ONLY, STORAGE_FAILED
 	ErrHistoryLost         = errors.New("history lost")          // HISTORY_LOST
+	ErrChannelFenced       = errors.New("channel fenced")        // CHANNEL_FENCED
+	ErrChannelGap          = errors.New("channel gap")           // CHANNEL_GAP
 	ErrTransactionConflict = errors.New("transaction conflict")  // TRANSACTION_CONFLICT
 	ErrTransactionLost     = errors.New("transaction lost")      // TRANSACTION_LOST
 	ErrTransactionAborted  = errors.New("transaction aborted")   // TRANSACTION_ABORTED
@@ -66,6 +68,7 @@ var kindByCode = map[string]error{
 	"STALE_READ": ErrStaleRead, "TOKEN_LOST": ErrStaleRead, "HISTORY_LOST": ErrHistoryLost,
 	"TOO_LARGE": ErrTooLarge, "RESULT_TOO_LARGE": ErrTooLarge,
 	"READ_ONLY": ErrReadOnly, "STORAGE_FAILED": ErrReadOnly, "WRITE_CONCERN_TIMEOUT": ErrWriteConcern,
+	"CHANNEL_FENCED": ErrChannelFenced, "CHANNEL_GAP": ErrChannelGap,
 	"TRANSACTION_CONFLICT": ErrTransactionConflict, "TRANSACTION_LOST": ErrTransactionLost,
 	"TRANSACTION_ABORTED": ErrTransactionAborted, "TRANSACTION_TIMEOUT": ErrTransactionTimeout,
 	"TRANSACTION_TOO_LARGE": ErrTransactionTooLarge,

@@ -118,7 +118,7 @@ func (r *recorder) observe(function reflect.Value, opts ...Option) string {
 	c := NewCollection[M](r.client, "c")
 	samples := []any{
 		"name", 1, CommandListCollections, []byte(nil), M{"n": 1}, []M{{"n": 1}}, []string{"k"}, []any{"k"}, Sort{"n"}, Vector{1},
-		[]Op{DeleteOp("k")}, []WriteModel{InsertOneModel(M{}), DeleteOneModel(M{})}, ctx, r.client, c,
+		[]Op{DeleteOp("k")}, []WriteModel{InsertOneModel(M{}), DeleteOneModel(M{})}, ctx, r.client, c, ChannelConfig{},
 		func(tx *Tx) error { return c.In(tx).Delete(ctx, "k") },
 	}
 	var arguments []reflect.Value
@@ -141,6 +141,11 @@ func (r *recorder) observe(function reflect.Value, opts ...Option) string {
 	case *BulkWriter[M]:
 		_ = result.Insert(ctx, M{})
 		_, _ = result.Flush(ctx)
+	case *ChannelWriter[M]:
+		if result != nil {
+			_ = result.Advance(ctx, "1")
+			_ = result.Close(ctx)
+		}
 	case *Pipeline[M]:
 		result.Get("k")
 		_ = result.Exec(ctx)

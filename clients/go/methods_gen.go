@@ -44,6 +44,12 @@ type Explanation struct {
 	Stages []any `nexadb:"stages,omitempty"`
 }
 
+// DropChannel drops a channel with its offset, and fences its owner.
+func (c *Collection[T]) DropChannel(ctx context.Context, name string, opts ...Option) (bool, error) {
+	r := c.request(CommandDropChannel).set("name", name).with(opts)
+	return resultField[bool](ctx, r, "dropped")
+}
+
 // ListDatabases lists the databases.
 func (c *Client) ListDatabases(ctx context.Context, opts ...Option) ([]string, error) {
 	r := c.request(CommandListDatabases).with(opts)

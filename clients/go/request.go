@@ -24,7 +24,8 @@ func (s *spec) has(field string) bool { return contains(s.fields, field) }
 
 // isIdempotent reports whether a write needs no op_id to be sent again.
 func (c Command) isIdempotent() bool {
-	return c == CommandCreateConsumer || c == CommandAdvanceConsumer || c == CommandDropConsumer
+	return c == CommandCreateConsumer || c == CommandAdvanceConsumer || c == CommandDropConsumer ||
+		c == CommandOpenChannel || c == CommandChannelWrite || c == CommandDropChannel
 }
 
 // depthMax is the node's limit for the nesting of a payload. The client enforces it, because a

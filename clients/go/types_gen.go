@@ -338,3 +338,25 @@ type User struct {
 	// The end of the last rotation's overlap, in Unix seconds.
 	PreviousAPIKeyExpiresAt float64 `nexadb:"previous_api_key_expires_at,omitempty"`
 }
+
+// Channel is an ingest channel.
+type Channel struct {
+	// The database.
+	Database string `nexadb:"database"`
+	// The collection.
+	Collection string `nexadb:"collection"`
+	// Its name.
+	Name string `nexadb:"name"`
+	// The fencing token, below 2^53. Only OPEN_CHANNEL returns it.
+	Owner int64 `nexadb:"owner,omitempty"`
+	// The offset of its last committed batch, or null if there is none.
+	SourceOffset *string `nexadb:"source_offset"`
+	// The batches that its current owner has committed.
+	Sequence int64 `nexadb:"sequence"`
+	// The items that it has written since its creation.
+	Written int64 `nexadb:"written"`
+	// The dead letters that it has written since its creation.
+	Rejected int64 `nexadb:"rejected"`
+	// When it last committed a batch or, before that, was created, in Unix seconds.
+	UpdatedAt float64 `nexadb:"updated_at"`
+}

@@ -20,6 +20,7 @@ METHODS = {
     "COLLECTION_STATS": "Stats", "SPLIT_POINTS": "SplitPoints", "DROP_INDEX": "DropIndex", "LIST_INDEXES": "ListIndexes",
     "DESCRIBE_COLLECTION": "Describe", "ALTER_COLLECTION": "Alter", "RENAME_COLLECTION": "Rename", "ALTER_INDEX": "AlterIndex",
     "CREATE_USER": "CreateUser", "CHANGE_PASSWORD": "ChangePassword", "DELETE_USER": "DeleteUser", "LIST_USERS": "ListUsers", "STATUS": "Status",
+    "DROP_CHANNEL": "DropChannel",
 }
 #: Fields of a response that only repeat the request or the result.
 ECHOES = {"database", "collection", "name", "username", "message", "note", "count"}
@@ -47,11 +48,11 @@ OPTIONS = (
 )
 TYPES = ("Durability", "ReadConcern", "Metric", "Effort", "Precision", "TextMatch", "Role", "DatabaseRole", "ChangeType", "IndexState",
          "BatchError", "Ranking", "FusionWeights", "HighlightOptions", "Highlight", "Collation", "Plan", "VectorIndex", "TextIndex", "Index",
-         "CollectionSize", "User")
+         "CollectionSize", "User", "Channel")
 #: Enumerations whose values the client checks in a `Config`.
 CHECKED = ("Durability", "ReadConcern")
 #: Fields whose zero value means something other than their absence.
-POINTERS = {("FusionWeights", "text"), ("FusionWeights", "vector"), ("Index", "expire_after")}
+POINTERS = {("FusionWeights", "text"), ("FusionWeights", "vector"), ("Index", "expire_after"), ("Channel", "source_offset")}
 
 
 def files(table: Table) -> dict[str, str]:
