@@ -50,6 +50,8 @@ SCALARS = {
 EXCEPTIONS = (
     ("Authentication", "UNAUTHENTICATED", "The login was refused, or the node requires one."),
     ("Cancelled", "CANCELLED", "The calling thread was interrupted, or the operation was killed. A write may have been applied."),
+    ("ChannelFenced", "CHANNEL_FENCED", "Another writer has opened the channel, or it was dropped."),
+    ("ChannelGap", "CHANNEL_GAP", "A failover rolled back acknowledged batches of a channel, which must be opened again."),
     ("Closed", "", "The client, cursor, change stream, writer or transaction is closed."),
     ("Configuration", "", "A connection string or client option is invalid. The message never contains the password."),
     ("Conflict", "CONFLICT", "The revision or the guard of a write does not match."),

@@ -470,6 +470,24 @@ public final class AsyncCollection<T> {
         return AsyncChangeStream.open(scope, () -> fields(options), this::convert);
     }
 
+    /** Returns the ingest channels with their offsets, and fences none. */
+    public CompletableFuture<List<Document>> listChannels() {
+        return scope.run(RequestType.LIST_CHANNELS, this::fields,
+                frame -> Frame.list(frame.document().get("channels"), each -> Frame.expect(each, Document.class)));
+    }
+
+    /** Drops an ingest channel with its offset, and fences its writer. Returns whether it existed. */
+    public CompletableFuture<Boolean> dropChannel(String channel) {
+        return scope.run(RequestType.DROP_CHANNEL, () -> fields().append("name", Arguments.name("channel", channel)),
+                frame -> Frame.expect(frame.document().get("dropped"), Boolean.class));
+    }
+
+    ChannelWriter<T> channel(String channel, ChannelOptions options) {
+        scope.requireNoTransaction("a channel");
+        Arguments.present("options", options);
+        return new ChannelWriter<>(new ChannelWindow(scope, name, channel), options);
+    }
+
     BulkWriter<T> bulkWriter() {
         scope.requireNoTransaction("a bulk writer");
         return new BulkWriter<>(this);

@@ -14,6 +14,7 @@ import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Future;
+import java.util.concurrent.atomic.AtomicReference;
 
 /**
  * One operation, from the selection of a node through all retries to its result. The timeout covers
@@ -23,8 +24,9 @@ final class Call<R> extends CompletableFuture<R> {
     /** With less time left there is no retry, because its timeout would hide the real error. */
     private static final long ATTEMPT_MILLIS_MIN = 20;
     /** The writes that can be repeated without an {@code op_id}. */
-    private static final Set<RequestType> IDEMPOTENT =
-            Set.of(RequestType.CREATE_CONSUMER, RequestType.ADVANCE_CONSUMER, RequestType.DROP_CONSUMER);
+    private static final Set<RequestType> IDEMPOTENT = Set.of(
+            RequestType.CREATE_CONSUMER, RequestType.ADVANCE_CONSUMER, RequestType.DROP_CONSUMER,
+            RequestType.OPEN_CHANNEL, RequestType.CHANNEL_WRITE, RequestType.DROP_CHANNEL);
 
     /** Builds the exchange for one attempt from the fields and flags that the call adds. */
     interface Sender<R> {
@@ -42,6 +44,8 @@ final class Call<R> extends CompletableFuture<R> {
     /** The number of the transaction of which this is a statement, or 0. */
     long transaction;
 
+    /** The connection that several calls share while it is usable, or null. */
+    AtomicReference<Connection> affinity;
     volatile ReadPreference preference;
     /** The connection of the latest attempt. If it is set before the start, no node is selected. */
     volatile Connection connection;
@@ -134,6 +138,10 @@ final class Call<R> extends CompletableFuture<R> {
     private void send(Connection selected) {
         Connection chosen = place != null || request.type == RequestType.BEGIN
                 ? Objects.requireNonNullElse(selected.node.leastLoaded(Integer.MAX_VALUE), selected) : selected;
+        if (affinity != null) {
+            chosen = affinity.updateAndGet(
+                    usual -> usual != null && usual.node == selected.node && !usual.isRetired() ? usual : selected);
+        }
         Exchange<R> attempt;
         try {
             synchronized (this) {

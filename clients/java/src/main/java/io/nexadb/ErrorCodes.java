@@ -3,6 +3,8 @@ package io.nexadb;
 
 import io.nexadb.errors.AuthenticationException;
 import io.nexadb.errors.CancelledException;
+import io.nexadb.errors.ChannelFencedException;
+import io.nexadb.errors.ChannelGapException;
 import io.nexadb.errors.ConflictException;
 import io.nexadb.errors.DuplicateKeyException;
 import io.nexadb.errors.NexaException;
@@ -34,6 +36,10 @@ final class ErrorCodes {
                 new AuthenticationException(code, message, details);
             case "CANCELLED" ->
                 new CancelledException(code, message, details);
+            case "CHANNEL_FENCED" ->
+                new ChannelFencedException(code, message, details);
+            case "CHANNEL_GAP" ->
+                new ChannelGapException(code, message, details);
             case "CONFLICT" ->
                 new ConflictException(code, message, details);
             case "DUPLICATE" ->

@@ -48,6 +48,16 @@ public final class NexaCollection<T> {
         return async.bulkWriter();
     }
 
+    /** Opens an ingest channel, which is created if it is new, and fences its previous writer. */
+    public ChannelWriter<T> channel(String name) {
+        return channel(name, ChannelOptions.DEFAULT);
+    }
+
+    /** Opens an ingest channel. Its batches have the write concern and the timeout of this view. */
+    public ChannelWriter<T> channel(String name, ChannelOptions options) {
+        return async.channel(name, options);
+    }
+
     // The rest is generated from AsyncCollection by clients/java/tools/blocking.py. Do not edit.
 
     /** Returns the name. */
@@ -399,5 +409,15 @@ public final class NexaCollection<T> {
     /** Opens a change stream, for example with a filter or at the token of an earlier one. */
     public ChangeStream<T> watch(SubscribeChangesOptions options) {
         return new ChangeStream<>(Futures.await(() -> async.watch(options)));
+    }
+
+    /** Returns the ingest channels with their offsets, and fences none. */
+    public List<Document> listChannels() {
+        return Futures.await(() -> async.listChannels());
+    }
+
+    /** Drops an ingest channel with its offset, and fences its writer. Returns whether it existed. */
+    public boolean dropChannel(String channel) {
+        return Futures.await(() -> async.dropChannel(channel));
     }
 }

@@ -4,6 +4,7 @@ import io.nexadb.errors.ServerException;
 import io.nexadb.errors.ValidationException;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Function;
 import java.util.function.Supplier;
 import java.util.function.UnaryOperator;
@@ -43,6 +44,12 @@ record Scope(Session session, String database, Settings settings, Transaction.At
 
     /** Builds and starts a request. An invalid argument fails the future, like any other error. */
     <R> CompletableFuture<R> start(RequestType type, Supplier<Document> fields, Call.Sender<R> sender) {
+        return start(type, fields, sender, null);
+    }
+
+    /** Requests with the same {@code affinity} use one connection of the pool. */
+    <R> CompletableFuture<R> start(
+            RequestType type, Supplier<Document> fields, Call.Sender<R> sender, AtomicReference<Connection> affinity) {
         Supplier<Call<R>> call = () -> {
             Document all = fields.get();
             session.ignoredOptions.check(type, all);
@@ -51,7 +58,9 @@ record Scope(Session session, String database, Settings settings, Transaction.At
             if (isScoped && !database.equals(session.database) && !type.required.contains("database")) {
                 all.putIfAbsent("database", database);
             }
-            return new Call<>(session, settings, new Request(type, all), sender);
+            Call<R> built = new Call<>(session, settings, new Request(type, all), sender);
+            built.affinity = affinity;
+            return built;
         };
         return Futures.call(() -> transaction == null ? call.get().start() : transaction.run(type, call));
     }

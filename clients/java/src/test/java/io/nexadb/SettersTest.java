@@ -102,6 +102,7 @@ public class SettersTest {
             db = client.database(Support.uniqueName());
             c = db.collection("c");
             checkWrites();
+            checkChannelOptions();
             checkViews();
             checkWriteConcerns();
             checkSorts();
@@ -132,6 +133,14 @@ public class SettersTest {
     private Document operation(Write write) {
         Document batch = sent(RequestType.BATCH_WRITE, () -> c.write(List.of(write)));
         return Support.documents(batch.get("operations")).get(0);
+    }
+
+    /** {@link ChannelTest} has the effects of the values. */
+    private void checkChannelOptions() {
+        assertEquals(new ChannelOptions("d", 1, 2, 3),
+                ChannelOptions.DEFAULT.withDeadLetters("d").withBatchSize(1).withBatchBytes(2).withInFlight(3));
+        Stream.of("withDeadLetters", "withBatchSize", "withBatchBytes", "withInFlight")
+                .forEach(name -> covers(name, ChannelOptions.class));
     }
 
     private void checkViews() {
