@@ -69,7 +69,8 @@ WRAPPER
     RUSTDOC="$build/rustdoc" cargo test --doc
 }
 
-step "format" rustfmt --check --edition 2021 "$here/src/lib.rs" "$here/tests/client/main.rs" "$root/clients/bench/rust/src/main.rs"
+step "format" rustfmt --check --edition 2021 "$here/src/lib.rs" "$here/tests/client/main.rs" "$here/tests/programs/channel.rs" \
+    "$root/clients/bench/rust/src/main.rs"
 step "Clippy and the compiler, without warnings" cargo test --no-run
 if [ "$*" = build ]; then
     step "documentation and its examples" documentation

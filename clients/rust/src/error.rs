@@ -68,6 +68,10 @@ pub enum ErrorKind {
     TransactionTooLarge,
     /// Any other error of the node; see [`Error::code`].
     Server,
+    /// Another writer has opened the channel, or it was dropped.
+    ChannelFenced,
+    /// A failover rolled back acknowledged batches of a channel, which must be opened again.
+    ChannelGap,
 }
 
 impl ErrorKind {
@@ -90,6 +94,8 @@ impl ErrorKind {
             "TRANSACTION_ABORTED" => Self::TransactionAborted,
             "TRANSACTION_TIMEOUT" => Self::TransactionTimeout,
             "TRANSACTION_TOO_LARGE" => Self::TransactionTooLarge,
+            "CHANNEL_FENCED" => Self::ChannelFenced,
+            "CHANNEL_GAP" => Self::ChannelGap,
             _ => Self::Server,
         }
     }

@@ -54,6 +54,7 @@ pub use api::bulk::BulkWriter;
 pub use api::bulk_write::{BulkWrite, BulkWriteError, BulkWriteResult, WriteModel};
 pub use api::by_filter::UpdateResult;
 pub use api::call::ResponseFuture;
+pub use api::channel::{ChannelWriter, OpenChannel};
 pub use api::client::{Client, Database};
 pub use api::collection::Collection;
 pub use api::cursor::Cursor;

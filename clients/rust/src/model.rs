@@ -373,3 +373,27 @@ pub struct Consumer {
     /// Whether the WAL of this node no longer has its position.
     pub lost: bool,
 }
+
+/// An ingest channel.
+#[derive(Clone, Debug, Deserialize)]
+#[non_exhaustive]
+pub struct Channel {
+    /// The database.
+    pub database: String,
+    /// The collection.
+    pub collection: String,
+    /// Its name.
+    pub name: String,
+    /// The fencing token, below 2^53. Only OPEN_CHANNEL returns it.
+    pub owner: Option<u64>,
+    /// The offset of its last committed batch, or null if there is none.
+    pub source_offset: Option<String>,
+    /// The batches that its current owner has committed.
+    pub sequence: u64,
+    /// The items that it has written since its creation.
+    pub written: u64,
+    /// The dead letters that it has written since its creation.
+    pub rejected: u64,
+    /// When it last committed a batch or, before that, was created, in Unix seconds.
+    pub updated_at: f64,
+}

@@ -274,6 +274,18 @@ builder! {
 }
 
 builder! {
+    /// `DROP_CHANNEL`: Drops a channel with its offset, and fences its owner.
+    DropChannel, write;
+}
+
+builder! {
+    /// `LIST_CHANNELS`: Lists channels with their offsets, and fences none.
+    ListChannels, read;
+    /// The maximum number of results.
+    limit(u64) = "limit";
+}
+
+builder! {
     /// `LIST_DATABASES`: Lists the databases.
     ListDatabases, read;
 }

@@ -15,18 +15,19 @@ BUILDERS = (
     "LIST_DATABASES", "CREATE_DATABASE", "DROP_DATABASE", "LIST_COLLECTIONS", "CREATE_COLLECTION", "DROP_COLLECTION",
     "ALTER_COLLECTION", "DESCRIBE_COLLECTION", "RENAME_COLLECTION", "ALTER_INDEX",
     "CREATE_INDEX", "DROP_INDEX", "LIST_INDEXES", "PING", "STATUS", "CREATE_CONSUMER", "DROP_CONSUMER", "LIST_CONSUMERS",
+    "DROP_CHANNEL", "LIST_CHANNELS",
 )
 #: Optional fields that get no setter: they are arguments, or they decide the type of the result.
 RESERVED = {
     "collection", "op_id", "return", "many", "page", "stream", "wait",
     "documents", "operations", "updates", "data", "like", "vectors",
 }
-#: The setters of a builder that gets its other fields from the request that it explains.
-ONLY = {"EXPLAIN": {"check"}}
+#: The setters of a builder that gets its other fields from the request that it explains, or from its collection.
+ONLY = {"EXPLAIN": {"check"}, "LIST_CHANNELS": {"limit"}}
 SETTER_NAMES = {"filters": "filter", "match": "match_mode"}
 ENUMERATIONS = ("Durability", "ReadConcern", "Metric", "Effort", "Precision", "TextMatch", "ChangeType", "IndexState")
 OPTIONS = ("Collation", "FusionWeights", "HighlightOptions", "TextIndex", "VectorIndex")
-RESULTS = ("BatchError", "Page", "Neighbor", "TextResult", "HybridResult", "Ranking", "Highlight", "Index", "Consumer")
+RESULTS = ("BatchError", "Page", "Neighbor", "TextResult", "HybridResult", "Ranking", "Highlight", "Index", "Consumer", "Channel")
 SCALARS = {
     "bool": "bool", "int": "i64", "uint": "u64", "float": "f64", "string": "String", "key": "String", "bytes": "Binary",
     "document": "T", "filter": "Document", "object": "Document", "Sort": "Document", "Projection": "Document",

@@ -16,7 +16,7 @@ use crate::{Collection, Document, Error, RequestType, Result, Value};
 #[derive(Clone)]
 #[must_use = "an operation does nothing until it is passed to a batch"]
 pub struct Operation {
-    fields: Fields,
+    pub(super) fields: Fields,
     is_insert: bool,
 }
 

@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use crate::net::cluster::Affinity;
 use crate::net::connection::{Chunks, Connection, Pending, Requests};
 use crate::net::time::{millis, Deadline};
 use crate::wire::codec;
@@ -47,6 +48,7 @@ pub struct Command {
     pub feature: Option<&'static str>,
     /// Whether this is a change of many documents that is continued until it is done.
     pub is_resumable: bool,
+    pub affinity: Option<Affinity>,
 }
 
 /// The responses to a command. There is at least one frame, and none is an error.
@@ -81,6 +83,7 @@ impl Command {
             traceparent: None,
             feature: None,
             is_resumable: false,
+            affinity: None,
         }
     }
 
@@ -92,6 +95,7 @@ impl Command {
     pub fn is_idempotent(&self) -> bool {
         use RequestType::*;
         matches!(self.kind, CreateConsumer | AdvanceConsumer | DropConsumer)
+            || matches!(self.kind, OpenChannel | ChannelWrite | DropChannel)
     }
 
     /// The time by which the node must stop early, so that its report of progress arrives in time.

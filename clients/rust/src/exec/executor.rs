@@ -127,6 +127,8 @@ impl Executor {
             let mut route = self.cluster.select(preference, deadline).await?;
             if place.is_some() {
                 self.cluster.reroute_to_least_loaded(&mut route);
+            } else if let Some(affinity) = &command.affinity {
+                self.cluster.reroute_by(affinity, &mut route);
             }
             let window = route.connection.greeting.op_id_window.filter(|_| op_id.is_some());
             if !is_repeatable && retry.in_doubt_since.is_some_and(|since| !since.is_within(window))

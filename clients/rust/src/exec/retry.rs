@@ -168,7 +168,9 @@ impl Retry {
         let is_settled = matches!(
             error.kind(),
             DuplicateKey | Conflict | Validation | WriteConcern | TransactionLost | UnknownOutcome
-        ) || error.code().is_some_and(|code| code.starts_with("NO_SUCH_"));
+        ) || error
+            .code()
+            .is_some_and(|code| code.starts_with("NO_SUCH_") || code.starts_with("CHANNEL_"));
         match self.in_doubt_since {
             Some(_) if !is_settled => error.into_unknown_outcome(),
             _ => error,

@@ -40,6 +40,9 @@ const OVERFLOW_MAX: usize = 64;
 /// The limit of extra round-trip samples of a node.
 const RESAMPLES_MAX: u32 = 20;
 
+/// The connection that several commands share while it is usable.
+pub type Affinity = Arc<Mutex<Weak<Connection>>>;
+
 pub struct Cluster {
     pub options: Options,
     connector: Connector,
@@ -147,6 +150,15 @@ impl Cluster {
         let node = topology.node(&route.address);
         if let Some((_, connection)) = node.and_then(|node| node.least_loaded(usize::MAX)) {
             route.connection = connection.clone();
+        }
+    }
+
+    /// Moves `route` to the connection of `affinity` if its node has that, or else replaces it.
+    pub fn reroute_by(&self, affinity: &Affinity, route: &mut Route) {
+        let (open, mut usual) = (self.open_connections(&route.address), lock(affinity));
+        match open.into_iter().find(|connection| Arc::as_ptr(connection) == usual.as_ptr()) {
+            Some(connection) => route.connection = connection,
+            None => *usual = Arc::downgrade(&route.connection),
         }
     }
 

@@ -4,6 +4,7 @@
 mod access;
 mod bulk_write;
 mod cases;
+mod channels;
 mod cluster;
 mod collation;
 mod documents;

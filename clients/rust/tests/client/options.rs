@@ -101,6 +101,7 @@ async fn every_option_of_every_call_changes_its_request() {
     cases!(CreateCollection [c.create()] [dimensions(7), validator(n()), validation_level("strict"), before_images(true)]);
     cases!(AlterCollection [c.alter()] [validator(n()), validation_level("strict"), before_images(true)]);
     cases!(CreateConsumer [client.default_database().create_consumer("n")] [resume_after(Binary(vec![7])), live(true)]);
+    cases!(ListChannels[c.list_channels()][limit(7)]);
     cases!(RenameCollection [c.rename("d")] [to_database("d"), drop_target(true)]);
     cases!(CreateIndex [c.create_index(n())]
         [name("i"), unique(true), sparse(true), filter(n()), expire_after(7),

@@ -106,6 +106,15 @@ async fn fields_of_requests() -> Vec<&'static str> {
     cases!("BulkWriter", BatchWrite, c.bulk_writer(),
         |it| async { let mut writer = it; writer.insert(&n()).await?; writer.flush().await },
         ordered(false) => "ordered" = false);
+    let opened = doc! {"database": "d", "collection": "c", "name": "n", "owner": 1, "source_offset": "0",
+    "sequence": 0, "written": 0, "rejected": 0, "updated_at": 0.0};
+    script.respond(OpenChannel, vec![opened; 6]);
+    cases!("OpenChannel", ChannelWrite, c.channel("n"),
+        |it| async { let mut writer = it.await?; writer.advance("1").await?; writer.close().await },
+        dead_letters("d") => "dead_letters" = "d", write_concern(majority) => "w" = "majority",
+        durability(Durability::Os) => "durability" = "os");
+    // `channels.rs` has their effects.
+    names.extend(["OpenChannel::batch_limits", "OpenChannel::in_flight"]);
     cases!("Watch", SubscribeChanges, c.watch(), |it| it,
         operations(&[ChangeType::Insert]) => "operations" = vec!["insert"],
         resume_after(Binary(vec![7])) => "resume_after" = Binary(vec![7]),
@@ -128,7 +137,8 @@ async fn time_limits() -> Vec<&'static str> {
     c.delete("k").timeout(HOUR).await.unwrap();
     c.bulk_write([WriteModel::delete_one(doc! {})]).timeout(HOUR).await.unwrap();
     client.transaction().timeout(HOUR).run(|_| async { Ok::<_, Error>(()) }).await.unwrap();
-    assert!(is_long(Delete) && is_long(DeleteByFilter) && is_long(Begin));
+    drop(c.channel("n").timeout(HOUR).await);
+    assert!(is_long(OpenChannel) && is_long(Delete) && is_long(DeleteByFilter) && is_long(Begin));
 
     // A read by key has no time limit on the node. Without the setter, this one has none at all.
     let (_, c, script) = scripted("timeoutMS=0").await;
@@ -136,7 +146,13 @@ async fn time_limits() -> Vec<&'static str> {
     let mut pipeline = c.pipeline().timeout(Duration::from_millis(50));
     let result = tokio::time::timeout(Duration::from_secs(90), pipeline.get("k").execute()).await;
     fails(result.unwrap(), ErrorKind::Timeout, "");
-    vec!["$name::timeout", "BulkWrite::timeout", "TransactionBuilder::timeout", "Pipeline::timeout"]
+    vec![
+        "$name::timeout",
+        "OpenChannel::timeout",
+        "BulkWrite::timeout",
+        "TransactionBuilder::timeout",
+        "Pipeline::timeout",
+    ]
 }
 
 /// The client wants a follower and there is none, so only the setter lets a request through.
