@@ -47,3 +47,11 @@ def batches(rows, schema):
 
 def content(document):
     return {name: value for name, value in document.items() if name not in ("_created_at", "_updated_at")}
+
+
+def sink(schema, **options):
+    return shipped(source(options).streamWriter(schema, overwrite=False))
+
+
+def stream(schema, **options):
+    return shipped(source(options)).streamReader(schema)

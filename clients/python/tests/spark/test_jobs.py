@@ -2,9 +2,11 @@
 
 import datetime as dt
 import itertools
+import json
 import os
 import re
 import signal
+import subprocess
 import sys
 import threading
 import time
@@ -13,6 +15,7 @@ from concurrent.futures import ThreadPoolExecutor
 from decimal import Decimal
 from pathlib import Path
 
+import gated_stream
 import pyarrow as pa
 import pyspark
 import pytest
@@ -159,6 +162,95 @@ def test_a_copy_is_equal_although_an_executor_and_the_leader_are_killed(spark, m
         assert db.count("copy") == count
         for original, copy in itertools.zip_longest(db.find("original"), db.find("copy")):
             assert content(copy) == content(original)
+
+
+def paused_at(cluster, gate, count, is_running):
+    """Waits until that many processes have reached a gate of `gated_stream`, and returns their ids."""
+
+    def paused():
+        is_running()
+        pids = [int(each.suffix[1:]) for each in gate.parent.glob(f"{gate.name}.*")]
+        return len(pids) >= count and pids
+
+    return cluster.wait(paused, f"{count} processes at {gate.name}", within=500, every=0.1)
+
+
+def kill_a_driver_while_it_commits(cluster, url, directory, partitions, gate):
+    gate.mkdir()
+    settings = "--conf spark.ui.enabled=false --conf spark.driver.host=127.0.0.1"
+    arguments = f"--master local[2] {settings} --driver-java-options '{JVM_FLAGS}' pyspark-shell"
+    command, log = [sys.executable, gated_stream.__file__, url, directory, str(partitions)], directory / "driver.log"
+    with log.open("w") as output:
+        environment = os.environ | {"PYSPARK_SUBMIT_ARGS": arguments}
+        driver = subprocess.Popen(command, cwd=directory, env=environment, stdout=output, stderr=output, start_new_session=True)
+
+    def is_running():
+        assert driver.poll() is None, log.read_text()[-5000:]
+
+    try:
+        for worker in paused_at(cluster, gate, 2, is_running):
+            # The JVM must not learn that the commit has failed.
+            os.killpg(driver.pid, signal.SIGSTOP)
+            os.kill(worker, signal.SIGKILL)
+    finally:
+        os.killpg(driver.pid, signal.SIGKILL)
+        driver.wait()
+    gate.rmdir()
+
+
+def test_the_sink_is_exact_although_the_driver_an_executor_and_the_leader_are_killed(spark, make_cluster, tmp_path, rng):
+    rounds, row_count = (8, 20_000) if IS_SOAK else (1, 1200)
+    cluster = make_cluster()
+    url = "nexadb://" + ",".join(node.address for node in cluster.nodes)
+    gates, written = tmp_path / "gates", Counter()
+    gates.mkdir()
+    (tmp_path / "input").mkdir()
+    spark.conf.set("spark.sql.execution.arrow.maxRecordsPerBatch", 100)
+
+    def add_file(number):
+        rows = [(f"user-{rng.randrange(50)}", rng.randrange(1, 10)) for _ in range(row_count)]
+        (tmp_path / "input" / f"{number}.json").write_text("".join(json.dumps({"user": user, "n": n}) + "\n" for user, n in rows))
+        written.update(rows)
+
+    def are_running():
+        assert all(each.isActive for each in queries), [each.exception() for each in queries]
+
+    for number in range(0, 2 * rounds, 2):
+        add_file(number)
+        kill_a_driver_while_it_commits(cluster, url, tmp_path, rng.choice((1, 3)), gates / f"commit-{number}")
+        with NexaClient(url) as db:
+            assert number * row_count < db.count("events") < (number + 1) * row_count
+            assert number * row_count < db.collection("totals").list_channels()[0]["written"] < (number + 1) * row_count
+
+        # This driver replays that micro-batch in other partitions, and meets further faults in the next.
+        add_file(number + 1)
+        task, commit = gates / f"task-{number + 1}", gates / f"commit-{number + 1}"
+        task.mkdir()
+        commit.mkdir()
+        queries = gated_stream.start_queries(spark, url, tmp_path, 2)
+        try:
+            os.kill(executor_of(paused_at(cluster, task, 1, are_running)[0], spark), signal.SIGKILL)
+            task.rmdir()
+            paused_at(cluster, commit, 2, are_running)
+            leader = cluster.wait_leader()
+            leader.kill()
+            commit.rmdir()
+            for each in queries:
+                each.awaitTermination()
+        finally:
+            for each in queries:
+                each.stop()
+        leader.start()
+        cluster.settle(cluster.wait_leader())
+
+    with NexaClient(url) as db:
+        assert Counter((each["user"], each["n"]) for each in db.find("events")) == written
+        totals = Counter()
+        for (user, n), count in written.items():
+            totals[user] += n * count
+        assert {each["_id"]: each["n"] for each in db.find("totals")} == totals
+        assert db.count("_spark_staging") == 0
+    print(f"{written.total()} rows exact in each of two queries, after {rounds} kills each of a driver, an executor and the leader")
 
 
 @soak_only

@@ -24,6 +24,11 @@ PARTITIONS_MAX = 4096
 _COMMON = ("url", "apiKey", "collection", "path", "database", "batchSize")
 _READ = (*_COMMON, "filter", "columns", "partitions", "sampleSize", "pushFilters")
 _WRITE = (*_COMMON, "key", "vectors", "omitNulls", "keepTypes")
+#: Spark passes its own options of a query on to the sink.
+_STREAM_WRITE = (*_WRITE, "increment", "deadLetters", "checkpointLocation", "queryName")
+STREAM_READ_ONLY = ("operations", "startingPosition", "consumer", "maxEventsPerTrigger")
+_STREAM_READ = (*_COMMON, "filter", "partitions", *STREAM_READ_ONLY)
+_OPERATIONS = ("insert", "update", "delete")
 _TEXT_FORMS = {"$numberDecimal": "decimal", "$uuid": "uuid", "$oid": "objectid"}
 _FRACTION = re.compile(r"[.,]([0-9]+)")
 #: A follower serves a linearizable read once it has every acknowledged write, so a job reads what
@@ -83,10 +88,58 @@ class WriteOptions:
 
     @staticmethod
     def parse(options: Mapping[str, str]) -> WriteOptions:
-        given = _Given(options, _WRITE, "write")
+        return WriteOptions.of(_Given(options, _WRITE, "write"))
+
+    @staticmethod
+    def of(given: _Given) -> WriteOptions:
         batch_size = given.number("batchSize", 100_000) or 1000
         return WriteOptions(
             given.target(), given.text("key"), given.names("vectors"), given.flag("omitNulls"), given.flag("keepTypes"), batch_size
+        )
+
+
+@dataclass(frozen=True)
+class StreamWriteOptions:
+    rows: WriteOptions
+    increment: list[str]
+    dead_letters: str | None
+    #: What names the checkpoint. Without a location, Spark derives one from the query's name.
+    checkpoint: str | None = field(repr=False)
+
+    @staticmethod
+    def parse(options: Mapping[str, str]) -> StreamWriteOptions:
+        given = _Given(options, _STREAM_WRITE, "streaming write")
+        checkpoint = given.text("checkpointLocation") or given.text("queryName")
+        return StreamWriteOptions(WriteOptions.of(given), given.names("increment"), given.text("deadLetters"), checkpoint)
+
+
+@dataclass(frozen=True)
+class StreamReadOptions:
+    target: Target
+    filter: Document
+    operations: list[str]
+    #: `latest`, `earliest` or a resume token.
+    start: str | bytes
+    consumer: str | None
+    events_max: int
+    partitions: int
+    batch_size: int
+
+    @staticmethod
+    def parse(options: Mapping[str, str]) -> StreamReadOptions:
+        given = _Given(options, _STREAM_READ, "streaming read")
+        operations = given.names("operations")
+        if not set(operations) <= set(_OPERATIONS):
+            raise ConfigurationError(f"the option 'operations' takes insert, update and delete, not {given.text('operations')!r}")
+        return StreamReadOptions(
+            given.target(),
+            _filter(given.text("filter")),
+            sorted(operations),
+            _start(given.text("startingPosition") or "latest"),
+            given.text("consumer"),
+            given.number("maxEventsPerTrigger", 1_000_000_000) or 100_000,
+            given.number("partitions", PARTITIONS_MAX) or 4,
+            given.number("batchSize", 100_000) or 4096,
         )
 
 
@@ -128,6 +181,15 @@ class _Given:
             raise ConfigurationError("name one collection: in load() or save(), or in the option 'collection'")
         parse_uri(url)
         return Target(url, self.text("apiKey"), self.text("database"), str(names.pop()))
+
+
+def _start(text: str) -> str | bytes:
+    if text.lower() in ("latest", "earliest"):
+        return text.lower()
+    try:
+        return bytes.fromhex(text)
+    except ValueError:
+        raise ConfigurationError(f"the option 'startingPosition' must be latest, earliest or a resume token in hex, not {text!r}") from None
 
 
 def _filter(text: str | None) -> Document:

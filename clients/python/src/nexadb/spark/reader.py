@@ -171,8 +171,7 @@ def _scan(
     limit: int | None = None,
 ) -> Iterator[list[Document]]:
     """The matching documents of a range in key order, in chunks."""
-    is_projected = 0 < len(columns) < _PROJECTION_FIELDS_MAX and all(map(is_path_segment, columns))
-    projection = dict.fromkeys(("_id", *columns), 1) if is_projected else None
+    projection = projection_of(columns)
     for start, end in _bounds(keys):
         failures = 0
         while limit != 0:
@@ -187,6 +186,12 @@ def _scan(
             except NexaError as error:
                 failures += 1
                 pause_or_raise(error, failures)
+
+
+def projection_of(columns: Sequence[str]) -> Document | None:
+    """None if the node has to send whole documents."""
+    is_projected = 0 < len(columns) < _PROJECTION_FIELDS_MAX and all(map(is_path_segment, columns))
+    return dict.fromkeys(("_id", *columns), 1) if is_projected else None
 
 
 def _bounds(keys: KeyRange) -> Iterator[tuple[Document, Document]]:

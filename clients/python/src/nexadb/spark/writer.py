@@ -21,12 +21,13 @@ from .._core.batching import Batcher
 from .._core.calls import array_header
 from .._core.codec import encode, encode_portably
 from .._frames import require
-from .._frames.keys import ALIAS_WARNING, aliased
-from .._frames.writing import Layout, new_key_prefix
+from .._frames.keys import aliased
+from .._frames.writing import new_key_prefix
 from .._sync.client import NexaClient
-from ..errors import ConfigurationError, ConflictError, ConversionWarning, NexaError
-from .api import arrow_schema, datasource, retyped, stored_schema
+from ..errors import ConflictError, ConversionWarning, NexaError
+from .api import datasource
 from .keys import ContentKeys, keys_of
+from .layout import SparkLayout
 from .options import WriteOptions
 from .retry import retried
 
@@ -45,15 +46,8 @@ class Writer(datasource.DataSourceArrowWriter):  # type: ignore[misc]
     """Created once for each write, on the driver, and copied to its tasks."""
 
     def __init__(self, options: WriteOptions, schema: Any):
-        if not schema.names:
-            # Spark passes no rows of such a DataFrame to a Python data source.
-            raise ConfigurationError("a DataFrame with no columns cannot be written")
         self._target, self._batch_size = options.target, options.batch_size
-        self._layout = Layout(schema.names, options.key, options.vectors, options.omit_nulls, options.keep_types, option="keepTypes=true")
-        # The elements of `array()` are void but not nullable, which Arrow does not allow.
-        self._schema = stored_schema(schema.toNullable())
-        self._has_stored_types = self._schema != arrow_schema(schema.toNullable())
-        self._layout.check_types(self._schema)
+        self._layout = SparkLayout(options, schema)
         if warning := self._layout.warning():
             warnings.warn(warning, ConversionWarning, stacklevel=1)
         self._prefix = new_key_prefix()
@@ -104,13 +98,10 @@ class Writer(datasource.DataSourceArrowWriter):  # type: ignore[misc]
     def _batches(self, client: NexaClient, record_batches: Iterable[Any], keys: ContentKeys) -> Iterator[list[bytes]]:
         """Batch boundaries depend on the rows alone, never on time, so that attempts agree on them."""
         batcher = Batcher(self._batch_size, _BATCH_BYTES_MAX, 0)
-        collection, has_aliases = client.collection(self._target.collection), False
+        collection = client.collection(self._target.collection)
         for record_batch in record_batches:
-            for rows in self._layout.arrow_rows(retyped(record_batch, self._schema) if self._has_stored_types else record_batch):
-                aliases = retried(functools.partial(collection._existing_aliases, rows, self._layout.key))
-                if aliases and not has_aliases:
-                    has_aliases = True
-                    warnings.warn(ALIAS_WARNING.format(*next(iter(aliases.items()))), ConversionWarning, stacklevel=1)
+            for rows in self._layout.arrow_rows(record_batch):
+                aliases = self._layout.aliases(collection, rows)
                 for given, document in rows:
                     data = encode_portably(document)
                     key = keys.next(data) if given is None else aliased(given, aliases)
