@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import atexit
+import queue
 import threading
 import weakref
 from collections.abc import Callable
+from contextlib import suppress
 
 from .._core.process import detect_fork, on_fork
 from .._core.threads import start_thread
@@ -35,12 +37,13 @@ class Beside:
         #: The process is ending, so the work must not pause any more.
         self.is_ending = False
         self._is_stopped = False
-        self._wake = threading.Event()
+        #: Not an Event, whose lock stays held if a signal handler raises inside one of its methods.
+        self._wake: queue.SimpleQueue[None] = queue.SimpleQueue()
         self._thread: threading.Thread | None = None
 
     def start(self, work: Callable[[], None]) -> None:
         self._is_stopped = False
-        self._wake.clear()
+        self._wake = queue.SimpleQueue()
         self._thread = start_thread("nexadb-bulk", work, is_required=True)
         if self._thread is None:
             raise RuntimeError("cannot start the thread of a bulk writer")
@@ -48,15 +51,17 @@ class Beside:
 
     def pause(self, seconds: float) -> bool:
         """Returns whether to continue after the pause."""
-        self._wake.wait(seconds)
+        if not self.is_ending:
+            with suppress(queue.Empty):
+                self._wake.get(timeout=max(0.0, seconds))
         return not self._is_stopped
 
     def stop(self) -> None:
         self._is_stopped = True
-        self._wake.set()
+        self._wake.put(None)
 
     def end(self) -> None:
         self.is_ending = True
-        self._wake.set()
+        self._wake.put(None)
         if self._thread is not None:
             self._thread.join(_LAST_SECONDS)

@@ -76,7 +76,11 @@ class Sink(Waiter):
         """Whether `next` returns without waiting, after reading what the socket has."""
         detect_fork()
         if not self.is_ready:
-            self.connection.read_available()
+            try:
+                self.connection.read_available()
+            except BaseException:
+                self.connection.interrupted(None)
+                raise
         return self.is_ready
 
     def close(self) -> None:
