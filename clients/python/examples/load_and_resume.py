@@ -1,30 +1,18 @@
 """Loads many documents with the asyncio client. An interrupted load continues where it stopped and writes nothing twice."""
 
 import asyncio
-from collections.abc import Iterator
-from typing import Any
 
-from nexadb import AsyncNexaClient, NexaError
-
-
-def documents(start: int) -> Iterator[dict[str, Any]]:
-    for number in range(start, 20_000):
-        yield {"_id": f"d{number:06}", "number": number}
+from nexadb import AsyncNexaClient
 
 
 async def main() -> None:
     async with AsyncNexaClient("nexadb://localhost") as db:
-        target, done = db.collection("example_load"), 0
-        while True:
-            writer = target.bulk_writer(ordered=False, batch_size=2_000)
-            try:
-                async with writer:
-                    for document in documents(done):
-                        await writer.insert(document)
-                break
-            except NexaError as error:
-                done += writer.acknowledged
-                print(f"{error}: going on at {done}")
+        target = db.collection("example_load")
+        # The offset commits with the documents, so the next run starts after the last one that was written.
+        async with await target.channel("numbers") as channel:
+            for number in range(int(channel.offset or 0), 20_000):
+                await channel.insert({"number": number})
+                await channel.advance(str(number + 1))
         total = 0
         async for document in target.find({"number": {"$gte": 10_000}}, batch_size=1_000):
             total += document["number"]

@@ -43,6 +43,7 @@ VALUES = {
     **dict.fromkeys(["filters", "sort", "projection", "collation", "updates", "data", "document", "validator", "databases"], MAPS),
     **dict.fromkeys(["weights", "create_index.vector", "create_index.text"], MAPS),
     **dict.fromkeys(["token", "resume_after"], (b"a", b"b")),
+    **dict.fromkeys(["dead_letters", "offset", "record", "reason"], NAMES),
     "keys": (["a"], ["b"]),
     "documents": ([{"a": 1}], [{"b": 1}]),
     "pipeline": ([{"$skip": 1}], [{"$skip": 2}]),
@@ -68,6 +69,8 @@ VALUES = {
     "to_list.limit": (1, 2),
     "bulk_writer.batch_size": (1, 2),
     "bulk_writer.batch_bytes": (1, 1 << 20),
+    "channel.batch_size": (1, 2),
+    "channel.batch_bytes": (1, 1 << 20),
     "transaction.function": (lambda tx: tx.create("c", {"a": 1}), lambda tx: tx.create("c", {"b": 1})),
     **dict.fromkeys(["insert_frame.key", "put_frame.key"], ("one", "other")),
     **dict.fromkeys(["insert_frame.vectors", "put_frame.vectors"], ([], ["v"])),
@@ -81,13 +84,16 @@ CONTEXT = {
     **{f"{name}.like": {"vector": None} for name in ("vector_search", "explain_vector_search")},
     **{name: {"key": "one"} for name in ("insert_frame", "put_frame")},
     "bulk_writer": {"batch_ms": 600_000},
+    "channel": {"batch_ms": 600_000},
     "transaction.read_preference": {"read_only": True},
 }
 #: Effects that take time or a failure, with the test below that shows each.
 TESTED_BELOW = {"bulk_writer.batch_ms", "transaction.max_attempts", "add_listener.listener", "next.timeout_ms"}
+# These are in test_channel_pipeline.py.
+TESTED_BELOW |= {"channel.batch_ms", "channel.in_flight"}
 #: What a transaction refuses for a single request.
 TRANSACTION_OPTIONS = {"w", "wtimeout_ms", "durability", "read_concern", "read_preference"}
-CLASSES = ["NexaClient", "Collection", "Cursor", "Transaction", "BulkWriter", "ChangeStream"]
+CLASSES = ["NexaClient", "Collection", "Cursor", "Transaction", "BulkWriter", "ChannelWriter", "ChangeStream"]
 
 
 def class_of(flavour, owner):
@@ -121,6 +127,11 @@ async def consumed(value):
         for n in range(2):
             await awaited(value.insert({"n": n}))
         await awaited(value.__aexit__(None, None, None) if hasattr(value, "__aexit__") else value.__exit__(None, None, None))
+    elif kind == "ChannelWriter":
+        for n in range(2):
+            await awaited(value.insert({"n": n}))
+            await awaited(value.advance(str(n)))
+        await awaited(value.close())
     elif kind == "ChangeStream":
         await awaited(value.open())
         await awaited(value.close())
@@ -149,6 +160,7 @@ class Observer:
         value = {"_id": "a", "ids": ["a", "b"], "count": 1, "matched": 1, "modified": 1, "deleted": 1, "done": True, "state": "ready"}
         value |= {name: [] for name in ("values", "points", "indexes", "databases", "collections", "users", "operations", "documents")}
         value |= {"consumers": [], "applied": [], "resume_token": b"a"}
+        value |= {"channels": [], "owner": 1, "sequence": 0, "source_offset": None, "written": 0, "rejected": 0}
         if kind in (Request.VECTOR_SEARCH, Request.TEXT_SEARCH, Request.HYBRID_SEARCH):
             value = []
         elif kind in (Request.QUERY, Request.AGGREGATE, Request.MULTI_READ) and "'page'" not in repr(self.node.requests[-1]):
@@ -175,6 +187,11 @@ class Observer:
         if owner == "BulkWriter":
             writer = things.bulk_writer(batch_ms=600_000)
             await awaited(call(writer))
+            return await consumed(writer)
+        if owner == "ChannelWriter":
+            writer = await awaited(things.channel("p", dead_letters="d", batch_ms=600_000))
+            await awaited(call(writer))
+            await awaited(writer.flush())
             return await consumed(writer)
         return await consumed(call({"NexaClient": db, "Collection": things, "Cursor": things.find()}[owner]))
 

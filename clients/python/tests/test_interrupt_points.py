@@ -140,6 +140,24 @@ def test_a_transaction_commits_all_or_nothing(node, name, c):
     assert first["n"] == second["n"]
 
 
+def test_a_channel_writer_commits_exactly_up_to_its_offset(c):
+    def write(channel):
+        with channel:
+            for n in range(int(channel.offset or 0), int(channel.offset or 0) + 7):
+                channel.update("sum", {"$inc": {"sum": 1}}, upsert=True)
+                channel.update("sum", {"$inc": {"sum": 1}})
+                channel.advance(str(n + 1))
+
+    sweep, is_interrupted = Sweep(), True
+    write(c.channel("p"))
+    while is_interrupted:
+        channel = c.channel("p", batch_size=4, in_flight=2, batch_ms=60_000)
+        assert c.get("sum")["sum"] == 2 * int(channel.offset), sweep.point
+        is_interrupted = sweep.interrupts(lambda channel=channel: write(channel))
+        assert_usable(c, sweep.point)
+    assert len(sweep.seen) > 100
+
+
 def test_a_bulk_writer_drops_no_item_silently(c):
     sweep = Sweep()
     for number in itertools.count():
