@@ -218,7 +218,8 @@ class Dispatcher {
       return false;
     }
     if (operation.pause !== null) return false;
-    this.later(operation, Math.random() * SLOW_BY_MS);
+    // Equal pauses keep the operations of one connection in order.
+    this.later(operation, (operation.affinity === null ? Math.random() : 0.5) * SLOW_BY_MS);
     return true;
   }
 
