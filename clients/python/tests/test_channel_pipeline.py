@@ -161,7 +161,7 @@ def test_an_idle_writer_commits_after_batch_ms_but_only_up_to_the_last_advance(f
     assert node.column("documents") == [[{"n": "a"}], [{"n": "open"}, {"n": "b"}]]
 
 
-@pytest.mark.parametrize("fault", ["close", error("OVERLOADED"), error("CHANNEL_GAP")], ids=["lost", "overloaded", "gap"])
+@pytest.mark.parametrize("fault", ["close", error("OVERLOADED")], ids=["lost", "overloaded"])
 def test_a_failed_batch_and_those_behind_it_are_repeated_unchanged_and_in_order(flavour, fault):
     def respond(batch, count):
         if count == 2:
@@ -180,9 +180,9 @@ def test_a_failed_batch_and_those_behind_it_are_repeated_unchanged_and_in_order(
 
 def test_a_gap_after_an_acknowledged_batch_is_a_rollback(flavour):
     node = ChannelNode(lambda batch, count: committed(batch) if count == 1 else error("CHANNEL_GAP"))
-    with pytest.raises(ChannelGapError, match=r"failover rolled back acknowledged batches.*open it again"):
-        run(flavour, node, records(2), batch_size=1)
-    assert node.column("sequence") == [1, 2, 2]
+    with pytest.raises(ChannelGapError, match=r"failover rolled back acknowledged batches.*opened again"):
+        run(flavour, node, records(2), batch_size=1, in_flight=1)
+    assert node.column("sequence") == [1, 2]
 
 
 def test_the_earliest_failure_ends_the_writer_and_later_batches_are_not_repeated(flavour):

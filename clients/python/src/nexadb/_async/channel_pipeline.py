@@ -27,13 +27,15 @@ from .runner import Runner
 _LATE_READ_SECONDS = 0.05
 #: After this time `poll` waits for a response, because only a waiting reader detects a silent node.
 _OVERDUE_SECONDS = 1.0
-_ROLLED_BACK = "a failover rolled back acknowledged batches of this channel: open it again, and continue from its offset"
+_ROLLED_BACK = "a failover rolled back acknowledged batches: the channel must be opened again, to continue from its offset"
 
 
 @dataclass
 class _Pending:
     call: Call
     started: float
+    #: Whether it was sent before its predecessor was acknowledged, so that CHANNEL_GAP proves no rollback.
+    is_early: bool
     #: None if the batch has to be sent again.
     sink: Sink | None = None
 
@@ -59,7 +61,7 @@ class Pipeline:
         self._sequence += 1
         engine, call = self._runner.engine, self._build(self._sequence, batch)
         try:
-            pending = _Pending(call, engine.begin(call, self._timeout_ms))
+            pending = _Pending(call, engine.begin(call, self._timeout_ms), is_early=bool(self._pending))
         finally:
             if call.is_counted:
                 # The pipeline has its own bound, so a batch does not keep a place in the client's queue.
@@ -136,7 +138,7 @@ class Pipeline:
         sink.close()
         oldest.sink = None
         engine.end(call, connection.server, oldest.started, failure)
-        if failure is None:
+        if failure is None or (isinstance(failure, ChannelGapError) and not oldest.is_early):
             return reply
         self.abandon()
         if isinstance(failure, Expired):

@@ -96,7 +96,8 @@ class ChannelBatcher:
         self.record: list[bytes] = []
         self._record_byte_count = 0
         self._items: list[bytes] = []
-        self._byte_count = 0
+        #: A record without items counts as one, so that the offset keeps up with a source that is mostly skipped.
+        self._count = self._byte_count = 0
         #: None while no batch is open. An open batch may have no items.
         self._offset: str | None = None
         self._due_at = 0.0
@@ -119,10 +120,11 @@ class ChannelBatcher:
             self._due_at = now + self._seconds_max
         self._offset = offset
         self._items += self.record
+        self._count += len(self.record) or 1
         self._byte_count += self._record_byte_count
         self.record.clear()
         self._record_byte_count = 0
-        if len(self._items) >= self._count_max or self._byte_count >= self._byte_count_max or now >= self._due_at:
+        if self._count >= self._count_max or self._byte_count >= self._byte_count_max or now >= self._due_at:
             return full + self.close()
         return full
 
@@ -135,7 +137,7 @@ class ChannelBatcher:
         if self._offset is None:
             return ()
         batch = Batch(self._offset, _arrays(self._items))
-        self._items, self._byte_count, self._offset = [], 0, None
+        self._items, self._count, self._byte_count, self._offset = [], 0, 0, None
         return (batch,)
 
 
