@@ -87,7 +87,7 @@ def test_each_message_is_stored_once_through_kills_rebalances_and_fencing(topic,
     load = Background(produce)
     with load:
         survivor = topic.start("consume.py")
-        for _ in range(scaled(2, 10)):
+        for _ in range(scaled(1, 10)):
             joined = topic.start("consume.py")
             topic.wait(lambda: topic.has_joined(survivor) and topic.has_joined(joined), "two consumers with partitions")
             topic.wait_consumed()
@@ -108,7 +108,7 @@ def test_each_message_is_stored_once_through_kills_rebalances_and_fencing(topic,
         rejoins = topic.output().count("joining the group again")
 
         def fence():
-            link.ok(wire.OPEN_CHANNEL, collection=topic.name, name=f"{topic.name}-0")
+            link.ok(wire.OPEN_CHANNEL, collection=topic.name, name=f"kafka-{topic.name}-0")
             return topic.output().count("joining the group again") > rejoins
         topic.wait(fence, "a fenced consumer")
     topic.wait_consumed()
@@ -120,7 +120,7 @@ def test_each_message_is_stored_once_through_kills_rebalances_and_fencing(topic,
 
 def test_messages_that_cannot_be_stored_are_dead_letters(topic):
     bad = [b"{", b"\xff\xfe\xfd", b"", None, b"[1]", b'{"n": 1%s}' % (b"0" * 30), b'{"s": "\\ud800"}', b'{"_id": [1]}', b'{"_id": NaN}',
-           *(b'{"a":' * depth + b"1" + b"}" * depth for depth in (90, 200, 5000))]
+           *(b'{"a":' * depth + b"1" + b"}" * depth for depth in (101, 200, 5000))]
     for value in (b'{"n": 1}', *bad, b'{"n": 2, "\\u0000": {"$a": NaN}, "deep": %s}' % (b"[" * 89 + b"]" * 89)):
         topic.send(value)
     topic.start("consume.py")

@@ -49,7 +49,7 @@ def measure(command: list[str], kind: str, count: int) -> Run:
 
 
 def compare(client: str, count: int, pair_count: int) -> float:
-    command: list[str] = command_of(client)
+    command: list[str] = command_of(client, is_optimized=True)
     runs: dict[str, list[Run]] = {kind: [] for kind in KINDS}
     for pair in range(pair_count):
         for kind in reversed(KINDS) if pair % 2 else KINDS:

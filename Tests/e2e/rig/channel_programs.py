@@ -1,4 +1,5 @@
 """Each client's test program for ingest channels; clients/conformance/README.md specifies them."""
+import os
 import shutil
 import subprocess
 
@@ -16,8 +17,8 @@ def why_unavailable(client: str) -> str | None:
     return None if shutil.which(TOOLCHAINS[client]) else f"{TOOLCHAINS[client]} is not installed"
 
 
-def command_of(client: str) -> list[str]:
-    """Builds the program if necessary."""
+def command_of(client: str, is_optimized: bool = False) -> list[str]:
+    """Builds the program if necessary. Some scripts optimize it only for a soak."""
     built = subprocess.run([ROOT / "clients" / client / "channel-program.sh"], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-                           text=True, check=True)
+                           text=True, check=True, env={**os.environ, "NEXA_SOAK": "1"} if is_optimized else None)
     return built.stdout.splitlines()[-1].split()

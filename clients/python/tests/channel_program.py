@@ -33,7 +33,7 @@ def rate(db, kind, count):
     target = db.collection("rate")
     has_offsets = {"plain": False, "channel": True}[kind]
     db.ping()
-    with target.channel(uuid.uuid4().hex) if has_offsets else target.bulk_writer() as writer:
+    with target.channel(f"rate-{uuid.uuid4().hex}") if has_offsets else target.bulk_writer() as writer:
         started = time.perf_counter()
         for n in range(count):
             writer.insert({"n": n, "kind": "click", "user": f"user-{n % 1000}", "text": TEXT})

@@ -25,19 +25,8 @@ from nexadb import ChannelFencedError, ChannelWriter, Collection, Document, Nexa
 Apply = Callable[[Collection[Document], ChannelWriter[Document], Message], None]
 
 
-def parse(data: bytes | None) -> Any:
-    """A request may be nested 100 levels deep. A deeper value would fail its whole batch, again after each restart."""
-    value = json.loads(data or b"")
-    level = [value]
-    for _ in range(90):
-        level = [item for each in level if isinstance(each, dict | list) for item in (each.values() if isinstance(each, dict) else each)]
-        if not level:
-            return value
-    raise ValueError("the JSON is nested too deeply")
-
-
 def insert(target: Collection[Document], channel: ChannelWriter[Document], message: Message) -> None:
-    channel.insert(parse(message.value()))
+    channel.insert(json.loads(message.value() or b""))
 
 
 def consume(target: Collection[Document], topic: str, settings: dict[str, Any], apply: Apply) -> None:
@@ -47,7 +36,7 @@ def consume(target: Collection[Document], topic: str, settings: dict[str, Any], 
     def on_assign(consumer: Consumer, partitions: list[TopicPartition]) -> None:
         for each in partitions:
             # Opening fences the previous owner, even one that has not yet noticed the rebalance.
-            channel = channels[each.partition] = target.channel(f"{topic}-{each.partition}", dead_letters=f"{target.name}_rejects")
+            channel = channels[each.partition] = target.channel(f"kafka-{topic}-{each.partition}", dead_letters=f"{target.name}_rejects")
             each.offset = OFFSET_BEGINNING if channel.offset is None else int(channel.offset)
         consumer.assign(partitions)
         print("reading the partitions", list(channels), flush=True)

@@ -13,11 +13,12 @@ The tests use events written after Debezium's documentation, and librdkafka's mo
 
 import base64
 import hashlib
+import json
 import uuid
 from typing import Any
 
 from confluent_kafka import Message
-from consume import main, parse
+from consume import main
 
 from nexadb import ChannelWriter, Collection, Document
 
@@ -31,7 +32,7 @@ UNCHANGED = [TEXT, BINARY, {TEXT: TEXT}, f'{{"{TEXT}":"{TEXT}"}}', [TEXT], [BINA
 
 def payload(data: bytes | None) -> Any:
     """A key or value without its schema; None if it is null."""
-    value = None if data is None else parse(data)
+    value = None if data is None else json.loads(data)
     if isinstance(value, dict) and value.keys() == {"schema", "payload"} and isinstance(value["schema"], dict | None):
         value = value["payload"]
     if not isinstance(value, dict | None):
