@@ -1,0 +1,48 @@
+"""A migration under random writes and DDL, with kills of the command and a failover on each side."""
+
+import os
+import re
+import time
+
+import pytest
+from comparison import assert_same
+from rig.waiting import wait_until
+from workload import CHOSEN, OTHER, Workload, load
+
+IS_SOAK = os.environ.get("NEXA_SOAK") == "1"
+COUNT, KILL_COUNT, PATIENCE = (1_000_000, 20, 900) if IS_SOAK else (20_000, 4, 120)
+PROGRESS = r"^(\w+).* changes, .* lag"
+
+
+@pytest.mark.timeout(3 * PATIENCE)
+def test_every_value_and_type_is_equal_after_kills_and_failovers(make_replica_set, make_cluster, start, rng):
+    mongodb, cluster = make_replica_set(3), make_cluster(3, "--memory", "256MiB")
+    load(mongodb.client, rng, COUNT)
+    arguments = ["--from", mongodb.uri, "--to", "nexadb://" + ",".join(node.address for node in cluster.nodes), *CHOSEN]
+    failovers = dict(zip(rng.sample([1, 2], 2), (mongodb.failover, cluster.failover), strict=True))
+    states, peak = [], 0
+    with Workload(mongodb.client, rng.random(), COUNT) as workload:
+        for number in range(KILL_COUNT):
+            tool = start(*arguments).says(PROGRESS, PATIENCE)
+            if number in failovers:
+                failovers[number]()
+                tool.says(PROGRESS, PATIENCE, after=len(tool.output))
+            time.sleep(rng.uniform(0, 4 if IS_SOAK else 0.3))
+            assert tool.process.poll() is None, tool.output
+            peak = max(peak, tool.peak_bytes())
+            tool.kill()
+            states.append(re.findall(PROGRESS, tool.output, re.MULTILINE)[-1])
+        follower = start(*arguments).says("^verified", PATIENCE)
+        wait_until(lambda: workload.kinds <= workload.done.keys(), lambda: f"{workload.kinds - workload.done.keys()}: {workload.failures}")
+    mongodb.wait_healthy()
+    assert "safe to switch" in start(*arguments, "--finish").exits(0, PATIENCE)
+    follower.exits(5)
+
+    leader = cluster.wait_leader()
+    count = sum(assert_same(mongodb.client[name], leader) for name in CHOSEN)
+    print(f"\n{count:,} equal documents; killed while {states}; at most {peak >> 20} MiB; {dict(workload.done)}")
+    assert count > 0.98 * COUNT
+    assert OTHER not in str(leader.status())
+    assert not IS_SOAK or {"copying", "verifying"} <= set(states)
+    assert peak < 256 << 20
+    mongodb.kill()
