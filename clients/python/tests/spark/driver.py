@@ -1,13 +1,33 @@
 """Calls the data source in the order in which Spark does, without a JVM."""
 
+import os
 import pickle
+import time
+import uuid
 
 import pyarrow as pa
+import pytest
 from pyspark.sql.datasource import CaseInsensitiveDict
 from pyspark.sql.types import StructField, StructType
 
 from nexadb.spark import NexaDataSource
 from nexadb.spark.api import arrow_schema
+
+
+def restarts_nodes(test):
+    """The rig leaves a socket open when a starting node responds that it is not ready."""
+    return pytest.mark.filterwarnings("ignore::ResourceWarning")(pytest.mark.usefixtures("leaves_sockets")(test))
+
+
+class Task:
+    """The TaskContext of the tasks of a new action."""
+
+    def __init__(self):
+        random = int.from_bytes(os.urandom(8), "big") >> 2
+        self.properties = {"spark.sql.execution.query.id": str(uuid.UUID(int=int(time.time() * 1000) << 80 | 7 << 76 | 2 << 62 | random))}
+
+    def getLocalProperty(self, name):
+        return self.properties.get(name)
 
 
 def struct(**fields):
@@ -33,7 +53,8 @@ def read(schema=None, filters=None, **options):
     planned, schema = reader(schema, **options)
     if filters is not None:
         assert list(planned.pushFilters(filters)) == filters, "Spark must evaluate every filter itself"
-    batches = [batch for each in planned.partitions() for batch in shipped(planned).read(shipped(each))]
+    task = Task()
+    batches = [batch for each in planned.partitions() for batch in shipped(planned).read_in(task, shipped(each))]
     return pa.Table.from_batches(batches, arrow_schema(schema))
 
 

@@ -19,9 +19,11 @@ import gated_stream
 import pyarrow as pa
 import pyspark
 import pytest
-from driver import content
+from accounts import open_accounts, transactions_of, transfer
+from driver import content, restarts_nodes
 from gated import GatedSource
 from pyspark.sql import SparkSession
+from pyspark.sql.functions import window
 from stored_values import documents as typed_documents
 from stored_values import exact
 
@@ -136,10 +138,18 @@ def documents(start, end):
     )
 
 
-def test_the_tour_runs(spark, url):
-    (tour,) = re.findall(r"```python\n(.*?)```", (Path(__file__).parents[2] / "docs" / "spark.md").read_text(), re.S)
-    assert "nexadb://localhost" in tour
-    exec(tour.replace("nexadb://localhost", url), {})
+def test_the_examples_run(spark, url, tmp_path):
+    examples = re.findall(r"```python\n(.*?)```", (Path(__file__).parents[2] / "docs" / "spark.md").read_text(), re.S)
+    program = "".join(each for each in examples if 'format("kafka")' not in each)
+    assert "nexadb://localhost" in program
+    (tmp_path / "clicks").mkdir()
+    (tmp_path / "clicks" / "1.json").write_text('{"user": "ann", "clicks": 2}\n{"user": "bo", "clicks": 1}\n{"user": "ann", "clicks": 3}\n')
+    exec(program.replace("nexadb://localhost", url).replace('"/data/', f'"{tmp_path}/'), {})
+    with NexaClient(f"{url}/shop") as db:
+        assert {each["_id"]: each["clicks"] for each in db.find("totals")} == {"ann": 5, "bo": 1}
+        history = [(each["_operation"], each["user"], each["clicks"]) for each in db.find("history", sort="_sequence")]
+        assert history == [("insert", "ann", 2), ("insert", "bo", 1), ("update", "ann", 5)]
+        db.drop_consumer("history")
 
 
 def test_a_copy_is_equal_although_an_executor_and_the_leader_are_killed(spark, make_cluster, tmp_path):
@@ -162,6 +172,43 @@ def test_a_copy_is_equal_although_an_executor_and_the_leader_are_killed(spark, m
         assert db.count("copy") == count
         for original, copy in itertools.zip_longest(db.find("original"), db.find("copy")):
             assert content(copy) == content(original)
+
+
+def test_a_read_during_transfers_sums_to_the_total(spark, make_cluster, rng):
+    count, action_count = (200_000, 20) if IS_SOAK else (2000, 2)
+    cluster = make_cluster()
+    url = "nexadb://" + ",".join(node.address for node in cluster.nodes)
+    spark.dataSource.register(NexaDataSource)
+    is_over = threading.Event()
+
+    def transfer_all_the_time(db):
+        transfers = 0
+        while not is_over.wait(0.002 if IS_SOAK else 0.03):
+            transfer(db, *rng.sample(range(count), 2), rng.randrange(1, 10**6))
+            transfers += 1
+        return transfers
+
+    def totals(**options):
+        accounts = (
+            spark.read.format("nexadb").options(url=url, partitions=16 if IS_SOAK else 3, **options).schema("balance long").load("accounts")
+        )
+        assert accounts.rdd.getNumPartitions() > 1
+        while True:
+            yield tuple(accounts.selectExpr("sum(balance)", "count(*)").first())
+
+    with NexaClient(url) as db, ThreadPoolExecutor() as pool:
+        open_accounts(db, count)
+        transfers = pool.submit(transfer_all_the_time, db)
+        try:
+            for added, total in zip(range(action_count), totals(), strict=False):
+                assert total == (100 * count, count + added)
+                # The next action of the same DataFrame has a new snapshot.
+                db.collection("accounts").insert_one({"balance": 0})
+            assert sum(map(transactions_of, cluster.nodes[1:])) > 0
+            wrong = next(total for total, _ in itertools.islice(totals(snapshot=False), 20) if total != 100 * count)
+        finally:
+            is_over.set()
+        print(f"{action_count} sums of {100 * count} during {transfers.result()} transfers; without a snapshot: {wrong}")
 
 
 def paused_at(cluster, gate, count, is_running):
@@ -198,6 +245,7 @@ def kill_a_driver_while_it_commits(cluster, url, directory, partitions, gate):
     gate.rmdir()
 
 
+@restarts_nodes
 def test_the_sink_is_exact_although_the_driver_an_executor_and_the_leader_are_killed(spark, make_cluster, tmp_path, rng):
     rounds, row_count = (8, 20_000) if IS_SOAK else (1, 1200)
     cluster = make_cluster()
@@ -317,3 +365,59 @@ def test_a_frame_can_be_scanned_repeatedly_unless_filters_are_pushed(spark, targ
     assert (plain.where("n > 5").count(), plain.count(), plain.where("n < 2").union(plain.where("n > 6")).count()) == (4, 10, 5)
     # The defect of Spark that clients/python/docs/spark.md describes. Once this fails, pushdown can be the default.
     assert (pushed.where("n > 5").count(), pushed.count()) == (4, 4)
+
+
+@soak_only
+@restarts_nodes
+def test_the_source_feeds_the_sink_exactly_through_restarts_and_failovers(spark, make_cluster, tmp_path):
+    spark.dataSource.register(NexaDataSource)
+    cluster = make_cluster()
+    url = "nexadb://" + ",".join(node.address for node in cluster.nodes)
+
+    def start(**trigger):
+        source = spark.readStream.format("nexadb").options(url=url, consumer="copy", maxEventsPerTrigger=3000)
+        changes = source.schema("_operation string, _sequence long, n long").load("original")
+        writer = changes.writeStream.format("nexadb").options(url=url, checkpointLocation=str(tmp_path / "checkpoint"))
+        return writer.trigger(**trigger).start("copy")
+
+    with NexaClient(url) as db:
+        db.create_consumer("copy")
+        for first in range(0, 30_000, 10_000):
+            query = start(processingTime="0 seconds")
+            db.collection("original").insert_many({"n": n} for n in range(first, first + 10_000))
+            copied = db.count("copy")
+            cluster.wait(lambda: query.exception() or db.count("copy") > copied, "a micro-batch", within=300)  # noqa: B023
+            cluster.failover()
+            assert query.isActive, query.exception()
+            query.stop()
+        query = start(availableNow=True)
+        query.awaitTermination()
+        assert max(each.numInputRows for each in query.recentProgress) == 3000
+        assert sorted((each["_sequence"], each["n"]) for each in db.find("copy")) == [(n + 1, n) for n in range(30_000)]
+        with db.collection("original").watch(consumer="copy") as changes:
+            unacknowledged = changes.next(2000)
+        assert unacknowledged is None or unacknowledged.document["n"] >= 27_000
+
+        # The sink's own writes to the log cause no further micro-batches.
+        query = start(processingTime="0 seconds")
+        query.processAllAvailable()
+        query.stop()
+
+
+@soak_only
+def test_a_window_is_written_once_and_other_output_modes_are_refused(spark, target, items, tmp_path):
+    spark.dataSource.register(NexaDataSource)
+    (tmp_path / "input").mkdir()
+    (tmp_path / "input" / "1.json").write_text("".join(f'{{"at": "2026-03-01T08:{minute:02}:00Z"}}\n' for minute in (0, 1, 12, 59)))
+    rows = spark.readStream.schema("at timestamp").json(str(tmp_path / "input")).withWatermark("at", "1 minute")
+    counts = rows.groupBy(window("at", "10 minutes")).count()
+
+    def run(mode):
+        writer = counts.writeStream.format("nexadb").options(checkpointLocation=str(tmp_path / mode), **target)
+        writer.outputMode(mode).trigger(availableNow=True).start().awaitTermination()
+
+    run("append")
+    assert [each["count"] for each in items.find(sort="window.start")] == [2, 1]
+    for mode, message in (("update", "does not support Update mode"), ("complete", "'complete' is not supported")):
+        with pytest.raises(Exception, match=message):
+            run(mode)

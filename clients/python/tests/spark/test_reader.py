@@ -7,7 +7,7 @@ import uuid
 from decimal import Decimal
 
 import pytest
-from driver import read, reader, source, struct
+from driver import Task, read, reader, source, struct
 from msgpack import ExtType, Timestamp
 from pyspark.sql import datasource as ds
 from pyspark.sql import types as T
@@ -31,7 +31,7 @@ def test_ranges_cover_every_document_once_in_bounded_batches(items, target):
     planned, _ = reader(NUMBERS, partitions=4, batchSize=300, **target)
     ranges = planned.partitions()
     items.insert_many([{"_id": "\0", "n": -1}, {"_id": "\U0010ffff", "n": 5000}])
-    batches = [batch for each in ranges for batch in planned.read(each)]
+    batches = [batch for each in ranges for batch in planned.read_in(Task(), each)]
     assert 2 <= len(ranges) <= 4
     assert max(map(len, batches)) <= 300
     assert [n for batch in batches for n in batch["n"].to_pylist()] == list(range(-1, 5001))
@@ -55,7 +55,7 @@ def test_a_key_that_the_inferred_struct_would_change_is_an_error(items, target, 
     planned, _ = reader(**target)
     items.insert_one({"_id": late})
     with pytest.raises(SchemaError, match=r"field '_id' .* cannot hold exactly.*sampleSize"):
-        list(planned.read(planned.partitions()[0]))
+        list(planned.read_in(Task(), planned.partitions()[0]))
 
 
 def test_a_missing_collection_is_an_error_and_an_empty_one_has_no_schema(items, target):
@@ -98,7 +98,7 @@ def test_what_the_sample_missed_is_an_error(items, target, late, path):
     planned, _ = reader(**target)
     items.insert_one({"_id": "b", **late})
     with pytest.raises(SchemaError, match=f"field '{path}' of document 'b'.*sampleSize"):
-        list(planned.read(planned.partitions()[0]))
+        list(planned.read_in(Task(), planned.partitions()[0]))
 
 
 def test_a_sample_has_its_full_size_if_the_matches_are_in_few_ranges(items, target):
@@ -241,6 +241,8 @@ def test_pushed_filters_stay_within_the_limits_of_the_node(items, target):
         ({"partitions": 0}, "from 1 to 4096"),
         ({"batchSize": "many"}, "an integer"),
         ({"pushFilters": "yes"}, "true or false"),
+        ({"snapshotLeaseSeconds": 3601}, "from 1 to 3600"),
+        ({"snapshot": False, "snapshotLeaseSeconds": 5}, "has no effect"),
         ({"filter": ""}, "is empty"),
         ({"filter": "null"}, "a JSON object"),
         ({"filter": "n > 1"}, "not valid"),
@@ -267,17 +269,18 @@ def test_the_connection_string_overrides_the_defaults_and_is_not_shown(target):
     assert "secret" not in repr(planned._options)
 
 
-def test_a_task_reads_from_a_follower_and_resumes_when_nodes_die(make_cluster, monkeypatch):
+@pytest.mark.parametrize("snapshot", [True, False])
+def test_a_task_reads_from_a_follower_and_resumes_when_nodes_die(make_cluster, monkeypatch, snapshot):
     cluster = make_cluster()
     url = f"nexadb://{cluster[0].address}"
     with NexaClient(url) as db:
         load(db.collection("c"), 2000)
-    planned, _ = reader(NUMBERS, url=url, collection="c", batchSize=50)
+    planned, _ = reader(NUMBERS, url=url, collection="c", batchSize=50, snapshot=snapshot)
     (everything,) = planned.partitions()
 
     def start_on_a_follower():
         """A task falls back to the leader if the followers take more than a second to respond."""
-        batches = planned.read(everything)
+        batches = planned.read_in(Task(), everything)
         numbers = next(batches)["n"].to_pylist()
         return next(((node, batches, numbers) for node in cluster.nodes[1:] if node.metric("nexadb_streams ")), None)
 
@@ -289,4 +292,4 @@ def test_a_task_reads_from_a_follower_and_resumes_when_nodes_die(make_cluster, m
     monkeypatch.setattr(retry, "FAILURES_MAX", 2)
     cluster.kill()
     with pytest.raises(ServerSelectionError):
-        list(impatient.read(everything))
+        list(impatient.read_in(Task(), everything))

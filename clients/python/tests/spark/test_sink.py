@@ -9,7 +9,7 @@ from contextlib import suppress
 from decimal import Decimal
 
 import pytest
-from driver import batches, content, read, shipped, sink, source, struct
+from driver import batches, content, read, restarts_nodes, shipped, sink, source, struct
 from pyspark.sql import types as T
 from stored_values import documents, exact
 
@@ -251,6 +251,18 @@ def test_a_rejected_row_stops_the_query_until_it_has_dead_letters(db, items, tar
     assert (stored(items), db.count(f"{name}_dead")) == ([1, 2, 3, 4], 1)
 
 
+def test_the_role_write_suffices(make_node):
+    address = f"127.0.0.1:{make_node().start().port}"
+    with NexaClient(f"nexadb://{address}") as db:
+        db.create_user("root", "correct-horse", role="admin")
+    with NexaClient(f"nexadb://root:correct-horse@{address}/shop") as db:
+        key = db.create_user("ann", "battery-staple", "write", databases={"shop": "write"})["api_key"]
+        query = Query(KEYLESS, url=f"nexadb://{address}", apiKey=key, database="shop", collection="c", checkpointLocation="here")
+        query.run(0, [])
+        query.run(1, numbers([1]))
+        assert (stored(db.collection("c")), db.count(COLLECTION)) == ([1], 0)
+
+
 def test_large_rows(make_node, rng):
     url = f"nexadb://127.0.0.1:{make_node('large', '--memory', '512MiB').start().port}"
     schema, rows = struct(raw=T.BinaryType()), [{"raw": rng.randbytes(size)} for size in (1, 14 << 20, 17 << 20)]
@@ -262,6 +274,7 @@ def test_large_rows(make_node, rng):
 
 
 @pytest.mark.timeout(3600 if IS_SOAK else 120)
+@restarts_nodes
 def test_a_commit_continues_through_failovers(make_cluster):
     cluster = make_cluster()
     url = "nexadb://" + ",".join(node.address for node in cluster.nodes)

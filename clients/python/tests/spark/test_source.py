@@ -6,7 +6,7 @@ import os
 from contextlib import ExitStack
 
 import pytest
-from driver import shipped, source, stream, struct
+from driver import restarts_nodes, shipped, source, stream, struct
 from pyspark.sql import types as T
 from pyspark.sql.streaming.datasource import ReadAllAvailable
 
@@ -209,6 +209,7 @@ def test_a_checkpoint_of_another_cluster_is_an_error(make_node, items, target, r
         run(offset=offset, **target | {"url": url}).next()
 
 
+@restarts_nodes
 def test_a_query_continues_through_a_failover_and_fails_without_nodes(make_cluster, run, monkeypatch):
     cluster = make_cluster()
     url = "nexadb://" + ",".join(node.address for node in cluster.nodes)

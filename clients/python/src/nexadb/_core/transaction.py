@@ -83,19 +83,21 @@ class TransactionState:
         concern: requests.CommitOptions,
         timeout_ms: int | None,
         max_attempts: int | None,
+        snapshot: bytes | None = None,
     ):
+        """`snapshot` is the token of a lease, for a read-only transaction whose `preference` names a node that holds it."""
         if max_attempts is not None and max_attempts < 1:
             raise invalid("max_attempts must be at least 1", "max_attempts")
         if timeout_ms is not None and timeout_ms < 0:
             raise invalid("timeout_ms must not be negative", "timeout_ms")
         if not read_only and preference not in (None, "primary"):
             raise invalid("only a read-only transaction takes a read preference", "read_preference")
-        self.engine, self.read_only, self.concern = engine, read_only, concern
+        self.engine, self.read_only, self.concern, self.snapshot = engine, read_only, concern, snapshot
         self.deadline = engine.deadline(timeout_ms, clock())
         #: Selects the node. An error can redirect later attempts to the leader.
         self.route = Call(Request.BEGIN, None, None)
         self.route.deadline = self.deadline
-        if read_only and engine.options.read_concern != "linearizable":
+        if read_only and (snapshot is not None or engine.options.read_concern != "linearizable"):
             self.route.preference = preference or engine.options.read_preference
         self.retry_token: bytes | None = None
         #: A new connection could not log in, so another attempt cannot either.
@@ -165,16 +167,19 @@ class Attempt:
         if info is None or "transactions" not in info.features:
             raise ServerError("UNSUPPORTED", "the node is too old for transactions")
         state, engine = self.state, self.state.engine
-        after = None if info.role == "single" else engine.position
+        # A leased snapshot has its position already, however far the node lags by now.
+        is_current = state.snapshot is None
+        after = engine.position if is_current and info.role != "single" else None
         state.route.after, state.route.follows_read = after, after is not None and after != engine.required
         fields = {
             "txn": self.number,
             "read_only": state.read_only,
             "require_leader": state.read_only and state.route.preference == "primary",
             "retry": state.retry_token,
+            "snapshot": state.snapshot,
             "timeout_ms": state.remaining_ms(),
             "after": after and list(after),
-            "max_staleness_ms": state.read_only and engine.options.max_staleness_seconds * 1000,
+            "max_staleness_ms": state.read_only and is_current and engine.options.max_staleness_seconds * 1000,
         }
         self.begin.payload = encode({name: value for name, value in fields.items() if value})
 

@@ -22,7 +22,7 @@ from ..uri import parse_uri
 #: The limit of SPLIT_POINTS.
 PARTITIONS_MAX = 4096
 _COMMON = ("url", "apiKey", "collection", "path", "database", "batchSize")
-_READ = (*_COMMON, "filter", "columns", "partitions", "sampleSize", "pushFilters")
+_READ = (*_COMMON, "filter", "columns", "partitions", "sampleSize", "pushFilters", "snapshot", "snapshotLeaseSeconds")
 _WRITE = (*_COMMON, "key", "vectors", "omitNulls", "keepTypes")
 #: Spark passes its own options of a query on to the sink.
 _STREAM_WRITE = (*_WRITE, "increment", "deadLetters", "checkpointLocation", "queryName")
@@ -62,10 +62,15 @@ class ReadOptions:
     sample_size: int
     batch_size: int
     push_filters: bool
+    #: None for a read without a snapshot.
+    lease_seconds: int | None
 
     @staticmethod
     def parse(options: Mapping[str, str]) -> ReadOptions:
         given = _Given(options, _READ, "read")
+        has_snapshot, lease_seconds = given.flag("snapshot", default=True), given.number("snapshotLeaseSeconds", 3600)
+        if lease_seconds and not has_snapshot:
+            raise ConfigurationError("the option 'snapshotLeaseSeconds' has no effect if 'snapshot' is false")
         return ReadOptions(
             given.target(),
             _filter(given.text("filter")),
@@ -74,6 +79,7 @@ class ReadOptions:
             given.number("sampleSize", 10_000_000) or 1000,
             given.number("batchSize", 100_000) or 4096,
             given.flag("pushFilters"),
+            (lease_seconds or 600) if has_snapshot else None,
         )
 
 
@@ -167,8 +173,8 @@ class _Given:
             raise ConfigurationError(f"the option '{name}' must be an integer from 1 to {high}, not {text!r}")
         return None if text is None else int(text)
 
-    def flag(self, name: str) -> bool:
-        text = (self.text(name) or "false").lower()
+    def flag(self, name: str, default: bool = False) -> bool:
+        text = (self.text(name) or str(default)).lower()
         if text not in ("true", "false"):
             raise ConfigurationError(f"the option '{name}' must be true or false, not {text!r}")
         return text == "true"

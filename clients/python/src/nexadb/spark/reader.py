@@ -2,14 +2,20 @@
 
 The ranges cover all keys, so they remain correct when the collection changes after planning. A task
 scans its range in key order and converts each chunk of the stream to one Arrow batch. If the stream
-breaks, it resumes after the last key on any node, so no document is skipped or returned twice.
+breaks, it resumes after the last key on any node, so no document is skipped or returned twice. With
+a snapshot, each stream runs in a transaction of its own, and also breaks when that times out.
 """
 
 from __future__ import annotations
 
+import functools
 import itertools
 import math
-from collections.abc import Iterable, Iterator, Sequence
+import os
+import time
+import warnings
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import AbstractContextManager, ExitStack, nullcontext
 from dataclasses import dataclass
 from decimal import Decimal
 from typing import Any
@@ -19,6 +25,7 @@ from .._core import requests
 from .._core.codec import ExtType, Timestamp, decode_exactly, encode
 from .._core.extensions import SUBTYPED_BINARY
 from .._core.values import list_of, map_of
+from .._frames import require
 from .._frames.reading import infer_schema, record_batch
 from .._sync.client import NexaClient
 from .._sync.collection import Collection
@@ -31,6 +38,7 @@ from .api import arrow_schema, datasource, retyped, spark_field, stored_schema, 
 from .filters import is_path_segment, translate
 from .options import PARTITIONS_MAX, ReadOptions
 from .retry import pause_or_raise
+from .snapshot import Action, Snapshot, has_leases
 
 #: The default size of a partition in compressed table files. A task takes a few seconds for it.
 _PARTITION_DISK_BYTES = 16 << 20
@@ -50,6 +58,8 @@ _LEAST_KEYS: tuple[Key, ...] = (
     ObjectId(bytes(12)),
     ExtType(SUBTYPED_BINARY, b"\0"),
 )
+#: Provides the collection for one query.
+_Opener = Callable[[], AbstractContextManager[Collection[Document]]]
 
 
 @dataclass
@@ -58,9 +68,11 @@ class KeyRange(datasource.InputPartition):  # type: ignore[misc]
 
     low: Key | None
     high: Key | None
-    #: All members of the cluster. A new client that knew only the leader would read from it.
+    #: The nodes of the cluster. A new client that knew only the leader would read from it.
     hosts: tuple[Address, ...] = ()
     excludes_low: bool = False
+    #: A random id of the read and the time of its planning, if it uses a snapshot.
+    planned: tuple[str, float] | None = None
 
 
 def sample_schema(options: ReadOptions) -> Any:
@@ -86,7 +98,8 @@ def _sample(collection: Collection[Document], options: ReadOptions) -> list[Docu
         share = -(-(options.sample_size - len(documents)) // len(ranges))
         unread: list[KeyRange] = []
         for keys in ranges:
-            found = [each for chunk in _scan(collection, keys, [options.filter], options.columns, options.batch_size, share) for each in chunk]
+            chunks = _scan(_current(collection), keys, [options.filter], options.columns, options.batch_size, share)
+            found = [each for chunk in chunks for each in chunk]
             documents += found
             if len(found) == share:
                 unread.append(KeyRange(found[-1]["_id"], keys.high, excludes_low=True))
@@ -111,14 +124,30 @@ class Reader(datasource.DataSourceReader):  # type: ignore[misc]
             # This also fails for a misspelled collection, which a query would find empty.
             disk_bytes = client._map(requests.collection_stats({"scan": False}), collection=name)["disk_bytes"]
             count = self._options.partitions or min(int(disk_bytes) // _PARTITION_DISK_BYTES + 1, PARTITIONS_MAX)
-            return _ranges(client.collection(name), count, _members(client))
+            ranges, hosts = _ranges(client.collection(name), count), _nodes(client)
+        planned = (os.urandom(16).hex(), time.time()) if self._options.lease_seconds and self._has_leases(hosts) else None
+        return [KeyRange(each.low, each.high, hosts, planned=planned) for each in ranges]
+
+    def _has_leases(self, hosts: tuple[Address, ...]) -> bool:
+        with self._options.target.client(hosts=hosts) as client:
+            if has_leases(client, hosts):
+                return True
+        warnings.warn("a node is too old for snapshot leases, so the tasks of this read share no snapshot", RuntimeWarning, stacklevel=1)
+        return False
 
     def read(self, partition: KeyRange) -> Iterator[Any]:
-        options = self._options
+        return self.read_in(require("pyspark", "spark").TaskContext.get(), partition)
+
+    def read_in(self, task: Any, partition: KeyRange) -> Iterator[Any]:
+        options, name = self._options, self._options.target.collection
         columns: list[str] = options.columns if self._is_inferred else self._schema.names
-        with options.target.client(hosts=partition.hosts) as client:
-            collection = client.collection(options.target.collection)
-            for chunk in _scan(collection, partition, self._conditions, columns, options.batch_size):
+        with options.target.client(hosts=partition.hosts) as client, ExitStack() as stack:
+            opened = _current(client.collection(name))
+            if partition.planned and options.lease_seconds:
+                action = Action.of(task, options.target.url, *partition.planned)
+                snapshot = stack.enter_context(Snapshot(client, partition.hosts, action, options.lease_seconds))
+                opened = functools.partial(snapshot.collection, name)
+            for chunk in _scan(opened, partition, self._conditions, columns, options.batch_size):
                 batch = self._batch(chunk)
                 yield batch if self._stored_schema == self._arrow_schema else retyped(batch, self._arrow_schema)
 
@@ -145,10 +174,10 @@ class PushingReader(Reader):
         return filters
 
 
-def _ranges(collection: Collection[Document], count: int, hosts: tuple[Address, ...] = ()) -> list[KeyRange]:
+def _ranges(collection: Collection[Document], count: int) -> list[KeyRange]:
     # A string that begins with NUL may precede the numbers on the node.
     points = sorted(decode_exactly(encode(collection.split_points(count))), key=_type_rank)
-    return [KeyRange(low, high, hosts) for low, high in itertools.pairwise([None, *points, None])]
+    return [KeyRange(low, high) for low, high in itertools.pairwise([None, *points, None])]
 
 
 def _type_rank(key: Key) -> int:
@@ -156,14 +185,21 @@ def _type_rank(key: Key) -> int:
     return 0 if type(key) in (int, Decimal) else [type(each) for each in _LEAST_KEYS].index(type(key))
 
 
-def _members(client: NexaClient) -> tuple[Address, ...]:
-    listed = list_of(map_of(client.status().get("replication")).get("members"))
+def _nodes(client: NexaClient) -> tuple[Address, ...]:
+    """Those that a task may read from, now or after a failover."""
+    replication = map_of(client.status().get("replication"))
+    replicas = [] if client.options.read_preference == "primary" else list_of(replication.get("replicas"))
+    listed = [*list_of(replication.get("members")), *replicas]
     addresses = [address for each in listed if (address := parse_address(str(map_of(each).get("address", ""))))]
     return tuple(dict.fromkeys([*client.options.hosts, *addresses]))
 
 
+def _current(collection: Collection[Document]) -> _Opener:
+    return lambda: nullcontext(collection)
+
+
 def _scan(
-    collection: Collection[Document],
+    opened: _Opener,
     keys: KeyRange,
     conditions: list[Document],
     columns: Sequence[str],
@@ -177,7 +213,10 @@ def _scan(
         while limit != 0:
             filters = {"$and": [{"_id": {**start, **end}}, *filter(None, conditions)]}
             try:
-                with collection.find(filters, sort="_id", projection=projection, batch_size=batch_size, limit=limit) as cursor:
+                with (
+                    opened() as collection,
+                    collection.find(filters, sort="_id", projection=projection, batch_size=batch_size, limit=limit) as cursor,
+                ):
                     while chunk := cursor._next_exact_chunk():
                         start, failures = {"$gt": chunk[-1]["_id"]}, 0
                         limit = None if limit is None else limit - len(chunk)
@@ -185,6 +224,8 @@ def _scan(
                 break
             except NexaError as error:
                 failures += 1
+                if error.code == "TRANSACTION_TIMEOUT" and failures == 1:
+                    continue
                 pause_or_raise(error, failures)
 
 

@@ -21,11 +21,13 @@ log = logging.getLogger("nexadb")
 #: Consecutive failures after which the task fails. Each attempt also waits for a node.
 FAILURES_MAX = 6
 _PAUSE_BASE_SECONDS, _PAUSE_MAX_SECONDS = 0.1, 2.0
+#: A scan resumes in a new transaction.
+_RESUMABLE = ("TOKEN_LOST", "TRANSACTION_TIMEOUT", "TRANSACTION_LOST")
 
 
 def is_transient(error: NexaError) -> bool:
     if isinstance(error, ServerError):
-        return error.is_retryable or isinstance(error, WriteConcernError) or error.code == "TOKEN_LOST"
+        return error.is_retryable or isinstance(error, WriteConcernError) or error.code in _RESUMABLE
     return isinstance(error, ConnectionError | TimeoutError) and not isinstance(error, ProtocolError)
 
 

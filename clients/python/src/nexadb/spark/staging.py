@@ -1,7 +1,7 @@
 """The collection in which the tasks of a streaming write leave their batches for the driver.
 
     <query>/<micro-batch>/<attempt>/<number>   one batch of a channel, encoded and compressed
-    <query>/<micro-batch>/<plan>               the attempts that make up the micro-batch, in order
+    <query>/<micro-batch>/<plan>/0             the attempts that make up the micro-batch, in order
 
 Attempts have random names, so they never touch each other's documents, and nothing is ever changed.
 """
@@ -11,6 +11,7 @@ from __future__ import annotations
 import functools
 import os
 from collections.abc import Iterable, Iterator
+from contextlib import suppress
 from dataclasses import dataclass
 
 from .._core.channels import Batch
@@ -55,13 +56,13 @@ class Staging:
     def save_plan(self, plan: str, attempts: list[Attempt]) -> None:
         """Fails unless the attempts are complete. They precede the plan in the log, so a failover that keeps it keeps them."""
         listed = [[each.name, each.batch_count, each.row_count] for each in attempts]
-        retried(lambda: self._collection.put(f"{self._prefix}/{plan}", {"attempts": listed}))
+        retried(lambda: self._collection.put(self._key(plan, 0), {"attempts": listed}))
         for each in attempts:
             if retried(functools.partial(self._collection.count, _below(f"{self._prefix}/{each.name}"))) != each.batch_count:
                 raise NexaError(f"a failover or a delete has removed staged rows from '{COLLECTION}': restart the query")
 
     def load_plan(self, plan: str) -> list[Attempt]:
-        document = retried(lambda: self._collection.get(f"{self._prefix}/{plan}"))
+        document = retried(lambda: self._collection.get(self._key(plan, 0)))
         if document is None:
             raise self._missing()
         return [Attempt(*each) for each in document["attempts"]]
@@ -78,13 +79,11 @@ class Staging:
                     yield {field: pa.decompress(data, size, "zstd", asbytes=True) for field, (size, data) in each["arrays"].items()}
             skipped = max(0, skipped - attempt.batch_count)
 
-    def discard(self, attempts: list[str]) -> None:
-        """Deletes attempts of a failed micro-batch. If that fails too, `clear` will."""
-        try:
-            for name in attempts:
+    def discard(self, names: list[str]) -> None:
+        """Deletes attempts and plans of a failed micro-batch. If that fails too, `clear` will."""
+        with suppress(NexaError):
+            for name in names:
                 self._collection.delete_many(_below(f"{self._prefix}/{name}"))
-        except NexaError:
-            pass
 
     def clear(self) -> None:
         """Deletes all documents of the query up to this micro-batch, including those of attempts that lost or were killed."""

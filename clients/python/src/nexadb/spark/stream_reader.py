@@ -64,7 +64,7 @@ class Span(datasource.InputPartition):  # type: ignore[misc]
     lsn: int
 
 
-class StreamReader(datasource.DataSourceStreamReader, streaming.SupportsTriggerAvailableNow):  # type: ignore[misc]
+class StreamReader(datasource.DataSourceStreamReader, streaming.SupportsTriggerAvailableNow):  # type: ignore[misc, name-defined]
     """One lives on the driver for a run of the query. The tasks get another, which never plans."""
 
     def __init__(self, options: StreamReadOptions, schema: Any):
