@@ -146,6 +146,7 @@ let c: [Target] = [
 let wire = folder(
     "Protocol",
     module("NexaWire", ["CWire"], exclude: ["Table"]),
+    module("NexaCompression", ["CZlib", "CZstd"]),
     module("NexaResolver", [nio("NIOConcurrencyHelpers"), nio("NIOCore"), nio("NIOPosix")]),
     module("NexaTLS", ["COpenSSL", "NexaResolver"]))
 
@@ -238,7 +239,8 @@ let server = folder(
         "NexaCommands", ["NexaAccess", "NexaAggregation", "NexaIndexes", "NexaResources", "NexaTelemetry", "NexaTransactions"]),
     module("NexaServer", ["NexaCommands", .product(name: "UnixSignals", package: "swift-service-lifecycle")]),
     module(
-        "NexaGateway", ["NexaConsole", "NexaServer", .product(name: "HTTPTypes", package: "swift-http-types")],
+        "NexaGateway",
+        ["NexaCompression", "NexaConsole", "NexaServer", .product(name: "HTTPTypes", package: "swift-http-types")],
         withoutExecutorHops, exclude: ["OpenAPI/Parts"]),
     module("NexaBackupService", ["NexaBackup", "NexaServer"], unoptimised))
 
@@ -250,7 +252,8 @@ let tools = folder(
     module("NexaDoctor", [], unoptimised),
     // NexaBackup and NexaTransfer only order the build: SwiftPM ignores the critical path, and would
     // otherwise compile these two modules before the server's chain instead of beside it.
-    module("NexaTransfer", ["CBSON", "CExpat", "CMinizip", "CZlib", "CZstd", "NexaBackup", "NexaBlockingClient"]),
+    module(
+        "NexaTransfer", ["CBSON", "CExpat", "CMinizip", "CZlib", "CZstd", "NexaBackup", "NexaBlockingClient", "NexaCompression"]),
     module("NexaBench", ["NexaIndexes", "NexaTransfer", .product(name: "Histogram", package: "hdrhistogram-swift")]),
     module(
         "NexaTools",

@@ -12,6 +12,8 @@ import Testing
     private static let local: Set = [
         "TransactionOptions.readPreference", "TransactionOptions.timeout", "TransactionOptions.maxAttempts",
         "WatchOptions.bufferByteCount", "Options.concurrency", "transaction.isolation", "aggregate.as", "regex.options",
+        // A channel's requests have a random owner, so ChannelTests observes these.
+        "Options.deadLetters", "add.collection",
     ]
 
     @Test func everyArgumentHasAnEffectOrAWarning() async throws {

@@ -16,7 +16,7 @@ import Testing
             .session, .changes, .consumers, .consumer("n"), .batch(database: nil), .batch(database: "d"),
             .database("d"), .databaseStatistics("d"), .logIn, .users, .newUser, .user("n"), .live, .ready, .health, .metrics,
             .status, .statistics, .openAPI, .operations, .operation(id: "1"), .compactions, .compaction(id: "1"),
-            .slowQueries, .load,
+            .slowQueries, .load, .channels, .channel("n"),
         ]
         + [target, targetInDatabase].flatMap { target -> [Route] in
             [.collection(target), .document(target, id: "i"), .index(target, name: "n")]
@@ -45,6 +45,8 @@ import Testing
         case .changes: "/changes"
         case .consumers: "/consumers"
         case .consumer: "/consumers/{name}"
+        case .channels: "/channels"
+        case .channel: "/channels/{name}"
         case .users: "/users"
         case .newUser: "/users/create"
         case .user: "/users/{name}"

@@ -93,7 +93,7 @@ CASES = {
     "a chunk beyond 64 bits": (POST + b"Transfer-Encoding: chunked\r\n\r\nFFFFFFFFFFFFFFFFF\r\n{}", "(400|413) closed|closed"),
     "a chunk that is longer than it says": (POST + b"Transfer-Encoding: chunked\r\n\r\n1\r\n{}\r\n0\r\n\r\n", "400 closed|closed"),
     "chunks that never end": (POST + b"Transfer-Encoding: chunked\r\n\r\n2\r\n{}\r\n", "400 closed|closed"),
-    "a body in another coding": (POST + b"Content-Encoding: gzip\r\nContent-Length: 4\r\n\r\n\x1f\x8b\x08\0", "415 closed"),
+    "a body in another coding": (POST + b"Content-Encoding: br\r\nContent-Length: 4\r\n\r\n\x1f\x8b\x08\0", "415 closed"),
     "an expectation that nobody knows": (GET + b"Expect: wonders\r\n\r\n", "(200|417) closed"),
     "a good request and a bad one behind it": (GET + b"\r\n" + b"nonsense\r\n\r\n", "200( 400)? closed"),
 }

@@ -127,7 +127,7 @@ def test_what_may_be_asked_is_told(api, node, name):
 def test_head_is_get_without_its_body(api, name):
     api("PUT", f"/collections/{name}/x", {"n": 1})
     for path in (f"/collections/{name}/x", f"/collections/{name}", "/collections", "/databases", "/databases/default/stats", "/status", "/openapi.json",
-                 "/consumers", f"/collections/{name}/none", "/nothing"):
+                 "/consumers", "/channels", f"/collections/{name}/none", "/nothing"):
         status = api("GET", path)[0]
         names = ("ETag", "Content-Type", "Content-Length")
         told = [api.last.headers[each] for each in names]
@@ -144,10 +144,12 @@ def test_bodies_as_people_send_them(api, name):
     lines = b"\xef\xbb\xbf" + document + b"\r\n" + document
     assert api("POST", path + "/bulk", lines, Content_Type="application/x-ndjson; charset=utf-8")[1]["count"] == 2
     assert api("POST", path, document, Content_Encoding="identity")[0] == 201
-    for coding in ("gzip", "GZIP", "identity, gzip", "br"):
+    for coding in ("gzip", "GZIP", "x-gzip", "identity, gzip"):
+        assert api("POST", path, gzip.compress(document), Content_Encoding=coding)[0] == 201
+    for coding in ("br", "gzip, br"):
         status, problem = api("POST", path, gzip.compress(document), Content_Encoding=coding)
         assert (status, problem["code"]) == (415, "UNSUPPORTED_MEDIA_TYPE") and coding in problem["detail"]
-        assert api.last.headers["Accept-Encoding"] == "identity"
+        assert api.last.headers["Accept-Encoding"] == "gzip, zstd, identity"
     assert api("POST", path, document, Content_Type="")[0] == 201
     assert api("PATCH", path + "/x", b'[{"op": "remove", "path": "/n"}]', Content_Type="application/json-patch+json")[0] == 415
     assert api.last.headers["Accept-Patch"] == "application/json, application/merge-patch+json, application/vnd.nexadb.update+json"

@@ -58,8 +58,8 @@ def test_the_imports_of_binary_formats(node, tmp_path):
     assert [ids(node, name) for name in ("users", "prices", "articles")] == [[7], ["mug"], ["Emma"]]
 
 
-@pytest.mark.parametrize("language", ["sh", "python"])
-def test_a_bulk_ingest_survives_the_death_of_the_leader(cluster, tmp_path, language):
+@pytest.mark.parametrize("text, collection", [("nexadb import", "imported"), ("NexaClient", "events")])
+def test_a_bulk_ingest_survives_the_death_of_the_leader(cluster, tmp_path, text, collection):
     c = cluster(3, "--http-port", "0")
     c.settle(c[0])
     generate, *loads = examples("bulk-ingest")
@@ -70,11 +70,11 @@ def test_a_bulk_ingest_survives_the_death_of_the_leader(cluster, tmp_path, langu
     events.unlink()
     os.mkfifo(events)
     with ThreadPoolExecutor() as pool:
-        load = pool.submit(check, [block for block in loads if block.language == language], c[0], tmp_path)
+        load = pool.submit(check, [block for block in loads if text in block.source], c[0], tmp_path)
         with open(events, "wb") as pipe:
             pipe.write(data[:len(data) // 2])
-            c.wait(lambda: ids(c[1], "events"), "the first batch")
+            c.wait(lambda: ids(c[1], collection), "the first batch")
             c[0].kill()
             pipe.write(data[len(data) // 2:])
         load.result()
-    assert ids(c.wait_leader(), "events") == list(range(1, 10_001))
+    assert ids(c.wait_leader(), collection) == list(range(1, 10_001))

@@ -267,6 +267,7 @@ BODIES = {
     "NewIndex": [{"keys": "n"}],
     "IndexChange": [{"expire_after": 1}],
     "CompactionScope": [{}],
+    "ChannelBatch": [{"owner": 7, "sequence": 1, "source_offset": "1"}],
     "NewConsumer": [{}],
     "Acknowledgement": [{"to_end": True}],
     "NewUser": [{"username": "bob", "password": "a long password"}],
@@ -284,6 +285,8 @@ def bodies(route):
 
 
 def send(api, route, parameters, body):
+    if route.path == "/channels/{name}":
+        parameters = {"collection": "articles", **parameters}
     return api(route.method, route.path.format(**PLACEHOLDERS) + "?" + urlencode(parameters), body)[1]
 
 

@@ -136,7 +136,11 @@ def test_the_example_gets_a_response_of_the_declared_type(tmp_path, entry):
             ]
         for kind, payload in setup:
             assert client.ask(kind, payload).type == wire.SUCCESS
-        response = client.ask(entry.byte, json.loads(entry.example))
+        example = json.loads(entry.example)
+        if entry.name in ("CHANNEL_WRITE", "LIST_CHANNELS"):
+            owner = client.ok(wire.OPEN_CHANNEL, collection="events", name="partition-0")["owner"]
+            example |= {"owner": owner} if "owner" in example else {}
+        response = client.ask(entry.byte, example)
     assert response.type in (wire.SUCCESS, wire.PONG), response.value
     assert mismatch(response.value, entry.response, TABLE.types, "response") is None
     if entry.returns:

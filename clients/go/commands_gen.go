@@ -271,7 +271,7 @@ var specs = [256]*spec{
 	}},
 
 	CommandLeaseSnapshot: {"LEASE_SNAPSHOT", false, false, []string{
-		"snapshot", "lease_ms", "database", "after", "wait_ms", "max_staleness_ms",
+		"snapshot", "name", "lease_ms", "database", "after", "wait_ms", "max_staleness_ms",
 		"read_concern", "timeout_ms",
 	}},
 

@@ -65,7 +65,8 @@ extension Executor {
         case .openChannel: return respond(try channels.open(&call, session), call, session, output)
         case .dropChannel: return respond(try channels.drop(&call, session), call, session, output)
         case .listChannels: return respond(try channels.list(&call, payload, session), call, session, output)
-        case .leaseSnapshot: return respond(try LeaseCommand(executor: self).lease(&call, payload, session), call, session, output)
+        case .leaseSnapshot:
+            return respond(try LeaseCommand(executor: self).lease(&call, payload, session), call, session, output)
         case .query: return try QueryCommand(executor: self).query(&call, session, output)
         case .count: return try CountCommand(executor: self).count(&call, session, output)
         case .distinct: return try DistinctCommand(executor: self).distinct(&call, session, output)

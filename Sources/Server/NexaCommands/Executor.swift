@@ -48,6 +48,8 @@ package final class Executor {
     let readConcern: ReadConcernCheck
     let claims: Claims
     package let load: LoadMeter
+    /// Backs the fields of the last CHANNEL_WRITE if it had invalid items.
+    private var isolatedPayload: OutputBytes?
     /// The `txn` of the last request.
     package internal(set) var transactionNumber: UInt64?
     /// The collection of the last request; 0: none.
@@ -109,7 +111,10 @@ package final class Executor {
                 try access.authenticate(type, &session, countsAnonymous: !mayBlock)
             }
             let acceptsCompact = session.features.contains(.compact)
-            if isValidated || !fields.scan(payload, type: type, acceptsCompact: acceptsCompact) {
+            var payload: Bytes = payload
+            if case .channelWrite = type {
+                payload = try parseChannelWrite(payload)
+            } else if isValidated || !fields.scan(payload, type: type, acceptsCompact: acceptsCompact) {
                 try parse(payload, type, acceptsCompact: acceptsCompact, isValidated: isValidated)
             }
             if replicationState.hasOlderNode { try replicationState.refuseTypedValues(in: payload, of: type) }
@@ -155,6 +160,18 @@ package final class Executor {
             throw DocumentError(error)
         }
         if fields.rawCollation != nil, !messages.takes("collation", in: type) { try fields.checkCollation(in: type) }
+    }
+
+    /// Returns the payload to execute. That may be a copy, so an earlier attempt says nothing about
+    /// the validity of `payload`.
+    @inline(never)
+    private func parseChannelWrite(_ payload: Bytes) throws(DocumentError) -> Bytes {
+        isolatedPayload = nil
+        if fields.scan(payload, type: .channelWrite, acceptsCompact: false) { return payload }
+        if !payloadIsValid(payload) { isolatedPayload = InvalidItems.isolate(in: payload) }
+        let executed: Bytes = isolatedPayload?.bytes ?? payload
+        try parse(executed, .channelWrite, acceptsCompact: false, isValidated: false)
+        return executed
     }
 
     /// The checks that precede every command.
@@ -227,7 +244,10 @@ package final class Executor {
     package var queryParts: QueryParts { QueryParts(fields) }
 
     /// Drops cached views of the engine, so that an idle thread keeps no memory of it alive.
-    package func releaseViews() { worker.release() }
+    package func releaseViews() {
+        worker.release()
+        isolatedPayload = nil
+    }
 
     /// Above this the engine delays writers, and their clients are asked to slow down.
     static let pressureMax = 0.5

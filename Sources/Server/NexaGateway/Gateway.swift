@@ -189,6 +189,8 @@ extension Exchange {
         case (.changes, _): try await changes()
         case (.consumers, _): try await listConsumers()
         case (.consumer(let name), _): try await changeConsumer(name)
+        case (.channels, _): try await listChannels()
+        case (.channel(let name), _): try await changeChannel(name)
         case (.users, .post), (.newUser, _): try await createUser()
         case (.users, _): try await listUsers()
         case (.user(let name), .put): try await changeUser(name)

@@ -14,12 +14,12 @@ import Testing
     private static let reading: Set<MessageType> = [
         .read, .query, .vectorSearch, .multiRead, .count, .aggregate, .explain, .queryToon, .exportToon, .listCollections,
         .listDatabases, .listIndexes, .collectionStats, .getDatabaseStats, .getVectors, .bind, .subscribeChanges, .distinct,
-        .textSearch, .hybridSearch, .begin, .splitPoints, .describeCollection, .listConsumers,
+        .textSearch, .hybridSearch, .begin, .splitPoints, .describeCollection, .listConsumers, .listChannels, .leaseSnapshot,
     ]
     private static let writing: Set<MessageType> = [
         .create, .update, .delete, .batchWrite, .importToon, .createCollection, .dropCollection, .createDatabase, .createIndex,
         .dropIndex, .buildHNSWIndex, .updateByFilter, .deleteByFilter, .renameCollection, .alterCollection, .alterIndex,
-        .materialize, .createConsumer, .advanceConsumer, .dropConsumer,
+        .materialize, .createConsumer, .advanceConsumer, .dropConsumer, .openChannel, .channelWrite, .dropChannel,
     ]
     private static let administering: Set<MessageType> = [
         .dropDatabase, .createUser, .deleteUser, .listUsers, .alterUser, .compact,

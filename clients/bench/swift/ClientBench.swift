@@ -31,6 +31,9 @@ enum ClientBench {
 
     static func main() async throws {
         let arguments = CommandLine.arguments
+        if arguments.count == 5, ["write", "rate"].contains(arguments[1]), let count = Int(arguments[4]) {
+            await ChannelProgram.run(arguments[1], uri: arguments[2], arguments[3], count: count)
+        }
         guard arguments.count >= 3, let port = Int(arguments[1]), let seconds = Double(arguments[2]) else {
             let usage = "usage: client-bench PORT SECONDS [OPERATION IN_FLIGHT]\n"
             _ = write(STDERR_FILENO, usage, usage.utf8.count)

@@ -89,7 +89,7 @@ public actor BulkWriter<Element: Codable & Sendable> {
         let first = nextIndex - count
         let request = Request.batchWrite(
             database: collection.database, collection: collection.name,
-            operations: EncodedValue(elements: output, count: count), atomic: false, ordered: false)
+            operations: EncodedValue(elements: output.bytes, count: count), atomic: false, ordered: false)
         output.removeAll()
         gatheredCount = 0
         while batchesUnderWay >= options.concurrency { await oneSettled() }

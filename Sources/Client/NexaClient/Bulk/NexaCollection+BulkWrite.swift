@@ -47,7 +47,7 @@ extension NexaCollection {
         func closeBatch() {
             guard count > 0 else { return }
             let request: Request = .batchWrite(
-                database: database, collection: name, documents: EncodedValue(elements: documents, count: count),
+                database: database, collection: name, documents: EncodedValue(elements: documents.bytes, count: count),
                 atomic: client.scope != nil, ordered: ordered)
             steps.append(.inserts(request, count: count))
             documents.removeAll()

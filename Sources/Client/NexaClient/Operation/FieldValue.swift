@@ -48,8 +48,8 @@ struct EncodedValue {
     }
 
     /// An array of `count` values that are already encoded.
-    init(elements: OutputBytes, count: Int) {
+    init(elements: UnsafeRawBufferPointer, count: Int) {
         output.writeArrayHeader(count)
-        output.append(elements.bytes)
+        output.append(elements)
     }
 }

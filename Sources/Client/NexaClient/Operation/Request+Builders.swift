@@ -344,10 +344,11 @@ extension Request {
 
     /// Holds a snapshot on this node, for read-only transactions on any of its connections.
     static func leaseSnapshot(
-        database: String? = nil, snapshot: [UInt8]? = nil, leaseMilliseconds: Int? = nil
+        database: String? = nil, snapshot: [UInt8]? = nil, name: String? = nil, leaseMilliseconds: Int? = nil
     ) -> Request {
         var request = Request(.leaseSnapshot, database: database)
         request.add("snapshot", scalar: snapshot)
+        request.add("name", scalar: name)
         request.add("lease_ms", scalar: leaseMilliseconds)
         return request
     }

@@ -10,7 +10,12 @@ package struct Request: Sendable {
     /// Whether the node recognises a repetition of this write by its operation id. Changes of accounts have none.
     package let takesOperationID: Bool
     /// A write that can be repeated without an `op_id`.
-    var isIdempotent: Bool { type == .createConsumer || type == .advanceConsumer || type == .dropConsumer }
+    var isIdempotent: Bool {
+        switch type {
+        case .createConsumer, .advanceConsumer, .dropConsumer, .openChannel, .channelWrite, .dropChannel: true
+        default: false
+        }
+    }
     package var database: String?
     package var collection: String?
     package var key: DocumentValue?

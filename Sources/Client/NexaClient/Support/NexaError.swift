@@ -49,6 +49,10 @@ public struct NexaError: Error, Sendable {
         case transactionTimeout = "TransactionTimeout"
         /// A transaction's read set or write set exceeds a limit.
         case transactionTooLarge = "TransactionTooLarge"
+        /// Another writer has opened the ingest channel, or it was dropped.
+        case channelFenced = "ChannelFenced"
+        /// A failover has rolled back acknowledged batches of an ingest channel.
+        case channelGap = "ChannelGap"
         /// Any other refusal of the node: see `code`.
         case server = "Server"
     }
@@ -112,6 +116,8 @@ public struct NexaError: Error, Sendable {
         case "TRANSACTION_ABORTED": .transactionAborted
         case "TRANSACTION_TIMEOUT": .transactionTimeout
         case "TRANSACTION_TOO_LARGE": .transactionTooLarge
+        case "CHANNEL_FENCED": .channelFenced
+        case "CHANNEL_GAP": .channelGap
         default: .server
         }
     }

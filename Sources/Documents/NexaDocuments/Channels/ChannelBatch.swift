@@ -60,7 +60,8 @@ final class ChannelCommit {
             while index < failure.index, walk.next() != nil { index += 1 }
             guard let item = walk.next() else { preconditionFailure("an error belongs to an item") }
             index += 1
-            try addDeadLetter(item, failure.error.code, failure.error.message, to: worker, options)
+            let error: DocumentError = InvalidItems.fault(of: item) ?? failure.error
+            try addDeadLetter(item, error.code, error.message, to: worker, options)
         }
         var rejectedCount: Int = errors.count
         if !batch.rejected.isEmpty {

@@ -118,7 +118,8 @@ extension MessageType {
             ])
         case .leaseSnapshot:
             MessageRow("LEASE_SNAPSHOT", .read, .pool, fields: [
-                .database, .after, .waitMilliseconds, .maxStalenessMilliseconds, .readConcern, .timeoutMilliseconds
+                .name, .database, .after, .waitMilliseconds, .maxStalenessMilliseconds, .readConcern,
+                .timeoutMilliseconds
             ], others: "snapshot lease_ms")
         case .openChannel:
             MessageRow("OPEN_CHANNEL", .write, .pool, isWrite: true, fields: [

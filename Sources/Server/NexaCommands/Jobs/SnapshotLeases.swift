@@ -14,17 +14,45 @@ package final class SnapshotLeases: Job, Sendable {
         let operationID: UInt64
         var nanoseconds: UInt64
         var deadline: UInt64
+
+        var lastUse: UInt64 { deadline - nanoseconds }
+    }
+
+    /// A name is private to its user.
+    struct Name: Hashable {
+        let user: String?
+        let text: String
     }
 
     private static let countMax: Int = 1_024
+    private static let nameCountMax: Int = 16_384
     private static let idleNanoseconds: UInt64 = 3_600_000_000_000
 
     package let priority = JobPriority.system
     private let store: DocumentStore
     private let running: RunningOperations
     private let leases = Mutex<[SnapshotToken: Lease]>([:])
+    /// `order` is a ring, in which `next` is the oldest once it is full.
+    private let names = Mutex<(tokens: [Name: SnapshotToken], order: [Name], next: Int)>(([:], [], 0))
 
     init(_ store: DocumentStore, running: RunningOperations) { (self.store, self.running) = (store, running) }
+
+    /// Returns the token of `name`, which becomes `proposed` if it has none. A name outlives its
+    /// lease, so that a late reader learns that it is late.
+    func bind(_ name: Name, to proposed: SnapshotToken?) -> SnapshotToken? {
+        names.withLock { names in
+            if let bound = names.tokens[name] { return bound }
+            guard let proposed else { return nil }
+            if names.order.count < Self.nameCountMax {
+                names.order.append(name)
+            } else {
+                names.tokens[exchange(&names.order[names.next], with: name)] = nil
+                names.next = (names.next + 1) % Self.nameCountMax
+            }
+            names.tokens[name] = proposed
+            return proposed
+        }
+    }
 
     /// Renews a lease and returns its snapshot; nil if there is none.
     func renew(_ token: SnapshotToken, for nanoseconds: UInt64? = nil) -> Transaction? {
@@ -38,8 +66,9 @@ package final class SnapshotLeases: Job, Sendable {
         }
     }
 
-    /// Lists the lease in LIST_OPERATIONS, where it can be killed. The caller wakes the job.
-    func add(_ transaction: Transaction, as token: SnapshotToken, for nanoseconds: UInt64, user: String?) throws(DocumentError) {
+    /// Lists the lease in LIST_OPERATIONS, where it can be killed. The caller wakes the job. At the
+    /// limit the least recently used lease ends: most readers cannot release theirs.
+    func add(_ transaction: Transaction, as token: SnapshotToken, for nanoseconds: UInt64, user: String?) {
         let operation = RunningOperation(
             id: running.takeID(), kind: "SNAPSHOT_LEASE", user: user, WorkContext(store.memory, .committed)
         ) { [weak self] in self?.release(token) }
@@ -47,10 +76,10 @@ package final class SnapshotLeases: Job, Sendable {
         let lease = Lease(
             transaction: transaction, operationID: operation.id, nanoseconds: nanoseconds,
             deadline: MonotonicClock.nanoseconds() + nanoseconds)
-        try leases.withLock { (leases) throws(DocumentError) in
-            guard leases.count < Self.countMax else {
-                throw DocumentError(
-                    .overloaded, "The node holds \(Self.countMax) leased snapshots: release some, or shorten their leases")
+        leases.withLock { leases in
+            if leases.count >= Self.countMax, let oldest = leases.min(by: { $0.value.lastUse < $1.value.lastUse }) {
+                leases[oldest.key] = nil
+                running.remove(oldest.value.operationID)
             }
             if let replaced = leases.updateValue(lease, forKey: token) { running.remove(replaced.operationID) }
             running.add(operation)

@@ -66,7 +66,8 @@ struct AccessCheck {
         switch type {
         case .connect, .ping, .disconnect, .status, .cancel, .cursorCredit, .unsubscribeChanges, .createUser, .deleteUser,
             .listUsers, .changePassword, .alterUser, .listDatabases, .snapshotBegin, .snapshotGet, .snapshotDone, .snapshotHash,
-            .listOperations, .killOperation, .slowQueries, .collectionLoad, .compact, .begin, .commit, .abort, .leaseSnapshot:
+            .listOperations, .killOperation, .slowQueries, .collectionLoad, .compact, .begin, .commit, .abort, .leaseSnapshot,
+            .listChannels:
             return (.node, nil)
         case .listCollections where fields.asksForDatabases: return (.node, nil)
         case .createDatabase, .dropDatabase: return (.database(namedDatabase(session)), nil)

@@ -19,6 +19,7 @@ struct BodyReader {
 
     /// Reads the whole body.
     func all() async throws(Problem) -> ByteBuffer {
+        let inflater: BodyInflater? = try BodyInflater.make(for: exchange)
         let clock: BodyClock? =
             exchange.request.body.hasWholeBody
             ? nil : BodyClock(exchange.channel, milliseconds: exchange.node.limits.frameMilliseconds)
@@ -28,13 +29,13 @@ struct BodyReader {
         defer { if claim != nil { exchange.expectBody(holding: nil) } }
         var whole = ByteBuffer()
         do {
-            while var part = try await exchange.request.body.nextBytes() {
+            while var part = inflater == nil ? try await exchange.request.body.nextBytes() : try await inflater?.nextBytes() {
                 let byteCount = whole.readableBytes + part.readableBytes
                 guard byteCount <= byteCountMax else { throw exchange.bodyTooLarge }
                 let step = ConnectionLimits.progressByteCount
                 if byteCount / step > whole.readableBytes / step { clock?.restart() }
                 if byteCount > allowed {
-                    let length = exchange.request.headers[.contentLength].flatMap { Int($0) }
+                    let length = inflater == nil ? exchange.request.headers[.contentLength].flatMap { Int($0) } : nil
                     allowed = length ?? (byteCount <= Self.guessedByteCount ? Self.guessedByteCount : byteCountMax)
                     if claim.take() != nil { exchange.expectBody(holding: nil) }
                     claim = try await exchange.claim(body: allowed, pausing: clock)

@@ -11,7 +11,7 @@ extension Exchange {
     var isDestructive: Bool {
         switch route {
         case .action(_, .update), .action(_, .delete), .action(_, .alter), .action(_, .rename), .action(_, .materialize), .index,
-            .batch:
+            .batch, .channel:
             true
         case .document, .user: method != .get && method != .head
         default: method == .delete

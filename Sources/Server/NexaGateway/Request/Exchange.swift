@@ -116,12 +116,7 @@ struct Exchange: Sendable {
     }
 
     private func checkContentType() throws(Problem) {
-        if let coding = request.headers[.contentEncoding], !FieldList(coding).allSatisfy({ $0.lowercased() == "identity" }) {
-            var problem = Problem(
-                .unsupportedMediaType, "Content-Encoding \(coding) is not supported: send the body uncompressed")
-            problem.fields[.acceptEncoding] = "identity"
-            throw problem
-        }
+        if request.headers.contains(.contentEncoding) { _ = try BodyInflater.codec(for: self) }
         guard let field = request.headers[.contentType] else { return }
         let essence = MediaType.essence(field)
         guard essence.isEmpty || MediaType.isJSON(essence) || sendsLines else {

@@ -10,6 +10,8 @@ struct RequestMap {
     private let bytes: [UInt8]
     private var fields: [(name: String, value: Range<Int>)]
 
+    var byteCount: Int { bytes.count }
+
     /// A map without fields.
     init() { (bytes, fields) = ([], []) }
 

@@ -35,6 +35,8 @@ extension Route {
         case .changes: "/changes"
         case .consumers: "/consumers"
         case .consumer: "/consumers/{name}"
+        case .channels: "/channels"
+        case .channel: "/channels/{name}"
         case .users: "/users"
         case .newUser: "/users/create"
         case .user: "/users/{name}"

@@ -51,6 +51,8 @@ package enum Route: Equatable, Sendable {
     case changes
     case consumers
     case consumer(String)
+    case channels
+    case channel(String)
     case logIn
     case session
     case users
@@ -130,6 +132,8 @@ package enum Route: Equatable, Sendable {
         case ("changes", 1): .changes
         case ("consumers", 1): .consumers
         case ("consumers", 2): .consumer(path[1])
+        case ("channels", 1): .channels
+        case ("channels", 2): .channel(path[1])
         case ("users", 1): .users
         case ("users", 2): path[1] == "create" && method == .post ? .newUser : .user(path[1])
         case ("slow-queries", 1): .slowQueries
@@ -189,7 +193,8 @@ package enum Route: Equatable, Sendable {
         case .action, .batch, .logIn, .newUser, .compactions: [.post]
         case .compaction, .session: [.get, .head]
         case .changes: [.get]
-        case .consumers: [.get, .head]
+        case .consumers, .channels: [.get, .head]
+        case .channel: [.put, .post, .delete]
         case .consumer: [.put, .patch, .delete]
         case .databases, .users: [.get, .head, .post]
         case .database, .operation: [.delete]

@@ -24,7 +24,7 @@ extension RouteFields {
             parameters: FieldNames("database id_type merge upsert keep_types", tolerated: "bigints _ nocache bare include_vector rev")),
         RouteFields(
             .post, "/collections/{collection}/bulk",
-            parameters: FieldNames("database atomic ordered keep_types", tolerated: "bigints _ nocache bare include_vector rev"),
+            parameters: FieldNames("database atomic ordered strict channel dead_letters keep_types", tolerated: "bigints _ nocache bare include_vector rev"),
             body: FieldNames("documents atomic ordered", tolerated: "comment")),
         RouteFields(
             .post, "/batch",
@@ -82,6 +82,22 @@ extension RouteFields {
             .post, "/collections/{collection}/explain",
             parameters: FieldNames("database filter|filters|query sort collation fields|projection limit skip|offset cursor hint include_vector rev keep_types", tolerated: "dimensions bigints _ nocache"),
             body: FieldNames("filter|filters|query sort fields|projection limit|k|top_k skip|offset cursor collation hint include_vector rev vector|query_vector vectors like field metric effort exact min_score text match highlight weights candidates rank_constant check any_order pipeline", tolerated: "dimensions comment")),
+        RouteFields(
+            .put, "/channels/{name}",
+            parameters: FieldNames("collection database", tolerated: "bigints keep_types _ nocache bare include_vector rev"),
+            body: FieldNames("", tolerated: "comment")),
+        RouteFields(
+            .post, "/channels/{name}",
+            parameters: FieldNames("collection database keep_types", tolerated: "bigints _ nocache bare include_vector rev"),
+            body: FieldNames("owner sequence source_offset operations dead_letters rejected", tolerated: "comment")),
+        RouteFields(
+            .delete, "/channels/{name}",
+            parameters: FieldNames("collection database", tolerated: "bigints keep_types _ nocache bare include_vector rev"),
+            body: FieldNames("", tolerated: "comment")),
+        RouteFields(
+            .get, "/channels",
+            parameters: FieldNames("collection database", tolerated: "bigints keep_types _ nocache"),
+            body: FieldNames("", tolerated: "comment")),
         RouteFields(
             .get, "/databases",
             parameters: FieldNames("", tolerated: "bigints keep_types _ nocache"),

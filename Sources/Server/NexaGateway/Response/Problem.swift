@@ -19,6 +19,8 @@ package struct Problem: Error {
         case forbidden = "FORBIDDEN"
         case notFound = "NOT_FOUND"
         case methodNotAllowed = "METHOD_NOT_ALLOWED"
+        case conflict = "CONFLICT"
+        case rejected = "DOCUMENTS_REJECTED"
         case notAcceptable = "NOT_ACCEPTABLE"
         case requestTimeout = "REQUEST_TIMEOUT"
         case preconditionFailed = "PRECONDITION_FAILED"
@@ -39,10 +41,12 @@ package struct Problem: Error {
             case .methodNotAllowed: 405
             case .notAcceptable: 406
             case .requestTimeout: 408
+            case .conflict: 409
             case .preconditionFailed: 412
             case .tooLarge: 413
             case .unsupportedMediaType: 415
             case .misdirected: 421
+            case .rejected: 422
             case .overloaded: 429
             case .internal: 500
             case .unsupported: 501

@@ -26,11 +26,11 @@ struct BulkLoad {
     private let exchange: Exchange
     private let target: Target
     private let batches: LineBatches
+    private let upload: ChannelUpload?
 
-    init(_ exchange: Exchange, _ target: Target) {
-        self.exchange = exchange
-        self.target = target
-        batches = LineBatches(exchange)
+    init(_ exchange: Exchange, _ target: Target, through upload: ChannelUpload? = nil) throws(Problem) {
+        (self.exchange, self.target, self.upload) = (exchange, target, upload)
+        batches = try LineBatches(exchange, upload)
     }
 
     /// Stores all lines and calls `took` after each batch. Answers the error that ended it early; nil: all lines were
@@ -61,21 +61,20 @@ struct BulkLoad {
     private func store(_ batch: LineBatches.Batch) async throws(Problem) -> Batch {
         // The next batch may be waiting for this room.
         defer { batch.claim?.release() }
-        guard !batch.places.isEmpty else { return Batch(outcomes: batch.outcomes) }
-        var write = NodeRequest(.batchWrite, capacity: batch.documents.byteCount + 256)
-        write.add(target, exchange)
+        guard !batch.places.isEmpty || upload != nil else { return Batch(outcomes: batch.outcomes) }
+        var write: NodeRequest = try request(for: batch)
         write.add("documents") { output in
             output.writeArrayHeader(batch.places.count)
             output.append(batch.documents.bytes)
         }
-        write.add("atomic", false)
-        write.add("ordered", false)
-        // Each batch is a separate write with its own operation id.
-        try write.addWriteOptions(exchange, part: batch.number)
-        let frame = try await exchange.ask(write.frame(), isWrite: true)
+        let frame: LocalFrame
+        do throws(Problem) { frame = try await exchange.ask(write.frame(), isWrite: true) } catch {
+            throw Self.numberingLine(in: error, of: batch)
+        }
         defer { exchange.state.hold(response: nil) }
         let answer = frame.payload.withUnsafeReadableBytes { try? MessagePackValue(decoding: $0) }
-        guard let ids = answer?["document_ids"]?.arrayValue else { throw JSONBody.unreadable }
+        // A channel returns no ids.
+        guard let ids = upload == nil ? answer?["document_ids"]?.arrayValue : [] else { throw JSONBody.unreadable }
         var failures: [Int: MessagePackValue] = [:]
         for failure in answer?["errors"]?.arrayValue ?? [] { failures[Int(failure["index"]?.intValue ?? -1)] = failure }
         var outcomes = batch.outcomes
@@ -90,5 +89,28 @@ struct BulkLoad {
             }
         }
         return Batch(outcomes: outcomes, token: frame.token, isSlowDown: frame.isSlowDown)
+    }
+
+    private func request(for batch: LineBatches.Batch) throws(Problem) -> NodeRequest {
+        if let upload { return try upload.request(for: batch) }
+        var write = NodeRequest(.batchWrite, capacity: batch.documents.byteCount + 256)
+        write.add(target, exchange)
+        write.add("atomic", false)
+        write.add("ordered", false)
+        // Each batch is a separate write with its own operation id.
+        try write.addWriteOptions(exchange, part: batch.number)
+        return write
+    }
+
+    /// An atomic batch fails with the `index` of its item, which the client knows by its line.
+    private static func numberingLine(in problem: Problem, of batch: LineBatches.Batch) -> Problem {
+        var problem: Problem = problem
+        problem.details = problem.details.map { detail in
+            guard detail.key == "index", let index = detail.value.intValue, batch.places.indices.contains(Int(index)),
+                case .stored(let line, _) = batch.outcomes[batch.places[Int(index)]]
+            else { return detail }
+            return .init("index", .int(Int64(line)))
+        }
+        return problem
     }
 }

@@ -25,13 +25,9 @@ extension Exchange {
 
     private func operationsFrame(_ database: String?, _ map: RequestMap) throws(Problem) -> OutputBytes {
         let map: RequestMap = try applied(map)
-        var operations: [UInt8] = map.value("operations") ?? []
-        var hasObjectKey = false
-        if let problem = operations.withUnsafeBytes({ BatchOperations.problem(in: $0, &hasObjectKey) }) { throw problem }
-        if hasObjectKey { operations = operations.withUnsafeBytes(BatchOperations.unwrappingKeys) }
-        var batch = NodeRequest(.batchWrite, capacity: operations.count + 256)
+        var batch = NodeRequest(.batchWrite, capacity: map.byteCount + 256)
         batch.add("database", optional: database)
-        operations.withUnsafeBytes { batch.add("operations", raw: $0) }
+        try batch.addOperations(of: map)
         batch.add(map, renaming: ["operations": nil])
         try batch.addWriteOptions(self)
         return batch.frame()
@@ -50,6 +46,16 @@ extension Exchange {
         }
         body.append("}")
         return body.output
+    }
+}
+
+extension NodeRequest {
+    mutating func addOperations(of map: RequestMap) throws(Problem) {
+        var operations: [UInt8] = map.value("operations") ?? []
+        var hasObjectKey = false
+        if let problem = operations.withUnsafeBytes({ BatchOperations.problem(in: $0, &hasObjectKey) }) { throw problem }
+        if hasObjectKey { operations = operations.withUnsafeBytes(BatchOperations.unwrappingKeys) }
+        operations.withUnsafeBytes { add("operations", raw: $0) }
     }
 }
 

@@ -2,6 +2,7 @@
 
 import HTTPTypes
 import NIOCore
+import NexaServer
 import NexaWire
 
 extension Exchange {
@@ -12,6 +13,12 @@ extension Exchange {
             guard try parameters.flag(name) == true else { continue }
             throw QueryParameters.bad(name, "needs a JSON array as the body: lines are stored independently of each other")
         }
+        for name in ["channel", "dead_letters"] where !sendsLines && parameters.text(name) != nil {
+            throw QueryParameters.bad(name, "needs a body of type \(MediaType.lines)")
+        }
+        if parameters.text("dead_letters") != nil, parameters.text("channel") == nil {
+            throw QueryParameters.bad("dead_letters", "does not apply without 'channel'")
+        }
         return sendsLines ? try await bulkLines(into: target) : try await bulkList(into: target)
     }
 
@@ -19,7 +26,30 @@ extension Exchange {
     private func bulkList(into target: Target) async throws(Problem) -> Answer {
         let text = try await BodyReader(self).all()
         let frame = try await work(on: text.readableBytes) { () throws(Problem) in try batchFrame(target, text) }
-        return try await success(try await ask(frame, isWrite: true), status: 201)
+        let isStrict: Bool = try parameters.flag("strict") ?? false
+        let response: LocalFrame = try await ask(frame, isWrite: true)
+        if isStrict, response.payload.withUnsafeReadableBytes({ findValue("errors", in: $0) != nil }) {
+            throw try await work(on: response.payload.readableBytes) { () throws(Problem) in
+                let result = response.payload.withUnsafeReadableBytes { try? MessagePackValue(decoding: $0) }
+                guard let count = result?["count"]?.intValue, let errors = result?["errors"]?.arrayValue else {
+                    throw JSONBody.unreadable
+                }
+                return Self.rejection(count: Int(count), errors.count, Array(errors.prefix(Self.failureCountMax)))
+            }
+        }
+        return try await success(response, status: 201)
+    }
+
+    private static func summary(count: Int, _ failureCount: Int, _ failures: [MessagePackValue]) -> [MessagePackValue.Entry] {
+        [.init("count", .int(Int64(count))), .init("error_count", .int(Int64(failureCount))), .init("errors", .array(failures))]
+    }
+
+    /// The response of a strict request. It is a 4xx, because a retry would duplicate what is stored.
+    private static func rejection(count: Int, _ failureCount: Int, _ failures: [MessagePackValue]) -> Problem {
+        let first: String = failures.first?["error"]?.stringValue ?? ""
+        return Problem(
+            .rejected, "Documents stored: \(count); rejected: \(failureCount). The first error: \(first)",
+            details: summary(count: count, failureCount, failures))
     }
 
     private func batchFrame(_ target: Target, _ text: ByteBuffer) throws(Problem) -> OutputBytes {
@@ -57,18 +87,25 @@ extension Exchange {
     /// to read the answer while it sends; otherwise both sides would wait for each other.
     private func bulkLines(into target: Target) async throws(Problem) -> Answer {
         guard Acceptance(request.headers[.accept]).prefersLines else { return try await bulkSummary(into: target) }
+        if try parameters.flag("strict") == true || parameters.text("channel") != nil {
+            throw QueryParameters.bad(
+                parameters.text("channel") == nil ? "strict" : "channel", "needs a summary: send no Accept: \(MediaType.lines)")
+        }
         var answer = Answer(status: 200, type: MediaType.lines)
         answer.body = .stream { writer in try await self.writeOutcomes(of: target, to: writer) }
         return answer
     }
 
-    /// `{status, collection, count, error_count, errors: [{index, code, error}]}`
+    /// `{status, collection, count, error_count, errors: [{index, code, error}], skipped?}`
     private func bulkSummary(into target: Target) async throws(Problem) -> Answer {
         var (count, failureCount) = (0, 0)
         var failures: [MessagePackValue] = []
         var token: PositionToken?
         var isSlowDown = false
-        let stopped = await BulkLoad(self, target).run { (batch: BulkLoad.Batch) async in
+        let isStrict: Bool = try parameters.flag("strict") ?? false
+        let upload: ChannelUpload? = try await ChannelUpload.open(self, target)
+        let load = try BulkLoad(self, target, through: upload)
+        let stopped = await load.run { (batch: BulkLoad.Batch) async in
             token = batch.token ?? token
             isSlowDown = batch.isSlowDown
             for outcome in batch.outcomes {
@@ -86,13 +123,12 @@ extension Exchange {
             problem.details.append(.init("count", .int(Int64(count))))
             throw problem
         }
-        var answer = Answer(
-            status: failureCount == 0 ? 201 : 200,
-            value: .map([
-                .init("status", failureCount == 0 ? "success" : "partial"), .init("collection", .string(target.collection)),
-                .init("count", .int(Int64(count))), .init("error_count", .int(Int64(failureCount))),
-                .init("errors", .array(failures)),
-            ]))
+        if isStrict, failureCount > 0 { throw Self.rejection(count: count, failureCount, failures) }
+        var entries: [MessagePackValue.Entry] =
+            [.init("status", failureCount == 0 ? "success" : "partial"), .init("collection", .string(target.collection))]
+            + Self.summary(count: count, failureCount, failures)
+        if let upload { entries.append(.init("skipped", .int(Int64(upload.committed.lineCount)))) }
+        var answer = Answer(status: failureCount == 0 ? 201 : 200, value: .map(entries))
         answer.token = token
         if isSlowDown { answer.fields[.nexaSlowDown] = "1" }
         return answer

@@ -19,6 +19,10 @@ final class LineBatches: @unchecked Sendable {
         var documents = OutputBytes(capacity: 0)
         /// The indices of the parsed lines in `outcomes`.
         var places: [Int] = []
+        /// For a channel: the lines that could not be parsed, cut to `byteCountMax`, and the
+        /// position after the batch.
+        var rejected: [(line: Int, text: ByteBuffer, problem: Problem)] = []
+        var end = UploadPosition()
         /// Its room in the node's buffers.
         var claim: BufferClaim?
     }
@@ -32,6 +36,10 @@ final class LineBatches: @unchecked Sendable {
 
     private let exchange: Exchange
     private let clock: BodyClock
+    private let inflater: BodyInflater?
+    private let upload: ChannelUpload?
+    /// Kept only for a channel.
+    private var position = UploadPosition()
     private var lines = LineSplitter()
     /// A line that did not fit in the last batch.
     private var heldLine: ByteBuffer?
@@ -41,8 +49,8 @@ final class LineBatches: @unchecked Sendable {
     private var lineCount = 0
     private var batchCount = 0
 
-    init(_ exchange: Exchange) {
-        self.exchange = exchange
+    init(_ exchange: Exchange, _ upload: ChannelUpload?) throws(Problem) {
+        (self.exchange, self.upload, inflater) = (exchange, upload, try BodyInflater.make(for: exchange))
         // MessagePack has at most three times the length of its JSON (`-0`), and a batch has less than twice `byteCountMax`.
         byteCountMax = min(256 << 10, exchange.node.limits.frameByteCountMax / 8)
         documentByteCountMax = exchange.node.limits.frameByteCountMax - 1_024
@@ -60,6 +68,7 @@ final class LineBatches: @unchecked Sendable {
     private func read() async throws(Problem) -> Batch? {
         clock.restart()
         defer { clock.stop() }
+        if let upload, batchCount == 0 { try await skipCommittedLines(of: upload) }
         // The lines are copied, so that they do not keep the buffers in memory in which they arrived.
         var text = ByteBuffer()
         var ends: [Int] = []
@@ -93,12 +102,27 @@ final class LineBatches: @unchecked Sendable {
         return batch
     }
 
+    private func skipCommittedLines(of upload: ChannelUpload) async throws(Problem) {
+        var byteCount: Int = 0
+        while position.lineCount < upload.committed.lineCount, let line = try await nextLine() {
+            position.add(line)
+            lineClaim = nil
+            byteCount += line.readableBytes
+            guard byteCount >= byteCountMax else { continue }
+            byteCount = 0
+            clock.restart()
+        }
+        guard position == upload.committed else { throw upload.mismatch }
+        lineCount = position.lineCount
+    }
+
     private func parse(_ text: ByteBuffer, _ ends: [Int], number: Int, firstLine: Int) -> Batch {
         var batch = Batch(number: number, documents: OutputBytes(capacity: text.readableBytes + 64))
         var start = 0
         for (index, end) in ends.enumerated() {
             let line = text.getSlice(at: text.readerIndex + start, length: end - start) ?? ByteBuffer()
             start = end
+            if upload != nil { position.add(line) }
             do throws(Problem) {
                 let byteCount = batch.documents.byteCount
                 try NodeRequest.write(document: line, exchange.json, into: batch.documents)
@@ -110,8 +134,12 @@ final class LineBatches: @unchecked Sendable {
                 batch.outcomes.append(.stored(line: firstLine + index, id: ""))
             } catch {
                 batch.outcomes.append(.failed(line: firstLine + index, code: error.code, error: error.detail))
+                guard upload != nil else { continue }
+                batch.rejected.append(
+                    (firstLine + index, line.getSlice(at: line.readerIndex, length: byteCountMax) ?? line, error))
             }
         }
+        batch.end = position
         return batch
     }
 
@@ -132,12 +160,14 @@ final class LineBatches: @unchecked Sendable {
                 exchange.expectBody(holding: lineClaim)
             }
             do {
-                if let part = try await exchange.request.body.nextBytes() {
+                if let part = inflater == nil ? try await exchange.request.body.nextBytes() : try await inflater?.nextBytes() {
                     lines.append(part)
                 } else {
                     isAtEnd = true
                     lines.finish()
                 }
+            } catch let problem as Problem {
+                throw problem
             } catch {
                 throw BodyReader.broken(error, isLate: clock.isOver)
             }

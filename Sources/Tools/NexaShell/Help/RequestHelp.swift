@@ -703,6 +703,8 @@ enum RequestHelp {
             snapshot?: bytes
                 Renews this snapshot, or takes the one that another node returned.
                 Default: a new one.
+            name?: string
+                A name of up to 128 bytes under which readers agree on one snapshot.
             lease_ms?: uint
                 How long it is held after its last use. Default: 600,000; at most
                 3,600,000. 0 releases snapshot.

@@ -1,4 +1,5 @@
 import ArgumentParser
+import Glibc
 import NexaBlockingClient
 import NexaShell
 import NexaWire
@@ -8,7 +9,8 @@ struct Status: ParsableCommand {
     static let configuration = CommandConfiguration(
         abstract: "Show a node's version, role, log position, sizes and load.",
         discussion: """
-            Prints the STATUS response (see docs/reference/protocol.md), with nested fields as dotted paths.
+            Prints the STATUS response (see docs/reference/protocol.md), with nested fields as dotted paths,
+            and the offset and age of up to 1,000 ingest channels.
 
             EXAMPLES
               nexadb status
@@ -17,19 +19,53 @@ struct Status: ParsableCommand {
             EXIT CODES  0 shown, 1 failed, 5 the node cannot be reached.
             """)
 
+    private static let channelCountMax: Int64 = 1_000
+
     @OptionGroup var node: NodeOptions
     @Flag(help: "Print the response as JSON.") var json = false
 
     func run() throws {
         try ToolExit.guarded {
             let connection = try ClientConnection.open(node.endpoint(), node.clientOptions(name: "nexadb-status"))
-            let status = try connection.request(.status).payload
+            var status = try connection.request(.status).payload
+            let (channels, count) = try Self.channels(connection)
+            if count > 0, let entries = status.mapValue {
+                let listed: MessagePackValue = json ? .array(channels) : .map(channels.map(Self.row))
+                status = .map(entries + [.init("channel_count", .int(count)), .init("channels", listed)])
+            }
             if json {
                 Console.say(JSONLayout.pretty(status))
             } else {
                 for line in Self.table(status) { Console.say(line) }
             }
         }
+    }
+
+    /// The first channels with their `age_seconds`, and the number of all. STATUS leaves them out,
+    /// because clients poll it. An earlier release, a witness and a node that refuses reads have none.
+    private static func channels(_ connection: ClientConnection) throws(ClientError) -> ([MessagePackValue], Int64) {
+        let listed: MessagePackValue
+        do throws(ClientError) {
+            listed = try connection.request(
+                .listChannels, ["all_databases": true, "limit": .int(channelCountMax), "read_concern": "local"]
+            ).payload
+        } catch {
+            guard ["UNKNOWN_TYPE", "UNSUPPORTED", "STALE_READ", "FORBIDDEN"].contains(error.code) else { throw error }
+            return ([], 0)
+        }
+        let now = Double(time(nil))
+        let channels: [MessagePackValue] = (listed["channels"]?.arrayValue ?? []).map {
+            let age: Double = max(0, now - ($0["updated_at"]?.doubleValue ?? now))
+            return .map(($0.mapValue ?? []) + [.init("age_seconds", .int(Int64(age)))])
+        }
+        return (channels, listed["count"]?.intValue ?? 0)
+    }
+
+    private static func row(of channel: MessagePackValue) -> MessagePackValue.Entry {
+        func text(_ name: String) -> String { channel[name].map { JSONText.write($0) } ?? "" }
+        let name: String = ["database", "collection", "name"].compactMap { channel[$0]?.stringValue }.joined(separator: "/")
+        let counts = "\(text("written")) written, \(text("rejected")) rejected"
+        return .init(name, .string("offset \(text("source_offset")), age \(text("age_seconds")) s, \(counts)"))
     }
 
     /// One line per value, with names of equal width.

@@ -248,6 +248,7 @@ class AbortBuilder extends Builder {
 /** Holds a snapshot on this node, for read-only transactions on any of its connections. */
 class LeaseSnapshotBuilder extends Builder {
   snapshot(value) { this.writer.value('snapshot', value); return this; }
+  name(value) { this.writer.value('name', value); return this; }
   leaseMs(value) { this.writer.value('lease_ms', value); return this; }
 }
 

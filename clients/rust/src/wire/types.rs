@@ -112,7 +112,7 @@ request_types! {
     ];
     /// Holds a snapshot on this node, for read-only transactions on any of its connections.
     LeaseSnapshot = 0x56, Read, [
-        "snapshot" "lease_ms" "database" "after" "wait_ms" "max_staleness_ms" "read_concern"
+        "snapshot" "name" "lease_ms" "database" "after" "wait_ms" "max_staleness_ms" "read_concern"
         "timeout_ms"
     ];
     /// Opens an ingest channel, fences its previous owner and returns its committed offset.

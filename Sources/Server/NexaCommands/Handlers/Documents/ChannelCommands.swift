@@ -93,6 +93,10 @@ struct ChannelCommands: RequestHandler {
     func list(_ call: inout Call, _ payload: Bytes, _ session: Session) throws(DocumentError) -> Reply {
         _ = try fields.text(.database)
         let isAll: Bool = try fields.otherFlag("all_databases", in: payload, of: .listChannels) ?? false
+        if !isAll, !session.isUnlimited {
+            try executor.access.authorize(
+                .listChannels, session.principal, in: .database(fields.requestedNames(session).database))
+        }
         let (limit, lsn): (Int, LSN) = (try fields.count(.limit) ?? .max, try readPosition(&call))
         var only: UInt32?
         if fields.raw(.collection) != nil {

@@ -14,15 +14,22 @@ struct LeaseCommand: RequestHandler {
     private static let millisecondsDefault: UInt64 = 600_000
     private static let millisecondsMax: UInt64 = 3_600_000
 
-    static func lost(_ cause: String) -> DocumentError {
-        DocumentError(.snapshotLost, "This node does not hold the snapshot: \(cause)")
+    static func lost(_ cause: String, _ token: SnapshotToken? = nil) -> DocumentError {
+        DocumentError(
+            .snapshotLost, "This node does not hold the snapshot: \(cause)",
+            details: token.map { [.init("snapshot", .binary($0.encoded))] } ?? [])
     }
 
     func lease(_ call: inout Call, _ payload: Bytes, _ session: Session) throws(DocumentError) -> Reply {
         _ = try fields.text(.database)
         var given: SnapshotToken?
         if let value = fields.other("snapshot", in: payload, of: .leaseSnapshot) { given = try SnapshotToken(field: value) }
-        let nanoseconds: UInt64 = try milliseconds(in: payload, mayBeZero: given != nil) * 1_000_000
+        let nanoseconds: UInt64 = try milliseconds(in: payload, mayBeZero: given != nil || fields.raw(.name) != nil) * 1_000_000
+        if let name = try fields.text(.name) {
+            guard name.count <= 128 else { throw DocumentError.badField(.name, "'name' must have at most 128 bytes") }
+            given = node.leases.bind(SnapshotLeases.Name(user: session.principal?.user.name, text: name.text), to: given)
+            if given == nil { throw Self.lost("no snapshot has that name") }
+        }
         let visible: LSN = try readPosition(&call)
         let token: SnapshotToken
         if let given {
@@ -30,7 +37,7 @@ struct LeaseCommand: RequestHandler {
             if nanoseconds == 0 {
                 node.leases.release(given)
             } else if node.leases.renew(given, for: nanoseconds) == nil {
-                try node.leases.add(try take(given, &call), as: given, for: nanoseconds, user: session.principal?.user.name)
+                node.leases.add(try take(given, &call), as: given, for: nanoseconds, user: session.principal?.user.name)
             }
         } else {
             let transaction: Transaction = try TransactionCommands(executor: executor).makeTransaction(
@@ -38,12 +45,13 @@ struct LeaseCommand: RequestHandler {
             token = SnapshotToken(
                 epoch: replicationState.token(at: transaction.lsn, engine).epoch, lsn: transaction.lsn,
                 microseconds: transaction.workspace.microseconds)
-            try node.leases.add(transaction, as: token, for: nanoseconds, user: session.principal?.user.name)
+            node.leases.add(transaction, as: token, for: nanoseconds, user: session.principal?.user.name)
         }
         node.jobs.wake(node.leaseExpiry)
         let lsn: LSN = given == nil ? token.lsn : visible
         call.concern?.lsn = lsn
-        return Reply(["snapshot": .binary(token.encoded), "epoch": .uint(token.epoch), "lsn": .uint(token.lsn)], at: lsn, hold: lsn)
+        return Reply(
+            ["snapshot": .binary(token.encoded), "epoch": .uint(token.epoch), "lsn": .uint(token.lsn)], at: lsn, hold: lsn)
     }
 
     /// Pins the position of a token, once this node has it in the same history.
@@ -52,10 +60,10 @@ struct LeaseCommand: RequestHandler {
         _ = try executor.readConcern.position(&call, visible: engine.visibleLSN, after: position)
         // An old time would show documents that have long expired.
         guard token.microseconds > node.store.clock.expiryMicroseconds() - Int64(Self.millisecondsMax) * 1_000 else {
-            throw Self.lost("it is too old to be leased again")
+            throw Self.lost("it is too old to be leased again", token)
         }
         guard let transaction = Transaction(node.store, exactly: token.lsn, microseconds: token.microseconds) else {
-            throw Self.lost("a flush, a compaction or a change of the catalog has passed it")
+            throw Self.lost("a flush, a compaction or a change of the catalog has passed it", token)
         }
         return transaction
     }

@@ -283,6 +283,7 @@ if TYPE_CHECKING:
 
     LeaseSnapshotOptions = TypedDict("LeaseSnapshotOptions", {
         "snapshot": bytes | None,
+        "name": str | None,
         "lease_ms": int | None,
         "after": Sequence[int] | None,
         "wait_ms": int | None,

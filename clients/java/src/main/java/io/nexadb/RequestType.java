@@ -78,7 +78,7 @@ public enum RequestType {
             ""),
     /** Holds a snapshot on this node, for read-only transactions on any of its connections. */
     LEASE_SNAPSHOT(0x56, Access.READ, "",
-            "snapshot lease_ms database wait_ms"),
+            "snapshot name lease_ms database wait_ms"),
     /** Opens an ingest channel, fences its previous owner and returns its committed offset. */
     OPEN_CHANNEL(0x52, Access.WRITE, "collection name",
             "database"),
