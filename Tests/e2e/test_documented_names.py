@@ -92,7 +92,8 @@ def every_flag(*command: str) -> set[str]:
 
 
 def test_flags_that_stand_alone_on_a_page_belong_to_some_command():
-    scripts = "".join(path.read_text() for folder in ("Tests/bench", "Tests/e2e/rig/optimizer") for path in (ROOT / folder).glob("*.py"))
+    folders = ("Tests/bench", "Tests/e2e/rig/optimizer", "clients/python/src/nexadb/migrate")
+    scripts = "".join(path.read_text() for folder in folders for path in (ROOT / folder).glob("*.py"))
     known = every_flag() | set(re.findall(r"\"(--[a-z-]+)\"", scripts))
     for page in PAGES:
         text = "\n".join(line for line in re.sub(r"\\\n\s*", " ", page.read_text()).splitlines() if not OTHERS.search(line))

@@ -57,7 +57,7 @@ def test_the_limits_apply_to_the_inflated_body(node, name, coding, filler, heade
 
 
 def test_lines_are_bounded_by_the_compressed_size(node, name):
-    status, problem = Http(node)("POST", f"/collections/{name}/bulk", zstd((b" " * 999 + b"\n") * 100_000), Content_Encoding="zstd", **LINES)
+    status, problem = Http(node)("POST", f"/collections/{name}/bulk", zstd((b" " * 99_999 + b"\n") * 1000), Content_Encoding="zstd", **LINES)
     assert status == 413 and "1000 times" in problem["detail"]
 
 

@@ -147,6 +147,7 @@ OBJECTS = {
     "TextIndex": {},
     "HighlightOptions": {},
     "FusionWeights": {},
+    "RejectedRecord": {"record": 1, "error": "why"},
 }
 
 

@@ -138,7 +138,7 @@ def test_the_example_gets_a_response_of_the_declared_type(tmp_path, entry):
             assert client.ask(kind, payload).type == wire.SUCCESS
         example = json.loads(entry.example)
         if entry.name in ("CHANNEL_WRITE", "LIST_CHANNELS"):
-            owner = client.ok(wire.OPEN_CHANNEL, collection="events", name="partition-0")["owner"]
+            owner = client.ok(wire.OPEN_CHANNEL, collection="users", name="partition-0")["owner"]
             example |= {"owner": owner} if "owner" in example else {}
         response = client.ask(entry.byte, example)
     assert response.type in (wire.SUCCESS, wire.PONG), response.value

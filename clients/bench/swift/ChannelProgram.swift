@@ -48,7 +48,7 @@ enum ChannelProgram {
 
     private static func rate(_ client: NexaClient, _ kind: String, _ count: Int) async throws {
         let (events, text): (NexaCollection<Event>, String) = (
-            client.collection("rate", as: Event.self), String(repeating: "x", count: 100)
+            client.collection("rate", of: Event.self), String(repeating: "x", count: 100)
         )
         func event(_ n: Int) -> Event { Event(n: n, kind: "click", user: "user-\(n % 1000)", text: text) }
         _ = try await client.ping()

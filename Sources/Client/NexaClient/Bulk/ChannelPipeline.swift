@@ -21,7 +21,10 @@ final class ChannelPipeline: Sendable {
     private let hasFailed: Atomic<Bool> = Atomic(false)
     private let hadGap: Atomic<Bool> = Atomic(false)
 
-    init(_ client: NexaClient, opened: Document) { (self.client, state) = (client, Mutex((Progress(opened, sequence: 0), nil))) }
+    init(_ client: NexaClient, opened: Document) {
+        self.client = client
+        state = Mutex((Progress(opened, sequence: 0), nil))
+    }
 
     var progress: Progress { state.withLock { $0.progress } }
 

@@ -713,7 +713,7 @@ enum RequestHelp {
             """#
         case "OPEN_CHANNEL":
             #"""
-            OPEN_CHANNEL {"collection": "events", "name": "partition-0"}
+            OPEN_CHANNEL {"collection": "users", "name": "partition-0"}
                 Opens an ingest channel, fences its previous owner and returns its
                 committed offset. Creates the channel and its collection if they do not
                 exist.
@@ -726,7 +726,7 @@ enum RequestHelp {
             """#
         case "CHANNEL_WRITE":
             #"""
-            CHANNEL_WRITE {"collection": "events", "name": "partition-0", "owner": 7,
+            CHANNEL_WRITE {"collection": "users", "name": "partition-0", "owner": 7,
             "sequence": 1, "source_offset": "42", "documents": [{"n": 1}]}
                 Commits a batch together with the offset of its channel, exactly once. It
                 takes documents, operations or neither.
@@ -754,7 +754,7 @@ enum RequestHelp {
             """#
         case "DROP_CHANNEL":
             #"""
-            DROP_CHANNEL {"collection": "events", "name": "partition-0"}
+            DROP_CHANNEL {"collection": "users", "name": "partition-0"}
                 Drops a channel with its offset, and fences its owner.
             collection: string
                 The collection.
@@ -765,7 +765,7 @@ enum RequestHelp {
             """#
         case "LIST_CHANNELS":
             #"""
-            LIST_CHANNELS {"collection": "events"}
+            LIST_CHANNELS {"collection": "users"}
                 Lists channels with their offsets, and fences none.
             collection?: string
                 The collection. Default: all of the database.

@@ -91,7 +91,7 @@ struct ChannelCommands: RequestHandler {
     }
 
     func list(_ call: inout Call, _ payload: Bytes, _ session: Session) throws(DocumentError) -> Reply {
-        _ = try fields.text(.database)
+        if let named = try fields.text(.database), !named.isEmpty, !NameRules.isValidName(named) { throw .badName("database") }
         let isAll: Bool = try fields.otherFlag("all_databases", in: payload, of: .listChannels) ?? false
         if !isAll, !session.isUnlimited {
             try executor.access.authorize(

@@ -14,10 +14,8 @@ struct LeaseCommand: RequestHandler {
     private static let millisecondsDefault: UInt64 = 600_000
     private static let millisecondsMax: UInt64 = 3_600_000
 
-    static func lost(_ cause: String, _ token: SnapshotToken? = nil) -> DocumentError {
-        DocumentError(
-            .snapshotLost, "This node does not hold the snapshot: \(cause)",
-            details: token.map { [.init("snapshot", .binary($0.encoded))] } ?? [])
+    static func lost(_ cause: String) -> DocumentError {
+        DocumentError(.snapshotLost, "This node does not hold the snapshot: \(cause)")
     }
 
     func lease(_ call: inout Call, _ payload: Bytes, _ session: Session) throws(DocumentError) -> Reply {
@@ -30,6 +28,16 @@ struct LeaseCommand: RequestHandler {
             given = node.leases.bind(SnapshotLeases.Name(user: session.principal?.user.name, text: name.text), to: given)
             if given == nil { throw Self.lost("no snapshot has that name") }
         }
+        do throws(DocumentError) { return try lease(given, for: nanoseconds, &call, session) } catch var error {
+            // The client may not know which token the name stands for.
+            if let given, !error.isDeferral { error.details.append(.init("snapshot", .binary(given.encoded))) }
+            throw error
+        }
+    }
+
+    private func lease(
+        _ given: SnapshotToken?, for nanoseconds: UInt64, _ call: inout Call, _ session: Session
+    ) throws(DocumentError) -> Reply {
         let visible: LSN = try readPosition(&call)
         let token: SnapshotToken
         if let given {
@@ -60,10 +68,10 @@ struct LeaseCommand: RequestHandler {
         _ = try executor.readConcern.position(&call, visible: engine.visibleLSN, after: position)
         // An old time would show documents that have long expired.
         guard token.microseconds > node.store.clock.expiryMicroseconds() - Int64(Self.millisecondsMax) * 1_000 else {
-            throw Self.lost("it is too old to be leased again", token)
+            throw Self.lost("it is too old to be leased again")
         }
         guard let transaction = Transaction(node.store, exactly: token.lsn, microseconds: token.microseconds) else {
-            throw Self.lost("a flush, a compaction or a change of the catalog has passed it", token)
+            throw Self.lost("a flush, a compaction or a change of the catalog has passed it")
         }
         return transaction
     }
