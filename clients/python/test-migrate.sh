@@ -8,6 +8,8 @@ set -euo pipefail
 cd "$(dirname "$0")"
 ../../Tests/scripts/setup.sh python-client
 
-# The command's processes inherit this environment.
-export PYTHONPATH="$PWD/src" PYTHONDONTWRITEBYTECODE=1 NEXA_TEST_SEED="${NEXA_TEST_SEED:-1}"
-exec ../../.venv-clients-python/bin/python -m pytest -p no:cacheprovider -rfEs tests/migrate "$@"
+venv="$(cd ../.. && pwd)/.venv-clients-python"
+# The command inherits this environment. Without cached bytecode each of its starts takes a second.
+unset PYTHONDONTWRITEBYTECODE
+export PYTHONPATH="$PWD/src" PYTHONPYCACHEPREFIX="$venv/pycache" NEXA_TEST_SEED="${NEXA_TEST_SEED:-1}"
+exec "$venv/bin/python" -m pytest -p no:cacheprovider -rfEs tests/migrate "$@"

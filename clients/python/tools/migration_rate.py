@@ -5,7 +5,7 @@ MongoDB, its writers, the command and one node all run on this machine. For each
 
 - alone: MongoDB's rate without the migration;
 - stream: how fast its change stream delivers these writes to a reader that discards them;
-- catch-up: how fast the command applies them, including its start;
+- catch-up: how fast the command applies them;
 - together: MongoDB's rate while the command follows, and how long after the last write it has all.
 
 usage: ../../.venv-clients-python/bin/python tools/migration_rate.py [--members 3] [--seconds 10] [KIND...]
@@ -35,7 +35,7 @@ from tool import Tool  # noqa: E402
 from nexadb import NexaClient  # noqa: E402
 
 #: The number of writing processes for each kind.
-WRITERS = {"insert_one": 8, "update_one": 8, "insert_many": 3, "update_many": 3}
+WRITERS = {"insert_one": 4, "update_one": 4, "insert_many": 3, "update_many": 3}
 BATCH_COUNT, UPDATED_COUNT = 1000, 99_000
 
 
@@ -44,10 +44,13 @@ def document(n: int) -> dict:
 
 
 def write(uri: str, kind: str, writer: int, start: float, seconds: float) -> int:
-    """Documents are encoded once and get their ids from the server, so that the writers leave it the cores."""
+    """Documents are encoded once and get their ids from the server, so that the writers leave it the cores.
+
+    Only the last write waits for a majority. That counts as part of the load, so the rate is one that the secondaries sustain.
+    """
     batch = [RawBSONDocument(bson.encode(document(n))) for n in range(BATCH_COUNT)]
     share, count = UPDATED_COUNT // WRITERS[kind], 0
-    with pymongo.MongoClient(uri, w="majority") as client:
+    with pymongo.MongoClient(uri, w=1, retryWrites=False) as client:
         items = client[kind].items
         time.sleep(max(start - time.time(), 0))
         while time.time() < start + seconds:
@@ -90,6 +93,7 @@ class Bench:
             pool.map(time.sleep, [0.5] * WRITERS[kind], 1)
             start = time.time() + 1
             count = sum(pool.starmap(write, [(self.mongodb.uri, kind, n, start, self.seconds) for n in range(WRITERS[kind])], 1))
+            self.mongodb.client.other.items.insert_one({})
             return count, time.time() - start
 
     def seconds_to_catch_up(self, tool: Tool, database: str) -> float:
@@ -120,8 +124,8 @@ class Bench:
         count, seconds = self.load(kind)
         writing = cpu_seconds(*mongods) - spent[0]
         stream_seconds = self.seconds_to_stream(kind, since, count)
-        spent = [cpu_seconds(*mongods), 0, cpu_seconds(self.node.pid)]
-        tool = self.migrate(kind)
+        tool = self.migrate(kind).says("^resuming")
+        spent = [cpu_seconds(*mongods), cpu_seconds(tool.process.pid), cpu_seconds(self.node.pid)]
         catch_up_seconds = self.seconds_to_catch_up(tool, kind)
         now = [cpu_seconds(*mongods), cpu_seconds(tool.process.pid), cpu_seconds(self.node.pid)]
         costs = " + ".join(f"{(after - before) / count * 1e6:.1f}" for before, after in zip(spent, now, strict=True))

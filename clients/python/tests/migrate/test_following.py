@@ -13,7 +13,7 @@ from nexadb import NexaClient
 
 def finished(migrate, source, node, *flags):
     output = migrate("--finish", *flags).exits()
-    assert f"safe to switch: {assert_same(source, node):,} documents" in output
+    assert f"safe to switch: {assert_same(source, node):,} document" in output
     return output
 
 
@@ -127,8 +127,8 @@ def test_the_verification_finds_another_type_a_missing_document_and_an_extra_one
     items.replace_one({"_id": 1}, {"v": 1.0})
     items.delete(3)
     items.insert_one({"_id": 9})
-    assert "2 documents differed from the source, and have been copied again (_id 1, 3)" in migrate("--reverify").exits(4)
-    assert "1 documents that the source lacks" in migrate("--finish").exits(4)
+    assert "2 documents differed from the source (_id 1, 3)" in migrate("--reverify").exits(4)
+    assert "1 document more than the source" in migrate("--finish").exits(4)
     finished(migrate, source, node, "--restart")
 
 

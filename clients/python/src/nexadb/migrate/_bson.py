@@ -65,6 +65,11 @@ def only_id(document: Any) -> bytes:
     return next(_single(*each) for each in elements(bytes(document.raw)) if each[1] == b"_id")
 
 
+def array_of(documents: list[bytes]) -> bytes:
+    body = b"".join([b"\x03%d\0%b" % each for each in enumerate(documents)])
+    return (len(body) + 5).to_bytes(4, "little") + body + b"\0"
+
+
 def _exactly(data: bytes) -> dict[str, Any] | None:
     try:
         decoded: Any = _decode(data, LOSSLESS)
@@ -75,6 +80,7 @@ def _exactly(data: bytes) -> dict[str, Any] | None:
 
 def documents_in(array: bytes) -> list[Any]:
     """The documents of an array: each a `dict` if that is exact, and otherwise a `RawBSONDocument`."""
+    # Within an array, one with the fields `$ref` and `$id` is decoded as a DBRef.
     if (whole := _exactly(array)) is not None and all(type(each) is dict for each in whole.values()):
         return list(whole.values())
     return [_exactly(value) or RawBSONDocument(value, RAW) for _, _, value in elements(array)]

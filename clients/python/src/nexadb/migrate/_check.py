@@ -9,7 +9,7 @@ from contextlib import suppress
 
 from .._core.messages import Request
 from ._catalog import SCRATCH, Definition, Selection, definition_of
-from ._documents import Limits, convert, id_of
+from ._documents import Limits, convert
 from ._indexes import set_indexes, set_settings
 from ._report import Losses
 from ._source import Gone, Source
@@ -98,5 +98,5 @@ def scan(source: Source, definitions: Iterable[Definition], losses: Losses) -> I
                     if packed is not None and (problem := limits.problem(document, packed)):
                         problems = (f"a document is left out, because {problem}",)
                     if problems:
-                        losses.in_document(definition.namespace, id_of(document), problems)
+                        losses.in_document(definition.namespace, document["_id"], problems)
                 yield len(chunk)

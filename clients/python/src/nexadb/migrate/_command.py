@@ -19,7 +19,7 @@ from ._catalog import Selection, reason_of
 from ._channel import list_channels
 from ._check import Catalog, oplog_findings, scan
 from ._migration import SENDER_COUNT, Migration
-from ._report import BadUsage, Losses, Stop, say, warn
+from ._report import BadUsage, Losses, Stop, counted, say, warn
 from ._source import Source
 from ._target import Target
 
@@ -88,9 +88,9 @@ def _check(arguments: argparse.Namespace, source: Source, target: Target, select
         raise Stop(f"the target already has {', '.join(taken)}: a migration writes only to collections that it has created")
     if arguments.restart or arguments.dry_run:
         begun.clear()
-    say(f"{'resuming' if begun else 'checking'} {len(definitions):,} collections")
+    say(f"{'resuming' if begun else 'checking'} {counted(len(definitions), 'collection')}")
     if not begun:
-        say("note: NexaDB has one integer type, so the difference between int32 and int64 is not kept")
+        say("note: int32 and int64 become one integer type, and users and roles are not migrated")
         findings += oplog_findings(source)
     losses.in_catalog(findings)
     count, reported_at = 0, time.monotonic()

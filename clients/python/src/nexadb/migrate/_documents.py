@@ -7,7 +7,7 @@ from decimal import Context, Decimal
 from typing import Any, cast
 
 import bson
-from bson import Binary, DBRef, Decimal128, Int64, ObjectId
+from bson import Binary, Decimal128, Int64, ObjectId
 from bson.raw_bson import RawBSONDocument
 from pymongo.errors import OperationFailure
 
@@ -54,23 +54,16 @@ def convert(document: Any) -> Converted:
 
 
 def _encoded(document: Any) -> bytes:
-    if isinstance(document, RawBSONDocument):
-        return bytes(document.raw)
-    return bson.encode(document.as_doc() if isinstance(document, DBRef) else document)
-
-
-def id_of(document: Any) -> Any:
-    """PyMongo takes an embedded document with `$ref` and `$id`, such as that of an event, for a DBRef."""
-    return (document.as_doc() if isinstance(document, DBRef) else document)["_id"]
+    return bytes(document.raw) if isinstance(document, RawBSONDocument) else bson.encode(document)
 
 
 def key_of(document: Any) -> bytes | None:
     """The encoded `_id` on the target, or None if it cannot be a key."""
-    value = id_of(document)
+    value = document["_id"]
     if _is_plain_key(value) and type(document) is dict:
         return pack(value)
     try:
-        return pack(_key(plain(only_id(document if isinstance(document, RawBSONDocument) else {"_id": value}), set())["_id"], set()))
+        return pack(_key(plain(only_id(document), set())["_id"], set()))
     except Unreadable:
         return None
 

@@ -5,26 +5,26 @@ Following the stream from the start means that the oplog need not outlast the co
 
 from __future__ import annotations
 
+import functools
 import time
-from collections import defaultdict, deque
+from collections import deque
 from collections.abc import Callable
 from concurrent.futures import Executor, Future
 from dataclasses import replace
-from typing import Any
 
-from ._bson import documents_in
+from ._bson import array_of, documents_in
 from ._catalog import SCRATCH, Definition, Selection, renames
 from ._channel import Channel, list_channels
 from ._check import Catalog, remove_unsafe_ttls
 from ._mirror import Mirror
-from ._report import Different, Losses, Stop, say
+from ._report import Different, Losses, Stop, counted, say
 from ._source import Gone, Source
 from ._stream import Stream
 from ._target import Target
 
 SENDER_COUNT = 8
-_DOCUMENT_EVENTS = frozenset({"insert", "update", "replace", "delete"})
-_IDLE_SECONDS, _CHECKPOINT_SECONDS = 0.2, 5
+_IDLE_SECONDS, _CAUGHT_UP_SECONDS, _CHECKPOINT_SECONDS = 0.2, 2, 1
+_CHECKPOINTS_PER_SECOND = 20
 
 
 class Migration:
@@ -50,8 +50,8 @@ class Migration:
         return all(each.checkpoint.phase == "verified" for each in self.mirrors.values())
 
     def is_quiet_for(self, seconds: float) -> bool:
-        """Whether the stream has reached a time this long after the last change."""
-        return self._complete == self._position and self._written_at - self._changed_at >= seconds
+        """Whether the stream has caught up, and reached a time this long after the last change."""
+        return self.lag_seconds < _CAUGHT_UP_SECONDS and self._written_at - self._changed_at >= seconds
 
     def take_over(self, *, restarts: bool, reverifies: bool) -> bool:
         """Fences any other run, and continues from its checkpoints. Returns whether that had finished."""
@@ -102,7 +102,7 @@ class Migration:
         self._apply_batch(0 if busy else _IDLE_SECONDS)
         for mirror in list(self.mirrors.values()):
             mirror.settle(self._complete)
-        if time.monotonic() - self._saved_at >= max(_CHECKPOINT_SECONDS, len(self.mirrors) / 50):
+        if time.monotonic() - self._saved_at >= max(_CHECKPOINT_SECONDS, len(self.mirrors) / _CHECKPOINTS_PER_SECOND):
             self.save()
 
     def save(self) -> None:
@@ -118,19 +118,14 @@ class Migration:
         if (batch := self._stream.next(seconds)) is None:
             return
         self._source.time = max(self._source.time, batch.position)
-        self._is_catalog_stale |= batch.is_first
+        changes = batch.changes()
+        self._is_catalog_stale |= batch.is_first or None in changes
         # A collection that is not known yet will be copied from a later state than these events.
-        changes: defaultdict[bytes, list[Any]] = defaultdict(list)
-        for event in documents_in(batch.events):
-            if event["type"] in _DOCUMENT_EVENTS:
-                changes[bytes(event["uuid"])].append(event)
-            else:
-                self._is_catalog_stale = True
-        for uuid in changes.keys() & self.mirrors.keys():
+        for mirror in [each for uuid, each in self.mirrors.items() if uuid in changes]:
             before_writes()
-            mirror = self.mirrors[uuid]
-            self._unless_gone(mirror, lambda: mirror.apply(changes[uuid], batch.position))  # noqa: B023
-            self.change_count += len(changes[uuid])
+            kinds, documents = changes[mirror.channel.uuid]
+            self._unless_gone(mirror, functools.partial(mirror.apply, kinds, documents_in(array_of(documents)), batch.position))
+            self.change_count += len(kinds)
             self._changed_at = batch.written_at
         # The events of one transaction have one time, and may continue in the next batch.
         self._position, self._complete = batch.position, batch.position - (not batch.is_empty)
@@ -188,7 +183,7 @@ class Migration:
         try:
             for mirror in self.mirrors.values():
                 counts.append(mirror.final_count())
-                findings += [f"{mirror.definition.namespace}: {counts[-1][1]:,} documents are left out"] if counts[-1][1] else []
+                findings += [f"{mirror.definition.namespace}: {counted(counts[-1][1], 'document')} left out"] if counts[-1][1] else []
                 findings += mirror.set_schema(is_final=True) + remove_unsafe_ttls(self._source, mirror.definition)
         except Different as error:
             difference = error
@@ -210,10 +205,8 @@ class Migration:
             mirror.write([], phase="finished")
         self.save()
         self._release()
-        left_out = sum(each for _, each in counts)
-        return f"{sum(each for each, _ in counts):,} documents in {len(counts):,} collections" + (
-            f", {left_out:,} left out" if left_out else ""
-        )
+        stored, left_out = sum(each for each, _ in counts), sum(each for _, each in counts)
+        return f"{counted(stored, 'document')} in {counted(len(counts), 'collection')}" + (f", {left_out:,} left out" if left_out else "")
 
     def _lift_constraints(self) -> None:
         for mirror in self.mirrors.values():

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from concurrent.futures import Future
 from dataclasses import dataclass, replace
 from typing import Any
@@ -12,10 +12,10 @@ from .._core.messages import Request
 from ._bson import only_id
 from ._catalog import Definition, is_constraint
 from ._channel import DELETE, PUT, Channel, Checkpoint, Write
-from ._documents import convert, id_of, key_of
+from ._documents import convert, key_of
 from ._indexes import set_indexes, set_settings
-from ._report import Different, Losses, say, shown
-from ._source import CHUNK_COUNT, Gone, Source
+from ._report import Different, Losses, counted, say, shown
+from ._source import Gone, Source
 
 #: How many compared chunks may wait for the change stream.
 _COMPARISON_COUNT_MAX = 8
@@ -31,6 +31,11 @@ class _Comparison:
     count: int
     #: For each key that differed, the write that would correct it. Its next event acquits it.
     suspects: dict[bytes, Write]
+
+
+def _identity(document: Any) -> bytes | str:
+    """An id that cannot be a key has its text in place of one."""
+    return key_of(document) or repr(document["_id"])
 
 
 class Mirror:
@@ -62,48 +67,51 @@ class Mirror:
             self.write([], phase="verify", after=None, count=0)
             self.set_schema()
 
-    def apply(self, events: list[Any], position: int) -> None:
+    def apply(self, kinds: list[str], documents: list[Any], position: int) -> None:
+        """For each event its type, and its document or else its key."""
         writes: list[Write] = []
-        #: The ids of documents that must be read. One that cannot be a key has its text in place of one.
         stale: dict[bytes | str, Any] = {}
-        for event in events:
-            kind, document = event["type"], event["document"]
+        for kind, document in zip(kinds, documents, strict=True):
             if kind == "delete":
                 writes += [(DELETE + key, None)] if (key := key_of(document)) else []
                 continue
-            # A loss counts only if it is still there, or correcting the document would not help.
-            if kind != "update" and not (converted := convert(document))[1]:
-                writes.append((PUT + (converted[0] or b""), document["_id"]))
+            packed, problems = (None, ()) if kind == "update" else convert(document)
+            if packed is not None and not problems:
+                writes.append((PUT + packed, document["_id"]))
             else:
-                stale[key_of(document) or repr(id_of(document))] = id_of(document)
+                # A loss counts only if it is still there, or correcting the document would not help.
+                stale[_identity(document)] = document["_id"]
         if any(each.suspects for each in self._comparisons):
-            changed = {key_of(event["document"]) for event in events}
+            changed = set(map(key_of, documents))
             for each in self._comparisons:
                 each.suspects = {key: write for key, write in each.suspects.items() if key not in changed}
-        while stale:
-            found = self._source.find(self.definition, {"_id": {"$in": list(stale.values())[:CHUNK_COUNT]}})
-            asked, count = list(stale)[:CHUNK_COUNT], len(stale)
-            for document in found:
-                stale.pop(key_of(document) or repr(id_of(document)), None)
-            writes += self._writes(found)
-            # Only a response without news proves that the rest is missing: any other may have been cut at 16 MiB.
-            if len(stale) == count:
-                writes += [(DELETE + key, None) for key in asked if isinstance(key, bytes)]
-                stale = {key: stale[key] for key in list(stale)[len(asked) :]}
-            if stale:
+        for number, current in enumerate(self._current(stale)):
+            if number:
                 self.write(writes)
-                writes = []
+            writes = current if number else writes + current
         self.write(writes, position=position)
+
+    def _current(self, ids: dict[bytes | str, Any]) -> Iterator[list[Write]]:
+        """Reads these documents. Only a response without any of them proves that they are missing: another may be cut at 16 MiB."""
+        while ids:
+            count = len(ids)
+            found = self._source.find(self.definition, {"_id": {"$in": list(ids.values())}}, count)
+            for document in found:
+                ids.pop(_identity(document), None)
+            if len(ids) == count:
+                yield [(DELETE + key, None) for key in ids if isinstance(key, bytes)]
+                return
+            yield self._writes(found)
 
     def _writes(self, documents: list[Any]) -> list[Write]:
         writes: list[Write] = []
         for document in documents:
             packed, problems = convert(document)
             if problems:
-                self._losses.in_document(self.definition.namespace, id_of(document), problems)
+                self._losses.in_document(self.definition.namespace, document["_id"], problems)
                 self._losses.stop_unless_allowed()
             if packed is not None:
-                writes.append((PUT + packed, id_of(document)))
+                writes.append((PUT + packed, document["_id"]))
             elif key := key_of(document):
                 writes.append((DELETE + key, None))
         return writes
@@ -143,21 +151,21 @@ class Mirror:
         differences: dict[bytes, Write] = {}
         for (key, document), stored in zip(keyed, self.channel.read([key for key, _ in keyed]) if keyed else [], strict=True):
             if (packed := convert(document)[0]) != stored:
-                differences[key] = (DELETE + key if packed is None else PUT + packed, id_of(document))
+                differences[key] = (DELETE + key if packed is None else PUT + packed, document["_id"])
         return differences
 
     def _correct(self, differences: dict[bytes, Write]) -> None:
-        """Those that remain after a write are documents that the node rejects, and have been reported as such."""
+        """A document that is missing both before and after its write is one that the node rejects, which `_rejected` reports."""
         if not differences:
             return
         keys = list(differences)
         before = self.channel.read(keys)
         self.write(list(differences.values()))
-        corrected = [key for key, old, new in zip(keys, before, self.channel.read(keys), strict=True) if old != new]
+        corrected = [key for key, old, new in zip(keys, before, self.channel.read(keys), strict=True) if old or new]
         if corrected:
             ids = ", ".join(shown(differences[key][1]) for key in corrected[:10])
             raise Different(
-                f"{self.definition.namespace}: {len(corrected):,} documents differed from the source, and have been copied again (_id {ids}). "
+                f"{self.definition.namespace}: {counted(len(corrected), 'document')} differed from the source (_id {ids}), now copied again. "
                 "Make sure that nothing else writes to the target, and run the command again with --reverify"
             )
 
@@ -171,12 +179,12 @@ class Mirror:
                 keys = [key_of(document) for document in chunk]
                 stored = iter(self.channel.read([key for key in keys if key]) if any(keys) else [])
                 for document in [document for document, key in zip(chunk, keys, strict=True) if not key or next(stored) is None]:
-                    say(f"left out: {self.definition.namespace} _id {shown(id_of(document))}")
+                    say(f"left out: {self.definition.namespace} _id {shown(document['_id'])}")
                     left_out += 1
         if (stored_count := self._stored_count()) != count - left_out:
-            extra = stored_count - count + left_out
+            extra = counted(stored_count - count + left_out, "document")
             raise Different(
-                f"{self.definition.namespace}: the target has {extra:,} documents that the source lacks: delete them, or pass --restart"
+                f"{self.definition.namespace}: the target has {extra} more than the source: delete what was added, or pass --restart"
             )
         return stored_count, left_out
 

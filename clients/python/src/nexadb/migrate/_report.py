@@ -55,6 +55,10 @@ def warn(text: str) -> None:
         print(f"nexadb-migrate: {redacted(text)}", file=sys.stderr, flush=True)
 
 
+def counted(count: int, noun: str) -> str:
+    return f"{count:,} {noun}{'' if count == 1 else 's'}"
+
+
 def shown(document_id: object) -> str:
     text = json_util.dumps(document_id)
     return text if len(text) <= _ID_LENGTH_MAX else text[:_ID_LENGTH_MAX] + "..."

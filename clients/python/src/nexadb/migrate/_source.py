@@ -25,7 +25,7 @@ from ._report import BadUsage, Stop, warn
 
 T = TypeVar("T")
 
-CHUNK_COUNT = 5000
+_CHUNK_COUNT = 5000
 _UNAUTHORIZED, _NAMESPACE_NOT_FOUND, _UUID_MISMATCH = 13, 26, 361
 #: A member that stops, steps down or has no majority yet; a query that DDL or an operator has killed.
 _TRANSIENT = frozenset({6, 7, 43, 89, 91, 133, 134, 175, 189, 237, 246, 262, 9001, 10107, 11600, 11601, 11602, 13435, 13436})
@@ -148,7 +148,7 @@ class Source:
         rows = self._read(collection, "aggregate", {"pipeline": [{"$count": "n"}], "cursor": {}})
         return int(rows[0]["n"]) if rows else 0
 
-    def find(self, collection: Definition, filters: Any, limit: int = CHUNK_COUNT, **options: Any) -> list[Any]:
+    def find(self, collection: Definition, filters: Any, limit: int = _CHUNK_COUNT, **options: Any) -> list[Any]:
         """The first matches, up to 16 MiB of them."""
         return self._read(collection, "find", {"filter": filters, "limit": limit, "batchSize": limit, "singleBatch": True, **options})
 

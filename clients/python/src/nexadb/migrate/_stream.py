@@ -8,8 +8,10 @@ from __future__ import annotations
 
 import itertools
 import queue
+import struct
 import threading
 import time
+from collections import defaultdict
 from dataclasses import dataclass
 from typing import Any
 
@@ -20,6 +22,11 @@ from ._bson import RAW, fields
 from ._report import Stop
 from ._source import Source, time_of, timestamp_of
 
+#: The types of a collection's events, and for each the BSON of its document, or else of its key.
+Changes = tuple[list[str], list[bytes]]
+
+_DOCUMENT_EVENTS = frozenset({"insert", "update", "replace", "delete"})
+_LENGTH = struct.Struct("<i").unpack_from
 _HISTORY_LOST = 286
 _BATCH_COUNT, _AWAIT_MS = 10_000, 200
 #: After a smaller batch the reader pauses, because few large batches cost all three sides less.
@@ -30,7 +37,7 @@ _PROJECTION = {"type": "$operationType", "uuid": "$collectionUUID", "document": 
 
 @dataclass
 class Batch:
-    #: A BSON array of events with the fields of `_PROJECTION`.
+    #: A BSON array of events with `_id` and the fields of `_PROJECTION`, in that order.
     events: bytes
     #: All earlier events are in this batch or before it.
     position: int
@@ -42,6 +49,30 @@ class Batch:
     @property
     def is_empty(self) -> bool:
         return not self.events[4]
+
+    def changes(self) -> dict[bytes | None, Changes]:
+        """By the UUID of the collection. DDL is under None.
+
+        Decoding the fields around a document would cost more than the document, so they are only
+        cut out. A resume token is hexadecimal, and cannot contain what is searched for.
+        """
+        events, changes = self.events, defaultdict[bytes | None, Changes](lambda: ([], []))
+        known: dict[bytes, tuple[str, Changes]] = {}
+        end = 4
+        while events[end]:
+            start = events.index(0, end) + 1
+            end = start + _LENGTH(events, start)[0]
+            head_start = events.index(b"\x02type\0", start, end)
+            head_end = events.find(b"\x03document\0", head_start, end)
+            head = events[head_start : end - 1 if head_end < 0 else head_end]
+            if head not in known:
+                described = fields(bytes(4) + head + b"\0")
+                kind = described[b"type"][4:-1].decode()
+                known[head] = kind, changes[described[b"uuid"][5:] if kind in _DOCUMENT_EVENTS else None]
+            kind, (kinds, documents) = known[head]
+            kinds.append(kind)
+            documents.append(events[head_end + 10 : end - 1] if head_end >= 0 else b"")
+        return changes
 
 
 def _time_in(token: bytes) -> int:
