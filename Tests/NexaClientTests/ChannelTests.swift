@@ -61,11 +61,13 @@ struct ChannelTests {
             }
             #expect(error?.kind == .duplicateKey && strict.offset == "1")
             let lenient = try await events.channel("main", options(deadLetters: "rejects"))
+            try lenient.create(["_id": "of the same record"])
             try lenient.create(["_id": "same"])
             try lenient.reject("text", reason: "not JSON")
             try await lenient.advance(to: "2")
             try await lenient.finish()
             #expect(lenient.rejectedCount == 2)
+            #expect(try await events.count() == 1)
             #expect(try await client.collection("rejects").query().map { $0["code"] } == ["DUPLICATE", "BAD_PAYLOAD"])
         }
     }

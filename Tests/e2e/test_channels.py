@@ -113,7 +113,7 @@ def test_without_dead_letters_a_rejected_item_fails_its_batch(link, name):
     channel = Channel(link, name)
     channel.write("1", documents=[{"_id": "a"}])
     refused = channel.ask("2", documents=[{"_id": "b"}, {"_id": "a"}])
-    assert (refused.code, refused.value["index"]) == ("DUPLICATE", 1)
+    assert (refused.code, refused.value["index"], refused.value["source_offset"]) == ("DUPLICATE", 1, "2")
     assert channel.ask("2", rejected=[{"record": 1, "error": "no"}]).value["field"] == "rejected"
     assert offsets(link, collection=name) == {"main": "1"} and len(rows(link, name)) == 1
 
@@ -137,6 +137,52 @@ def test_dead_letters_commit_with_their_batch(node, link, name, kind, padding):
     assert [each["record"] for each in stored] == [items[0], items[2], items[3], b"\xff"]
     assert [each["code"] for each in stored[2:]] == ["DUPLICATE", "BAD_PAYLOAD"] and stored[3]["error"] == "not JSON"
     assert {(each["channel"], each["collection"], each["source_offset"]) for each in stored} == {("main", name, "1")}
+
+
+def test_a_record_is_written_or_rejected_as_a_whole(link, name, rng):
+    """Against a model. Whether a record fails depends on which earlier ones were written."""
+    link.ok(wire.CREATE_INDEX, collection=name, keys={"u": 1}, unique=True, sparse=True)
+    channel, model, letters = Channel(link, name, "2027-01-05.jsonl"), {}, []
+
+    def apply(state, item):
+        key = item.get("key") or item["data"]["_id"]
+        if item["op"] == "create":
+            if key in state or any(each.get("u") == item["data"]["u"] for each in state.values()):
+                return False
+            state[key] = {"u": item["data"]["u"], "n": 0}
+        elif item["op"] == "update" and key in state:
+            state[key] = {**state[key], "n": state[key]["n"] + 1}
+        elif item["op"] == "delete":
+            state.pop(key, None)
+        else:
+            return False
+        return True
+
+    def random_item():
+        key = f"k{rng.randrange(12)}"
+        return rng.choices([{"op": "create", "data": {"_id": key, "u": rng.randrange(20), "n": 0}}, {**increment(key), "upsert": False},
+                            {"op": "delete", "key": key}, {"op": "unknown", "key": key}], [6, 4, 4, 1])[0]
+
+    written = 0
+    for number in range(30):
+        records = [[random_item() for _ in range(rng.randint(1, 4))] for _ in range(rng.choice([5, 100]))]
+        for record in records:
+            state = dict(model)
+            if all(apply(state, item) for item in record):
+                model, written = state, written + len(record)
+            else:
+                letters.append(record if len(record) > 1 else record[0])
+        response = channel.write(str(number), operations=sum(records, []), record_sizes=list(map(len, records)), dead_letters=name + "_dead")
+        assert {each["_id"]: {"u": each["u"], "n": each["n"]} for each in rows(link, name)} == model
+        assert (response["written"], response["rejected"]) == (written, len(letters))
+    assert [each["record"] for each in rows(link, name + "_dead", sort={"_id": 1})] == letters
+
+
+def test_a_malformed_document_takes_its_record_along(link, name):
+    documents = [*({"n": n} for n in range(2001)), "text"]
+    Channel(link, name).write("1", documents=documents, record_sizes=[2] * 1001, dead_letters=name + "_dead")
+    assert [(each["record"], each["index"]) for each in rows(link, name + "_dead")] == [(documents[-2:], 1)]
+    assert link.ok(wire.COUNT, collection=name)["count"] == 2000
 
 
 def test_a_malformed_item_among_new_documents_is_one_dead_letter(link, name):
@@ -188,7 +234,8 @@ def test_a_tombstone_may_be_repeated_but_a_condition_must_hold(link, name):
 
 @pytest.mark.parametrize("fields", [
     {"owner": "1"}, {"sequence": -1}, {"source_offset": 1}, {"source_offset": "x" * 4097}, {"name": "a b"}, {"dead_letters": "a b"},
-    {"rejected": {}}, {"dead_letters": "d", "rejected": [{"record": 1}]}, {"documents": [], "operations": []}, {"atomic": True}])
+    {"rejected": {}}, {"dead_letters": "d", "rejected": [{"record": 1}]}, {"documents": [], "operations": []}, {"atomic": True},
+    {"record_sizes": [1]}, {"documents": [{}], "record_sizes": [0, 1]}, {"record_sizes": 0}])
 def test_a_bad_field_is_named(link, name, fields):
     response = link.ask(wire.CHANNEL_WRITE, {**Channel(link, name).batch("1"), **fields})
     assert (response.code, response.value["field"]) == ("BAD_REQUEST", list(fields)[-1])
@@ -219,6 +266,19 @@ def test_status_shows_each_offset_and_its_age(make_node):
     assert 'offset "41", age ' in next(line for line in tool_ok("status", "--port", str(node.port)).stdout.splitlines() if "shop/events/p0" in line)
     listed = json.loads(tool_ok("status", "--port", str(node.port), "--json").stdout)["channels"]
     assert [(each["source_offset"], 0 <= each["age_seconds"] < 300) for each in listed] == [("41", True), (None, True)]
+
+
+def test_a_restore_into_a_node_brings_the_offsets_of_its_moment(make_node, tmp_path):
+    node = make_node().start()
+    with connect(node) as link:
+        channel = Channel(link, "events")
+        channel.write("1", documents=[{}])
+        tool_ok("backup", "create", str(tmp_path / "backups"), "--name", "one", "--port", str(node.port))
+        channel.write("2", documents=[{}])
+        link.ok(wire.DROP_COLLECTION, collection="events")
+        tool_ok("backup", "restore", str(tmp_path / "backups"), "one", "--collection", "events", "--into", "events", "--port", str(node.port))
+        assert offsets(link, collection="events") == {"main": "1"} and len(rows(link, "events")) == 1
+        assert channel.ask("3", documents=[{}]).code == "CHANNEL_FENCED"
 
 
 def test_a_batch_is_recognized_by_the_next_leader(cluster):

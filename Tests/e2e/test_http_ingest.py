@@ -126,6 +126,24 @@ def test_an_upload_stops_before_a_bad_line_or_keeps_it_as_a_dead_letter(node, na
     assert numbers(api, name) == list(range(1501))
 
 
+@pytest.mark.parametrize("query", ["", "?channel=log&dead_letters=dead"])
+def test_json_that_is_no_storable_document_fails_alone(api, name, query):
+    bad = [b"null", b"42", b'"s"', b"[1]", *(b'{"a":' + b"[" * depth + b"]" * depth + b"}" for depth in (98, 99, 100))]
+    body = b"".join(lines([n]) + line + b"\n" for n, line in enumerate(bad))
+    status, result = api("POST", f"/collections/{name}/bulk{query}", body, **LINES)
+    assert (status, [each["index"] for each in result["errors"]]) == (200, list(range(1, 14, 2)))
+    assert numbers(api, name) == list(range(7))
+
+
+def test_a_growing_file_is_uploaded_at_any_length(node, name):
+    body = lines(range(3))
+    for length in range(1, len(body) + 1):
+        mark = b"\xef\xbb\xbf" * (length % 2)
+        status, result = Http(node)("POST", f"/collections/{name}/bulk?channel=log&dead_letters={name}_dead", mark + body[:length], **LINES)
+        assert status == (201 if body[:length].endswith((b"}", b"\n")) else 400), result
+    assert numbers(Http(node), name) == [0, 1, 2] and numbers(Http(node), name + "_dead") == []
+
+
 def test_a_program_keeps_the_owner_and_the_sequence(api, name):
     path = f"/channels/counts?collection={name}"
     batch = {"owner": api("PUT", path)[1]["owner"], "sequence": 1, "source_offset": "17",

@@ -281,7 +281,8 @@ var specs = [256]*spec{
 
 	CommandChannelWrite: {"CHANNEL_WRITE", true, false, []string{
 		"collection", "name", "owner", "sequence", "source_offset", "documents", "operations",
-		"dead_letters", "rejected", "database", "durability", "w", "wtimeout_ms", "timeout_ms",
+		"dead_letters", "record_sizes", "rejected", "database", "durability", "w", "wtimeout_ms",
+		"timeout_ms",
 	}},
 
 	CommandDropChannel: {"DROP_CHANNEL", true, false, []string{

@@ -7,7 +7,7 @@ import NexaStorage
 import NexaSystem
 import NexaWire
 
-/// Copies collections, with their indexes and validators, from a restored store into a running node
+/// Copies collections, with their indexes, validators and channels, from a restored store into a running node
 /// or cluster. Documents are sent as they were stored, and keep their timestamps.
 ///
 /// A new collection is filled under a staging name and renamed when it is complete. That name
@@ -186,13 +186,37 @@ package struct CollectionCopy {
         if case let settings = collection.settings.entries, !settings.isEmpty {
             _ = try request(.alterCollection, staging, settings)
         }
+        for (channel, offset) in try Self.channels(of: collection, engine) {
+            let owner: MessagePackValue = try request(.openChannel, staging, [.init("name", .string(channel))])["owner"] ?? .null
+            _ = try request(
+                .channelWrite, staging,
+                [
+                    .init("name", .string(channel)), .init("owner", owner), .init("sequence", 1),
+                    .init("source_offset", .string(offset)),
+                ])
+        }
         return count
+    }
+
+    /// Without their offsets, the writers would add the restored documents again.
+    private static func channels(of collection: Collection, _ engine: Engine) throws(BackupError) -> [(String, offset: String)] {
+        var channels: [(String, offset: String)] = []
+        try BackupError.inDocuments { () throws(DocumentError) in
+            try ChannelScan(engine).each(of: collection.id, at: engine.appliedLSN) { _, name, record in
+                if let offset = record.offset { channels.append((name, offset)) }
+            }
+        }
+        return channels
     }
 
     private mutating func add(
         _ collection: Collection, to name: String, _ engine: Engine, _ poll: (Outcome) throws(BackupError) -> Void
     ) throws(BackupError) {
         try copyDocuments(of: collection, to: name, engine, poll)
+        if try !Self.channels(of: collection, engine).isEmpty {
+            outcome.notes.append(
+                "\(name) had ingest channels then; --missing-only neither creates them nor changes their offsets")
+        }
         let present: [MessagePackValue] = try request(.listIndexes, name)["indexes"]?.arrayValue ?? []
         for case let index? in present.filter({ $0["expire_after"]?.intValue != nil }).map({ $0["name"]?.stringValue }) {
             outcome.notes.append("the existing TTL index \(name).\(index) deletes what has expired: drop it first to keep that")

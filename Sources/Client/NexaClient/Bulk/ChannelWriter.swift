@@ -8,7 +8,7 @@ import NexaWire
 /// open the channel again. One task uses a writer at a time.
 public final class ChannelWriter<Element: Codable & Sendable> {
     public struct Options: Sendable {
-        /// The collection that receives rejected items. Without it, the first one ends the writer.
+        /// The collection that receives rejected records. Without it, the first one ends the writer.
         public var deadLetters: String?
         /// The number of items, and the encoded size, at which a batch is sent.
         public var batchCount: Int = 1000
@@ -42,6 +42,8 @@ public final class ChannelWriter<Element: Codable & Sendable> {
     private var advanced: (extent: Extent, offset: String)?
     /// Records without items count towards a batch, so that their offsets are committed too.
     private var emptyRecordCount: Int = 0
+    /// The operations of each record that has any.
+    private var recordSizes: [Int] = []
     private var sequence: Int = 0
     private var inFlight: [Task<Void, Never>] = []
 
@@ -95,6 +97,8 @@ public final class ChannelWriter<Element: Codable & Sendable> {
         guard offset.utf8.count <= 4096 else { throw NexaError(.validation, "An offset has at most 4096 bytes") }
         if buffered.byteCount > byteCountMax || buffered.count > Self.itemCountMax { try await send() }
         if buffered.count == advanced?.extent.count ?? 0 { emptyRecordCount += 1 }
+        let size: Int = buffered.operationCount - (advanced?.extent.operationCount ?? 0)
+        if size > 0, options.deadLetters != nil { recordSizes.append(size) }
         advanced = (buffered, offset)
         if buffered.count + emptyRecordCount >= options.batchCount || buffered.byteCount >= byteCountMax { try await send() }
     }
@@ -154,6 +158,8 @@ public final class ChannelWriter<Element: Codable & Sendable> {
             database: collection.database, collection: collection.name, name: name, owner: owner, sequence: sequence,
             sourceOffset: offset, operations: Self.take(extent.operationCount, extent.operationByteCount, from: operations),
             deadLetters: options.deadLetters)
+        if recordSizes.contains(where: { $0 > 1 }) { request.add("record_sizes", .array(recordSizes.map { .int(Int64($0)) })) }
+        recordSizes.removeAll(keepingCapacity: true)
         request.add("rejected", encoded: Self.take(extent.rejectedCount, extent.rejectedByteCount, from: rejections))
         buffered = Extent(
             operationCount: buffered.operationCount - extent.operationCount, operationByteCount: operations.byteCount,

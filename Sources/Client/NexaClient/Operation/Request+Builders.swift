@@ -364,7 +364,7 @@ extension Request {
     static func channelWrite(
         database: String? = nil, collection: String, name: String, owner: Int, sequence: Int, sourceOffset: String,
         documents: EncodedValue? = nil, operations: EncodedValue? = nil, deadLetters: String? = nil,
-        rejected: DocumentValue? = nil
+        recordSizes: DocumentValue? = nil, rejected: DocumentValue? = nil
     ) -> Request {
         var request = Request(.channelWrite, isWrite: true, database: database, collection: collection)
         request.add("name", scalar: name)
@@ -374,6 +374,7 @@ extension Request {
         request.add("documents", encoded: documents)
         request.add("operations", encoded: operations)
         request.add("dead_letters", scalar: deadLetters)
+        request.add("record_sizes", recordSizes)
         request.add("rejected", rejected)
         return request
     }

@@ -18,6 +18,11 @@ package enum NameRules {
         return true
     }
 
+    /// A channel is often named after a file or a partition, so it may begin with a digit.
+    package static func isValidChannelName(_ bytes: UnsafeRawBufferPointer) -> Bool {
+        (1...nameByteCountMax).contains(bytes.count) && bytes.allSatisfy { isLetter($0) || isDigitOrPunctuation($0) }
+    }
+
     /// Whether `name` may name a user.
     package static func isValidUserName(_ name: String) -> Bool {
         guard (1...nameByteCountMax).contains(name.utf8.count), let first = name.utf8.first else { return false }

@@ -39,7 +39,7 @@ package struct BatchWriter {
         scratch.plan.begin()
         worker.stampNow()
         if let channel = request.channel {
-            (failures.keepsRejectionsOnly, scratch.plan.toleratesMissing) = (true, true)
+            (failures.records, scratch.plan.toleratesMissing) = (channel.records, true)
             _ = scratch.plan.place(of: channel.collection)
             if let deadLetters = channel.deadLetters { _ = scratch.plan.place(of: deadLetters) }
         }
@@ -56,7 +56,7 @@ package struct BatchWriter {
             var rehearsed = failures
             try worker.withLatches(hashes, request.options) { () throws(DocumentError) in
                 try worker.guardingUniqueValues(of: scratch.plan.collections, request.options) { () throws(DocumentError) in
-                    _ = try buildRecord(&rehearsed)
+                    _ = try buildWholeRecords(&rehearsed)
                 }
             }
             for first in scratch.plan.firstVectors {
@@ -65,7 +65,7 @@ package struct BatchWriter {
             }
         }
         let indexVersion = worker.store.catalog.indexVersion
-        let isPrepared = try prepareNewDocuments(request.options)
+        let isPrepared = failures.failedRecords.isEmpty ? try prepareNewDocuments(request.options) : false
         if isPrepared, let note, !worker.changes.isEmpty { record(note, result(lsn: 0, failures), request.options) }
         if isPrepared, !worker.changes.isEmpty {
             try request.channel?.add(failures.sorted(), to: worker, request.options)
@@ -78,7 +78,7 @@ package struct BatchWriter {
             }
             scratch.plan.hasNewKeysOnly = false
             return try worker.guardingUniqueValues(of: scratch.plan.collections, request.options) { () throws(DocumentError) in
-                let isCoalesced: Bool = try buildRecord(&failures)
+                let isCoalesced: Bool = try buildWholeRecords(&failures)
                 try request.channel?.add(failures.sorted(), to: worker, request.options)
                 if worker.changes.isEmpty, !isCoalesced { return worker.store.catalog.view.lsn }
                 if let note { record(note, result(lsn: 0, failures), request.options) }
@@ -88,6 +88,14 @@ package struct BatchWriter {
             }
         }
         return result(lsn: lsn, failures)
+    }
+
+    /// `buildRecord`, until no item of a failed record of the source is in `changes`.
+    private func buildWholeRecords(_ failures: inout BatchFailures) throws(DocumentError) -> Bool {
+        while true {
+            let isCoalesced: Bool = try buildRecord(&failures)
+            guard exchange(&failures.needsRebuild, with: false) else { return isCoalesced }
+        }
     }
 
     func result(lsn: LSN, _ failures: BatchFailures) -> BatchResult {
@@ -272,6 +280,7 @@ package struct BatchWriter {
         var loading = BatchLoading(worker.engine)
         for place: Int in 0..<scratch.plan.items.count {
             let item: BatchItem = scratch.plan.items[place]
+            if failures.excludes(item.index) { continue }
             try worker.budget.spend(2)
             loadItems(from: place, &loading)
             if !scratch.plan.hasNewKeysOnly, place + Self.prefetchDistance < scratch.plan.items.count {
@@ -281,7 +290,7 @@ package struct BatchWriter {
             do throws(DocumentError) {
                 try apply(item, &guards)
             } catch {
-                if try failures.note(error, index: item.index, worker.budget) == .stop { break }
+                if try failures.note(error, index: item.index, isApplying: true, worker.budget) == .stop { break }
                 continue
             }
             if item.undeclaredDimensions != nil { scratch.plan.noteFirstVector(item) }

@@ -12,6 +12,8 @@ package struct ChannelBatch {
     package var deadLetters: String?
     /// An array of maps `{record, error}`; no bytes: there are none.
     package var rejected: UnsafeRawBufferPointer
+    /// An array of numbers, for `SourceRecords`.
+    package var recordSizes: UnsafeRawBufferPointer = .none
 
     package init(
         name: String, owner: UInt64, sequence: UInt64, offset: String, deadLetters: String?, rejected: UnsafeRawBufferPointer
@@ -32,6 +34,8 @@ final class ChannelCommit {
     let collection: Collection
     let deadLetters: Collection?
     let key: [UInt8]
+    let records: SourceRecords
+    private let itemCount: Int
     private let batch: ChannelBatch
     private let items: UnsafeRawBufferPointer
     private let before: ChannelRecord
@@ -41,7 +45,10 @@ final class ChannelCommit {
     init(
         _ batch: ChannelBatch, items: UnsafeRawBufferPointer, fingerprint: UInt64, onto record: ChannelRecord,
         of collection: Collection, deadLetters: Collection?
-    ) {
+    ) throws(DocumentError) {
+        var reader = MessagePackReader(items)
+        itemCount = (try? reader.readArrayHeader()) ?? 0
+        records = try SourceRecords(sizes: batch.recordSizes, itemCount: itemCount)
         (self.batch, self.items, self.collection, self.deadLetters) = (batch, items, collection, deadLetters)
         (before, after, key) = (record, record, ChannelRecord.key(collection.id, batch.name))
         (after.sequence, after.fingerprint, after.offset) = (batch.sequence, fingerprint, batch.offset)
@@ -56,12 +63,18 @@ final class ChannelCommit {
     /// `errors` are in the order of their items.
     func add(_ errors: [BatchItemError], to worker: DocumentWorker, _ options: WriteOptions) throws(DocumentError) {
         var (walk, index): (ElementWalk, Int) = (ElementWalk(items), 0)
+        var writtenCount: Int = itemCount
         for failure in errors {
-            while index < failure.index, walk.next() != nil { index += 1 }
-            guard let item = walk.next() else { preconditionFailure("an error belongs to an item") }
-            index += 1
-            let error: DocumentError = InvalidItems.fault(of: item) ?? failure.error
-            try addDeadLetter(item, error.code, error.message, to: worker, options)
+            let record: Range<Int> = records.record(of: failure.index)
+            var (letter, error): ([UnsafeRawBufferPointer], DocumentError) = ([], failure.error)
+            while index < record.upperBound, let item = walk.next() {
+                if index >= record.lowerBound { letter.append(item) }
+                if index == failure.index { error = InvalidItems.fault(of: item) ?? error }
+                index += 1
+            }
+            precondition(letter.count == record.count, "a record has one error")
+            writtenCount -= record.count
+            try addDeadLetter(letter, failedAt: failure.index - record.lowerBound, error, to: worker, options)
         }
         var rejectedCount: Int = errors.count
         if !batch.rejected.isEmpty {
@@ -71,12 +84,11 @@ final class ChannelCommit {
                 guard (try? reader.readMapHeader()) == 2, let record = findValue("record", in: each),
                     let reason = findValue("error", in: each)?.textBytes
                 else { throw BatchOperation.bad("rejected", "Each element of 'rejected' must be {record, error}, with a string") }
-                try addDeadLetter(record, .badPayload, reason.text, to: worker, options)
+                try addDeadLetter([record], failedAt: 0, DocumentError(.badPayload, reason.text), to: worker, options)
                 rejectedCount += 1
             }
         }
-        var reader = MessagePackReader(items)
-        after.writtenCount = before.writtenCount + UInt64(((try? reader.readArrayHeader()) ?? 0) - errors.count)
+        after.writtenCount = before.writtenCount + UInt64(writtenCount)
         after.rejectedCount = before.rejectedCount + UInt64(rejectedCount)
         after.updatedAt = worker.nowMicroseconds
         let value: [UInt8] = after.encoded
@@ -86,23 +98,31 @@ final class ChannelCommit {
 
     /// Its id is generated, so it needs no latch.
     private func addDeadLetter(
-        _ record: UnsafeRawBufferPointer, _ code: ErrorCode, _ reason: String, to worker: DocumentWorker, _ options: WriteOptions
+        _ record: [UnsafeRawBufferPointer], failedAt index: Int, _ error: DocumentError, to worker: DocumentWorker,
+        _ options: WriteOptions
     ) throws(DocumentError) {
         guard let deadLetters else { preconditionFailure("without dead letters, a batch is atomic") }
-        try worker.budget.spend(4 + record.count >> 10)
-        let letter = OutputBytes(capacity: record.count + batch.offset.utf8.count + 512)
+        let byteCount: Int = record.reduce(0) { $0 + $1.count }
+        try worker.budget.spend(4 + byteCount >> 10)
+        let letter = OutputBytes(capacity: byteCount + batch.offset.utf8.count + 512)
         defer { withExtendedLifetime(letter) {} }
         let texts: [(String, String)] = [
-            ("channel", batch.name), ("collection", collection.name), ("source_offset", batch.offset), ("code", code.rawValue),
-            ("error", reason),
+            ("channel", batch.name), ("collection", collection.name), ("source_offset", batch.offset),
+            ("code", error.code.rawValue),
+            ("error", error.message),
         ]
-        letter.writeMapHeader(texts.count + 1)
+        letter.writeMapHeader(texts.count + (record.count > 1 ? 2 : 1))
         for (name, text) in texts {
             letter.writeString(name)
             letter.writeString(text)
         }
+        if record.count > 1 {
+            letter.writeString("index")
+            letter.writeInt(index)
+        }
         letter.writeString("record")
-        letter.writeRaw(record)
+        if record.count > 1 { letter.writeArrayHeader(record.count) }
+        for item in record { letter.writeRaw(item) }
         var id: DocumentIDGenerator.Run = worker.store.ids.reserve(1, asObjectIDs: options.isVerbatim)
         do throws(DocumentError) {
             let flags: DocumentFlags = try IncomingDocument(letter.bytes, options).collectRuns(
@@ -110,7 +130,8 @@ final class ChannelCommit {
             _ = try worker.changes.put(
                 worker.engineKey(deadLetters, &id), in: deadLetters, replacing: nil, flags: flags, at: worker.now,
                 transaction: nil)
-        } catch  where !error.isDeferral && !worker.budget.hasFailed {
+        } catch {
+            if error.isDeferral || worker.budget.hasFailed { throw error }
             throw DocumentError(error.code, "A dead letter cannot be stored in '\(deadLetters.name)': \(error.message)")
         }
     }

@@ -61,18 +61,35 @@ package struct ChannelWriter {
                 return Result(record: record, lsn: lsn, isRepeated: true)
             case .commit:
                 var request: BatchRequest = request
-                let commit = ChannelCommit(
+                let commit = try ChannelCommit(
                     batch, items: request.items.bytes, fingerprint: fingerprint, onto: record, of: collection,
                     deadLetters: try deadLetters(of: batch, request))
                 (request.channel, request.isAtomic, request.isOrdered) = (commit, batch.deadLetters == nil, false)
-                let result: BatchResult = try BatchWriter(worker).write(request)
-                return Result(record: commit.after, lsn: result.lsn, errors: result.errors)
+                do throws(DocumentError) {
+                    let result: BatchResult = try BatchWriter(worker).write(request)
+                    return Result(record: commit.after, lsn: result.lsn, errors: result.errors)
+                } catch {
+                    throw Self.locating(error, in: batch)
+                }
             }
         }
     }
 
+    /// A program does not see the batches that its client forms, so the error of one names its
+    /// offset, and the way past a limit.
+    private static func locating(_ error: DocumentError, in batch: ChannelBatch) -> DocumentError {
+        let isOfItem: Bool = error.details.contains { $0.key == "index" }
+        guard !error.isDeferral, isOfItem || error.code == .tooLarge else { return error }
+        let place = "the batch that ends at offset '\(printable(batch.offset, characterCountMax: 64))'"
+        return DocumentError(
+            error.code, "\(error.message) (in \(place)\(isOfItem ? "" : "; use a smaller batch size"))",
+            details: error.details + [.init("source_offset", .string(batch.offset))])
+    }
+
     static func fenced(_ name: String) -> DocumentError {
-        DocumentError(.channelFenced, "Channel '\(name)' has been opened by another writer, or was dropped")
+        DocumentError(
+            .channelFenced,
+            "Channel '\(name)' has been opened by another writer, dropped, renamed with its collection, or rolled back")
     }
 
     private func withChannel<Value>(

@@ -89,7 +89,7 @@ extension RouteFields {
         RouteFields(
             .post, "/channels/{name}",
             parameters: FieldNames("collection database keep_types", tolerated: "bigints _ nocache bare include_vector rev"),
-            body: FieldNames("owner sequence source_offset operations dead_letters rejected", tolerated: "comment")),
+            body: FieldNames("owner sequence source_offset operations dead_letters record_sizes rejected", tolerated: "comment")),
         RouteFields(
             .delete, "/channels/{name}",
             parameters: FieldNames("collection database", tolerated: "bigints keep_types _ nocache bare include_vector rev"),

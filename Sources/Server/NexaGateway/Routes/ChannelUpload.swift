@@ -13,14 +13,19 @@ struct UploadPosition: Equatable {
 
     init?(offset: String) {
         let parts: [Substring] = offset.split(separator: ":", omittingEmptySubsequences: false)
-        guard parts.count == 2, let count = Int(parts[0]), count > 0, let hash = UInt64(parts[1], radix: 16) else { return nil }
+        guard parts.count == 2, let count = Int(parts[0]), count >= 0, let hash = UInt64(parts[1], radix: 16) else { return nil }
         (lineCount, self.hash) = (count, hash)
     }
 
     var offset: String { "\(lineCount):\(String(hash, radix: 16))" }
 
     mutating func add(_ line: ByteBuffer) {
-        hash = line.withUnsafeReadableBytes { nexa_xxh3($0.baseAddress, $0.count, hash) }
+        hash = line.withUnsafeReadableBytes { bytes in
+            // An editor may add or remove a byte order mark.
+            let text = UnsafeRawBufferPointer(
+                rebasing: bytes.dropFirst(lineCount == 0 && bytes.starts(with: [0xEF, 0xBB, 0xBF]) ? 3 : 0))
+            return nexa_xxh3(text.baseAddress, text.count, hash)
+        }
         lineCount += 1
     }
 }
@@ -58,11 +63,7 @@ struct ChannelUpload {
 
     /// Without dead letters, a line that cannot be parsed ends the upload before its batch.
     func request(for batch: LineBatches.Batch) throws(Problem) -> NodeRequest {
-        if deadLetters == nil, let first = batch.rejected.first {
-            var problem: Problem = first.problem
-            problem.details = [.init("index", .int(Int64(first.line)))]
-            throw problem
-        }
+        if deadLetters == nil, let first = batch.rejected.first { throw Self.problem(first.problem, ofLine: first.line) }
         var write: NodeRequest = try exchange.channelRequest(
             .channelWrite, name, of: target, capacity: batch.documents.byteCount + 512)
         write.add("owner", owner)
@@ -79,6 +80,14 @@ struct ChannelUpload {
             }
         }
         return write
+    }
+
+    static func problem(_ cause: Problem, ofLine index: Int, isUnfinished: Bool = false) -> Problem {
+        var problem: Problem = cause
+        let state: String = isUnfinished ? "is incomplete or lacks its line break" : "is rejected"
+        problem.detail = "Line \(index + 1), not counting blank ones, \(state). \(cause.detail)"
+        problem.details = [.init("index", .int(Int64(index)))]
+        return problem
     }
 
     private static func conflict(_ detail: String) -> Problem {

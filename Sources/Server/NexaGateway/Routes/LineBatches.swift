@@ -46,6 +46,10 @@ final class LineBatches: @unchecked Sendable {
     /// Room for a line that is longer than a batch, claimed for `max-frame` because its length is not known.
     private var lineClaim: BufferClaim?
     private var isAtEnd = false
+    /// The last line that was read ends with the body.
+    private var lacksLineBreak = false
+    /// Ends an upload after the batch before that line.
+    private var unfinishedLine: Problem?
     private var lineCount = 0
     private var batchCount = 0
 
@@ -66,6 +70,7 @@ final class LineBatches: @unchecked Sendable {
     }
 
     private func read() async throws(Problem) -> Batch? {
+        if let unfinishedLine { throw unfinishedLine }
         clock.restart()
         defer { clock.stop() }
         if let upload, batchCount == 0 { try await skipCommittedLines(of: upload) }
@@ -122,32 +127,51 @@ final class LineBatches: @unchecked Sendable {
         for (index, end) in ends.enumerated() {
             let line = text.getSlice(at: text.readerIndex + start, length: end - start) ?? ByteBuffer()
             start = end
-            if upload != nil { position.add(line) }
+            let byteCount = batch.documents.byteCount
             do throws(Problem) {
-                let byteCount = batch.documents.byteCount
                 try NodeRequest.write(document: line, exchange.json, into: batch.documents)
-                guard batch.documents.byteCount <= documentByteCountMax else {
-                    batch.documents.truncate(to: byteCount)
-                    throw Problem(.tooLarge, "The document has more than \(documentByteCountMax) bytes (max-frame)")
-                }
+                try check(batch.documents, from: byteCount)
                 batch.places.append(index)
                 batch.outcomes.append(.stored(line: firstLine + index, id: ""))
             } catch {
+                batch.documents.truncate(to: byteCount)
+                // Its rest may not be written yet. Once committed, no later body would match it.
+                if upload != nil, index == ends.count - 1, lacksLineBreak, heldLine == nil {
+                    unfinishedLine = ChannelUpload.problem(error, ofLine: firstLine + index, isUnfinished: true)
+                    break
+                }
                 batch.outcomes.append(.failed(line: firstLine + index, code: error.code, error: error.detail))
-                guard upload != nil else { continue }
-                batch.rejected.append(
-                    (firstLine + index, line.getSlice(at: line.readerIndex, length: byteCountMax) ?? line, error))
+                if upload != nil {
+                    batch.rejected.append(
+                        (firstLine + index, line.getSlice(at: line.readerIndex, length: byteCountMax) ?? line, error))
+                }
             }
+            if upload != nil { position.add(line) }
         }
         batch.end = position
         return batch
+    }
+
+    /// Refuses a document that would make the node refuse its whole batch.
+    private func check(_ documents: OutputBytes, from start: Int) throws(Problem) {
+        guard documents.byteCount <= documentByteCountMax else {
+            throw Problem(.tooLarge, "The document has more than \(documentByteCountMax) bytes (max-frame)")
+        }
+        let depthMax: Int = nestingDepthMax - 2
+        guard documents.byteCount - start > depthMax else { return }
+        guard payloadIsValid(UnsafeRawBufferPointer(rebasing: documents.bytes[start...]), depthMax: depthMax) else {
+            throw Problem(.badPayload, "The document is nested deeper than \(depthMax) levels")
+        }
     }
 
     private func nextLine() async throws(Problem) -> ByteBuffer? {
         if let line = heldLine.take() { return line }
         defer { if lineClaim != nil { exchange.expectBody(holding: nil) } }
         while true {
-            if let line = lines.next() { return line }
+            if let line = lines.next() {
+                lacksLineBreak = isAtEnd
+                return line
+            }
             if isAtEnd { return nil }
             guard lines.partByteCount <= exchange.node.limits.frameByteCountMax else {
                 var problem = Problem(

@@ -720,7 +720,8 @@ enum RequestHelp {
             collection: string
                 The collection.
             name: string
-                The name of the channel, unique in its collection.
+                The name of the channel, unique in its collection: up to 120 letters,
+                digits and _.-.
             Also: database, durability, w, wtimeout_ms, timeout_ms.
             Permission: write.
             """#
@@ -747,6 +748,9 @@ enum RequestHelp {
             dead_letters?: string
                 The collection that receives rejected items. Without it, a rejected item
                 fails the batch.
+            record_sizes?: array<uint>
+                The number of items of each record of the source, in order. A record is
+                rejected as a whole. Default: one each.
             rejected?: array<RejectedRecord>
                 Records that the writer has rejected itself. Needs dead_letters.
             Also: database, durability, w, wtimeout_ms, timeout_ms.

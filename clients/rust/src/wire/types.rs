@@ -122,7 +122,8 @@ request_types! {
     /// Commits a batch together with the offset of its channel, exactly once.
     ChannelWrite = 0x53, Write, [
         "collection" "name" "owner" "sequence" "source_offset" "documents" "operations"
-        "dead_letters" "rejected" "database" "durability" "w" "wtimeout_ms" "timeout_ms"
+        "dead_letters" "record_sizes" "rejected" "database" "durability" "w" "wtimeout_ms"
+        "timeout_ms"
     ];
     /// Drops a channel with its offset, and fences its owner.
     DropChannel = 0x54, Write, [

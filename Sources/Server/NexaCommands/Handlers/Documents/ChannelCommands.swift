@@ -132,10 +132,10 @@ struct ChannelCommands: RequestHandler {
 
     private func channelName() throws(DocumentError) -> String {
         guard let name = try fields.text(.name) else { throw DocumentError(RequestFields.missing(.name)) }
-        guard NameRules.isValidName(name) else {
+        guard NameRules.isValidChannelName(name) else {
             throw DocumentError.badField(
                 .name,
-                "A channel name must be 1 to \(NameRules.nameByteCountMax) bytes: a letter or _, then letters, digits, _ . or -")
+                "A channel name must be 1 to \(NameRules.nameByteCountMax) letters, digits, _ . or -")
         }
         return name.text
     }
@@ -151,6 +151,7 @@ struct ChannelCommands: RequestHandler {
         }
         var (owner, sequence, offset, deadLetters, rejected): (UInt64?, UInt64?, Bytes?, Bytes?, Bytes) =
             (nil, nil, nil, nil, .none)
+        var recordSizes: Bytes = .none
         try fields.eachOther(in: payload) { (name, value) throws(DocumentError) in
             var reader = MessagePackReader(value)
             if reader.readNilIfPresent() { return }
@@ -165,6 +166,8 @@ struct ChannelCommands: RequestHandler {
                 guard deadLetters.map(NameRules.isValidName) == true else {
                     throw bad("dead_letters", "must be the name of a collection")
                 }
+            } else if name.isEqual(to: "record_sizes") {
+                recordSizes = value
             } else if name.isEqual(to: "rejected") {
                 guard let count = try? reader.readArrayHeader(), count <= BatchRequest.itemCountMax else {
                     throw bad("rejected", "must be an array of at most \(BatchRequest.itemCountMax) records")
@@ -178,8 +181,10 @@ struct ChannelCommands: RequestHandler {
             throw bad("source_offset", "must be a string of at most \(ChannelRecord.offsetByteCountMax) bytes")
         }
         if !rejected.isEmpty, deadLetters == nil { throw bad("rejected", "does not apply without 'dead_letters'") }
-        return ChannelBatch(
+        var batch = ChannelBatch(
             name: try channelName(), owner: owner, sequence: sequence, offset: offset.text, deadLetters: deadLetters?.text,
             rejected: rejected)
+        batch.recordSizes = recordSizes
+        return batch
     }
 }

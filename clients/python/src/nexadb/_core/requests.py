@@ -306,6 +306,7 @@ if TYPE_CHECKING:
         "documents": Sequence[object] | None,
         "operations": Sequence[Mapping[str, Any]] | None,
         "dead_letters": str | None,
+        "record_sizes": Sequence[int] | None,
         "rejected": Sequence[Mapping[str, Any]] | None,
         "durability": str | None,
         "w": int | str | None,

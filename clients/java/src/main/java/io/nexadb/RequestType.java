@@ -84,7 +84,7 @@ public enum RequestType {
             "database"),
     /** Commits a batch together with the offset of its channel, exactly once. */
     CHANNEL_WRITE(0x53, Access.WRITE, "collection name owner sequence source_offset",
-            "documents operations dead_letters rejected database"),
+            "documents operations dead_letters record_sizes rejected database"),
     /** Drops a channel with its offset, and fences its owner. */
     DROP_CHANNEL(0x54, Access.WRITE, "collection name",
             "database"),
