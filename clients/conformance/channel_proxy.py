@@ -43,7 +43,7 @@ def request_id(frame: bytes) -> bytes:
 def describe(batch: bytes) -> str:
     """The lengths of the arrays of a batch. No value of a case contains one of their names."""
     parts = []
-    for name in ("documents", "operations", "rejected"):
+    for name in ("documents", "operations", "record_sizes", "rejected"):
         _, found, rest = batch.partition(bytes([0xA0 | len(name)]) + name.encode())
         if found:
             width = {0xDC: 2, 0xDD: 4}.get(rest[0])

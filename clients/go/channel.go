@@ -14,13 +14,16 @@ const (
 	offsetSizeMax   = 4096
 	// envelopeSize is the part of a frame that is kept for the offset and the other fields of a batch.
 	envelopeSize = 8192
+	// recordSizeMax is the most that a record adds to "record_sizes".
+	recordSizeMax = 5
 	// insertPrefix, followed by a document, is the operation that inserts it.
 	insertPrefix = "\x82\xa2op\xa6create\xa4data"
 )
 
 // ChannelConfig configures a ChannelWriter. A zero field has its default.
 type ChannelConfig struct {
-	// DeadLetters is the collection that receives rejected items. Without it, one fails its batch.
+	// DeadLetters is the collection that receives each record with a rejected item, as a whole.
+	// Without it, such a record fails its batch.
 	DeadLetters string
 	// BatchSize is the number of items at which a batch is sent. Default: 1,000.
 	BatchSize int
@@ -46,6 +49,7 @@ type ChannelWriter[T any] struct {
 	record, batch channelItems
 	batchCount    int // the items of batch, where a record without items counts as one
 	batchOffset   string
+	recordSizes   []int // with dead letters: the writes of each record of batch that has any
 	isClosed      bool
 }
 
@@ -146,13 +150,17 @@ func (w *ChannelWriter[T]) Advance(ctx context.Context, offset string) error {
 	} else if len(offset) > offsetSizeMax || !utf8.ValidString(offset) {
 		return newError(ErrValidation, "an offset must be UTF-8 of at most %d bytes", offsetSizeMax)
 	}
-	if w.batch.size+w.record.size > w.config.BatchBytes || w.batchCount+w.record.count() > channelItemsMax ||
+	size := w.batch.size + w.record.size + recordSizeMax*len(w.recordSizes)
+	if size > w.config.BatchBytes || w.batchCount+w.record.count() > channelItemsMax ||
 		w.batchCount >= w.config.BatchSize {
 		if err := w.send(ctx); err != nil {
 			return err
 		}
 	}
 	w.batchCount, w.batchOffset = w.batchCount+orDefault(w.record.count(), 1), offset
+	if w.config.DeadLetters != "" && len(w.record.writes) > 0 {
+		w.recordSizes = append(w.recordSizes, len(w.record.writes))
+	}
 	w.batch.take(&w.record)
 	if w.batchCount >= w.config.BatchSize || w.batch.size >= w.config.BatchBytes {
 		return w.send(ctx)
@@ -193,9 +201,13 @@ func (w *ChannelWriter[T]) send(ctx context.Context) error {
 	} else if err := w.window.wait(ctx, w.config.InFlight-1); err != nil {
 		return err
 	}
-	w.window.push(ctx, w.batch.addTo(w.window.next().set("source_offset", w.batchOffset)))
+	r := w.window.next().set("source_offset", w.batchOffset)
+	if n := len(w.recordSizes); n > 0 && n < len(w.batch.writes) {
+		r.set("record_sizes", w.recordSizes)
+	}
+	w.window.push(ctx, w.batch.addTo(r))
 	w.batch.reset()
-	w.batchCount = 0
+	w.batchCount, w.recordSizes = 0, w.recordSizes[:0]
 	return nil
 }
 

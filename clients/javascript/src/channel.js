@@ -23,6 +23,8 @@ const OFFSET_BYTES_MAX = 4096;
 const LONE_SURROGATE = /\p{Surrogate}/u;
 /** The part of a frame that is kept for the offset and the other fields of a batch. */
 const ENVELOPE_BYTES = 8192;
+/** The most that a record adds to `record_sizes`. */
+const SIZE_BYTES = 5;
 /** Followed by a document, this is the operation that inserts it. */
 const INSERT = Buffer.from('\x82\xa2op\xa6create\xa4data', 'latin1');
 
@@ -64,6 +66,8 @@ class ChannelWriter {
   /** The items of the batch, where a record without items counts as one. */
   #batchSize = 0;
   #batchOffset = null;
+  /** With dead letters: the number of writes of each record of the batch that has any. */
+  #recordSizes = [];
   #timer = null;
   #isClosed = false;
 
@@ -131,10 +135,16 @@ class ChannelWriter {
         details: { field: 'offset' },
       });
     }
-    const { batchSize, batchBytes, flushMS } = this.#settings;
+    const { batchSize, batchBytes, flushMS, deadLetters } = this.#settings;
     const bytesMax = Math.min(batchBytes, this.#bytesMax);
-    if (this.#batchBytes + this.#recordBytes > bytesMax || this.#batchSize + this.#record.length > ITEMS_MAX) this.#cut();
-    for (const item of this.#record) this.#batch.push(item);
+    const bytes = this.#batchBytes + this.#recordBytes + SIZE_BYTES * this.#recordSizes.length;
+    if (bytes > bytesMax || this.#batchSize + this.#record.length > ITEMS_MAX) this.#cut();
+    let writeCount = 0;
+    for (const item of this.#record) {
+      this.#batch.push(item);
+      if (item.kind !== 'rejected') writeCount++;
+    }
+    if (deadLetters !== undefined && writeCount > 0) this.#recordSizes.push(writeCount);
     this.#batchSize += this.#record.length || 1;
     this.#batchBytes += this.#recordBytes;
     this.#batchOffset = offset;
@@ -189,7 +199,9 @@ class ChannelWriter {
     clearTimeout(this.#timer);
     this.#timer = null;
     if (this.#batchSize === 0) return;
-    this.#window.push({ ...fieldsOf(this.#batch), offset: this.#batchOffset });
+    const recordSizes = this.#recordSizes.some((size) => size > 1) ? this.#recordSizes : undefined;
+    this.#window.push({ ...fieldsOf(this.#batch), recordSizes, offset: this.#batchOffset });
+    this.#recordSizes = [];
     this.#batch = [];
     this.#batchSize = this.#batchBytes = 0;
   }

@@ -703,6 +703,7 @@ class NexaClient extends EventEmitter {
       this.#write('channel', Type.CHANNEL_WRITE, collection, { ...common, signal }, [], (writer, operation) => {
         operation.affinity = affinity;
         writer.name(name).owner(opened.owner).sequence(batch.sequence).sourceOffset(batch.offset).deadLetters(settings.deadLetters);
+        writer.recordSizes(batch.recordSizes);
         if (batch.documents) writer.encodedDocuments(batch.documents);
         if (batch.operations) writer.encodedOperations(batch.operations);
         if (batch.rejected) writer.encodedRejected(batch.rejected);

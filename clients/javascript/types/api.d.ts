@@ -962,7 +962,7 @@ export class BulkWriter<T extends object = AnyDocument> {
 }
 
 export interface ChannelOptions extends Omit<WriteOptions, 'signal'> {
-  /** The collection that receives rejected items. Without it, a rejected item fails its batch. */
+  /** The collection that receives each record with a rejected item, as a whole. Without it, such a record fails its batch. */
   deadLetters?: string;
   /** The number of items at which a batch is sent (1,000). */
   batchSize?: number;

@@ -60,7 +60,8 @@ pub struct OpenChannel<T> {
 }
 
 impl<T> OpenChannel<T> {
-    /// The collection that receives rejected items. Without it, one fails its batch.
+    /// The collection that receives each record with a rejected item, as a whole. Without it, such
+    /// a record fails its batch.
     pub fn dead_letters(mut self, collection: &str) -> Self {
         self.dead_letters = Some(collection.into());
         self
@@ -199,7 +200,7 @@ impl<T> ChannelWriter<T> {
             self.send().await?;
         }
         self.batch_size += self.record.count().max(1);
-        self.batch.append(&mut self.record);
+        self.batch.append(&mut self.record, self.has_dead_letters);
         offset.clone_into(&mut self.batch_offset);
         if self.is_full() {
             self.send().await?;

@@ -8,6 +8,8 @@ use crate::{Error, Operation, Result};
 
 /// The node's limit for a batch.
 pub const ITEMS_MAX: usize = 100_000;
+/// The most that a record adds to `record_sizes`.
+const SIZE_BYTES: usize = 5;
 /// Followed by a document, this is the operation that inserts it.
 const INSERT: &[u8] = b"\x82\xa2op\xa6create\xa4data";
 
@@ -15,6 +17,8 @@ pub struct Items {
     bytes_max: usize,
     writes: List,
     rejected: List,
+    /// Of a batch with dead letters: the number of writes of each record that has any.
+    record_sizes: Vec<usize>,
 }
 
 #[derive(Default)]
@@ -58,7 +62,12 @@ impl List {
 
 impl Items {
     pub fn new(bytes_max: usize) -> Self {
-        Self { bytes_max, writes: List::default(), rejected: List::default() }
+        Self {
+            bytes_max,
+            writes: List::default(),
+            rejected: List::default(),
+            record_sizes: Vec::new(),
+        }
     }
 
     pub fn count(&self) -> usize {
@@ -66,7 +75,7 @@ impl Items {
     }
 
     pub fn size(&self) -> usize {
-        self.writes.bytes.len() + self.rejected.bytes.len()
+        self.writes.bytes.len() + self.rejected.bytes.len() + SIZE_BYTES * self.record_sizes.len()
     }
 
     pub fn push_document(&mut self, document: &impl Serialize) -> Result<()> {
@@ -110,14 +119,21 @@ impl Items {
         result
     }
 
-    /// Moves the items of `other` to the end.
-    pub fn append(&mut self, other: &mut Self) {
-        self.writes.append(&mut other.writes);
-        self.rejected.append(&mut other.rejected);
+    /// Moves the items of a record to the end.
+    pub fn append(&mut self, record: &mut Self, has_dead_letters: bool) {
+        if has_dead_letters && !record.writes.sizes.is_empty() {
+            self.record_sizes.push(record.writes.sizes.len());
+        }
+        self.writes.append(&mut record.writes);
+        self.rejected.append(&mut record.rejected);
     }
 
     /// Moves the items to a request. Plain inserts alone are sent as documents, which is faster.
     pub fn drain_into(&mut self, fields: &mut Fields) {
+        if self.record_sizes.iter().any(|size| *size > 1) {
+            fields.set("record_sizes", &self.record_sizes);
+        }
+        self.record_sizes.clear();
         let name = if self.writes.unwrap_inserts() { "documents" } else { "operations" };
         self.writes.drain_into(fields, name);
         self.rejected.drain_into(fields, "rejected");

@@ -478,7 +478,7 @@ public final class AsyncCollection<T> {
 
     /** Drops an ingest channel with its offset, and fences its writer. Returns whether it existed. */
     public CompletableFuture<Boolean> dropChannel(String channel) {
-        return scope.run(RequestType.DROP_CHANNEL, () -> fields().append("name", Arguments.name("channel", channel)),
+        return scope.run(RequestType.DROP_CHANNEL, () -> fields().append("name", channel),
                 frame -> Frame.expect(frame.document().get("dropped"), Boolean.class));
     }
 

@@ -5,7 +5,8 @@ import io.nexadb.errors.ValidationException;
 /**
  * The options of a {@link ChannelWriter}. Start from {@link #DEFAULT}.
  *
- * @param deadLetters the collection that receives rejected items; if null, one fails its batch
+ * @param deadLetters the collection that receives each record with a rejected item, as a whole;
+ *     if null, such a record fails its batch
  * @param batchSize the number of items at which a batch is sent
  * @param batchBytes the limit for a batch of several records
  * @param inFlight the limit for batches that are sent and not acknowledged

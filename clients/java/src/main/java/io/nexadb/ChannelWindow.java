@@ -43,7 +43,7 @@ final class ChannelWindow {
     /** Opens the channel. */
     ChannelWindow(Scope scope, String collection, String name) {
         this.scope = scope;
-        common = Document.of("collection", collection).append("name", Arguments.name("channel", name));
+        common = Document.of("collection", collection).append("name", Arguments.present("channel", name));
         Document opened = Futures.await(() -> scope.start(RequestType.OPEN_CHANNEL, () -> new Document(common),
                 (request, node, extra, flags) -> {
                     frameBytes = node.maxFrame();

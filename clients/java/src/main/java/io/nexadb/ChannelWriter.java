@@ -26,6 +26,8 @@ public final class ChannelWriter<T> implements AutoCloseable {
     private static final int OFFSET_BYTES_MAX = 4096;
     /** The part of a frame that is kept for the offset and the other fields of a batch. */
     private static final int ENVELOPE_BYTES = 8192;
+    /** The most that a record adds to {@code record_sizes}. */
+    private static final int SIZE_BYTES = 5;
     /** The levels above an operation: the payload and its array. */
     private static final int DEPTH = 2;
     /** Followed by a document, this is the operation that inserts it. */
@@ -45,6 +47,9 @@ public final class ChannelWriter<T> implements AutoCloseable {
     private final int bytesMax;
     private final List<Item> record = new ArrayList<>();
     private final List<Item> batch = new ArrayList<>();
+    /** With dead letters: the number of writes of each record of the batch that has any. */
+    private final List<Integer> recordSizes = new ArrayList<>();
+    private int recordWrites;
     private long recordBytes;
     private long batchBytes;
     /** The items of the batch, where a record without items counts as one. */
@@ -105,15 +110,19 @@ public final class ChannelWriter<T> implements AutoCloseable {
         requireOpen();
         checkOffset(offset);
         int batchBytesMax = Math.min(options.batchBytes(), bytesMax);
-        if (batchBytes + recordBytes > batchBytesMax || batchSize + record.size() > ITEMS_MAX
-                || batchSize >= options.batchSize()) {
+        long bytes = batchBytes + recordBytes + SIZE_BYTES * recordSizes.size();
+        if (bytes > batchBytesMax || batchSize + record.size() > ITEMS_MAX || batchSize >= options.batchSize()) {
             send();
+        }
+        if (options.deadLetters() != null && recordWrites > 0) {
+            recordSizes.add(recordWrites);
         }
         batch.addAll(record);
         batchSize += Math.max(1, record.size());
         batchBytes += recordBytes;
         batchOffset = offset;
         record.clear();
+        recordWrites = 0;
         recordBytes = 0;
         if (batchSize >= options.batchSize() || batchBytes >= batchBytesMax) {
             send();
@@ -171,6 +180,7 @@ public final class ChannelWriter<T> implements AutoCloseable {
                     + bytesMax + " bytes or " + ITEMS_MAX + " items");
         }
         record.add(new Item(kind, bytes));
+        recordWrites += kind == Kind.REJECTED ? 0 : 1;
         recordBytes = total;
     }
 
@@ -179,6 +189,7 @@ public final class ChannelWriter<T> implements AutoCloseable {
             window.await(options.inFlight() - 1);
             window.push(fields());
             batch.clear();
+            recordSizes.clear();
             batchSize = 0;
             batchBytes = 0;
         }
@@ -195,6 +206,9 @@ public final class ChannelWriter<T> implements AutoCloseable {
         }
         Document fields = Document.of(isMixed ? "operations" : "documents", writes).append("rejected", rejected)
                 .append("source_offset", batchOffset).append("dead_letters", options.deadLetters());
+        if (recordSizes.size() < writes.size()) {
+            fields.append("record_sizes", List.copyOf(recordSizes));
+        }
         fields.values().removeIf(value -> value == null || value.equals(List.of()));
         return fields;
     }
