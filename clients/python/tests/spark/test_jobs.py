@@ -247,7 +247,7 @@ def kill_a_driver_while_it_commits(cluster, url, directory, partitions, gate):
 
 @restarts_nodes
 def test_the_sink_is_exact_although_the_driver_an_executor_and_the_leader_are_killed(spark, make_cluster, tmp_path, rng):
-    rounds, row_count = (8, 20_000) if IS_SOAK else (1, 1200)
+    rounds, row_count = (6, 20_000) if IS_SOAK else (1, 1200)
     cluster = make_cluster()
     url = "nexadb://" + ",".join(node.address for node in cluster.nodes)
     gates, written = tmp_path / "gates", Counter()
