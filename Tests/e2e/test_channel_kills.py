@@ -153,29 +153,28 @@ def scan(link, collection):
 
 
 def assert_exact(node, counts):
+    """Every 50th record has an item that fails, so none of its items may be written."""
     with connect(node) as link:
         seen = {name: Counter() for name in counts}
         for event in scan(link, "events"):
             seen[event["channel"]][event["n"]] += 1
         for name, count in counts.items():
-            wrong = [(n, seen[name][n]) for n in range(1, count + 1) if seen[name][n] != 1]
-            assert not wrong, f"{len(wrong)} events of {name} are not on {node.name} once; the first, with their copies: {wrong[:10]}"
-            assert len(seen[name]) == count
+            wrong = [(n, seen[name][n]) for n in range(1, count + 1) if seen[name][n] != (1 if n % 50 else 0)]
+            assert not wrong, f"{len(wrong)} events of {name} have the wrong number of copies on {node.name}; the first: {wrong[:10]}"
+            assert len(seen[name]) == count - count // 50
 
-        totals = {f"{name}-{rest}": sum(range(rest, count + 1, 7)) for name, count in counts.items() for rest in range(7)}
+        totals = {f"{name}-{rest}": sum(n for n in range(rest, count + 1, 7) if n % 50) for name, count in counts.items() for rest in range(7)}
         assert {each["_id"]: each["sum"] for each in scan(link, "totals")} == totals
 
         letters = list(scan(link, "rejects"))
         assert Counter(each["channel"] for each in letters) == {name: count // 50 for name, count in counts.items()}
-        assert {each["record"]["key"] for each in letters} == {"absent"}
-        for name in counts:
-            # A dead letter has the offset of its batch, and a batch has at most 15 records.
-            offsets = sorted(int(each["source_offset"]) for each in letters if each["channel"] == name)
-            assert [offset // 50 for offset in offsets] == list(range(1, len(offsets) + 1))
+        assert {each["record"][each["index"]]["key"] for each in letters} == {"absent"}
+        for name, count in counts.items():
+            assert sorted(each["record"][0]["data"]["n"] for each in letters if each["channel"] == name) == list(range(50, count + 1, 50))
 
         channels = link.ok(wire.LIST_CHANNELS, collection="events")["channels"]
         assert {each["name"]: (each["source_offset"], each["written"], each["rejected"]) for each in channels} == \
-            {name: (str(count), 2 * count, count // 50) for name, count in counts.items()}
+            {name: (str(count), 2 * (count - count // 50), count // 50) for name, count in counts.items()}
 
 
 @pytest.mark.timeout(scaled(300, 1650))
@@ -210,5 +209,5 @@ def test_totals_are_exact_through_kills_zombies_and_failovers(cluster, tmp_path,
     for node in members.nodes:
         assert_exact(node, {source.name: source.acknowledged for source in sources})
     for source in sources:
-        report(f"channel kills: {source.name} wrote {source.acknowledged:,} records exactly once through {source.kills} kills, "
+        report(f"channel kills: {source.name} ingested {source.acknowledged:,} records exactly once through {source.kills} kills, "
                f"a zombie and {source.failovers} failovers")

@@ -96,8 +96,8 @@ def test_inserts_are_documents_and_anything_else_operations_in_order(flavour):
     ]
     rejected = [{"record": b"\xff", "error": "not JSON"}]
     assert node.batches == [
-        {**same, "sequence": 1, "source_offset": "a", "documents": [{"n": 1}, {"n": 2}], "rejected": rejected},
-        {**same, "sequence": 2, "source_offset": "b", "operations": operations},
+        {**same, "sequence": 1, "source_offset": "a", "documents": [{"n": 1}, {"n": 2}], "rejected": rejected, "record_sizes": [2]},
+        {**same, "sequence": 2, "source_offset": "b", "operations": operations, "record_sizes": [5]},
         {**same, "sequence": 3, "source_offset": "c"},
     ]
     assert (channel.offset, channel.written, channel.rejected) == ("c", 30, 0)

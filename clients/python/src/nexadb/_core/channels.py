@@ -7,18 +7,20 @@ has to cover exactly its items. See "Ingest channels" in docs/reference/protocol
 from __future__ import annotations
 
 from dataclasses import dataclass
+from itertools import islice
 from typing import Any
 
 from ..errors import ProtocolError, TooLargeError, invalid
 from .batching import FRAME_OVERHEAD
 from .calls import array_header
+from .codec import encode
 from .operations import CREATE_PREFIX
 from .values import map_of
 
 #: The node's limits for the items of a request and for an offset.
 ITEM_COUNT_MAX, OFFSET_BYTE_COUNT_MAX = 100_000, 4096
-#: Counted for each item, because any document may have to be sent as an operation.
-_ITEM_OVERHEAD = len(CREATE_PREFIX)
+#: Counted for each item, because any document may have to be sent as an operation, and with the size of its record.
+_ITEM_OVERHEAD = len(CREATE_PREFIX) + 1
 
 
 class Operation(bytes):
@@ -88,7 +90,8 @@ def check_offset(offset: object) -> None:
 class ChannelBatcher:
     """`add` touches only the open record, so it may run while another thread calls `close`."""
 
-    def __init__(self, count_max: int, byte_count_max: int, seconds_max: float, max_frame: int):
+    def __init__(self, count_max: int, byte_count_max: int, seconds_max: float, max_frame: int, *, has_dead_letters: bool = False):
+        self._has_dead_letters = has_dead_letters
         self._record_byte_count_max = max(max_frame - FRAME_OVERHEAD - OFFSET_BYTE_COUNT_MAX, max_frame // 2)
         self._count_max, self._seconds_max = count_max, seconds_max
         self._byte_count_max = min(byte_count_max, self._record_byte_count_max)
@@ -96,6 +99,8 @@ class ChannelBatcher:
         self.record: list[bytes] = []
         self._record_byte_count = 0
         self._items: list[bytes] = []
+        #: The number of items of each record in the open batch.
+        self._sizes: list[int] = []
         #: A record without items counts as one, so that the offset keeps up with a source that is mostly skipped.
         self._count = self._byte_count = 0
         #: None while no batch is open. An open batch may have no items.
@@ -120,6 +125,7 @@ class ChannelBatcher:
             self._due_at = now + self._seconds_max
         self._offset = offset
         self._items += self.record
+        self._sizes.append(len(self.record))
         self._count += len(self.record) or 1
         self._byte_count += self._record_byte_count
         self.record.clear()
@@ -137,8 +143,18 @@ class ChannelBatcher:
         if self._offset is None:
             return ()
         batch = Batch(self._offset, _arrays(self._items))
-        self._items, self._count, self._byte_count, self._offset = [], 0, 0, None
+        if self._has_dead_letters and max(self._sizes) > 1:
+            batch.arrays.update(_record_sizes(self._items, self._sizes))
+        self._items, self._sizes, self._count, self._byte_count, self._offset = [], [], 0, 0, None
         return (batch,)
+
+
+def _record_sizes(items: list[bytes], sizes: list[int]) -> dict[str, bytes]:
+    """Lets the node reject a record as a whole. The sizes count only writes, and are needless if none exceeds 1."""
+    if Rejected in map(type, items):
+        rest = iter(items)
+        sizes = [sum(type(each) is not Rejected for each in islice(rest, size)) for size in sizes]
+    return {"record_sizes": encode([size for size in sizes if size])} if max(sizes) > 1 else {}
 
 
 def _arrays(items: list[bytes]) -> dict[str, bytes]:

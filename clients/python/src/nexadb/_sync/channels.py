@@ -31,9 +31,9 @@ class Channels(CollectionBase[T]):
     ) -> ChannelWriter[T]:
         """Opens an ingest channel, fences its previous writer, and returns a writer with the committed `offset`.
 
-        Rejected items go to the collection `dead_letters`; without it, they fail their batch. A batch
-        is sent when it has enough items or bytes, or after `batch_ms`. Up to `in_flight` batches are
-        pipelined.
+        A record with a rejected item goes to the collection `dead_letters` as a whole; without it,
+        its batch fails. A batch is sent when it has enough items or bytes, or after `batch_ms`. Up to
+        `in_flight` batches are pipelined.
         """
         check_limits(batch_size, batch_bytes, batch_ms, in_flight)
         if dead_letters is not None:
@@ -49,7 +49,7 @@ class Channels(CollectionBase[T]):
             )
             return self._call((kind, tuple(batch.arrays.values()), options, tuple(batch.arrays)))
 
-        batcher = ChannelBatcher(batch_size, batch_bytes, batch_ms / 1000, max_frame)
+        batcher = ChannelBatcher(batch_size, batch_bytes, batch_ms / 1000, max_frame, has_dead_letters=dead_letters is not None)
         pipeline = Pipeline(self._runner, Progress.of(opened), build, in_flight, self._timeout_ms)
         return ChannelWriter(name, self.name, self._shape, batcher, pipeline, has_dead_letters=dead_letters is not None)
 
