@@ -15,7 +15,7 @@ fuzzers=$(basename -a Tests/Fuzz/fuzz_*.c Tests/Fuzz/*Fuzz.swift | sed 's/\..*//
 families=$(sed -n 's/^FAMILIES = //p' Tests/e2e/rig/differential/__init__.py | grep -oE '\w+' | sed 's/^/differential-/')
 upgrades=$(sed 's/.*/upgrade-&-build upgrade-&-run/' Tests/Released/releases.txt)
 # shellcheck disable=SC2206
-all=(swift-{1..3} end_to_end-{1..8} features-{1..3} clients-{python,javascript,go,java,rust} spark $families
+all=(swift-{1..3} end_to_end-{1..8} features-{1..3} clients-{python,javascript,go,java,rust} spark migrate $families
     histories-{transaction,recovery-{directory,s3}} metamorphic-{1..10} work index_keys faults gray-{1,2} failovers
     busy-{1..3} requests-{1..4} memory-{1..3} {asan,tsan}-{build-{node,tests},{1..6},node} $fuzzers simulation-{1..20}
     $upgrades)
@@ -38,6 +38,7 @@ run() {
     clients-*) export NEXA_TEST_SEED=${NEXA_TEST_SEED:-$((RANDOM + 2))}
         echo "NEXA_TEST_SEED=$NEXA_TEST_SEED" && "clients/$suffix/test.sh" ;;
     spark) clients/python/test-spark.sh ;;
+    migrate) clients/python/test-migrate.sh ;;
     differential-*) PYTHONPATH=Tests/e2e .venv-e2e/bin/python -m rig.differential "$suffix" --count 15400 ;;
     work) PYTHONPATH=Tests/e2e .venv-e2e/bin/python -m rig.optimizer.work ;;
     index_keys) NEXA_PAIRS=${PAIRS:-10000000} swift_test --filter randomPairsStandAsTheirValuesDo ;;
