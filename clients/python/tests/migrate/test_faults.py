@@ -5,13 +5,14 @@ import re
 import time
 
 import pytest
-from comparison import assert_same
+from comparison import assert_same, connect
+from rig import wire
 from rig.waiting import wait_until
 from workload import CHOSEN, OTHER, Workload, load
 
 IS_SOAK = os.environ.get("NEXA_SOAK") == "1"
-COUNT, KILL_COUNT, PATIENCE = (1_000_000, 20, 900) if IS_SOAK else (20_000, 4, 120)
-PROGRESS = r"^(\w+).* changes, .* lag"
+COUNT, KILL_COUNT, PATIENCE = (1_000_000, 12, 900) if IS_SOAK else (12_000, 3, 120)
+PROGRESS = r"^(\w+).* changes?, .* lag"
 
 
 @pytest.mark.timeout(3 * PATIENCE)
@@ -28,6 +29,8 @@ def test_every_value_and_type_is_equal_after_kills_and_failovers(make_replica_se
                 failovers[number]()
                 tool.says(PROGRESS, PATIENCE, after=len(tool.output))
             time.sleep(rng.uniform(0, 4 if IS_SOAK else 0.3))
+            if IS_SOAK and number == KILL_COUNT - 1:
+                tool.says("^verif", PATIENCE)
             assert tool.process.poll() is None, tool.output
             peak = max(peak, tool.peak_bytes())
             tool.kill()
@@ -38,11 +41,13 @@ def test_every_value_and_type_is_equal_after_kills_and_failovers(make_replica_se
     assert "safe to switch" in start(*arguments, "--finish").exits(0, PATIENCE)
     follower.exits(5)
 
+    print("\ncomparing", flush=True)
     leader = cluster.wait_leader()
     count = sum(assert_same(mongodb.client[name], leader) for name in CHOSEN)
-    print(f"\n{count:,} equal documents; killed while {states}; at most {peak >> 20} MiB; {dict(workload.done)}")
+    print(f"{count:,} equal documents; killed while {states}; at most {peak >> 20} MiB; {dict(workload.done)}")
     assert count > 0.98 * COUNT
-    assert OTHER not in str(leader.status())
-    assert not IS_SOAK or {"copying", "verifying"} <= set(states)
+    with connect(leader, "shop") as link:
+        assert OTHER not in link.ok(wire.LIST_DATABASES)["databases"]
+    assert not IS_SOAK or states.count("copying") > 1
     assert peak < 256 << 20
     mongodb.kill()

@@ -65,7 +65,7 @@ class Workload:
         writes = [self.insert, self.replace, self.update, self.update, self.update_many, self.delete, self.transaction, self.swap_seats]
         ddl = [self.drop, self.rename, self.rename, self.rename_large, self.exchange, self.drop_database, self.index, self.validator, self.out]
         self.kinds = {each.__name__ for each in writes + ddl}
-        plans = [(writes, 0.002), (writes, 0.002), (ddl, 0.1)]
+        plans = [(writes, 0.002), (writes, 0.002), (ddl, 0.25)]
         self.threads = [threading.Thread(target=self._run, args=(random.Random(f"{seed}/{n}"), *plan)) for n, plan in enumerate(plans)]
 
     def __enter__(self):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from datetime import datetime
 from decimal import Context, Decimal
 from typing import Any, cast
 
@@ -20,7 +21,7 @@ Converted = tuple[bytes | None, tuple[str, ...]]
 _KEY_BYTE_COUNT_MAX, _KEY_DEPTH_MAX = 1024, 32
 #: The node's limits, less what a request adds around a document.
 _BYTE_COUNT_MAX, _DEPTH_MAX = (16 << 20) - 1024, 97
-_PLAIN_KEYS = frozenset({ObjectId, int, Int64})
+_PLAIN_KEYS = frozenset({ObjectId, int, Int64, datetime})
 _SERVER_FIELDS = ("_created_at", "_updated_at")
 _REFERENCE_FIELDS = frozenset({"$ref", "$id", "$db"})
 _FLOAT32_MAX = 3.4028235e38
@@ -28,18 +29,19 @@ _FLOAT32_MAX = 3.4028235e38
 
 def _is_plain_key(value: Any) -> bool:
     kind: Any = value.__class__
-    return kind in _PLAIN_KEYS or (kind is str and 0 < len(value) <= _KEY_BYTE_COUNT_MAX // 4) or (kind is Binary and len(value) == 16)
+    return kind in _PLAIN_KEYS or (kind in (str, bytes) and 0 < len(value) <= _KEY_BYTE_COUNT_MAX // 4) or (kind is Binary and len(value) == 16)
 
 
 def convert(document: Any) -> Converted:
     """For a document from `documents_in`."""
     if type(document) is dict:
         fields = cast("dict[str, Any]", document)
-        if _is_plain_key(fields.get("_id")) and "_created_at" not in fields and "_updated_at" not in fields:
-            try:
+        try:
+            is_key_exact = _is_plain_key(fields["_id"]) or key_of(fields) == pack(fields["_id"])
+            if is_key_exact and "_created_at" not in fields and "_updated_at" not in fields:
                 return pack(fields), ()
-            except OperationFailure:
-                pass  # It has a type that NexaDB lacks.
+        except OperationFailure:
+            pass  # It has a type that NexaDB lacks.
     changes: set[str] = set()
     try:
         fields = plain(_encoded(document), changes)

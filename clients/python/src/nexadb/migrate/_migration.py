@@ -166,7 +166,8 @@ class Migration:
                 self._add(channel, definition).write([], position=self._position)
             mirror = self.mirrors[uuid]
             if mirror.checkpoint.phase != "verified" or not mirror.estimated_count:
-                mirror.estimated_count = self._source.estimated_count(definition)
+                # It is 0 if the collection has been renamed again.
+                mirror.estimated_count = self._source.estimated_count(definition) or mirror.estimated_count
             mirror.definition = definition
             mirror.set_schema()
         self._is_catalog_stale = False

@@ -14,13 +14,13 @@ from typing import Any, TypeVar
 from bson import Binary, MaxKey, Timestamp
 from bson.binary import UUID_SUBTYPE
 from bson.raw_bson import RawBSONDocument
-from pymongo import MongoClient
+from pymongo import MongoClient, timeout
 from pymongo.errors import ConfigurationError, ConnectionFailure, OperationFailure, PyMongoError
 
 from ..pymongo._values import LOSSLESS
 from ..types import Document
 from ._bson import RAW, documents_in, fields, only_id
-from ._catalog import Definition, Selection
+from ._catalog import Definition, Selection, reason_of
 from ._report import BadUsage, Stop, warn
 
 T = TypeVar("T")
@@ -84,7 +84,9 @@ class Source:
 
     def close(self) -> None:
         self.closed.set()
-        self.client.close()
+        # Ending the sessions would wait for a source that is down.
+        with timeout(1):
+            self.client.close()
 
     def retried(self, read: Callable[[], T]) -> T:
         """Waits for a source that is unavailable, without a time limit."""
@@ -97,7 +99,7 @@ class Source:
                 if not (is_transient or error.has_error_label("ResumableChangeStreamError")) or self.closed.wait(_RETRY_SECONDS):
                     raise
                 if not has_warned:
-                    warn(f"waiting for MongoDB: {str(error)[:200]}")
+                    warn(f"waiting for MongoDB: {reason_of(error)[:200]}")
                 has_warned = True
 
     def now(self, *, is_committed: bool = False) -> int:
