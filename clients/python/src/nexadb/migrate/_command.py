@@ -120,9 +120,8 @@ def _follow(arguments: argparse.Namespace, migration: Migration) -> str:
         migration.step()
         if (elapsed := time.monotonic() - reported_at) >= arguments.progress:
             rate = (migration.change_count - reported_count) / elapsed
-            say(
-                f"{_state(migration, arguments.finish)}; {counted(migration.change_count, 'change')}, {rate:,.0f}/s; lag {migration.lag_seconds:.0f} s"
-            )
+            changes = counted(migration.change_count, "change")
+            say(f"{_state(migration, arguments.finish)}; {changes}, {rate:,.0f}/s; lag {migration.lag_seconds:.0f} s")
             reported_at, reported_count = time.monotonic(), migration.change_count
         if migration.is_verified and not has_announced:
             migration.save()
