@@ -12,4 +12,5 @@ venv="$(cd ../.. && pwd)/.venv-clients-python"
 # The command inherits this environment. Without cached bytecode each of its starts takes a second.
 unset PYTHONDONTWRITEBYTECODE
 export PYTHONPATH="$PWD/src" PYTHONPYCACHEPREFIX="$venv/pycache" NEXA_TEST_SEED="${NEXA_TEST_SEED:-1}"
+[ $# -gt 0 ] || set -- -n 2 --dist loadfile
 exec "$venv/bin/python" -m pytest -p no:cacheprovider -rfEs tests/migrate "$@"
