@@ -95,7 +95,7 @@ REST = [
     checked(Stage("checked-swift", swift("--skip", f"{VECTOR_SUITES}|{CRASH_SWEEPS}"),
                   targets=("NexaStorageTests", "NexaReplicationTests", "NexaDocumentsTests", "NexaServerTests"))),
     Stage("spark", ("clients/python/test-spark.sh",), setup="spark", programs=("java",)),
-    Stage("migrate", ("clients/python/test-migrate.sh",), setup="python_client", programs=("micromamba",)),
+    Stage("migrate", ("clients/python/test-migrate.sh",), setup="python_client", programs=("micromamba",), slots=2),
     Stage("odms", ("clients/python/test-odms.sh",), setup="odms"),
     Stage("langchain", ("clients/python/test-langchain.sh",), setup="langchain"),
     Stage("console", ("Tests/console/run.sh",), setup="browser", programs=("chromium",)),

@@ -38,6 +38,9 @@ def test_every_value_and_type_is_equal_after_kills_and_failovers(make_replica_se
         follower = start(*arguments).says("^verified", PATIENCE)
         wait_until(lambda: workload.kinds <= workload.done.keys(), lambda: f"{workload.kinds - workload.done.keys()}: {workload.failures}")
     mongodb.wait_healthy()
+    # The workload may have dropped a database last, and --finish refuses a name that matches nothing.
+    for name in CHOSEN:
+        mongodb.client[name].last.insert_one({})
     assert "safe to switch" in start(*arguments, "--finish").exits(0, PATIENCE)
     follower.exits(5)
 

@@ -142,9 +142,29 @@ def test_a_finish_that_was_killed_is_completed_without_copying(migrate, source, 
     with target.collection("a").channel(channel["name"]) as writer:
         writer.advance(channel["source_offset"].replace("verified", "finished"))
     source.b.insert_one({"_id": 2})
-    assert "an earlier run has verified" in migrate("--finish").exits()
+    assert "No later write to MongoDB is copied" in migrate("--finish").exits(1)
     for collection in map(target.collection, "ab"):
         assert (collection.count(), collection.list_channels(), collection.list_indexes()[0]["expire_after"]) == (1, [], 60)
+
+
+def test_a_wrong_source_or_name_leaves_the_copy_alone(make_replica_set, start, migrate, node, source, target):
+    for name in "ab":
+        source[name].insert_one({"_id": 1})
+    migrate().says("^verified").kill()
+    staging = make_replica_set()
+    assert staging.name == source.client.admin.command("hello")["setName"]
+
+    def from_staging(*flags):
+        return start("--from", staging.uri, "--to", f"nexadb://127.0.0.1:{node.port}", source.name, *flags)
+
+    assert "the source has no" in from_staging("--restart").exits(2)
+    assert "check --from" in from_staging("--finish").exits(1)
+    staging.client[source.name].a.insert_one({"_id": 2})
+    assert "check --from" in from_staging("--finish").exits(1)
+    staging.kill()
+    assert "the source has no" in migrate("--finish", names=[f"{source.name}.a", f"{source.name}.bb"]).exits(2)
+    assert f"{source.name}.b was not named" in migrate("--finish", names=[f"{source.name}.a"]).exits()
+    assert [list(target.collection(name).find()) for name in "ab"] == [[{"_id": 1}]] * 2
 
 
 def test_a_lost_oplog_another_source_and_a_user_with_one_database(make_replica_set, start, migrate, node, source, tmp_path):

@@ -26,6 +26,8 @@ Phase = Literal["copy", "verify", "verified", "finished"]
 PUT = b"\x82" + pack("op") + pack("put") + pack("data")
 DELETE = b"\x82" + pack("op") + pack("delete") + pack("key")
 _PREFIX = "mongodb-"
+#: With offsets of the largest size, these fit one response.
+_LISTED_COUNT_MAX = 3000
 _BATCH_BYTE_COUNT = 2 << 20
 #: An offset has at most 4,096 bytes.
 _AFTER_BYTE_COUNT_MAX = 2048
@@ -72,6 +74,12 @@ def list_channels(target: Target, selection: Selection) -> dict[tuple[str, str],
                 if each["name"].startswith(_PREFIX)
             }
     return found
+
+
+def unfinished(target: Target) -> list[str]:
+    """The collections of any database that still have the channel of a migration."""
+    channels = target.ask(Request.LIST_CHANNELS, "default", all_databases=True, limit=_LISTED_COUNT_MAX)["channels"]
+    return sorted({f"{each['database']}.{each['collection']}" for each in channels if each["name"].startswith(_PREFIX)})
 
 
 class Channel:
@@ -122,7 +130,7 @@ class Channel:
                 if not writes:
                     raise
                 if len(writes) == 1:
-                    self._send(_instead(writes[0], str(error), on_rejection), before, after, on_rejection)
+                    self._send(_instead(writes[0], str(error).partition(" (in the batch")[0], on_rejection), before, after, on_rejection)
                     return
         self._send(writes[: len(writes) // 2], before, before, on_rejection)
         self._send(writes[len(writes) // 2 :], before, after, on_rejection)

@@ -16,7 +16,7 @@ from pymongo.errors import PyMongoError
 
 from ..errors import NexaError
 from ._catalog import Selection, reason_of
-from ._channel import list_channels
+from ._channel import list_channels, unfinished
 from ._check import Catalog, oplog_findings, scan
 from ._migration import SENDER_COUNT, Migration
 from ._report import BadUsage, Losses, Stop, counted, say, warn
@@ -25,6 +25,8 @@ from ._target import Target
 
 _EPILOG = """exit codes: 0 safe to switch, or a dry run without losses; 1 error; 2 wrong arguments; 3 something cannot be carried over;
 4 the verification found a difference; 5 another run has taken over; 130 and 143 interrupted. The same command resumes."""
+
+_OTHER_SOURCE = "check --from. If it is right, --restart drops the copy"
 
 
 class _Parser(argparse.ArgumentParser):
@@ -76,16 +78,25 @@ def _check(arguments: argparse.Namespace, source: Source, target: Target, select
     begun = {uuid: checkpoint for channels in present.values() for uuid, checkpoint in channels.items()}
     for checkpoint in begun.values():
         if checkpoint and checkpoint.source != source.name and not arguments.restart:
-            raise Stop(f"the target has a migration from the replica set {checkpoint.source}, not {source.name}: --restart drops it")
+            raise Stop(f"the target has a migration from the replica set {checkpoint.source}, not {source.name}: {_OTHER_SOURCE}")
     if any(checkpoint and checkpoint.phase == "finished" for checkpoint in begun.values()):
         return
     definitions, findings = catalog.read()
     if unmatched := selection.unmatched(catalog.names):
-        if not begun:
-            raise BadUsage(f"the source has no {', '.join(unmatched)}")
+        # A name without a copy may have been dropped earlier, but a switch must not rest on a typo.
+        copied = [] if arguments.restart else [name for name, channels in present.items() if channels]
+        unknown = [name for name in unmatched if name in selection.unmatched(copied)]
+        if unknown and (arguments.finish or not copied):
+            raise BadUsage(f"the source has no {', '.join(unknown)}")
         warn(f"the source has no {', '.join(unmatched)}")
+    # Replica sets often share a name, and following another would drop every copy.
+    if begun and not arguments.restart and begun.keys().isdisjoint(source.uuids(selection.databases)):
+        raise Stop(f"this source has none of the collections that the target has copied: {_OTHER_SOURCE}")
     if taken := [each.namespace for each in definitions.values() if present.get((each.database, each.name)) == {}]:
-        raise Stop(f"the target already has {', '.join(taken)}: a migration writes only to collections that it has created")
+        raise Stop(
+            f"the target already has {', '.join(taken)}, which no unfinished migration has created. "
+            "If one was finished, switch, or drop its collections to start again"
+        )
     if arguments.restart or arguments.dry_run:
         begun.clear()
     say(f"{'resuming' if begun else 'checking'} {counted(len(definitions), 'collection')}")
@@ -149,9 +160,16 @@ def _migrate(arguments: argparse.Namespace) -> None:
         migration = Migration(source, target, senders, selection, catalog, losses)
         if migration.take_over(restarts=arguments.restart, reverifies=arguments.reverify):
             migration.complete_finish()
-            say("safe to switch: an earlier run has verified the target")
-        else:
-            say(f"safe to switch: {_follow(arguments, migration)}")
+            raise Stop(
+                "an earlier --finish had verified the target and was interrupted; it is complete now. No later write to MongoDB is "
+                "copied: switch only if there was none, or else drop the collections and start again"
+            )
+        totals = _follow(arguments, migration)
+        for number in (signal.SIGINT, signal.SIGTERM):
+            signal.signal(number, signal.SIG_IGN)
+        for namespace in unfinished(target):
+            warn(f"{namespace} was not named, and its migration is not finished")
+        say(f"safe to switch: {totals}")
 
 
 def _terminate(number: int, frame: object) -> NoReturn:

@@ -143,7 +143,7 @@ class Migration:
         mirror.flush()
         self._target.drop(mirror.channel.database, mirror.channel.name)
         del self.mirrors[mirror.channel.uuid]
-        say(f"dropped {mirror.definition.namespace}, which the source no longer has under a chosen name")
+        say(f"dropped {mirror.definition.namespace}, which the source has dropped, replaced or renamed to a name that is not chosen")
 
     def _reconcile(self, definitions: dict[bytes, Definition], findings: list[str]) -> None:
         """Gives the target the collections of the source."""
@@ -176,6 +176,8 @@ class Migration:
         """Counts, and builds the constraints. Returns the totals, or None if the source has changed meanwhile."""
         definitions, findings = self._catalog.read()
         self._reconcile(definitions, findings)
+        if not self.mirrors:
+            raise Stop("the source has no collection under the chosen names that can be carried over")
         if not self.is_verified:
             return None
         catalog, change_count = repr(definitions), self.change_count

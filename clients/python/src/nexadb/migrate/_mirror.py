@@ -123,6 +123,8 @@ class Mirror:
         except Gone:
             return
         if current and PUT + (convert(current[0])[0] or b"") == write[0]:
+            if "dimensions" in reason:
+                reason += "; if all vectors of the collection have changed, pass --restart"
             self._losses.in_document(self.definition.namespace, write[1], ["a document is left out, because the node rejects it"], reason)
             self._losses.stop_unless_allowed()
 

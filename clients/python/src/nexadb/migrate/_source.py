@@ -71,7 +71,7 @@ class Source:
             raise BadUsage("--from cannot have a read preference: the migration reads from the primary")
         hello = self.client.admin.command("hello")
         if "setName" not in hello:
-            raise Stop("the source must be a replica set: a standalone server has no change stream, and sharded clusters are not supported")
+            raise Stop("the source must be a replica set: import a dump of a standalone server; sharded clusters are not supported")
         if hello["maxWireVersion"] < _WIRE_VERSION_MIN:
             raise Stop("the source must be MongoDB 6.0 or later")
         if not hello["isWritablePrimary"]:
@@ -117,6 +117,10 @@ class Source:
             for each in self._collections(database)
             if selection.has(database, each["name"])
         ]
+
+    def uuids(self, databases: list[str]) -> set[bytes]:
+        """Of all collections, also those that are not chosen."""
+        return {bytes(uuid) for database in databases for each in self._collections(database) if (uuid := each.get("info", {}).get("uuid"))}
 
     def _collections(self, database: str) -> list[Document]:
         def read() -> list[Document]:
