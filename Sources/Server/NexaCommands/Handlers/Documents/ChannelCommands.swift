@@ -167,6 +167,7 @@ struct ChannelCommands: RequestHandler {
                     throw bad("dead_letters", "must be the name of a collection")
                 }
             } else if name.isEqual(to: "record_sizes") {
+                guard reader.nextKind == .array else { throw bad("record_sizes", "must be an array of numbers") }
                 recordSizes = value
             } else if name.isEqual(to: "rejected") {
                 guard let count = try? reader.readArrayHeader(), count <= BatchRequest.itemCountMax else {
