@@ -156,7 +156,7 @@ def test_the_log_and_its_tool_show_the_suggestion(node, backlog):
     assert (entry["suggested_option"], entry["suggested_index"]) == ("any_order", None)
     [shape] = [each for each in Http(node)("GET", "/slow-queries")[1]["shapes"] if each["shape_id"] == entry["shape_id"]]
     assert shape["suggested_option"] == "any_order"
-    assert "suggested option: {any_order: true}" in tool("slow", "--port", str(node.port)).stdout
+    assert "suggested option: {any_order: true}" in tool("slow", "--port", str(node.port), "--limit", "1000").stdout
     assert "suggested_option=any_order" in node.output()
 
 
