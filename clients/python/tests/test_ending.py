@@ -11,7 +11,16 @@ import pytest
 from faces import FLAVOURS, client, coming_true, until
 from scripted_node import GREETING, Scripted
 
-from nexadb import AsyncNexaClient, ClientOptions, ClosedError, NexaClient, ServerSelectionError, TimeoutError, UnknownOutcomeError
+from nexadb import (
+    AsyncNexaClient,
+    ChannelFencedError,
+    ClientOptions,
+    ClosedError,
+    NexaClient,
+    ServerSelectionError,
+    TimeoutError,
+    UnknownOutcomeError,
+)
 from nexadb._core.calls import Call
 from nexadb._core.codec import encode
 from nexadb._core.engine import Engine, clock
@@ -25,6 +34,17 @@ from nexadb.events import ConnectionEvent
 each_flavour = pytest.mark.parametrize("flavour", FLAVOURS)
 #: The time limit for events that must not happen in these tests.
 LATE_SECONDS = 50
+
+
+def has_new_background_work():
+    """Ignores the threads of earlier tests, which may have been interrupted while they closed a writer."""
+    earlier = set(threading.enumerate())
+
+    def check(tasks=()):
+        threads = set(threading.enumerate()) - earlier
+        return any(each.name == "nexadb-bulk" for each in threads) or bool(asyncio.all_tasks() - {asyncio.current_task(), *tasks})
+
+    return check
 
 
 # Clients
@@ -216,8 +236,7 @@ def test_a_writer_whose_batch_was_cancelled_says_so_at_once():
 
 @each_flavour
 def test_a_writer_that_is_left_by_an_error_sends_nothing_more_and_leaves_nobody_behind(flavour):
-    def is_watched():
-        return any(each.name == "nexadb-bulk" for each in threading.enumerate()) or len(asyncio.all_tasks()) > 1
+    is_watched = has_new_background_work()
 
     async def go():
         db, asked = refusing(flavour)
@@ -228,6 +247,25 @@ def test_a_writer_that_is_left_by_an_error_sends_nothing_more_and_leaves_nobody_
                 raise ZeroDivisionError
         await coming_true(lambda: not is_watched())
         assert not asked
+
+    asyncio.run(go())
+
+
+@each_flavour
+def test_a_channel_writer_that_has_failed_leaves_no_thread_or_task(flavour, node, name):
+    is_watched = has_new_background_work()
+
+    async def go():
+        async with client(flavour, host="127.0.0.1", port=node.port) as db:
+            channel = await db.collection(name).channel("p", batch_ms=LATE_SECONDS * 1000)
+            await db.collection(name).channel("p")
+            tasks = asyncio.all_tasks()
+            await channel.insert({})
+            await channel.advance("1")
+            assert is_watched(tasks)
+            with pytest.raises(ChannelFencedError):
+                await channel.flush()
+            await coming_true(lambda: not is_watched(tasks))
 
     asyncio.run(go())
 

@@ -121,6 +121,7 @@ class AsyncChannelWriter(Generic[T]):
                     self._is_watched = True
             except BaseException as error:
                 self._end(error)
+                self._beside.stop()
                 raise
 
     async def flush(self) -> None:
@@ -135,6 +136,7 @@ class AsyncChannelWriter(Generic[T]):
                 await self._pipeline.drain()
             except BaseException as error:
                 self._end(error)
+                self._beside.stop()
                 raise
 
     async def close(self) -> None:

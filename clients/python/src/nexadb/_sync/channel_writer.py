@@ -122,6 +122,7 @@ class ChannelWriter(Generic[T]):
                     self._is_watched = True
             except BaseException as error:
                 self._end(error)
+                self._beside.stop()
                 raise
 
     def flush(self) -> None:
@@ -136,6 +137,7 @@ class ChannelWriter(Generic[T]):
                 self._pipeline.drain()
             except BaseException as error:
                 self._end(error)
+                self._beside.stop()
                 raise
 
     def close(self) -> None:
