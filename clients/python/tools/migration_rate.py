@@ -6,14 +6,19 @@ MongoDB, its writers, the command and one node all run on this machine. For each
 - alone: MongoDB's rate without the migration;
 - stream: how fast its change stream delivers these writes to a reader that discards them;
 - catch-up: how fast the command applies them;
-- together: MongoDB's rate while the command follows, and how long after the last write it has all.
+- together: MongoDB's rate while the command follows, the greatest lag that it prints in each third
+  of the load, and how long after the last write it has all.
 
-usage: ../../.venv-clients-python/bin/python tools/migration_rate.py [--members 3] [--seconds 10] [KIND...]
+Each mongod and the command have their own session, like services, so that Linux's autogroup shares
+the cores by program. With --one-session it shares them by thread, which favours MongoDB.
+
+usage: ../../.venv-clients-python/bin/python tools/migration_rate.py [--members 3] [--seconds 30] [KIND...]
 """
 
 import argparse
 import multiprocessing
 import os
+import re
 import sys
 import tempfile
 import time
@@ -71,16 +76,22 @@ def cpu_seconds(*pids: int) -> float:
 
 
 class Bench:
-    def __init__(self, stack: ExitStack, members: int, seconds: float):
+    def __init__(self, stack: ExitStack, members: int, seconds: float, has_sessions: bool, flags: list[str]):
+        self.has_sessions, self.flags = has_sessions, flags
         self.stack, self.seconds, self.directory = stack, seconds, Path(stack.enter_context(tempfile.TemporaryDirectory()))
-        self.mongodb, self.node = ReplicaSet(self.directory, members, "--oplogSize", "8000"), Node(self.directory / "node")
+        self.mongodb, self.node = (
+            ReplicaSet(self.directory, members, "--oplogSize", "8000", has_sessions=has_sessions),
+            Node(self.directory / "node"),
+        )
         for each in (self.mongodb, self.node):
             stack.callback(each.kill)
             each.start()
         self.address = f"nexadb://127.0.0.1:{self.node.port}"
 
     def migrate(self, database: str) -> Tool:
-        tool = Tool(self.directory / "log", "--from", self.mongodb.uri, "--to", self.address, database)
+        tool = Tool(
+            self.directory / "log", "--from", self.mongodb.uri, "--to", self.address, database, *self.flags, has_session=self.has_sessions
+        )
         self.stack.callback(tool.kill)
         return tool
 
@@ -129,11 +140,15 @@ class Bench:
         catch_up_seconds = self.seconds_to_catch_up(tool, kind)
         now = [cpu_seconds(*mongods), cpu_seconds(tool.process.pid), cpu_seconds(self.node.pid)]
         costs = " + ".join(f"{(after - before) / count * 1e6:.1f}" for before, after in zip(spent, now, strict=True))
+        printed = len(tool.says("lag [01] s", after=len(tool.output)).output)
         followed, followed_seconds = self.load(kind)
+        lags = [int(each) for each in re.findall(r"lag (\d+) s", tool.output[printed:])]
+        thirds = ", ".join(str(max(lags[n * len(lags) // 3 : (n + 1) * len(lags) // 3])) for n in range(3))
         lag = self.seconds_to_catch_up(tool, kind)
         print(
             f"{kind}: alone {count / seconds:,.0f}/s, stream {count / stream_seconds:,.0f}/s, catch-up {count / catch_up_seconds:,.0f}/s, "
-            f"together {followed / followed_seconds:,.0f}/s with a lag of {lag:.1f} s; peak {tool.peak_bytes() >> 20} MiB; "
+            f"together {followed / followed_seconds:,.0f}/s with lags of {thirds} and {lag:.1f} s; "
+            f"peak {tool.peak_bytes() >> 20} MiB; "
             f"CPU µs for each write: {writing / count * 1e6:.1f} to write, {costs} to migrate (MongoDB + command + node)",
             flush=True,
         )
@@ -154,12 +169,14 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("kinds", nargs="*", metavar="KIND", help=f"{', '.join(WRITERS)} or memory (default: all)")
     parser.add_argument("--members", type=int, default=3, help="of the replica set")
-    parser.add_argument("--seconds", type=float, default=10, help="of each load")
+    parser.add_argument("--seconds", type=float, default=30, help="of each load")
+    parser.add_argument("--one-session", action="store_true", help="share the cores by thread")
+    parser.add_argument("--change-stream", action="store_true", help="passed to the command")
     arguments = parser.parse_args()
     if unknown := set(arguments.kinds) - {*WRITERS, "memory"}:
         parser.error(f"unknown kind {unknown.pop()}")
     with ExitStack() as stack:
-        bench = Bench(stack, arguments.members, arguments.seconds)
+        bench = Bench(stack, arguments.members, arguments.seconds, not arguments.one_session, ["--change-stream"] * arguments.change_stream)
         for kind in arguments.kinds or [*WRITERS, "memory"]:
             bench.memory() if kind == "memory" else bench.rate(kind)
 

@@ -11,8 +11,8 @@ from rig.waiting import wait_until
 
 
 class ReplicaSet:
-    def __init__(self, directory, count=1, *options, name="source"):
-        self.directory, self.options, self.name = directory, options, name
+    def __init__(self, directory, count=1, *options, name="source", has_sessions=False):
+        self.directory, self.options, self.name, self.has_sessions = directory, options, name, has_sessions
         self.ports, self.processes = free_ports(count), {}
         self.uri = f"mongodb://{','.join(f'127.0.0.1:{port}' for port in self.ports)}/?replicaSet={name}"
         self.client = pymongo.MongoClient(self.uri, w="majority", heartbeatFrequencyMS=500)
@@ -23,7 +23,7 @@ class ReplicaSet:
         command = [program(RELEASE_PACKAGE), "--dbpath", data, "--bind_ip", "127.0.0.1", "--port", str(port), "--replSet", self.name]
         command += ["--nounixsocket", "--quiet", "--wiredTigerCacheSizeGB", "1", "--logpath", f"{data}.log", "--logappend"]
         command += ["--setParameter", "diagnosticDataCollectionEnabled=false", *self.options]
-        self.processes[port] = subprocess.Popen(command, stdout=subprocess.DEVNULL)
+        self.processes[port] = subprocess.Popen(command, stdout=subprocess.DEVNULL, start_new_session=self.has_sessions)
 
     def start(self):
         for port in self.ports:

@@ -10,6 +10,8 @@ from rig.waiting import wait_until
 
 from nexadb import NexaClient
 
+each_feed = pytest.mark.parametrize("feed", [(), ("--change-stream",)], ids=["oplog", "change_stream"])
+
 
 def finished(migrate, source, node, *flags):
     output = migrate("--finish", *flags).exits()
@@ -17,9 +19,10 @@ def finished(migrate, source, node, *flags):
     return output
 
 
-def test_changes_arrive_while_it_follows_and_a_second_run_fences_the_first(migrate, source, target, node):
+@each_feed
+def test_changes_arrive_while_it_follows_and_a_second_run_fences_the_first(migrate, source, target, node, feed):
     source.users.insert_many([{"_id": n, "tags": ["a", "b"]} for n in range(3)])
-    first = migrate().says("^verified")
+    first = migrate(*feed).says("^verified")
     source.users.update_one({"_id": 0}, [{"$set": {"tags": {"$slice": ["$tags", 1]}}}])
     source.users.delete_one({"_id": 1})
     source.users.rename("people")
@@ -70,22 +73,65 @@ def test_only_chosen_collections_are_migrated(migrate, source, target, node):
     }
 
 
-def test_events_and_responses_above_16_mib(migrate, source, node):
+@each_feed
+def test_events_and_responses_above_16_mib(migrate, source, node, feed):
     source.big.insert_many([{"_id": n, "text": "x" * (9 << 20)} for n in range(2)])
     migrate().says("^verified").kill()
     source.big.update_many({}, {"$set": {"text": "y" * (15 << 20)}})
-    migrate("--finish").exits()
-    assert assert_same_documents(source, node, "big", page_size=1) == 2
+    source.big.insert_many([{"_id": n, "text": "z" * (9 << 20)} for n in (2, 3)])
+    migrate("--finish", *feed).exits()
+    assert assert_same_documents(source, node, "big", page_size=1) == 4
 
 
-def test_a_transaction_of_more_than_one_batch(migrate, source, node):
+@each_feed
+def test_a_transaction_of_more_than_one_batch_and_oplog_entry(migrate, source, node, feed):
     source.items.insert_one({"_id": -1})
     migrate().says("^verified").kill()
     with source.client.start_session() as session, session.start_transaction():
-        source.items.insert_many([{"_id": n} for n in range(10_500)], session=session)
+        source.items.insert_many([{"_id": n, "text": "x" * 3300} for n in range(10_500)], session=session)
         source.items.update_many({"_id": {"$lt": 5500}}, {"$set": {"a": 1}}, session=session)
         source.items.delete_many({"_id": {"$lt": 100}}, session=session)
+    assert source.client.local["oplog.rs"].count_documents({"o.partialTxn": True, "o.applyOps.ns": source.items.full_name}) >= 2
+    migrate("--finish", *feed).exits()
+    assert assert_same_documents(source, node, "items", page_size=1000) == 10_400
+
+
+@each_feed
+def test_a_prepared_transaction_counts_only_once_it_commits(migrate, source, target, feed):
+    source.items.insert_one({"_id": "first"})
+    tool = migrate(*feed).says("^verified")
+    for outcome in ("abortTransaction", "commitTransaction"):
+        with source.client.start_session() as session:
+            session.start_transaction()
+            source.items.insert_one({"_id": outcome}, session=session)
+            time = source.client.admin.command("prepareTransaction", session=session)["prepareTimestamp"]
+            source.client.other.items.insert_one({})
+            source.client.admin.command(outcome, session=session, **({"commitTimestamp": time} if outcome[0] == "c" else {}))
+    items = target.collection("items")
+    tool.wait_until(lambda: items.get("commitTransaction"), "the commit")
+    assert {each["_id"] for each in items.find()} == {"first", "commitTransaction"}
+
+
+def test_bulk_writes_and_documents_that_look_like_oplog_entries(migrate, source, node):
+    """MongoDB logs some bulk writes like transactions."""
+    source.items.insert_one({"_id": -1})
+    migrate().says("^verified").kill()
+    inner = {"op": "d", "ns": source.items.full_name, "o": {"_id": -1}}
+    source.items.insert_many([{"_id": n, **inner, "applyOps": [inner], "partialTxn": True, "o2": {"_id": -1}} for n in range(3000)])
+    source.items.delete_many({"_id": {"$gte": 1000}})
+    source.items.replace_one({"_id": 5}, {"o2": {"_id": 6}, "prepare": True})
+    source.items.find_one_and_update({"_id": 7}, {"$set": {"o.o": 1}})
+    source.client[source.name[:-1]].items.insert_one({"_id": "of a database whose name is a prefix"})
     finished(migrate, source, node)
+
+
+@each_feed
+def test_a_view_that_is_created_later_is_reported(migrate, source, feed):
+    source.items.insert_one({"_id": 1})
+    source.command("create", "early", viewOn="items", pipeline=[])
+    tool = migrate("--allow-loss", *feed).says("^verified")
+    source.command("create", "late", viewOn="items", pipeline=[])
+    tool.says(r"\.late: .*view")
 
 
 def test_constraints_and_ttls_take_effect_only_at_the_end(migrate, source, target):
@@ -122,6 +168,8 @@ def test_a_write_during_the_finish_is_not_missed(migrate, source, node):
 
 def test_the_verification_finds_another_type_a_missing_document_and_an_extra_one(migrate, source, target, node):
     source.items.insert_many([{"_id": n, "v": 1} for n in range(5)])
+    # A run repeats the last write before it, which would repair the target.
+    source.client.other.items.insert_one({})
     migrate().says("^verified").kill()
     items = target.collection("items")
     items.replace_one({"_id": 1}, {"v": 1.0})
@@ -193,7 +241,8 @@ def test_a_lost_oplog_another_source_and_a_user_with_one_database(make_replica_s
             return client.local["oplog.rs"].find_one({}, {"ts": 1})["ts"] > now
 
         wait_until(has_wrapped, "the truncation of the oplog", every=0.05)
-        assert "oplog no longer has the migration's position" in run("reader:secret-2").exits(1)
+        for login in ("reader:secret-2", "root:secret-1"):
+            assert "oplog no longer has the migration's position" in run(login).exits(1)
         assert "the oplog holds only" in run("root:secret-1", "--restart").exits(3)
         run("reader:secret-2", "--restart", "--finish").exits()
         assert_same(client[source.name], node)

@@ -10,11 +10,11 @@ from rig.waiting import wait_until
 
 
 class Tool:
-    def __init__(self, log, *arguments, env=None):
+    def __init__(self, log, *arguments, env=None, has_session=False):
         self.log = log
         command = [sys.executable, "-m", "nexadb.migrate", "--quiet-time", "0.1", "--progress", "0.2", *arguments]
         with open(log, "wb") as output:
-            self.process = subprocess.Popen(command, stdout=output, stderr=output, env=os.environ | (env or {}))
+            self.process = subprocess.Popen(command, stdout=output, stderr=output, env=os.environ | (env or {}), start_new_session=has_session)
 
     @property
     def output(self):

@@ -81,8 +81,8 @@ def _exactly(data: bytes) -> dict[str, Any] | None:
 def documents_in(array: bytes) -> list[Any]:
     """The documents of an array: each a `dict` if that is exact, and otherwise a `RawBSONDocument`."""
     # Within an array, one with the fields `$ref` and `$id` is decoded as a DBRef.
-    if (whole := _exactly(array)) is not None and all(type(each) is dict for each in whole.values()):
-        return list(whole.values())
+    if (whole := _exactly(_single(_ARRAY, b"a", array))) is not None and set(map(type, whole["a"])) <= {dict}:
+        return list(whole["a"])
     return [_exactly(value) or RawBSONDocument(value, RAW) for _, _, value in elements(array)]
 
 

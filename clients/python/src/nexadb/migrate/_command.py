@@ -64,6 +64,7 @@ def _parse(words: list[str]) -> argparse.Namespace:
     add("--finish", action="store_true", help="once writes have stopped: catch up, build the constraints, and exit")
     add("--reverify", action="store_true", help="compare all documents again")
     add("--restart", action="store_true", help="drop what earlier runs have copied")
+    add("--change-stream", action="store_true", help="follow a change stream even if the oplog, which is faster, can be read")
     add("--quiet-time", type=_seconds, default=5, metavar="SECONDS", help="how long --finish waits for further writes (default: 5)")
     add("--progress", type=_seconds, default=5, metavar="SECONDS", help="the interval of progress lines (default: 5)")
     arguments = parser.parse_intermixed_args(words)
@@ -150,7 +151,7 @@ def _migrate(arguments: argparse.Namespace) -> None:
     with ExitStack() as stack:
         # It is shut down last, when the closed clients have ended the senders' retries.
         senders = stack.enter_context(ThreadPoolExecutor(SENDER_COUNT))
-        source = stack.enter_context(closing(Source(arguments.source)))
+        source = stack.enter_context(closing(Source(arguments.source, may_use_oplog=not arguments.change_stream)))
         target = stack.enter_context(closing(Target(arguments.target, selection.databases)))
         catalog = Catalog(source, target, selection)
         _check(arguments, source, target, selection, catalog, losses)

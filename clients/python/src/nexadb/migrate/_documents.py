@@ -35,9 +35,10 @@ def _is_plain_key(value: Any) -> bool:
 def convert(document: Any) -> Converted:
     """For a document from `documents_in`."""
     if type(document) is dict:
-        fields = cast("dict[str, Any]", document)
+        fields: dict[str, Any] = document  # pyright: ignore[reportUnknownVariableType]
         try:
-            is_key_exact = _is_plain_key(fields["_id"]) or key_of(fields) == pack(fields["_id"])
+            key = fields["_id"]
+            is_key_exact = key.__class__ in _PLAIN_KEYS or _is_plain_key(key) or key_of(fields) == pack(key)
             if is_key_exact and "_created_at" not in fields and "_updated_at" not in fields:
                 return pack(fields), ()
         except OperationFailure:

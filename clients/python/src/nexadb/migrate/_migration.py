@@ -12,7 +12,6 @@ from collections.abc import Callable
 from concurrent.futures import Executor, Future
 from dataclasses import replace
 
-from ._bson import array_of, documents_in
 from ._catalog import SCRATCH, Definition, Selection, renames
 from ._channel import Channel, list_channels
 from ._check import Catalog, remove_unsafe_ttls
@@ -115,21 +114,20 @@ class Migration:
 
     def _apply_batch(self, seconds: float, before_writes: Callable[[], None] = lambda: None) -> None:
         self._stream = self._stream or Stream(self._source, self._selection.databases, self._position)
-        if (batch := self._stream.next(seconds)) is None:
+        if (received := self._stream.next(seconds)) is None:
             return
+        batch, written_at = received
         self._source.time = max(self._source.time, batch.position)
-        changes = batch.changes()
-        self._is_catalog_stale |= batch.is_first or None in changes
+        self._is_catalog_stale |= batch.has_ddl
         # A collection that is not known yet will be copied from a later state than these events.
-        for mirror in [each for uuid, each in self.mirrors.items() if uuid in changes]:
+        for mirror in [each for uuid, each in self.mirrors.items() if uuid in batch.changes]:
             before_writes()
-            kinds, documents = changes[mirror.channel.uuid]
-            self._unless_gone(mirror, functools.partial(mirror.apply, kinds, documents_in(array_of(documents)), batch.position))
-            self.change_count += len(kinds)
-            self._changed_at = batch.written_at
-        # The events of one transaction have one time, and may continue in the next batch.
-        self._position, self._complete = batch.position, batch.position - (not batch.is_empty)
-        self._written_at = batch.written_at
+            changes = batch.changes[mirror.channel.uuid]
+            self._unless_gone(mirror, functools.partial(mirror.apply, changes, batch.position))
+            self.change_count += len(changes.actions)
+            self._changed_at = written_at
+        self._position, self._complete = batch.position, batch.position - batch.is_partial
+        self._written_at = written_at
 
     def _unless_gone(self, mirror: Mirror, action: Callable[[], None]) -> None:
         """Its changes are no longer applied, so the collection is dropped even if a rollback should bring it back."""

@@ -9,10 +9,11 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from .._core.messages import Request
-from ._bson import only_id
+from ._bson import array_of, documents_in, only_id
 from ._catalog import Definition, is_constraint
 from ._channel import DELETE, PUT, Channel, Checkpoint, Write
 from ._documents import convert, key_of
+from ._events import Changes
 from ._indexes import set_indexes, set_settings
 from ._report import Different, Losses, counted, say, shown
 from ._source import Gone, Source
@@ -67,39 +68,45 @@ class Mirror:
             self.write([], phase="verify", after=None, count=0)
             self.set_schema()
 
-    def apply(self, kinds: list[str], documents: list[Any], position: int) -> None:
-        """For each event its type, and its document or else its key."""
+    def apply(self, changes: Changes, position: int) -> None:
         writes: list[Write] = []
-        stale: dict[bytes | str, Any] = {}
-        for kind, document in zip(kinds, documents, strict=True):
-            if kind == "delete":
+        #: The documents to read, by the BSON of their event, which is the same for all updates of one.
+        stale: dict[bytes, Any] = {}
+        documents = documents_in(array_of(changes.documents))
+        for action, encoded, document in zip(changes.actions, changes.documents, documents, strict=True):
+            if action == "read":
+                stale[encoded] = document
+            elif action == "delete":
                 writes += [(DELETE + key, None)] if (key := key_of(document)) else []
-                continue
-            packed, problems = (None, ()) if kind == "update" else convert(document)
-            if packed is not None and not problems:
-                writes.append((PUT + packed, document["_id"]))
             else:
-                # A loss counts only if it is still there, or correcting the document would not help.
-                stale[_identity(document)] = document["_id"]
+                packed, problems = convert(document)
+                if packed is not None and not problems:
+                    writes.append((PUT + packed, document["_id"]))
+                else:
+                    # A loss counts only if it is still there, or correcting the document would not help.
+                    stale[encoded] = document
         if any(each.suspects for each in self._comparisons):
             changed = set(map(key_of, documents))
             for each in self._comparisons:
                 each.suspects = {key: write for key, write in each.suspects.items() if key not in changed}
-        for number, current in enumerate(self._current(stale)):
+        for number, current in enumerate(self._current(list(stale.values()))):
             if number:
                 self.write(writes)
             writes = current if number else writes + current
         self.write(writes, position=position)
 
-    def _current(self, ids: dict[bytes | str, Any]) -> Iterator[list[Write]]:
-        """Reads these documents. Only a response without any of them proves that they are missing: another may be cut at 16 MiB."""
-        while ids:
-            count = len(ids)
-            found = self._source.find(self.definition, {"_id": {"$in": list(ids.values())}}, count)
-            for document in found:
-                ids.pop(_identity(document), None)
-            if len(ids) == count:
-                yield [(DELETE + key, None) for key in ids if isinstance(key, bytes)]
+    def _current(self, stale: list[Any]) -> Iterator[list[Write]]:
+        """Reads these documents again. Only a response without any of them proves that they are missing: another may be cut at 16 MiB."""
+        while stale:
+            count = len(stale)
+            found = self._source.find(self.definition, {"_id": {"$in": [each["_id"] for each in stale]}}, count)
+            if len(found) == count:
+                stale = []
+            else:
+                present = set(map(_identity, found))
+                stale = [each for each in stale if _identity(each) not in present]
+            if len(stale) == count:
+                yield [(DELETE + key, None) for each in stale if (key := key_of(each))]
                 return
             yield self._writes(found)
 

@@ -64,8 +64,8 @@ def _client(uri: str) -> MongoClient[Document]:
 
 
 class Source:
-    def __init__(self, uri: str):
-        self.client = _client(uri)
+    def __init__(self, uri: str, *, may_use_oplog: bool):
+        self.client, self.may_use_oplog = _client(uri), may_use_oplog
         self.closed = threading.Event()
         if self.client.read_preference.mongos_mode != "primary":
             raise BadUsage("--from cannot have a read preference: the migration reads from the primary")

@@ -29,6 +29,7 @@ _TIMESTAMP, _UUID, _OBJECT_ID, _DECIMAL, _REGEX = -1, 96, 97, 98, 99
 _BINARY = 100
 _OPTIONS = {"i": re.IGNORECASE, "l": re.LOCALE, "m": re.MULTILINE, "s": re.DOTALL, "u": re.UNICODE, "x": re.VERBOSE}
 _msgpack: Any = msgpack
+_new_tuple: Any = tuple[object, ...].__new__
 _TRUNCATED = (
     "a stored timestamp is read without its digits beyond milliseconds, which BSON lacks. As an _id or in a filter, the value that was "
     "read does not match its document, and writing it back changes it: use nexadb.NexaClient for such documents"
@@ -45,7 +46,8 @@ class Packed(bytes):
 def _plain(value: Any) -> object:
     kind: Any = value.__class__
     if kind is ObjectId:
-        return _msgpack.ExtType(_OBJECT_ID, value.binary)
+        # The constructor's checks cost as much as encoding a small document.
+        return _new_tuple(_msgpack.ExtType, (_OBJECT_ID, value.binary))
     if kind is Int64:
         return int(value)
     if kind is Decimal128:
