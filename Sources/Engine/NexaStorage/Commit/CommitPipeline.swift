@@ -36,6 +36,7 @@ final class CommitPipeline: Sendable {
     let yieldsUntil: Atomic<UInt64> = Atomic(0)
     /// See `watch`.
     let watches = LogObservers<UnsafeRawBufferPointer>()
+    let prefixWatches = PrefixWatches()
 
     /// Guarded by `gate`. Behind a pointer, so that Swift does not check each access for exclusivity at run time.
     nonisolated(unsafe) let state: UnsafeMutablePointer<State>
@@ -63,8 +64,8 @@ final class CommitPipeline: Sendable {
         var largeLSN: LSN = 0
         /// The next large record waits until this is acknowledged.
         var turnLSN: LSN = 0
-        var watchMasks: [(token: ObserverToken, prefixes: PrefixMask)] = []
-        /// The union of `watchMasks`.
+        var watchCount: Int = 0
+        /// The prefixes that concern `watches` or `prefixWatches`.
         var watched: PrefixMask = []
         var batchCount: UInt64 = 0
         var operationCount: UInt64 = 0
@@ -198,7 +199,7 @@ final class CommitPipeline: Sendable {
             defer { slot.settle(tableByteCount) }
             return Self.apply(batch.bytes, to: slot.table, lsn: lsn)
         }
-        if !written.isDisjoint(with: watched) { watches.notify(lsn, batch.bytes) }
+        if !written.isDisjoint(with: watched) { notifyWatches(lsn, batch.bytes) }
         ring.publish(lsn)
         return lsn
     }

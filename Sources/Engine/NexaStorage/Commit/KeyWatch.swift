@@ -15,32 +15,26 @@ package final class KeyWatch: Sendable {
     package let start: LSN
     private let pipeline: CommitPipeline
     private let token: ObserverToken
+    private let prefix: UInt32?
 
     fileprivate init(_ pipeline: CommitPipeline, batches body: @escaping @Sendable (LSN, UnsafeRawBufferPointer) -> Void) {
-        self.pipeline = pipeline
-        (token, start) = pipeline.watch(.all, body)
+        (self.pipeline, prefix) = (pipeline, nil)
+        (token, start) = pipeline.watch(body)
     }
 
-    fileprivate init(_ pipeline: CommitPipeline, prefix: UInt32, _ body: @escaping @Sendable (BatchOperation, LSN) -> Void) {
-        self.pipeline = pipeline
-        (token, start) = pipeline.watch(PrefixMask(prefix)) { Self.tell(body, of: $1, under: prefix, at: $0) }
+    fileprivate init(_ pipeline: CommitPipeline, prefix: UInt32, _ body: @escaping PrefixWatches.Body) {
+        (self.pipeline, self.prefix) = (pipeline, prefix)
+        token = pipeline.prefixWatches.add(prefix, body)
+        start = pipeline.updateWatched(adding: 0)
     }
 
-    deinit { pipeline.unwatch(token) }
-
-    private static func tell(
-        _ body: (BatchOperation, LSN) -> Void, of payload: UnsafeRawBufferPointer, under prefix: UInt32, at lsn: LSN
-    ) {
-        var cursor = BatchCursor(payload)
-        // The payload was applied, so it is a batch.
-        while let operation = try? cursor.next() {
-            let first = EntryCounting.prefix(of: operation.key)
-            if operation.kind != .rangeDelete {
-                if first == prefix { body(operation, lsn) }
-            } else if first ?? 0 <= prefix, EntryCounting.prefix(of: operation.value) ?? .max >= prefix {
-                body(operation, lsn)
-            }
+    deinit {
+        guard let prefix else {
+            pipeline.unwatch(token)
+            return
         }
+        pipeline.prefixWatches.remove(prefix, token)
+        pipeline.updateWatched(adding: 0)
     }
 }
 
@@ -61,25 +55,29 @@ extension PrefixMask {
 }
 
 extension CommitPipeline {
-    /// Passes `body` every batch after `start` that writes under one of `prefixes`, and maybe
-    /// others.
-    func watch(
-        _ prefixes: PrefixMask = .all, _ body: @escaping @Sendable (LSN, UnsafeRawBufferPointer) -> Void
-    ) -> (token: ObserverToken, start: LSN) {
-        let token: ObserverToken = watches.add(body)
-        return gate.withLock {
-            state.pointee.watchMasks.append((token, prefixes))
-            state.pointee.watched.formUnion(prefixes)
-            return (token, state.pointee.nextLSN - 1)
-        }
+    /// Passes `body` every batch after `start`.
+    func watch(_ body: @escaping @Sendable (LSN, UnsafeRawBufferPointer) -> Void) -> (token: ObserverToken, start: LSN) {
+        (watches.add(body), updateWatched(adding: 1))
     }
 
     func unwatch(_ token: ObserverToken) {
-        gate.withLock {
-            state.pointee.watchMasks.removeAll { $0.token == token }
-            state.pointee.watched = state.pointee.watchMasks.reduce([]) { $0.union($1.prefixes) }
-        }
+        updateWatched(adding: -1)
         watches.remove(token)
+    }
+
+    /// `count` is the change in the number of `watches`. Returns the last LSN that is not affected.
+    @discardableResult
+    fileprivate func updateWatched(adding count: Int) -> LSN {
+        gate.withLock {
+            state.pointee.watchCount += count
+            state.pointee.watched = state.pointee.watchCount > 0 ? .all : prefixWatches.mask
+            return state.pointee.nextLSN - 1
+        }
+    }
+
+    func notifyWatches(_ lsn: LSN, _ payload: UnsafeRawBufferPointer) {
+        watches.notify(lsn, payload)
+        prefixWatches.notify(lsn, payload)
     }
 }
 

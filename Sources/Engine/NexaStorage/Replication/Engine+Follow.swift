@@ -146,7 +146,7 @@ extension CommitPipeline {
         buffer.takeUnretainedValue().markFilled(chunk.recordByteCount)
         for (record, payload) in zip(records, input.payloads) where record.header.type != .epochStart {
             let written = Self.apply(payload, to: slot.table, lsn: record.header.lsn)
-            if !written.isDisjoint(with: watched) { watches.notify(record.header.lsn, payload) }
+            if !written.isDisjoint(with: watched) { notifyWatches(record.header.lsn, payload) }
             if record.header.type == .ddl { catalogObservers.notify(record.header.lsn, payload) }
         }
         slot.settle(chunk.tableByteCount)
