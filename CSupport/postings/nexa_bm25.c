@@ -242,6 +242,21 @@ static inline bool intersects(const nexa_bm25_search *s) {
     return s->threshold == 1 && s->lead >= 0 && s->scoring_count > 1 && s->terms[s->lead == 0].is_required;
 }
 
+/// Applies the remaining conditions to candidates whose scores are complete.
+static inline void take_hits(nexa_bm25_search *s, window *w) {
+    for (uint32_t i = s->scoring_count; i < s->term_count && w->count; i++) probe(s, &s->terms[i], 0, w);
+    for (const candidate *sum = w->candidates; sum < w->candidates + w->count; sum++) {
+        nexa_bm25_hit hit = {sum->score, sum->document};
+        if (hit.score < s->threshold || (sum->clauses & s->clauses) != s->clauses || !ranks_after(hit, s->after)) continue;
+        if (s->deleted && s->deleted[hit.document >> 6] >> (hit.document & 63) & 1) continue;
+        if (s->is_ranked) {
+            offer(s, hit);
+        } else {
+            s->hits[s->hit_count++] = hit;
+        }
+    }
+}
+
 static void search_window(nexa_bm25_search *s, window *w) {
     w->max = 0;
     for (nexa_bm25_term *term = s->terms; term < s->terms + s->scoring_count; term++) {
@@ -274,28 +289,32 @@ static void search_window(nexa_bm25_search *s, window *w) {
         if (term->window_max && (int32_t)probed != s->lead) probe(s, term, rest -= term->window_max, w);
     }
     if (scores_last) probe(s, &s->terms[s->lead], 0, w);
-    for (uint32_t i = s->scoring_count; i < s->term_count && w->count; i++) probe(s, &s->terms[i], 0, w);
-    for (const candidate *sum = w->candidates; sum < w->candidates + w->count; sum++) {
-        nexa_bm25_hit hit = {sum->score, sum->document};
-        if (hit.score < s->threshold || (sum->clauses & s->clauses) != s->clauses || !ranks_after(hit, s->after)) continue;
-        if (s->deleted && s->deleted[hit.document >> 6] >> (hit.document & 63) & 1) continue;
-        if (s->is_ranked) {
-            offer(s, hit);
-        } else {
-            s->hits[s->hit_count++] = hit;
-        }
-    }
+    take_hits(s, w);
+}
+
+/// Probes every term for the next documents of `s->only`.
+static void search_listed(nexa_bm25_search *s, window *w) {
+    for (w->count = 0; w->count < WINDOW && s->next < s->end; w->count++) w->candidates[w->count] = (candidate){0, s->only[s->next++], 0, 0xFF};
+    int64_t rest = 0;
+    for (uint32_t i = 0; i < s->scoring_count; i++) rest += s->terms[i].list_max;
+    for (uint32_t i = s->scoring_count; i-- && w->count;) probe(s, &s->terms[i], rest -= s->terms[i].list_max, w);
+    take_hits(s, w);
 }
 
 nexa_bm25_status nexa_bm25_run(nexa_bm25_search *s, int64_t work) {
     window w;
     if (!s->is_ranked) s->hit_count = 0;
-    while (s->next < s->document_count && work > 0 && (s->is_ranked || !s->hit_count)) {
+    while (s->next < s->end && work > 0 && (s->is_ranked || !s->hit_count)) {
+        if (s->only) {
+            search_listed(s, &w);
+            work -= (int64_t)WINDOW * s->term_count;
+            continue;
+        }
         s->next = w.start = next_start(s);
-        if (w.start >= s->document_count) break;
+        if (w.start >= s->end) break;
         // The first window is short, so that the later ones have a threshold.
         uint32_t size = s->is_ranked && s->threshold == 1 && s->hit_count == 0 && !intersects(s) ? WINDOW / 4 : WINDOW;
-        s->next = w.end = s->document_count - w.start < size ? s->document_count : w.start + size;
+        s->next = w.end = s->end - w.start < size ? s->end : w.start + size;
         uint64_t before = s->scored_count;
         search_window(s, &w);
         work -= (int64_t)(s->scored_count - before) + 4 * s->term_count;
@@ -303,5 +322,5 @@ nexa_bm25_status nexa_bm25_run(nexa_bm25_search *s, int64_t work) {
     for (uint32_t i = 0; i < s->term_count; i++) {
         if (s->terms[i].cursor.is_damaged) return NEXA_BM25_DAMAGED;
     }
-    return s->next < s->document_count ? NEXA_BM25_PAUSED : NEXA_BM25_DONE;
+    return s->next < s->end ? NEXA_BM25_PAUSED : NEXA_BM25_DONE;
 }

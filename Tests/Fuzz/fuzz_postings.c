@@ -13,7 +13,9 @@ static void search(const uint8_t *list, size_t size, unsigned mode) {
         {.list = list, .size = size, .idf = 2, .clauses = 1, .is_required = mode & 1, .phrase_positions = mode & 1},
         {.list = list, .size = size, .idf = 0.1, .is_excluded = mode & 2},
     };
+    static const uint32_t only[] = {0, 5, 200, 5000, DOCUMENT_COUNT - 1};
     nexa_bm25_search state = {
+        .only = mode & 8 ? only : NULL, .end = mode & 8 ? 5 : DOCUMENT_COUNT,
         .terms = terms, .term_count = 2, .clauses = 1, .document_count = DOCUMENT_COUNT, .mean_length = 9,
         .segment_mean_length = 10, .after = {.score = INT64_MAX}, .hits = hits, .is_ranked = mode & 4,
         .capacity = mode & 4 ? 3 : NEXA_POSTINGS_WINDOW};
@@ -29,7 +31,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     uint8_t *list = memcpy(calloc(size + NEXA_POSTINGS_PADDING, 1), data, size);
     nexa_postings_count_in_bitmap(list, size, DOCUMENT_COUNT, bitmap);
     nexa_postings_count_in_array(list, size, DOCUMENT_COUNT, documents, 5);
-    for (unsigned mode = 0; mode < 8; mode++) search(list, size, mode);
+    for (unsigned mode = 0; mode < 16; mode++) search(list, size, mode);
     uint32_t count = nexa_postings_count(list, size);
     if (count > 0 && count <= DOCUMENT_COUNT) {
         nexa_posting *once = calloc(count, sizeof *once), *again = calloc(count, sizeof *again);

@@ -102,8 +102,11 @@ typedef struct {
     nexa_bm25_hit *hits;
     uint32_t capacity, hit_count;
     bool is_ranked;
-    /// The first document that is yet to be searched.
-    uint32_t next;
+    /// The documents that are yet to be searched: from `next` on and below `end`.
+    uint32_t next, end;
+    /// Unless NULL, only these documents are searched, which ascend; `next` and `end` are then
+    /// indexes of this array. The cost follows its length instead of that of the lists.
+    const uint32_t *only;
     /// Postings scored so far.
     uint64_t scored_count;
     // Private.

@@ -115,6 +115,7 @@ struct TextSearchTests {
                     (search.terms[0].idf, search.terms[1].idf, search.term_count) = (1, 2, 2)
                     (search.document_count, search.mean_length, search.segment_mean_length) = (10_000, 9, 9)
                     (search.capacity, search.is_ranked, search.after.score) = (10, true, .max)
+                    search.end = search.document_count
                     if !nexa_bm25_begin(&search) || nexa_bm25_run(&search, .max) == NEXA_BM25_DAMAGED { damagedCount += 1 }
                     #expect((0..<Int(search.hit_count)).allSatisfy { search.hits[$0].document < 10_000 })
                 }

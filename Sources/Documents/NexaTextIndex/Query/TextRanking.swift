@@ -16,6 +16,7 @@ package final class TextRanking {
         /// The hits that are not returned yet: a heap with the best on top.
         var hits: ContiguousArray<nexa_bm25_hit> = []
         var last: nexa_bm25_hit?
+        var subset: DocumentSubset?
     }
 
     /// The BM25 score of the last candidate.
@@ -35,6 +36,7 @@ package final class TextRanking {
     private var search: SegmentSearch?
     /// The best scores of the round so far, descending.
     private var best: [Int64] = []
+    private var subset: KeySubset?
 
     package init(_ plan: TextPlan, expectedCount: Int, scoreMin: Double? = nil) {
         self.plan = plan
@@ -45,6 +47,15 @@ package final class TextRanking {
 
     /// Whether the next candidate costs another search.
     package var isAtEndOfRound: Bool { returnedCount == roundCount }
+
+    /// From now on, yields only candidates with these keys, and searches only their postings. It
+    /// begins a round of `expectedCount`. Call it at most once.
+    package func confine(to keys: KeySubset, expectedCount: Int) throws(DocumentError) {
+        precondition(subset == nil)
+        (subset, search, roundCount) = (keys, nil, max(1, min(expectedCount, Self.roundCountMax)))
+        (returnedCount, searchedCount, best) = (0, 0, [])
+        try reserveRound()
+    }
 
     package func next() throws(DocumentError) -> KeyStep {
         guard let view: TextView = plan.view else {
@@ -82,9 +93,15 @@ package final class TextRanking {
     private func searchSegment(_ view: TextView) throws(DocumentError) {
         // A tie with the last of the best may still win by its key.
         if search == nil {
+            if let subset, parts[searchedCount].subset == nil {
+                let documents: DocumentSubset = try subset.documents(&parts[searchedCount].keys, plan.source)
+                try plan.reserve(8 * (documents.numbers?.count ?? 0))
+                parts[searchedCount].subset = documents
+            }
             search = try SegmentSearch(
                 plan, view, segment: searchedCount, rankedCount: roundCount,
-                threshold: best.count == roundCount ? best[roundCount - 1] : scoreMin, after: parts[searchedCount].last)
+                threshold: best.count == roundCount ? best[roundCount - 1] : scoreMin, after: parts[searchedCount].last,
+                subset: parts[searchedCount].subset)
         }
         guard let search, try search.run(plan.source.index) else { return }
         self.search = nil

@@ -21,7 +21,7 @@ package final class TextSearch {
         /// The postings of those terms, and how many the search scored or probed.
         package var postingsTotal: Int
         package var postingsScored: Int
-        /// The filter's plan, if so many candidates failed that it was made.
+        /// The filter's plan, if the postings or the rejected candidates were so many that it was made.
         package var filterPlan: QueryPlan?
         /// Entries of other indexes that were read for the filter.
         package var entriesRead: Int
@@ -114,9 +114,15 @@ package final class TextSearch {
             plan.source.reader.release()
         }
         while scores.count < limit {
+            if prefilter == nil, !filter.matchesEverything, plan.postingCount >= TextPrefilter.eagerPostingCount {
+                try planFilter()
+            }
             if let prefilter {
                 guard try prefilter.advance(rejectedCount: rejectedCount, &clock, context) else { return .paused }
                 if prefilter.rejectsAll { break }
+                if let keys: KeySubset = prefilter.takeSubset() {
+                    try ranking.confine(to: keys, expectedCount: 3 * (limit + skip - matchedCount))
+                }
             }
             if let (engineKey, score) = queue.first {
                 guard try decide(engineKey, score, &clock) else { return .paused }
@@ -171,12 +177,15 @@ package final class TextSearch {
 
     private func noteRejection() throws(DocumentError) {
         rejectedCount += 1
-        guard rejectedCount == TextPrefilter.planningCount else { return }
+        if rejectedCount == TextPrefilter.planningCount, prefilter == nil { try planFilter() }
+    }
+
+    private func planFilter() throws(DocumentError) {
         var request = MatchRequest()
         (request.snapshot, request.mayBlock, request.mayUseCachedPlan) = (snapshot, plan.source.reader.mayBlock, false)
         let scan = try MatchScan(store, collection, filter, request)
         if !request.mayBlock { scan.noteUse() }
-        prefilter = TextPrefilter(scan, filter, context)
+        prefilter = TextPrefilter(scan, filter, postingCount: plan.postingCount, context)
     }
 
     private func keep(_ document: DocumentView, _ score: Double) throws(DocumentError) {
