@@ -4,6 +4,7 @@ import NexaStorage
 import NexaSystem
 import NexaText
 import NexaWire
+import Synchronization
 
 /// Full-text indexes. docs/internals/text-index.md describes the design.
 package final class TextAccessMethod: IndexAccessMethod {
@@ -12,6 +13,8 @@ package final class TextAccessMethod: IndexAccessMethod {
     package let options: TextIndexOptions
     /// The memory for cached pages.
     package let cache: CacheShare
+    /// The indexes that have a `TextViewCache`.
+    let searched = Mutex<[ObjectIdentifier: TextIndex]>([:])
 
     package init(_ engine: Engine, _ options: TextIndexOptions = TextIndexOptions()) {
         self.options = options
@@ -58,7 +61,7 @@ package final class TextAccessMethod: IndexAccessMethod {
         (index as? TextIndex).map { TextIndexJob($0, of: collection, host) }
     }
 
-    package func makeJobs(_ host: JobHost) -> [any Job] { [TextCacheJob(host, cache)] }
+    package func makeJobs(_ host: JobHost) -> [any Job] { [TextCacheJob(host, self)] }
 
     package func writeMetrics(of indexes: [CollectionIndex], _ store: DocumentStore, to text: inout PrometheusText) {
         text.states("nexadb_text_indexes", "Text indexes by state.", of: indexes)

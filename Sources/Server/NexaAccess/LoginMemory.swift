@@ -4,9 +4,11 @@
 /// belongs to: after a change of the password it no longer matches. A wrong password always costs a whole Argon2 run.
 
 import CSupport
+import NexaDocuments
 
 package struct LoginMemory: Sendable {
-    static let entryCountMax = 1_024
+    /// Leaves room for the entries of deleted users. Each takes about 200 bytes.
+    static let entryCountMax = 2 * User.countMax
 
     private struct Entry {
         var passwordHash: String

@@ -240,6 +240,9 @@ package final class Executor {
         return .responded(hold: 0, commitCount: 0)
     }
 
+    /// The database of the request just executed, while its payload is alive.
+    package func requestedDatabase(_ session: Session) -> String { fields.databaseOfCollection(session) }
+
     /// Of the request just executed, while its payload is alive.
     package var queryParts: QueryParts { QueryParts(fields) }
 

@@ -32,6 +32,13 @@ struct WaitQueueTests {
     }
 
     /// Each waiter is its own deadline.
+    @Test func databasesTakeTurnsAndSoDoTheClientsOfEach() {
+        var queue = WaitQueue<UInt64>()
+        for client: UInt64 in [1, 1, 1, 2, 3] { queue.add(client, database: "greedy", client: client, deadline: .max) }
+        for _ in 0..<2 { queue.add(9, database: "small", client: 9, deadline: .max) }
+        #expect(order(queue, at: 0) == [1, 9, 2, 9, 3, 1, 1])
+    }
+
     private func queue(_ deadlines: [UInt64]) -> WaitQueue<UInt64> {
         deadlines.reduce(into: WaitQueue()) { $0.add($1, client: $1, deadline: $1) }
     }

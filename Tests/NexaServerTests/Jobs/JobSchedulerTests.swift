@@ -8,7 +8,7 @@ import Testing
 
 struct JobQueueTests {
     @Test func busyJobsTakeTurnsAndANewOneWaitsForOneRound() {
-        var queue = JobQueue<String>()
+        var queue = JobQueue<String> { _ in "" }
         for key in ["a", "b"] { queue.wake(key, at: 0) }
         var order = ""
         for now: UInt64 in 1...7 {
@@ -20,8 +20,30 @@ struct JobQueueTests {
         #expect(order == "ababcab")
     }
 
+    @Test func databasesTakeTurnsHoweverManyJobsTheyHave() {
+        var queue = JobQueue<String> { String($0.prefix(1)) }
+        for key in ["a1", "a2", "a3", "b1"] { queue.wake(key, at: 0) }
+        var order: [String] = []
+        for now: UInt64 in 1...7 {
+            guard case .run(let key) = queue.take(at: now) else { break }
+            queue.finish(key, due: now, at: now)
+            order.append(key)
+        }
+        #expect(order == ["a1", "b1", "a2", "b1", "a3", "b1", "a1"])
+    }
+
+    @Test func aJobWithoutADeadlineRunsOnlyWhenItIsWoken() {
+        var queue = JobQueue<String> { _ in "" }
+        for now: UInt64 in [0, 1 << 60] {
+            queue.wake("a", at: now)
+            #expect(queue.take(at: now) == .run("a"))
+            queue.finish("a", due: .max, at: now)
+            #expect(queue.take(at: .max) == .sleep(until: .max))
+        }
+    }
+
     @Test func aWakeUpEndsASleepOnceAndIsNotLostWhileTheJobRuns() {
-        var queue = JobQueue<String>()
+        var queue = JobQueue<String> { _ in "" }
         queue.wake("a", at: 0)
         #expect(queue.take(at: 0) == .run("a"))
         queue.finish("a", due: 100, at: 1)

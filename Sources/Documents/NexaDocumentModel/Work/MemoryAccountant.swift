@@ -85,12 +85,12 @@ package final class MemoryAccountant: Sendable {
 
     func releaseSpillSlot() { serve { spillerCount -= 1 } }
 
-    func enqueue(_ waiter: Waiter, client: UInt64) {
+    func enqueue(_ waiter: Waiter, database: String, client: UInt64) {
         serve {
             if waiter.byteCount == 0 {
-                spillQueue.add(waiter, client: client, deadline: waiter.context.deadline)
+                spillQueue.add(waiter, database: database, client: client, deadline: waiter.context.deadline)
             } else {
-                memoryQueue.add(waiter, client: client, deadline: waiter.context.deadline)
+                memoryQueue.add(waiter, database: database, client: client, deadline: waiter.context.deadline)
             }
             totals.waitCount += 1
         }

@@ -1,6 +1,6 @@
-/// Requests that wait for the accountant, served round-robin by client: one client's backlog delays
-/// another's request by one turn. A connection has few requests here, so the linear searches are
-/// bounded by the number of connections.
+/// Requests that wait for the accountant, served round-robin by database and within one by
+/// client: the backlog of either delays another's request by one turn. A connection has few requests
+/// here, so the linear searches are bounded by the number of connections.
 ///
 /// Under overload that order admits each request just before its deadline, and none completes
 /// (congestion collapse). So while requests time out, the queue skips those with too little time
@@ -10,15 +10,20 @@
 package struct WaitQueue<Waiter> {
     private struct Entry {
         let waiter: Waiter
+        let database: String
         let client: UInt64
         let deadline: UInt64
-        let round: UInt64
+        /// Among the databases, and among the clients of its own.
+        var round: UInt64
+        let turn: UInt64
         let arrival: UInt64
     }
 
-    /// Sorted by round.
+    /// Sorted by round, and those of one database also by turn.
     private var entries: [Entry] = []
     private var round: UInt64 = 0
+    /// The last turn that was served, for databases with entries.
+    private var turns: [String: UInt64] = [:]
     private var arrivalCount: UInt64 = 0
     /// The time that a request needs after its admission; in force until `overloadedUntil`.
     private var timeNeeded: UInt64 = 0
@@ -28,22 +33,43 @@ package struct WaitQueue<Waiter> {
 
     package var count: Int { entries.count }
 
-    package mutating func add(_ waiter: Waiter, client: UInt64, deadline: UInt64) {
-        let own = max(round, entries.last { $0.client == client }?.round ?? 0) + 1
-        let previous = entries.lastIndex { $0.round <= own } ?? -1
+    package mutating func add(_ waiter: Waiter, database: String = "", client: UInt64, deadline: UInt64) {
+        let own = max(round, entries.last { $0.database == database }?.round ?? 0) + 1
+        let turn = max(turns[database] ?? 0, entries.last { $0.client == client && $0.database == database }?.turn ?? 0) + 1
+        var place: Int = (entries.lastIndex { $0.round <= own } ?? -1) + 1
         arrivalCount += 1
-        let entry = Entry(waiter: waiter, client: client, deadline: deadline, round: own, arrival: arrivalCount)
-        entries.insert(entry, at: previous + 1)
+        entries.insert(
+            Entry(
+                waiter: waiter, database: database, client: client, deadline: deadline, round: own, turn: turn,
+                arrival: arrivalCount),
+            at: place)
+        // The rounds belong to the database, and go to its entries in the order of their turns.
+        while let before = entries[..<place].lastIndex(where: { $0.database == database }), entries[before].turn > turn {
+            (entries[before].round, entries[place].round) = (entries[place].round, entries[before].round)
+            entries.swapAt(before, place)
+            place = before
+        }
     }
 
     /// Removes the waiter whose turn it is, if `isAdmitted`.
     package mutating func take(now: UInt64, if isAdmitted: (Waiter) -> Bool) -> Waiter? {
         guard let index = nextIndex(now: now), isAdmitted(entries[index].waiter) else { return nil }
-        round = max(round, entries[index].round)
-        return entries.remove(at: index).waiter
+        let entry: Entry = entries[index]
+        round = max(round, entry.round)
+        turns[entry.database] = max(turns[entry.database] ?? 0, entry.turn)
+        return remove(at: index)
     }
 
-    package mutating func remove(where matches: (Waiter) -> Bool) { entries.removeAll { matches($0.waiter) } }
+    package mutating func remove(where matches: (Waiter) -> Bool) {
+        while let index = entries.lastIndex(where: { matches($0.waiter) }) { remove(at: index) }
+    }
+
+    @discardableResult
+    private mutating func remove(at index: Int) -> Waiter {
+        let entry: Entry = entries.remove(at: index)
+        if !entries.contains(where: { $0.database == entry.database }) { turns[entry.database] = nil }
+        return entry.waiter
+    }
 
     /// A request has timed out. `ran` is only a lower bound of what it needed, so the estimate
     /// doubles. It holds for as long as the request waited: a short wait is no sign of overload.

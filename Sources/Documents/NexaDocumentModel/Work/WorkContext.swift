@@ -231,14 +231,14 @@ package final class WorkContext: @unchecked Sendable {
     package var mustWait: Bool { wantedByteCount > 0 || wantsSpillSlot }
 
     /// Queues for what was short; `wake` is called on any thread once that is granted. Call `endWait` before the work runs
-    /// again or is dropped. `client` identifies whose turn the request takes.
+    /// again or is dropped. `database` and `client` identify whose turn the request takes.
     ///
     /// A spill slot is kept during a wait for memory, but no memory during a wait for a slot, so the two cannot form a cycle.
-    package func wait(client: UInt64, wake: @escaping @Sendable () -> Void) {
+    package func wait(database: String = "", client: UInt64, wake: @escaping @Sendable () -> Void) {
         releaseFloor()
         let now = MonotonicClock.nanoseconds()
         waits = (waits?.start ?? now, now, wantsSpillSlot || hasSpillSlot)
-        accountant.enqueue(.init(context: self, byteCount: wantedByteCount, wake: wake), client: client)
+        accountant.enqueue(.init(context: self, byteCount: wantedByteCount, wake: wake), database: database, client: client)
     }
 
     /// Leaves the queue. Returns whether the wait had succeeded.

@@ -19,7 +19,8 @@ package protocol IndexAccessMethod: AnyObject, Sendable {
     /// calls directly.
     func makeWriter(_ store: DocumentStore, _ budget: WriteBudget) -> (any IndexWriter)?
     /// The job of an index that `needsJob`. It runs only on the leader, and is made again after an
-    /// error or a change of leadership, so it must resume from what is stored.
+    /// error or a change of leadership, so it must resume from what is stored. It is woken within
+    /// 100 ms of a write, and must not poll an idle index.
     func makeJob(for index: any CatalogIndex, of collection: Collection, _ host: JobHost) -> (any Job)?
     /// The jobs that run on every node for as long as it does.
     func makeJobs(_ host: JobHost) -> [any Job]

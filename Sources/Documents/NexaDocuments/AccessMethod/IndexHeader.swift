@@ -16,6 +16,8 @@ package final class IndexHeader: Sendable {
     package let builtCount = Atomic<Int>(0)
     /// The requests that wait for the build.
     package let waiterCount = Atomic<Int>(0)
+    /// Grows whenever its job is woken for changes of the collection, which are then applied.
+    package let wakeCount = Atomic<Int>(0)
     private let useCount = Atomic<Int>(0)
     private let lastUse = Atomic<Int64>(0)
 

@@ -75,6 +75,7 @@ extension BatchWriter {
         // If a unique index was created meanwhile, the record is discarded under the latches.
         let entries = NewEntries(indexes, worker.changes.indexes)
         let isGeospatial: Bool = indexes.contains(where: \.definition.isGeospatial)
+        if collection.hasTTL { worker.changes.indexes.noteWrite(to: collection) }
         let (batch, budget) = (worker.changes.batch, worker.budget)
         for number: Int in 0..<scratch.plan.items.count {
             let item: BatchItem = scratch.plan.items[number]

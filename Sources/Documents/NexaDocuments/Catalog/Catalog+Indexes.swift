@@ -92,10 +92,8 @@ extension Catalog {
         changes.withLock { pausingWrites(body) }
     }
 
-    /// The indexes that `needsJob`.
-    package var maintainedIndexes: [CollectionIndex] {
-        view.table.withJobs.values.flatMap { collection in collection.indexes.filter { $0.needsJob }.map { (collection, $0) } }
-    }
+    /// The collections with an index that `needsJob`.
+    package var maintainedCollections: [Collection] { view.table.withJobs.values }
 
     package var hasFormat2Indexes: Bool { view.table.withFormat2.count > 0 }
 

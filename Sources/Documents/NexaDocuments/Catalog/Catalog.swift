@@ -27,6 +27,7 @@ package final class Catalog: Sendable {
     let clock: WallClock
     package let accessMethods: IndexAccessMethods
     package let keyFormat: KeyFormat
+    package let activity = CollectionActivity()
     private let idempotency: IdempotencyTable
     /// Held during a change, so that only one runs at a time.
     let changes = NexaLock()
@@ -342,6 +343,10 @@ package final class Catalog: Sendable {
     }
 
     func publish(_ view: CatalogView) {
+        var table: CollectionTable = view.table
+        let changed: [Collection] = exchange(&table.changed, with: [])
+        defer { for collection in changed { activity.note(collection) } }
+        let view: CatalogView = changed.isEmpty ? view : view.replacing(table: table, at: view.lsn)
         let changesUsers = published.withLock {
             defer { current = view }
             return view.users.version != current.users.version

@@ -60,6 +60,7 @@ enum CatalogLoader {
         if let id = indexes.keys.first {
             throw damage("an index of collection id \(id), which does not exist", lastLSN)
         }
+        table.changed = []
         return CatalogView(table: table, users: users, nextCollectionID: nextID, lsn: lastLSN)
     }
 

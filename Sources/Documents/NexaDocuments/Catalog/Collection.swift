@@ -54,6 +54,8 @@ package final class Collection: Sendable {
     package let createdAt: Int64
     /// For searches that skip invalid vectors in a field without an index.
     package let invalidVectorWarnings = WarningLimit()
+    /// It is in `CollectionActivity`.
+    let isNoted = Atomic<Bool>(false)
     /// Holds until `isRenamed`, and is read without a lock.
     private let firstNaming: Naming
     private let isRenamed = Atomic<Bool>(false)

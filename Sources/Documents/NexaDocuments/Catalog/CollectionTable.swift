@@ -10,9 +10,10 @@ struct CollectionTable: Sendable {
     private(set) var byIndexID: HashTrie<UInt32, Collection> = HashTrie()
     // The collections that need background work, by id.
     private(set) var withJobs: HashTrie<UInt32, Collection> = HashTrie()
-    private(set) var withTTL: HashTrie<UInt32, Collection> = HashTrie()
     /// Those with an index of format 2.
     private(set) var withFormat2: HashTrie<UInt32, Collection> = HashTrie()
+    /// Those with jobs that were put or removed since the table was last published.
+    var changed: [Collection] = []
 
     init() { addDatabase(CatalogView.defaultDatabase) }
 
@@ -36,8 +37,7 @@ struct CollectionTable: Sendable {
         if let droppedIndexID { byIndexID[droppedIndexID] = nil }
         let indexes = collection.indexes
         for index in indexes where byIndexID[index.id] !== collection { byIndexID[index.id] = collection }
-        Self.set(collection, in: &withJobs, isMember: indexes.contains { $0.needsJob })
-        Self.set(collection, in: &withTTL, isMember: collection.hasTTL)
+        setHasJobs(indexes.contains { $0.needsJob }, collection)
         Self.set(collection, in: &withFormat2, isMember: indexes.contains { $0.traits.hasFormat2 })
     }
 
@@ -47,9 +47,13 @@ struct CollectionTable: Sendable {
         }
         byID[collection.id] = nil
         for index in collection.indexes { byIndexID[index.id] = nil }
-        Self.set(collection, in: &withJobs, isMember: false)
-        Self.set(collection, in: &withTTL, isMember: false)
+        setHasJobs(false, collection)
         Self.set(collection, in: &withFormat2, isMember: false)
+    }
+
+    private mutating func setHasJobs(_ hasJobs: Bool, _ collection: Collection) {
+        if hasJobs || withJobs[collection.id] != nil { changed.append(collection) }
+        Self.set(collection, in: &withJobs, isMember: hasJobs)
     }
 
     private static func set(_ collection: Collection, in set: inout HashTrie<UInt32, Collection>, isMember: Bool) {

@@ -10,6 +10,7 @@ import NexaWire
 extension Index: CatalogIndex {
     package var name: String { definition.name }
     package var definitionFields: [MessagePackValue.Entry] { currentDefinition.entries }
+    package var needsJob: Bool { state == .building || (state == .ready && expireAfter != nil) }
 
     package var traits: IndexTraits {
         // Two documents have the same value, one has no valid point, or one has too many entries.
@@ -105,12 +106,5 @@ extension Catalog {
         }
         guard let lsn else { throw Self.noSuchIndex(name, collection) }
         return lsn
-    }
-
-    /// The indexes by which documents expire.
-    package var ttlIndexes: [(collection: Collection, index: Index)] {
-        view.table.withTTL.values.flatMap { collection in
-            collection.keptIndexes.filter { $0.expireAfter != nil }.map { (collection, $0) }
-        }
     }
 }

@@ -32,6 +32,8 @@ final class IndexChanges {
     private var notes: [(index: Index, note: IndexNote)] = []
     /// Likewise for `FanOut`.
     private var overflows: [(index: Index, lists: FanOut.Lists)] = []
+    /// The collections whose jobs the commit wakes.
+    private var written: [Collection] = []
 
     private let engine: Engine
 
@@ -51,8 +53,16 @@ final class IndexChanges {
         budget.free(.uniqueValues)
         notes.removeAll()
         if !overflows.isEmpty { overflows.removeAll() }
+        if !written.isEmpty { written.removeAll(keepingCapacity: written.count < 16) }
         for writer in writers { writer?.endBatch(isCommitted: false) }
         isEmpty = true
+    }
+
+    /// Called for each collection that the batch changes.
+    @inline(__always)
+    func noteWrite(to collection: Collection) {
+        isEmpty = false
+        if collection.hasTTL || collection.hasDelegatedIndexes, written.last !== collection { written.append(collection) }
     }
 
     /// Releases memory.
@@ -79,7 +89,7 @@ final class IndexChanges {
         in collection: Collection,
         to batch: WriteBatch, transaction: Transaction?
     ) throws(DocumentError) {
-        isEmpty = false
+        noteWrite(to: collection)
         unique.begin()
         let (noteCount, overflowCount) = (notes.count, overflows.count)
         do throws(DocumentError) {
@@ -143,7 +153,7 @@ final class IndexChanges {
     func delete(_ document: DocumentView, in collection: Collection, from batch: WriteBatch, transaction: Transaction?)
         throws(DocumentError)
     {
-        isEmpty = false
+        noteWrite(to: collection)
         unique.begin()
         for index in collection.keptIndexes where pass != .check || index.definition.isUnique {
             guard transaction?.maintains(index) ?? true, try index.hasEntries(of: document, unique.reader, in: engine.epoch)
@@ -177,6 +187,7 @@ final class IndexChanges {
         for (index, lists) in overflows { index.fanOut.didOverflow(lists, in: engine.epoch) }
         for (index, note) in notes { index.didNote(note, in: engine.epoch) }
         for writer in writers { writer?.endBatch(isCommitted: true) }
+        for collection in written { store.catalog.activity.note(collection) }
     }
 
     private func write(_ index: Index, _ documentKey: UnsafeRawBufferPointer, to batch: WriteBatch, transaction: Transaction?)

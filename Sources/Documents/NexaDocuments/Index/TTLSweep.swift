@@ -3,6 +3,7 @@ import NexaDocumentModel
 import NexaStorage
 import NexaSystem
 import NexaWire
+import Synchronization
 
 /// Incrementally deletes the expired documents of one collection, in passes over its TTL index.
 ///
@@ -38,11 +39,14 @@ package final class TTLSweep {
     private static let layoutCountMax: Int = 64
     /// No zone is this far from UTC.
     private static let daySeconds: Int64 = 86_400
+    /// Strings beyond tomorrow have not been read, and come within reach as time passes.
+    private static let quietSecondsMax: Int64 = 4_096
 
     /// The documents that this pass has deleted, and the entries that it has read.
     package private(set) var removedCount = 0
     package private(set) var entryCount = 0
-    private let worker: DocumentWorker
+    /// It may be replaced between two steps.
+    package var worker: DocumentWorker
     package let collection: Collection
     package let index: Index
     private let isDescending: Bool
@@ -52,7 +56,9 @@ package final class TTLSweep {
     private var scans: [Scan] = []
     private var postponed: [Scan] = []
     /// The state in which the last survey began. Another is due once that differs.
-    private var surveyed: (lsn: LSN, day: Int64)?
+    private var surveyed: (lsn: LSN, wakeCount: Int, day: Int64)?
+    /// The second of the oldest unexpired string that was read since then.
+    private var earliest: Int64 = .max
     /// `since`: the second from which on its strings have yet to be read.
     private var layouts: [(layout: TimeLayout, since: Int64)] = []
 
@@ -72,9 +78,10 @@ package final class TTLSweep {
         (removedCount, entryCount) = (0, 0)
         guard let seconds = index.expireAfter else { return }
         limit = Timestamp(microseconds: worker.store.clock.expiryMicroseconds() - seconds * 1_000_000)
-        let state = (lsn: worker.engine.appliedLSN, day: limit.seconds.floorDivided(by: Self.daySeconds))
-        let isSurvey: Bool = postponed.isEmpty && surveyed.map { $0 != state } ?? true
-        if isSurvey { surveyed = state }
+        let wakeCount: Int = index.header.wakeCount.load(ordering: .acquiring)
+        let state = (lsn: worker.engine.appliedLSN, wakeCount: wakeCount, day: limit.seconds.floorDivided(by: Self.daySeconds))
+        let isSurvey: Bool = postponed.isEmpty && (earliest <= limit.seconds || surveyed.map { $0 != state } ?? true)
+        if isSurvey { (surveyed, earliest) = (state, .max) }
         let allowance: Int = max(Self.headAllowance, surveyAllowance)
         // This year's basic format sorts above the extended format, and a signed year below it.
         // `~` sorts above any suffix.
@@ -130,16 +137,39 @@ package final class TTLSweep {
         return scans.isEmpty
     }
 
-    /// Adds the keys of documents that may have expired. Returns true at the end of the range, and
-    /// otherwise leaves the rest of it in `scan`.
-    private func read(_ scan: inout Scan, _ reader: Reader, into keys: inout [[UInt8]], until end: Int) throws(StorageError)
-        -> Bool
-    {
+    /// After a pass: for how many seconds from its beginning no further document expires, unless
+    /// one is written. It is a lower bound within a factor of two, and at most `quietSecondsMax`.
+    package func quietSeconds() throws(DocumentError) -> Int64 {
+        guard postponed.isEmpty, surveyed?.wakeCount == index.header.wakeCount.load(ordering: .acquiring) else { return 0 }
+        var seconds: Int64 = max(0, min(earliest, limit.seconds + Self.quietSecondsMax + 1) - limit.seconds - 1)
+        let all: Scan = scan(Self.timestamp(.min), Self.timestamp(limit.seconds + seconds))
+        let oldest: [UInt8]? = try DocumentError.mapping { () throws(StorageError) in
+            let entries = try seek(all, worker.engine.makeReader())
+            return entries.isValid ? Array(entries.key) : nil
+        }
+        while let oldest, seconds > 0 {
+            let due: Scan = scan(Self.timestamp(.min), Self.timestamp(limit.seconds + seconds))
+            if oldest.lexicographicallyPrecedes(due.lower) || !oldest.lexicographicallyPrecedes(due.upper) { break }
+            seconds /= 2
+        }
+        return seconds
+    }
+
+    private func seek(_ scan: Scan, _ reader: Reader) throws(StorageError) -> EngineIterator {
         let entries = reader.makeIterator(
             lowerBound: scan.lower, upperBound: scan.upper, at: worker.engine.appliedLSN, fillCache: !scan.isPostponed)
         try scan.upper.span.withUnsafeBytes { upper throws(StorageError) in
             try isDescending ? entries.seek(below: upper) : entries.seekToFirst()
         }
+        return entries
+    }
+
+    /// Adds the keys of documents that may have expired. Returns true at the end of the range, and
+    /// otherwise leaves the rest of it in `scan`.
+    private func read(_ scan: inout Scan, _ reader: Reader, into keys: inout [[UInt8]], until end: Int) throws(StorageError)
+        -> Bool
+    {
+        let entries: EngineIterator = try seek(scan, reader)
         while entries.isValid, scan.allowance > 0, keys.count < Self.documentCountMax, entryCount < end {
             let isExpired: Bool? = IndexEntry.values(entries.key, entries.value).flatMap(judge)
             if isExpired != false, let key = IndexEntry.documentKey(entries.key, entries.value) { keys.append(Array(key)) }
@@ -163,7 +193,9 @@ package final class TTLSweep {
             for place in 0..<text.count { text[place] = encoded[place + 1] ^ mask }
             guard let (date, offset) = Timestamp.parse(UnsafeRawBufferPointer(text)) else { return false }
             if let layout = TimeLayout(UnsafeRawBufferPointer(text), offset: offset ?? 0) { note(layout) }
-            return (date.seconds, date.nanoseconds) <= (limit.seconds, limit.nanoseconds)
+            if (date.seconds, date.nanoseconds) <= (limit.seconds, limit.nanoseconds) { return true }
+            earliest = min(earliest, date.seconds)
+            return false
         }
     }
 

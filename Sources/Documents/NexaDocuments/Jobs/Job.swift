@@ -5,6 +5,8 @@ import NexaDocumentModel
 /// not always the same one.
 package protocol Job: AnyObject {
     var priority: JobPriority { get }
+    /// The database whose share of the threads it uses; empty for the node's own work.
+    var database: String { get }
     /// What it is doing; nil while it is idle.
     var progress: JobProgress? { get }
 
@@ -14,6 +16,7 @@ package protocol Job: AnyObject {
 }
 
 extension Job {
+    package var database: String { "" }
     package var progress: JobProgress? { nil }
 }
 
@@ -35,6 +38,8 @@ package enum JobStep: Equatable, Sendable {
     case sleep(nanoseconds: UInt64)
     /// Sleeps until the next multiple of the period, so that many idle jobs share one wake-up.
     case poll(periodNanoseconds: UInt64)
+    /// The job of an index is woken by changes of its collection.
+    case sleepUntilWoken
     case done
 
     /// The usual period.

@@ -11,7 +11,12 @@ package final class SecondaryAccessMethod: IndexAccessMethod {
     package static let tag = IndexDefinition.tag
 
     /// Each long build pins a memtable and a snapshot for its scan.
-    private let longBuilds = JobSlots(count: 4)
+    private let longBuilds = JobSlots(count: 4, spareCount: 1)
+    private let ttlBudget = Mutex(WeakBudget())
+
+    private struct WeakBudget {
+        weak var value: TTLBudget?
+    }
 
     package init() {}
 
@@ -45,10 +50,15 @@ package final class SecondaryAccessMethod: IndexAccessMethod {
     package func makeWriter(_ store: DocumentStore, _ budget: WriteBudget) -> (any IndexWriter)? { nil }
 
     package func makeJob(for index: any CatalogIndex, of collection: Collection, _ host: JobHost) -> (any Job)? {
-        (index as? Index).map { IndexBuildJob($0, of: collection, host, longBuilds) }
+        guard let index = index as? Index else { return nil }
+        if index.state == .building { return IndexBuildJob(index, of: collection, host, longBuilds) }
+        let budget: TTLBudget = ttlBudget.withLock { shared in
+            let budget: TTLBudget = shared.value ?? TTLBudget()
+            shared.value = budget
+            return budget
+        }
+        return TTLJob(index, of: collection, host, budget)
     }
-
-    package func makeJobs(_ host: JobHost) -> [any Job] { [TTLJob(host)] }
 
     package func writeMetrics(of indexes: [CollectionIndex], _ store: DocumentStore, to text: inout PrometheusText) {
         text.states("nexadb_indexes", "Indexes by state.", of: indexes)
@@ -95,7 +105,7 @@ private final class IndexBuildJob: Job {
     func step() throws(DocumentError) -> JobStep {
         let build = if let build { build } else { try IndexBuild(host.store, index, parallelism: host.parallelism) }
         self.build = build
-        if stepCount >= Self.shortStepCount, slot == nil { slot = slots.take() }
+        if stepCount >= Self.shortStepCount, slot == nil { slot = slots.take(for: collection.database) }
         guard stepCount < Self.shortStepCount || slot != nil, host.store.engine.growthProblem == nil else {
             build.park()
             build.memory.release()

@@ -1,72 +1,94 @@
-import Logging
 import NexaDocumentModel
 import NexaDocuments
 import NexaSystem
+import Synchronization
 
-/// Deletes expired documents on the leader. The TTL indexes take turns, one WAL record each, so a
-/// backlog in one collection does not hold up the others.
+/// Deletes the expired documents of one TTL index, and sleeps until the next ones expire.
 final class TTLJob: Job {
-    private static let periodNanoseconds: UInt64 = 500_000_000
-    /// The pause after a full record limits a node to 20,000 deletes a second.
-    private static let pauseNanoseconds = UInt64(TTLSweep.documentCountMax) * 50_000
-
-    /// The unexpired entries that the surveys of all indexes read in a period: about a millisecond.
-    private static let surveyAllowance: Int = 8_192
+    /// The least time between the beginnings of two passes.
+    fileprivate static let periodNanoseconds: UInt64 = 500_000_000
 
     let priority = JobPriority.bulk
     private(set) var progress: JobProgress?
-    private let host: JobHost
-    private let worker: DocumentWorker
-    /// The sweeps within a pass, next first.
-    private var sweeps: ArraySlice<TTLSweep> = []
-    /// Those that wait for the next period, by the id of their index.
-    private var resting: [UInt32: TTLSweep] = [:]
-    /// When sweeps were last started, as a multiple of the period.
-    private var period: UInt64 = 0
+    private let index: Index
+    private let collection: Collection
+    private let store: DocumentStore
+    private let budget: TTLBudget
+    private var sweep: TTLSweep?
+    private var isInPass = false
+    /// When the last pass began, and until when its deletes pause it, in `MonotonicClock`.
+    private var beganAt: UInt64?
+    private var pausedUntil: UInt64 = 0
 
-    init(_ host: JobHost) {
-        self.host = host
-        worker = host.store.makeWorker()
+    init(_ index: Index, of collection: Collection, _ host: JobHost, _ budget: TTLBudget) {
+        (self.index, self.collection, store, self.budget) = (index, collection, host.store, budget)
     }
 
-    func step() -> JobStep {
-        defer { worker.release() }
-        let now = MonotonicClock.nanoseconds() / Self.periodNanoseconds
-        if !host.isLeader() {
-            (sweeps, resting) = ([], [:])
-        } else if now != period {
-            period = now
-            beginPasses()
+    func step() throws(DocumentError) -> JobStep {
+        let now: UInt64 = MonotonicClock.nanoseconds()
+        let due: UInt64 = max(pausedUntil, isInPass ? 0 : beganAt.map { $0 + Self.periodNanoseconds } ?? 0)
+        guard now >= due else { return .sleep(nanoseconds: due - now) }
+        let worker: DocumentWorker = budget.takeWorker(store)
+        defer { budget.returnWorker(worker) }
+        sweep?.worker = worker
+        if !isInPass {
+            let allowance: Int = budget.takeSurveyAllowance(at: now)
+            sweep?.beginPass(surveyAllowance: allowance)
+            sweep = sweep ?? TTLSweep(worker, collection, index, surveyAllowance: allowance)
+            beganAt = now
         }
-        guard let sweep = sweeps.popFirst() else {
-            progress = nil
-            return .poll(periodNanoseconds: Self.periodNanoseconds)
-        }
-        let before = sweep.removedCount
-        do throws(DocumentError) {
-            if try sweep.step() {
-                resting[sweep.index.id] = sweep
-                return .worked
-            }
-        } catch {
-            host.logger.warning("TTL purge postponed", metadata: ["index": "\(sweep.index.name)", "reason": "\(error.message)"])
-            return .worked
-        }
-        sweeps.append(sweep)
-        progress = JobProgress("TTL purge", of: sweep.collection, documentCount: sweep.removedCount, isRoutine: true)
-        return sweep.removedCount > before ? .sleep(nanoseconds: Self.pauseNanoseconds) : .worked
+        guard let sweep, let beganAt else { return .done }
+        let before: Int = sweep.removedCount
+        isInPass = try !sweep.step()
+        progress = isInPass ? JobProgress("TTL purge", of: collection, documentCount: sweep.removedCount, isRoutine: true) : nil
+        if sweep.removedCount > before { pausedUntil = budget.pause(afterDeleting: sweep.removedCount - before, at: now) }
+        if isInPass { return .worked }
+        let next: UInt64 = beganAt + max(UInt64(try sweep.quietSeconds()) * 1_000_000_000, Self.periodNanoseconds)
+        return .sleep(nanoseconds: next - min(next, MonotonicClock.nanoseconds()))
+    }
+}
+
+/// What the TTL indexes of a node share. It holds the store, so only their jobs may hold it.
+final class TTLBudget: Sendable {
+    /// `@unchecked Sendable`: a worker is used only by the job that has taken it.
+    private struct State: @unchecked Sendable {
+        var workers: [DocumentWorker] = []
+        var paidUntil: UInt64 = 0
+        /// The passes that began in a period, and in the one before.
+        var passes: (period: UInt64, count: Int, previousCount: Int) = (0, 0, 0)
     }
 
-    private func beginPasses() {
-        let (running, indexes) = (Set(sweeps.map(\.index.id)), host.store.catalog.ttlIndexes)
-        let allowance: Int = Self.surveyAllowance / max(1, indexes.count)
-        let begun: [TTLSweep] = indexes.filter { !running.contains($0.index.id) }.compactMap { collection, index in
-            guard let sweep = resting[index.id], sweep.index === index, sweep.collection === collection else {
-                return TTLSweep(worker, collection, index, surveyAllowance: allowance)
-            }
-            sweep.beginPass(surveyAllowance: allowance)
-            return sweep
+    /// This limits a node to 20,000 deletes a second.
+    private static let nanosecondsPerDelete: UInt64 = 50_000
+    /// The unexpired entries that all surveys read in a period: about a millisecond.
+    private static let surveyAllowance: Int = 8_192
+
+    private let state = Mutex(State())
+
+    fileprivate func takeWorker(_ store: DocumentStore) -> DocumentWorker {
+        state.withLock { State(workers: $0.workers.popLast().map { [$0] } ?? []) }.workers.first ?? store.makeWorker()
+    }
+
+    fileprivate func returnWorker(_ worker: DocumentWorker) {
+        worker.release()
+        let returned = State(workers: [worker])
+        state.withLock { $0.workers += returned.workers }
+    }
+
+    /// Each job waits for its own deletes and for those before, so the jobs take turns.
+    fileprivate func pause(afterDeleting count: Int, at now: UInt64) -> UInt64 {
+        state.withLock {
+            $0.paidUntil = max($0.paidUntil, now) + UInt64(count) * Self.nanosecondsPerDelete
+            return $0.paidUntil
         }
-        (sweeps, resting) = (ArraySlice(Array(sweeps) + begun), [:])
+    }
+
+    fileprivate func takeSurveyAllowance(at now: UInt64) -> Int {
+        let period: UInt64 = now / TTLJob.periodNanoseconds
+        return state.withLock {
+            if period != $0.passes.period { $0.passes = (period, 0, period == $0.passes.period + 1 ? $0.passes.count : 0) }
+            $0.passes.count += 1
+            return Self.surveyAllowance / max($0.passes.count, $0.passes.previousCount)
+        }
     }
 }

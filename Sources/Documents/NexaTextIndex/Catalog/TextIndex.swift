@@ -90,9 +90,12 @@ package final class TextIndex: Sendable {
 
     var existingViews: TextViewCache? { lock.withLock { guarded.views } }
 
-    func views(_ engine: Engine) -> TextViewCache {
+    func views(_ store: DocumentStore) -> TextViewCache {
         lock.withLock {
-            if guarded.views == nil { guarded.views = TextViewCache(engine, self) }
+            if guarded.views == nil {
+                guarded.views = TextViewCache(store.engine, self)
+                store.catalog.accessMethods[TextAccessMethod.self].searched.withLock { $0[ObjectIdentifier(self)] = self }
+            }
             return guarded.views!
         }
     }

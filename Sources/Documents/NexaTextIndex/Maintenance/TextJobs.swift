@@ -17,6 +17,7 @@ final class TextIndexJob: Job {
     private let index: TextIndex
     private let collection: Collection
     private let maintenance: TextIndexMaintenance
+    private let isLeader: @Sendable () -> Bool
     private var writtenByteCount = 0
     private var writtenAt: UInt64 = 0
     /// Nothing is left to do until the next write.
@@ -26,10 +27,19 @@ final class TextIndexJob: Job {
         self.index = index
         self.collection = collection
         maintenance = TextIndexMaintenance(host.store, collection, index)
+        isLeader = host.isLeader
         guard index.isKept, index.definition.schema.analyzer.version != .latest else { return }
         host.logger.notice(
             "a text index does not split words at full stops; recreate it once all nodes are upgraded",
             metadata: ["database": "\(collection.database)", "collection": "\(collection.name)", "index": "\(index.name)"])
+    }
+
+    deinit { if !isLeader() { forgetBacklog() } }
+
+    /// Nothing folds these deltas here.
+    private func forgetBacklog() {
+        index.noteFolded(.max, upTo: index.writtenByteCount)
+        index.segmentCount = nil
     }
 
     func step() throws(DocumentError) -> JobStep {
@@ -38,12 +48,14 @@ final class TextIndexJob: Job {
             (writtenByteCount, writtenAt, isSettled) = (index.writtenByteCount, now, false)
         }
         progress = nil
-        guard !isSettled, index.isKept else { return Self.poll }
+        if !index.isKept { forgetBacklog() }
+        guard !isSettled, index.isKept else { return .sleepUntilWoken }
         let isIdle = now &- writtenAt >= Self.idleNanoseconds
         let outcome = try maintenance.step(isIdle: isIdle)
         index.segmentCount = index.isKept ? maintenance.segmentCount : nil
         guard outcome != .settled else {
             isSettled = isIdle
+            if isSettled { return .sleepUntilWoken }
             // Under writes, the backlog is checked often.
             return now &- writtenAt < 50_000_000 ? .sleep(nanoseconds: 10_000_000) : Self.poll
         }
@@ -67,32 +79,28 @@ package final class TextCacheJob: Job {
 
     package let priority = JobPriority.foreground
     private let host: JobHost
-    private let cache: CacheShare
+    private let method: TextAccessMethod
     private var evictedAt: UInt64 = 0
-    /// The indexes of the last step. A dropped one may live on in an idle thread's handle.
-    private var known: [TextIndex] = []
 
-    package init(_ host: JobHost, _ cache: CacheShare) {
+    package init(_ host: JobHost, _ method: TextAccessMethod) {
         self.host = host
-        self.cache = cache
+        self.method = method
     }
 
     package func step() -> JobStep {
-        let (catalog, now) = (host.store.catalog, MonotonicClock.nanoseconds())
+        let (view, cache, now) = (host.store.catalog.view, method.cache, MonotonicClock.nanoseconds())
         let evicts = cache.byteCount > cache.capacity / 8 * 7 && now &- evictedAt > Self.evictionNanoseconds
         if evicts { evictedAt = now }
-        for index in known where catalog.view.index(id: index.id) == nil { index.removeViews() }
-        known = catalog.maintainedIndexes.compactMap { $0.index as? TextIndex }
-        for index in known {
-            if host.store.clock.microseconds() - (index.header.uses.last ?? 0) > Self.unusedMicroseconds {
-                index.removeViews()
-            } else {
+        let usedSince: Int64 = host.store.clock.microseconds() - Self.unusedMicroseconds
+        for index in method.searched.withLock({ $0.values }) {
+            // A dropped index may live on in an idle thread's handle.
+            if index.header.uses.last ?? 0 >= usedSince, view.index(id: index.id)?.index === index {
                 index.existingViews?.trim(evictsPages: evicts)
+            } else {
+                // In this order, a search that creates the views again also lists the index again.
+                method.searched.withLock { $0[ObjectIdentifier(index)] = nil }
+                index.removeViews()
             }
-            // Nothing folds these deltas here.
-            guard !host.isLeader() || !index.isKept else { continue }
-            index.noteFolded(.max, upTo: index.writtenByteCount)
-            index.segmentCount = nil
         }
         return .poll(periodNanoseconds: 1_000_000_000)
     }

@@ -50,7 +50,7 @@ package final class TextPlan {
         self.source = source
         self.query = query
         memory = MemoryReservation(context, for: "The text search")
-        cache = source.index.views(source.store.engine)
+        cache = source.index.views(source.store)
         switch try cache.start(source) {
         case .view(let view): try bind(to: view)
         case .builder(let builder): self.builder = builder

@@ -11,7 +11,9 @@ struct TrainingSlots {
     private let small = JobSlots(count: 1)
     private let large = JobSlots(count: 1)
 
-    func take(documentCount: Int) -> JobSlots.Slot? { (documentCount <= Self.smallDocumentCountMax ? small : large).take() }
+    func take(documentCount: Int, for database: String) -> JobSlots.Slot? {
+        (documentCount <= Self.smallDocumentCountMax ? small : large).take(for: database)
+    }
 }
 
 /// Runs `VectorIndexMaintenance` and `InvalidVectorCount`.
@@ -28,6 +30,8 @@ final class VectorIndexJob: Job {
     private var isQueued = false
     /// The last sample of the collection's size. `at` is in `MonotonicClock`.
     private var growth: (count: Int, at: UInt64, isFast: Bool)?
+    /// The last `IndexHeader.wakeCount`, and since when there has been neither a write nor work.
+    private var quiet: (wakeCount: Int, since: UInt64) = (-1, 0)
 
     init(_ index: VectorIndex, of collection: Collection, _ host: JobHost, _ trainings: TrainingSlots) {
         self.index = index
@@ -65,7 +69,7 @@ final class VectorIndexJob: Job {
         let isIdle = try maintenance.step { documentCount in
             // A collection that is being filled is trained when the centroids will last.
             guard !isGrowing || index.header.waiterCount.load(ordering: .relaxed) > 0 else { return false }
-            slot = slot ?? trainings.take(documentCount: documentCount)
+            slot = slot ?? trainings.take(documentCount: documentCount, for: collection.database)
             isQueued = slot == nil
             return !isQueued
         }
@@ -87,7 +91,18 @@ final class VectorIndexJob: Job {
                     "recall": "\(measured.value)", "retraining": "\(index.hasLostRecall)",
                 ])
         }
-        return invalid.isDue ? .worked : maintenance.memory.isWaiting ? .waitingForMemory : isIdle ? .idle : .worked
+        let (wakeCount, now) = (index.header.wakeCount.load(ordering: .acquiring), MonotonicClock.nanoseconds())
+        if wakeCount != quiet.wakeCount || !isIdle || isQueued || isGrowing { quiet = (wakeCount, now) }
+        if invalid.isDue { return .worked }
+        return maintenance.memory.isWaiting ? .waitingForMemory : isIdle ? rest(after: now - quiet.since) : .worked
+    }
+
+    /// Rebuilds, measurements and recounts fall due at various times after the last write. Backing
+    /// off exponentially finds each at most a quarter late, and costs an idle index next to nothing.
+    private func rest(after quietNanoseconds: UInt64) -> JobStep {
+        let isSmall: Bool = growth.map { $0.count < host.store.vectorOptions.vectorCountMin } ?? false
+        if isSmall, quietNanoseconds >= 500_000_000, index.current == nil, index.invalidCount == 0 { return .sleepUntilWoken }
+        return quietNanoseconds < 2_000_000_000 ? .idle : .sleep(nanoseconds: quietNanoseconds / 4)
     }
 
     /// Whether the collection grew by more than 2 % in the last half second or so.

@@ -39,6 +39,8 @@ package final class CatchUp: @unchecked Sendable {
     private let filter: [UInt8]
     private let log: ChangeLog
     private let counters: ChangeCounters
+    /// Empty if the subscription covers all databases.
+    package var database: String { writer.selector.scope.database ?? "" }
     private var tail: LogTail?
     private var keepsFile = false
     private var scan: Scan?

@@ -16,18 +16,22 @@ final class IndexJob: Job, CustomStringConvertible {
     private let host: JobHost
     private let epoch: Epoch
     private let didStep: () -> Void
+    private let didEnd: () -> Void
     private var job: (any Job)?
     /// When the running build was last logged, in `MonotonicClock`; nil if there is none.
     private var loggedAt: UInt64?
 
     /// Nil if there is nothing to do. `didStep` is called while a request waits for the index.
-    init?(_ index: any CatalogIndex, of collection: Collection, _ host: JobHost, didStep: @escaping () -> Void) {
+    init?(
+        _ index: any CatalogIndex, of collection: Collection, _ host: JobHost, didStep: @escaping () -> Void,
+        didEnd: @escaping () -> Void
+    ) {
         epoch = host.store.engine.epoch
         guard index.needsJob, let job = Self.makeJob(index, collection, host) else { return nil }
         self.index = index
         self.collection = collection
         self.host = host
-        self.didStep = didStep
+        (self.didStep, self.didEnd) = (didStep, didEnd)
         self.job = job
         priority = job.priority
     }
@@ -37,10 +41,17 @@ final class IndexJob: Job, CustomStringConvertible {
     }
 
     var description: String { "\(index.traits.noun) \(index.name) of \(collection.database).\(collection.name)" }
+    var database: String { collection.database }
     var progress: JobProgress? { job?.progress }
 
     func step() throws(DocumentError) -> JobStep {
         defer { if index.header.waiterCount.load(ordering: .relaxed) > 0 { didStep() } }
+        let step: JobStep = try work()
+        if step == .done { didEnd() }
+        return step
+    }
+
+    private func work() throws(DocumentError) -> JobStep {
         guard host.isLeader(), host.store.engine.epoch == epoch, collection.has(index), index.needsJob,
             let current = job.take() ?? Self.makeJob(index, collection, host)
         else { return .done }

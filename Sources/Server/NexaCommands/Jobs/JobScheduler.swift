@@ -8,11 +8,13 @@ import Synchronization
 /// Runs a node's background jobs in time slices, lists them in LIST_OPERATIONS, and retries them
 /// after errors. Each priority has its own threads, which start with its first job.
 ///
-/// A job that becomes due waits for at most one slice of each job that was due before it.
+/// A job that becomes due waits for at most one slice of each other database, for each job of its
+/// own that was due before it.
 package final class JobScheduler: Sendable {
     /// A scheduled job. `@unchecked Sendable`: `JobQueue` hands it to one thread at a time.
     package final class Handle: Hashable, @unchecked Sendable {
         fileprivate let priority: JobPriority
+        fileprivate let database: String
         /// Nil once it is done.
         fileprivate var job: (any Job)?
         fileprivate var listed: (operation: RunningOperation, collection: Collection?)?
@@ -23,7 +25,7 @@ package final class JobScheduler: Sendable {
         /// The job first runs after `wake`.
         init(_ job: any Job) {
             self.job = job
-            priority = job.priority
+            (priority, database) = (job.priority, job.database)
         }
 
         var isDone: Bool { done.load(ordering: .acquiring) }
@@ -40,7 +42,7 @@ package final class JobScheduler: Sendable {
     /// `@unchecked Sendable`: guarded by `condition`.
     private final class Lane: @unchecked Sendable {
         let condition = NexaCondition()
-        var queue = JobQueue<Handle>()
+        var queue = JobQueue<Handle>(database: \.database)
         var threads: [NexaThread] = []
     }
 
@@ -97,8 +99,8 @@ package final class JobScheduler: Sendable {
             for thread in threads { thread.join() }
         }
         for lane in lanes {
-            var queue = lane.condition.withLock { exchange(&lane.queue, with: JobQueue()) }
-            while case .run(let handle) = queue.take(at: .max) { handle.end() }
+            let queue = lane.condition.withLock { exchange(&lane.queue, with: JobQueue(database: \.database)) }
+            for handle in queue.keys { handle.end() }
         }
     }
 
@@ -128,12 +130,13 @@ package final class JobScheduler: Sendable {
             case .waitingForMemory: now + Self.memoryPollNanoseconds
             case .sleep(let nanoseconds): now + nanoseconds
             case .poll(let period): (now / period + 1) * period
+            case .sleepUntilWoken: .max
             case .done: nil
             }
         lane.condition.withLock {
             lane.queue.finish(handle, due: due, at: now)
             // If this thread takes another job next, an idle one has to watch the new timer.
-            if due != nil, due != now, lane.threads.count > 1 { lane.condition.signal() }
+            if due != nil, due != now, due != .max, lane.threads.count > 1 { lane.condition.signal() }
         }
     }
 

@@ -49,6 +49,12 @@ extension RequestFields {
         )
     }
 
+    /// As in `requestedNames`.
+    func databaseOfCollection(_ session: Session) -> String {
+        guard let handle = collectionHandle, handle < UInt64(session.bound.count) else { return requestedDatabase(session) }
+        return decoded(session.bound[Int(handle)].database)
+    }
+
     /// The database of the request as text; for slow paths.
     func requestedDatabase(_ session: Session) -> String {
         if let name = (try? text(.database)) ?? nil, !name.isEmpty { return String(decoding: name, as: UTF8.self) }

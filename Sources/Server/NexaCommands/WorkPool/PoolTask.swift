@@ -54,6 +54,8 @@ package final class PoolTask: @unchecked Sendable {
     package private(set) var state = TaskState.ready
     package private(set) var lane: RequestPools.Lane
     package private(set) var order: TaskOrder
+    /// The database whose share it uses: a guess until its payload has been parsed.
+    package var database: String = ""
     package private(set) var wait = WaitState()
     package internal(set) var meter = TaskMeter()
     /// Its entry in LIST_OPERATIONS; nil for a point request.
@@ -355,6 +357,7 @@ package final class PoolTask: @unchecked Sendable {
 
     /// Called by the executor once the request's fields are known.
     func parsed(database: String, collection: String, limitNanoseconds limit: UInt64?) {
+        self.database = database
         operation?.update { ($0.database, $0.collection) = (database, collection) }
         guard limitNanoseconds == nil, let limit else { return }
         limitNanoseconds = limit

@@ -78,8 +78,8 @@ package final class RequestPools: Sendable {
         handshakes = node.tls.map { _ in WorkPool(name: "nexa-tls", threadCount: threadCount, capacity: 16_384) {} }
         // Admission control: a point write waits for the batch ahead of it in the WAL, and a low
         // priority only makes that batch slower. So batches leave cores free, also for their flush.
-        largeWrites = makePool("nexa-batch", spareCount: 0, isBulk: true) { node.engine.hasPointWriters }
-        costlyWrites = makePool("nexa-pattern", spareCount: 0, isBulk: true) { node.engine.hasPointWriters }
+        largeWrites = makePool("nexa-batch", spareCount: 1, isBulk: true) { node.engine.hasPointWriters }
+        costlyWrites = makePool("nexa-pattern", spareCount: 1, isBulk: true) { node.engine.hasPointWriters }
         pointReads = makePool("nexa-read", spareCount: 4 * spareCount)
         pointWrites = makePool("nexa-write", spareCount: spareCount)
     }

@@ -7,7 +7,8 @@
 ///
 /// A job starts while fewer than `threadCount` threads are running. A thread blocked on I/O
 /// (`DiskWait`) does not count, and a spare thread compensates for it, so the I/O depth does not
-/// depend on the number of cores. Spare threads start on demand and never exit.
+/// depend on the number of cores. Spare threads start on demand and never exit. One of them also
+/// serves a database that finds all threads taken by others, whose jobs cannot be preempted.
 ///
 /// Cost: one lock and one wake-up per job, about 10-50 us. Requests served from memory bypass the
 /// pool.
@@ -106,19 +107,20 @@ package final class WorkPool<Worker>: Sendable {
     /// Queues `job`. Returns false, and never runs it, if the queue is full or the pool has
     /// stopped. `isContinued`: `job` is the continuation of the calling job, which is ending. A
     /// full queue accepts it, and so may exceed its capacity by one job per thread.
-    package func submit(isContinued: Bool = false, _ job: @escaping Job) -> Bool {
-        submit(for: nil, deadline: .max, isContinued: isContinued, queued: { _ in }, job)
+    package func submit(of database: String = "", isContinued: Bool = false, _ job: @escaping Job) -> Bool {
+        submit(of: database, for: nil, deadline: .max, isContinued: isContinued, queued: { _ in }, job)
     }
 
     /// The same for a client's job. `queued` gets the ticket under the pool's lock, before the job
     /// can start.
     package func submit(
-        for share: ClientShare?, deadline: UInt64, isContinued: Bool, queued keep: (Ticket) -> Void, _ job: @escaping Job
+        of database: String, for share: ClientShare?, deadline: UInt64, isContinued: Bool, queued keep: (Ticket) -> Void,
+        _ job: @escaping Job
     ) -> Bool {
         var member: Member?
         let accepted = lock.withLock {
             guard !isStopping, isContinued || queue.count < capacity else { return false }
-            keep(queue.add(job, for: share, deadline: deadline))
+            keep(queue.add(job, of: database, for: share, deadline: deadline))
             queued.store(queue.count, ordering: .relaxed)
             member = recruit()
             return true
@@ -145,12 +147,16 @@ package final class WorkPool<Worker>: Sendable {
         for thread: NexaThread in all { thread.join() }
     }
 
-    private var runningCountMax: Int { isThrottled() ? max(1, threadCount / 2) : threadCount }
+    /// Under the lock: whether this many threads may run.
+    private func allows(_ count: Int) -> Bool {
+        let countMax: Int = isThrottled() ? max(1, threadCount / 2) : threadCount
+        return count <= countMax || (count == countMax + 1 && queue.isNextShutOut())
+    }
 
     /// Under the lock: finds a thread for a queued job if there is a place for one. The caller
     /// wakes the result; a new thread needs no wake-up.
     private func recruit() -> Member? {
-        guard queue.count > wakingCount, runningCount < runningCountMax, !isStopping else { return nil }
+        guard queue.count > wakingCount, allows(runningCount + 1), !isStopping else { return nil }
         let member: Member? = idle.popLast()
         if member == nil {
             guard threads.count < threadCount + spareCount, let thread = NexaThread.startIfPossible(name: name, { self.run() })
@@ -181,12 +187,12 @@ package final class WorkPool<Worker>: Sendable {
 
     /// Runs jobs until the thread is idle.
     private func work(_ member: Member, _ worker: Worker) {
-        var last: (share: ClientShare?, nanoseconds: UInt64)?
-        while let (job, share) = next(for: member, after: last) {
+        var last: (ticket: Ticket, nanoseconds: UInt64)?
+        while let (job, ticket) = next(for: member, after: last) {
             busy.wrappingAdd(1, ordering: .relaxed)
             let start = MonotonicClock.nanoseconds()
             job(worker)
-            last = (share, MonotonicClock.nanoseconds() &- start)
+            last = (ticket, MonotonicClock.nanoseconds() &- start)
             if member.holdsLargeBlock { largeBlocks.leave() }
             member.holdsLargeBlock = false
             if start &- member.restedAt >= 1_000_000_000 {
@@ -199,8 +205,8 @@ package final class WorkPool<Worker>: Sendable {
 
     /// Returns the next job, or nil if the thread is now idle. `last` is nil after a wake-up.
     private func next(
-        for member: Member, after last: (share: ClientShare?, nanoseconds: UInt64)?
-    ) -> (job: Job, share: ClientShare?)? {
+        for member: Member, after last: (ticket: Ticket, nanoseconds: UInt64)?
+    ) -> (job: Job, ticket: Ticket)? {
         var recruited: Member?
         lock.lock()
         defer {
@@ -208,8 +214,8 @@ package final class WorkPool<Worker>: Sendable {
             recruited?.wake()
         }
         if last == nil { wakingCount -= 1 }
-        if let last, let share = last.share { queue.charge(share, nanoseconds: last.nanoseconds) }
-        if runningCount <= runningCountMax, let next = queue.take(now: MonotonicClock.nanoseconds()) {
+        if let last { queue.finish(last.ticket, nanoseconds: last.nanoseconds) }
+        if allows(runningCount), let next = queue.take(now: MonotonicClock.nanoseconds()) {
             queued.store(queue.count, ordering: .relaxed)
             // A throttle may have ended.
             recruited = recruit()

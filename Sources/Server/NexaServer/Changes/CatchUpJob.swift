@@ -15,13 +15,13 @@ struct CatchUpJob: Sendable {
 
     /// Returns false if the pool's queue is full. A continuation must not be lost to that.
     func submit(claim: BufferClaim?, isContinued: Bool = false) -> Bool {
-        pool.submit(isContinued: isContinued) { executor in
+        pool.submit(of: catchUp.database, isContinued: isContinued) { executor in
             catchUp.run(from: start, verifies: verifies)
             let (context, byteCount): (WorkContext, Int) = (catchUp.context, catchUp.output.byteCount)
             if context.mustWait, byteCount == 0 {
                 // The holders of work memory may be waiting for this buffer space.
                 claim?.release()
-                return context.wait(client: UInt64(UInt(bitPattern: ObjectIdentifier(catchUp)))) {
+                return context.wait(database: catchUp.database, client: UInt64(UInt(bitPattern: ObjectIdentifier(catchUp)))) {
                     _ = submit(claim: nil, isContinued: true)
                 }
             }

@@ -62,7 +62,9 @@ extension ConnectionHandler {
             if let task { home.handler.value.resumeAfterMemoryWait(task) }
         }
         task.awaitMemory(timer: startTimer(until: task.context.deadline, wake))
-        task.context.wait(client: UInt64(UInt(bitPattern: ObjectIdentifier(self)))) { home.eventLoop.execute(wake) }
+        task.context.wait(database: task.database, client: UInt64(UInt(bitPattern: ObjectIdentifier(self)))) {
+            home.eventLoop.execute(wake)
+        }
     }
 
     /// Called when the memory is granted, the deadline passes or the request is cancelled.

@@ -45,7 +45,11 @@ extension ConnectionHandler {
         machine.offload(holds: task.order.holdsConnection, byteCount: task.payloadByteCount)
         tasks.append(task)
         noteOffloaded(task)
-        if !task.lane.isPoint { register(task) }
+        if !task.lane.isPoint {
+            let guess: String? = isValidated ? loop.executor.requestedDatabase(session) : lastDatabase
+            task.database = guess ?? String(decoding: session.database, as: UTF8.self)
+            register(task)
+        }
         if machine.inputHasEnded { watchForDisconnect() }
         if large != nil || inflatedByteCount != nil { claimedOffloadedByteCount += task.payloadByteCount }
         if task.inputClaim == nil, let inflatedByteCount {
@@ -160,7 +164,7 @@ extension ConnectionHandler {
     ) -> Bool {
         let deadline = task.isEnding ? 0 : task.context.deadline
         let weight = UInt64(task.context.weight)
-        return pool.submit(for: share, deadline: deadline, isContinued: isContinued) {
+        return pool.submit(of: share == nil ? "" : task.database, for: share, deadline: deadline, isContinued: isContinued) {
             task.receive($0)
             share?.weight = weight
         } _: { executor in
@@ -181,6 +185,7 @@ extension ConnectionHandler {
 
     private func returned(_ task: PoolTask, _ turn: PoolTask.Turn, _ admission: PoolTask.Admission) {
         releasePoolSlot(task)
+        if !task.lane.isPoint { lastDatabase = task.database }
         guard machine.phase != .closed else {
             if task.isStream { streamEnded() }
             if case .finished = turn { observe(task) } else { observe(task, error: .cancelled) }

@@ -31,6 +31,8 @@ final class ConnectionHandler {
     /// This connection's shares of the threads for long work and for large writes.
     let share = ClientShare()
     let writeShare = ClientShare()
+    /// That of the last long request, which is charged for a large one until that is parsed.
+    var lastDatabase: String?
     /// The client's address. It is read at the start, because a closed socket has none.
     var peer: SocketAddress?
     var isWatchingDisconnect = false
