@@ -39,6 +39,7 @@ BENCHMARKS = {
     "soak": ("soak", "Throughput, latency, memory and disk under churn"),
     "stages": ("stages", "Joins, windows and writing pipelines beside MongoDB"),
     "streams": ("streams", "Change streams beside MongoDB"),
+    "tenants": ("tenants", "Ten thousand tenants: an idle node, floods and filtered searches"),
     "text": ("text_search", "Text searches beside tantivy, PostgreSQL and MongoDB, queries a second"),
     "tracing": ("tracing", "The cost of the slow-query log and of traces"),
     "transactions": ("transactions", "Transactions beside MongoDB and PostgreSQL"),

@@ -44,7 +44,7 @@ def edit(path, old, new):
     ("requests/documents.toml", "byte = 0x03", "", "READ: missing key 'byte'"),
     ("requests/documents.toml", "byte = 0x03", "byte = ", "requests/documents.toml: Invalid value (at line"),
     ("requests/documents.toml", "permission =", "permision =", "CREATE: unknown key 'permision'; did you mean 'permission'?"),
-    ("requests/documents.toml", 'permission = "write"', 'permission = "read"', "CREATE: a write cannot have the permission 'read'"),
+    ("requests/documents.toml", 'permission = "write_data"', 'permission = "read"', "CREATE: a write cannot have the permission 'read'"),
     ("requests/documents.toml", '"array<key>"', '"array<strng>"', "MULTI_READ: unknown type 'strng'; did you mean 'string'?"),
     ("requests/documents.toml", '"array<key>"', '"array<key"', "MULTI_READ: malformed type 'array<key'"),
     ("requests/documents.toml", '"rev?"', '"revv?"', "READ: unknown shared field 'revv'; did you mean 'rev'?"),

@@ -62,6 +62,8 @@ const (
 	CommandListDatabases Command = 0x40
 	// CommandCreateDatabase creates a database.
 	CommandCreateDatabase Command = 0x41
+	// CommandAlterDatabase replaces the limits of a database.
+	CommandAlterDatabase Command = 0x4A
 	// CommandDropDatabase drops a database with its collections.
 	CommandDropDatabase Command = 0x42
 	// CommandGetDatabaseStats returns the size of a database.
@@ -302,6 +304,10 @@ var specs = [256]*spec{
 		"database", "op_id", "durability", "w", "wtimeout_ms", "timeout_ms",
 	}},
 
+	CommandAlterDatabase: {"ALTER_DATABASE", true, false, []string{
+		"limits", "database", "durability", "w", "wtimeout_ms", "timeout_ms",
+	}},
+
 	CommandDropDatabase: {"DROP_DATABASE", true, false, []string{
 		"database", "op_id", "durability", "w", "wtimeout_ms", "timeout_ms",
 	}},
@@ -369,13 +375,13 @@ var specs = [256]*spec{
 	}},
 
 	CommandCreateUser: {"CREATE_USER", true, false, []string{
-		"username", "password", "role", "databases", "api_key_ttl_s", "database", "durability",
-		"w", "wtimeout_ms", "timeout_ms",
+		"username", "password", "role", "databases", "api_key_ttl_s", "limits", "database",
+		"durability", "w", "wtimeout_ms", "timeout_ms",
 	}},
 
 	CommandAlterUser: {"ALTER_USER", true, false, []string{
 		"username", "role", "databases", "new_password", "new_api_key", "api_key_ttl_s",
-		"api_key_overlap_s", "database", "durability", "w", "wtimeout_ms", "timeout_ms",
+		"api_key_overlap_s", "limits", "database", "durability", "w", "wtimeout_ms", "timeout_ms",
 	}},
 
 	CommandChangePassword: {"CHANGE_PASSWORD", true, false, []string{

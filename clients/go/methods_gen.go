@@ -89,6 +89,8 @@ type DatabaseStats struct {
 	CountIsExact bool `nexadb:"count_is_exact,omitempty"`
 	// Up to 100 collections.
 	LargestCollections []CollectionSize `nexadb:"largest_collections"`
+	// Absent if it has none.
+	Limits any `nexadb:"limits,omitempty"`
 }
 
 // DatabaseStats returns the size of a database.

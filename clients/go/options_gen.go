@@ -214,7 +214,8 @@ func WithRole(value Role) Option {
 	return Option{"role", value}
 }
 
-// WithDatabaseRoles sets "databases". Restricts the user to these databases.
+// WithDatabaseRoles sets "databases". Restricts the user to these databases, and to collections
+// named database/collection.
 func WithDatabaseRoles(value map[string]DatabaseRole) Option {
 	return Option{"databases", value}
 }

@@ -74,15 +74,17 @@ const (
 	RoleWrite       Role = "write"
 	RoleRead        Role = "read"
 	RoleReplication Role = "replication"
+	RoleWriteData   Role = "write_data"
 )
 
-// DatabaseRole is a user's role in one database.
+// DatabaseRole is a user's role in one database or collection.
 type DatabaseRole string
 
 // The values of DatabaseRole.
 const (
-	DatabaseRoleRead  DatabaseRole = "read"
-	DatabaseRoleWrite DatabaseRole = "write"
+	DatabaseRoleRead      DatabaseRole = "read"
+	DatabaseRoleWrite     DatabaseRole = "write"
+	DatabaseRoleWriteData DatabaseRole = "write_data"
 )
 
 // ChangeType is a type of change event.
@@ -323,8 +325,10 @@ type CollectionSize struct {
 type User struct {
 	// The role of the user.
 	Role Role `nexadb:"role"`
-	// The databases that the user is restricted to; empty for all.
+	// The databases and collections that the user is restricted to; empty for all.
 	DatabasePermissions map[string]DatabaseRole `nexadb:"database_permissions"`
+	// Absent if it has none.
+	Limits any `nexadb:"limits,omitempty"`
 	// The start of the API key.
 	APIKeyPrefix string `nexadb:"api_key_prefix"`
 	// In Unix seconds.

@@ -7,12 +7,17 @@ import NexaWire
 
 /// The parameters of an AGGREGATE. The bytes are those of the request, as in `QuerySpec`.
 package struct AggregateSpec {
+    package enum CollectionUse { case join, merge, replace }
+    package typealias Authorizer = (_ collection: CollectionName, CollectionUse) throws(DocumentError) -> Void
+
     /// The list of stages.
     package var pipeline: UnsafeRawBufferPointer
     /// The search of the first stage, if that is a `SearchStage`.
     package var input: (any PipelineInput)?
     /// Where `$lookup` finds its collection, if the pipeline's own does not exist.
     package var database = "default"
+    /// Throws if the user may not use another collection of the database in this way.
+    package var authorize: Authorizer?
     /// The name of the index to use, or "none"; nil: whatever costs least.
     package var hint: String?
     /// No scan has to keep the key order that it would have had without the rewrite rules.

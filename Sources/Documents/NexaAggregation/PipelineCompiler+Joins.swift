@@ -93,7 +93,7 @@ extension PipelineCompiler {
     // MARK: Parts
 
     private func joinedCollection(_ given: StageOptions, _ name: String) throws(DocumentError) -> Collection? {
-        source.collection(try given.text(name).text)
+        try source.collection(given.text(name).text)
     }
 
     /// The scan has the leading `$match` as its filter. Error messages count the stages from 1

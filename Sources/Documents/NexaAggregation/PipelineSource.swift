@@ -19,6 +19,7 @@ struct PipelineSource {
     /// When the pipeline began, in microseconds since 1970.
     let now: Int64
     var mayBlock = true
+    var authorize: AggregateSpec.Authorizer?
 
     var engine: Engine { store.engine }
 
@@ -57,7 +58,8 @@ struct PipelineSource {
     }
 
     /// Another collection of the same database; nil: there is none.
-    func collection(_ name: String) -> Collection? {
+    func collection(_ name: String) throws(DocumentError) -> Collection? {
+        try authorize?(CollectionName(database: database, collection: name), .join)
         let found: Collection? = catalog.collection(database: database, name: name)
         transaction?.note(found, named: CollectionName(database: database, collection: name))
         return found
@@ -74,6 +76,6 @@ extension PipelineSource {
             store: store, database: spec.snapshot == nil ? collection?.database ?? spec.database : spec.database,
             catalog: spec.snapshot?.catalog ?? store.catalog.view, shape: spec.shape, transaction: spec.transaction,
             snapshot: snapshot ?? store.engine.makeSnapshot(atLeast: spec.atLeast), now: store.clock.microseconds(),
-            mayBlock: spec.mayBlock)
+            mayBlock: spec.mayBlock, authorize: spec.authorize)
     }
 }

@@ -1,4 +1,4 @@
-/// Who may do what: one pure function over the role, the request and the database it concerns.
+/// Who may do what: one pure function over the role, the request and what it concerns.
 ///
 /// What every request needs stands in the table of message types, what every operation of a batch needs in `BatchElement.need`.
 /// docs/operating/security.md shows the table to users, and a test walks all of it.
@@ -26,7 +26,18 @@ package enum BatchElement: CaseIterable, Sendable {
 package enum Scope: Equatable, Sendable {
     /// The node: nothing of one database.
     case node
+    /// A whole database.
     case database(String)
+    case collection(_ database: String, String)
+    /// The request is filtered, or authorizes its collections one by one.
+    case anyCollection(of: String)
+
+    package var database: String? {
+        switch self {
+        case .node: nil
+        case .database(let name), .collection(let name, _), .anyCollection(let name): name
+        }
+    }
 }
 
 package enum Authorization {
@@ -50,19 +61,21 @@ package enum Authorization {
             return .forbidden(
                 "Permission denied: \(type.name) needs the role \(need.roles), and '\(user.name)' has \(user.role.rawValue)")
         }
-        guard !user.databases.isEmpty, case .database(let name) = scope else { return .allowed }
-        guard let permission = user.databases[name], user.role.limited(to: permission).meets(need) else {
-            return .forbidden("Permission denied: '\(user.name)' has no \(need.roles) permission in database '\(name)'")
-        }
-        return .allowed
+        guard principal.grants?.allow(need, in: scope) == false else { return .allowed }
+        let collection: String =
+            if case .collection(_, let name) = scope { " for the collection '\(name.prefix(120))'" } else { "" }
+        return .forbidden(
+            "Permission denied: '\(user.name)' has no \(need.roles) permission in database '\(scope.database ?? "")'" + collection
+        )
     }
 }
 
 extension Role {
-    fileprivate func meets(_ need: Need) -> Bool {
+    func meets(_ need: Need) -> Bool {
         switch need {
         case .nothing, .login, .never: true
-        case .read: self == .read || self == .write || self == .admin
+        case .read: self != .replication
+        case .writeData: self == .writeData || self == .write || self == .admin
         case .write: self == .write || self == .admin
         case .admin: self == .admin
         case .replication: self == .replication || self == .admin
@@ -75,6 +88,7 @@ extension Need {
         switch self {
         case .nothing, .login, .never: "none"
         case .read: "read"
+        case .writeData: "write or write_data"
         case .write: "write"
         case .admin: "admin"
         case .replication: "replication"

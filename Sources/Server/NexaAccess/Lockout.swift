@@ -19,7 +19,7 @@ package enum Lockout {
         // With `auth = off` the password of an existing user is still checked, but not its role.
         let checksRoles: Bool = members.contains { $0.authentication != .off }
         let rotation: String = "Create another user with the role replication and restart the nodes with it first"
-        func cannotReplicate(_ role: Role?) -> Bool { checksRoles && !users.isEmpty && (role == .read || role == .write) }
+        func cannotReplicate(_ role: Role?) -> Bool { checksRoles && !users.isEmpty && role?.isForTenants == true }
         switch change {
         case .remove:
             guard checksRoles, !users.isEmpty else { return nil }

@@ -14,9 +14,11 @@ package final class Principal: Sendable {
     }
 
     package let user: User
+    /// Nil if its role applies to all databases.
+    package let grants: Grants?
     private let proof: Proof
 
-    package init(_ user: User, by proof: Proof) { (self.user, self.proof) = (user, proof) }
+    package init(_ user: User, by proof: Proof) { (self.user, grants, self.proof) = (user, Grants(of: user), proof) }
 
     /// A member that presented this node's own replication credentials, for which there is no
     /// account. Its empty hash matches no account, so the log-in ends when one is created.

@@ -50,6 +50,10 @@ package final class Executor {
     package let load: LoadMeter
     /// Backs the fields of the last CHANNEL_WRITE if it had invalid items.
     private var isolatedPayload: OutputBytes?
+    /// That of the last pipeline in the pool, until its task takes it.
+    var pipelineAccess: PipelineAccess?
+    /// The task whose turn it is.
+    var task: PoolTask?
     /// The `txn` of the last request.
     package internal(set) var transactionNumber: UInt64?
     /// The collection of the last request; 0: none.
@@ -179,7 +183,8 @@ package final class Executor {
     func admit(_ call: inout Call, _ payload: Bytes, _ session: Session, _ task: PoolTask?, isStatement: Bool = false)
         throws(DocumentError)
     {
-        if !session.isUnlimited { try access.authorize(call.type, session) }
+        if !session.isUnlimited { try access.authorize(call.type, session, payload) }
+        if session.hasLimits { try checkLimits(call.type, session) }
         if let task { describe(to: task, session) }
         if replicationState.isClosed, messages.isWrite(call.type) { try admitter.admitWrite(&call) }
         if !isStatement, claims.isActive.load(ordering: .relaxed) { try Statements(executor: self).yieldToClaims(&call, session) }
@@ -194,7 +199,7 @@ package final class Executor {
     var accessVersion: UInt64 { catalog.version &+ catalog.usersVersion }
 
     /// Authorizes a running request again when `accessVersion` has grown. Throws NO_SUCH_COLLECTION
-    /// if its collection has been moved to a database in which the user may not run it.
+    /// if its collection has been given a name under which the user may not run it.
     func reauthorize(
         _ type: MessageType, _ payload: Bytes, _ session: inout Session, collectionID: UInt32
     ) throws(DocumentError) {
@@ -202,9 +207,11 @@ package final class Executor {
         if session.isUnlimited { return }
         try access.authenticate(type, &session, countsAnonymous: false)
         try parse(payload, type, acceptsCompact: session.features.contains(.compact), isValidated: true)
-        try access.authorize(type, session)
-        guard let database = catalog.view.collection(id: collectionID)?.database,
-            Authorization.decide(session.principal, type, needs: type.need, in: .database(database)) != .allowed
+        try access.authorize(type, session, payload)
+        let need: Need = AccessCheck.need(type.need, ofOwnCollectionIn: type)
+        guard let current = catalog.view.collection(id: collectionID),
+            Authorization.decide(session.principal, type, needs: need, in: .collection(current.database, current.name))
+                != .allowed
         else { return }
         let names = fields.requestedNames(session)
         throw Catalog.noSuchCollection(names.collection, database: names.database)
@@ -215,11 +222,16 @@ package final class Executor {
         let names = fields.requestedNames(session)
         // A malformed `timeout_ms` is refused by the commands that take one.
         let end = try? fields.deadline(limit: node.requestLimit, from: 1)
-        task.parsed(database: names.database, collection: names.collection, limitNanoseconds: end.map { $0 - 1 })
+        let nanoseconds: UInt64? = end.map { $0 - 1 }
+        let tenant: TenantLimit? = session.hasLimits ? timeLimit(task.type, session, below: nanoseconds) : nil
+        task.parsed(
+            database: names.database, collection: names.collection,
+            limitNanoseconds: tenant.map { UInt64($0.value) * 1_000_000 } ?? nanoseconds, setBy: tenant)
     }
 
     /// Responds with an error in the connection's dialect.
     package func fail(_ error: DocumentError, _ session: Session, requestID: UInt32?, into output: OutputBytes) {
+        let error: DocumentError = task?.timeLimit?.naming(error, by: task!.context.deadline) ?? error
         metrics.countError(error.code)
         errorCode = error.code
         let type: MessageType = error.code == .duplicate && session.takesDuplicateFrames ? .duplicate : .error

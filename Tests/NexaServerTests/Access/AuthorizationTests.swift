@@ -16,13 +16,16 @@ import Testing
         .listDatabases, .listIndexes, .collectionStats, .getDatabaseStats, .getVectors, .bind, .subscribeChanges, .distinct,
         .textSearch, .hybridSearch, .begin, .splitPoints, .describeCollection, .listConsumers, .listChannels, .leaseSnapshot,
     ]
-    private static let writing: Set<MessageType> = [
-        .create, .update, .delete, .batchWrite, .importToon, .createCollection, .dropCollection, .createDatabase, .createIndex,
-        .dropIndex, .buildHNSWIndex, .updateByFilter, .deleteByFilter, .renameCollection, .alterCollection, .alterIndex,
-        .materialize, .createConsumer, .advanceConsumer, .dropConsumer, .openChannel, .channelWrite, .dropChannel,
+    private static let writingData: Set<MessageType> = [
+        .create, .update, .delete, .batchWrite, .importToon, .updateByFilter, .deleteByFilter, .materialize, .advanceConsumer,
+        .openChannel, .channelWrite,
     ]
+    private static let writing: Set<MessageType> = writingData.union([
+        .createCollection, .dropCollection, .createDatabase, .createIndex, .dropIndex, .buildHNSWIndex, .renameCollection,
+        .alterCollection, .alterIndex, .createConsumer, .dropConsumer, .dropChannel,
+    ])
     private static let administering: Set<MessageType> = [
-        .dropDatabase, .createUser, .deleteUser, .listUsers, .alterUser, .compact,
+        .dropDatabase, .createUser, .deleteUser, .listUsers, .alterUser, .compact, .alterDatabase,
     ]
     private static let replicating = Set(MessageType.allCases.filter { (0x60...0x7F).contains($0.rawValue) })
 
@@ -45,6 +48,7 @@ import Testing
     @Test func everyRoleMayDoWhatTheTableSaysAndNoMore() {
         let allowed: [Role: Set<MessageType>] = [
             .read: Self.open.union(Self.anyUser).union(Self.reading),
+            .writeData: Self.open.union(Self.anyUser).union(Self.reading).union(Self.writingData),
             .write: Self.open.union(Self.anyUser).union(Self.reading).union(Self.writing),
             .admin: Set(MessageType.allCases.filter(\.isRequest)),
             .replication: Self.open.union(Self.anyUser).union(Self.replicating),

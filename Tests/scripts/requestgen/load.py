@@ -10,7 +10,7 @@ from .model import Content, Definition, Fields, HTTPResponse, Message, Request, 
 from .schema import Parser, mismatch
 from .section import Section, unknown
 
-PERMISSIONS = ("none", "login", "read", "write", "admin")
+PERMISSIONS = ("none", "login", "read", "write_data", "write", "admin")
 PLACES = ("loop", "pool", "connection")
 SHELL_TOPICS = ("catalog", "changes", "indexes", "operations", "queries", "text", "transactions", "vectors")
 REQUEST_KEYS = (

@@ -406,6 +406,13 @@ extension Request {
         Request(.createDatabase, isWrite: true, database: database)
     }
 
+    /// Replaces the limits of a database.
+    static func alterDatabase(database: String? = nil, limits: DocumentValue) -> Request {
+        var request = Request(.alterDatabase, isWrite: true, database: database)
+        request.add("limits", limits)
+        return request
+    }
+
     /// Drops a database with its collections.
     static func dropDatabase(database: String) -> Request {
         Request(.dropDatabase, isWrite: true, database: database)
@@ -529,7 +536,7 @@ extension Request {
     /// Creates a user.
     static func createUser(
         database: String? = nil, username: String, password: String, role: String? = nil,
-        databases: DocumentValue? = nil, apiKeyTtlS: Int? = nil
+        databases: DocumentValue? = nil, apiKeyTtlS: Int? = nil, limits: DocumentValue? = nil
     ) -> Request {
         var request = Request(.createUser, isWrite: true, database: database)
         request.add("username", scalar: username)
@@ -537,13 +544,15 @@ extension Request {
         request.add("role", scalar: role)
         request.add("databases", databases)
         request.add("api_key_ttl_s", scalar: apiKeyTtlS)
+        request.add("limits", limits)
         return request
     }
 
     /// Changes the given properties of a user atomically.
     static func alterUser(
         database: String? = nil, username: String, role: String? = nil, databases: DocumentValue? = nil,
-        newPassword: String? = nil, newAPIKey: Bool? = nil, apiKeyTtlS: Int? = nil, apiKeyOverlapS: Int? = nil
+        newPassword: String? = nil, newAPIKey: Bool? = nil, apiKeyTtlS: Int? = nil, apiKeyOverlapS: Int? = nil,
+        limits: DocumentValue? = nil
     ) -> Request {
         var request = Request(.alterUser, isWrite: true, database: database)
         request.add("username", scalar: username)
@@ -553,6 +562,7 @@ extension Request {
         request.add("new_api_key", scalar: newAPIKey)
         request.add("api_key_ttl_s", scalar: apiKeyTtlS)
         request.add("api_key_overlap_s", scalar: apiKeyOverlapS)
+        request.add("limits", limits)
         return request
     }
 

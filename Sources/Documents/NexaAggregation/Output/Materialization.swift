@@ -54,6 +54,8 @@ package final class Materialization {
             throw DocumentError(
                 .badRequest, "The last stage of MATERIALIZE must be $out or $merge", details: [.init("field", "pipeline")])
         }
+        let name = CollectionName(database: spec.database, collection: destination.collection)
+        try spec.authorize?(name, destination.merge == nil ? .replace : .merge)
         (self.destination, self.options, database, lsn) = (destination, options, spec.database, rows.lsn)
         let existing: Collection? = worker.store.catalog.view.collection(database: database, name: destination.collection)
         if destination.merge == nil { try StagingCollection.check(existing, destination) } else { self.collection = existing }
@@ -100,9 +102,10 @@ package final class Materialization {
         }
         guard hasBegun, !isReplacing else { return error }
         let written: MessagePackValue.Entry = .init("written", .int(Int64(count)))
-        guard
-            ![ErrorCode.badRequest, .badFilter, .duplicate, .conflict, .timeout, .cancelled, .resultTooLarge].contains(error.code)
-        else { return DocumentError(error.code, error.message, details: error.details + [written]) }
+        let notRetried: [ErrorCode] = [
+            .badRequest, .badFilter, .duplicate, .conflict, .timeout, .cancelled, .resultTooLarge, .quotaExceeded,
+        ]
+        guard !notRetried.contains(error.code) else { return DocumentError(error.code, error.message, details: error.details + [written]) }
         return DocumentError(
             .cancelled, "$merge was interrupted after it had written \(count) documents: \(error.message)",
             details: [written, .init("cause", .string(error.code.rawValue))])

@@ -51,7 +51,7 @@ private struct FollowedChange {
         case .format: catalog.keyFormat.noteEntry()
         case .database:
             if isPut {
-                table.addDatabase(rest.text)
+                table.putDatabase(rest.text, stored: operation.value)
             } else if rest.text != CatalogView.defaultDatabase {
                 table.removeDatabase(rest.text)
             }

@@ -62,7 +62,7 @@ package final class Catalog: Sendable {
     /// Grows with every change: what was looked up in the view is valid while this stays the same.
     package var version: UInt64 { versionCounter.load(ordering: .acquiring) }
 
-    /// Grows with every change of the users, and is never 0. A connection compares it with each request, to notice changed
+    /// Grows with every change of the users or of limits, and is never 0. A connection compares it with each request, to notice changed
     /// rights.
     package var usersVersion: UInt64 { usersVersionCounter.load(ordering: .acquiring) }
 
@@ -349,7 +349,7 @@ package final class Catalog: Sendable {
         let view: CatalogView = changed.isEmpty ? view : view.replacing(table: table, at: view.lsn)
         let changesUsers = published.withLock {
             defer { current = view }
-            return view.users.version != current.users.version
+            return view.users.version != current.users.version || view.table.limitsVersion != current.table.limitsVersion
         }
         versionCounter.add(1, ordering: .acquiringAndReleasing)
         if changesUsers { usersVersionCounter.add(1, ordering: .acquiringAndReleasing) }

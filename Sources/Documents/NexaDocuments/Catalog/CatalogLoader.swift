@@ -30,7 +30,7 @@ enum CatalogLoader {
             case .format:
                 guard entries.value.elementsEqual(KeyFormat.entryValue) else { throw damage("the format's entry", entries.lsn) }
                 keyFormat.noteEntry()
-            case .database: table.addDatabase(rest.text)
+            case .database: table.putDatabase(rest.text, stored: entries.value)
             case .collection:
                 guard let collection = collection(id: rest, value: entries.value, namedAt: entries.lsn) else {
                     throw damage("a collection's entry", entries.lsn)

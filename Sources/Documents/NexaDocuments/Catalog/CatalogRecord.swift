@@ -6,13 +6,13 @@ import NexaWire
 ///     key                                   value
 ///     [0 0 0 0] 'n'                         [u32 BE id of the next collection]
 ///     [0 0 0 0] 'f'                         MessagePack map {keys: 2}: see `KeyFormat`
-///     [0 0 0 0] 'd' [name]                  MessagePack map {created_at: microseconds}
+///     [0 0 0 0] 'd' [name]                  MessagePack map {created_at: microseconds, limits?}
 ///     [0 0 0 0] 'c' [u32 BE id]             MessagePack map {database, name, created_at, dimensions?, validator?,
 ///                                           validation_level?, before_images?}
 ///     [0 0 0 0] tag [u32 BE id]             MessagePack map {collection, created_at, ...}: an index, with the tag and
 ///                                           the fields of its `IndexAccessMethod`
 ///     [0 0 0 0] 'u' [name]                  MessagePack map {role, password, created_at, password_changed_at?, key?,
-///                                           key_prefix?, databases?}
+///                                           key_prefix?, databases?, limits?}
 ///
 /// The entries of idempotency records follow these (`IdempotencyRecord`), then those of
 /// `ConsumerTable`, the key of `BeforeImage` and the entries of `ChannelRecord`.
@@ -50,8 +50,8 @@ package enum CatalogRecord {
         return UInt32(bigEndian: bytes.loadUnaligned(as: UInt32.self))
     }
 
-    static func databaseValue(createdAt: Int64) -> [UInt8] {
-        MessagePackValue.map([.init("created_at", .int(createdAt))]).encoded()
+    static func databaseValue(createdAt: Int64, limits: TenantLimits = TenantLimits()) -> [UInt8] {
+        MessagePackValue.map([.init("created_at", .int(createdAt))] + limits.entries).encoded()
     }
 
     static func collectionValue(_ name: CollectionName, dimensions: Int?, settings: CollectionSettings, createdAt: Int64)

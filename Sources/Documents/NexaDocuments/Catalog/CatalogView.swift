@@ -79,6 +79,10 @@ package final class CatalogView: Sendable {
         return collection.indexes.first { $0.id == id }.map { (collection, $0) }
     }
 
+    /// Nil if the database has none.
+    package func limits(of database: String) -> TenantLimits? { table.limits[database] }
+    package var hasDatabaseLimits: Bool { table.limits.count > 0 }
+
     package var databaseCount: Int { table.databases.count }
     package var collectionCount: Int { table.byID.count }
     package func collectionCount(of database: String) -> Int { table.databases[database]?.count ?? 0 }

@@ -1,3 +1,5 @@
+import NexaWire
+
 /// The databases and collections of a `CatalogView`, under each key by which they are looked up.
 /// A copy costs O(1) and a change O(log n), so no catalog change has to visit other collections.
 ///
@@ -12,6 +14,10 @@ struct CollectionTable: Sendable {
     private(set) var withJobs: HashTrie<UInt32, Collection> = HashTrie()
     /// Those with an index of format 2.
     private(set) var withFormat2: HashTrie<UInt32, Collection> = HashTrie()
+    /// Of the databases that have any.
+    private(set) var limits: HashTrie<String, TenantLimits> = HashTrie()
+    /// Grows with each change of `limits`.
+    private(set) var limitsVersion: UInt64 = 0
     /// Those with jobs that were put or removed since the table was last published.
     var changed: [Collection] = []
 
@@ -25,6 +31,19 @@ struct CollectionTable: Sendable {
     mutating func removeDatabase(_ name: String) {
         for collection in databases[name]?.values ?? [] { remove(collection) }
         databases[name] = nil
+        setLimits(TenantLimits(), of: name)
+    }
+
+    mutating func setLimits(_ new: TenantLimits, of database: String) {
+        guard new != limits[database] ?? TenantLimits() else { return }
+        limits[database] = new.isEmpty ? nil : new
+        limitsVersion += 1
+    }
+
+    /// Takes over the catalog entry of a database.
+    mutating func putDatabase(_ name: String, stored value: UnsafeRawBufferPointer) {
+        addDatabase(name)
+        setLimits(TenantLimits(in: try? MessagePackValue(decoding: value)), of: name)
     }
 
     /// Adds a collection and its database, or records the indexes that the collection has now.

@@ -4,15 +4,13 @@ package enum Role: String, CaseIterable, Sendable {
     case admin
     /// Reads and changes documents, collections and indexes.
     case write
+    /// Reads and changes documents, and creates a collection by writing to it. Release 1.0 lacks it.
+    case writeData = "write_data"
     /// Reads documents and what exists.
     case read
     /// Another node: it follows, votes and leads, and reads no document through a client's requests.
     case replication
 
-    /// Of two roles over documents, the one that may do less.
-    package func limited(to other: Role) -> Role {
-        let order: [Role] = [.read, .write, .admin]
-        guard let mine = order.firstIndex(of: self), let its = order.firstIndex(of: other) else { return self }
-        return order[min(mine, its)]
-    }
+    /// Whether it can be granted for a database or collection, and its users can have limits.
+    package var isForTenants: Bool { self == .read || self == .writeData || self == .write }
 }

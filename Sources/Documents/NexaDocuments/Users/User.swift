@@ -1,5 +1,6 @@
 /// An account of a store. Secrets are here as hashes only, so the data directory reveals no password and no API key.
 
+import NexaDocumentModel
 import NexaWire
 
 package struct User: Equatable, Sendable {
@@ -9,7 +10,9 @@ package struct User: Equatable, Sendable {
     package let name: String
     package var role: Role
     /// The databases that the user is confined to, with the most that it may do in each; empty: all of them.
+    /// `database/collection` names a collection. To release 1.0 that is a database which cannot exist.
     package var databases: [String: Role]
+    package var limits = TenantLimits()
     /// Argon2id, in the usual text form with its salt and cost.
     package var passwordHash: String
     package var apiKey: StoredKey?
@@ -57,6 +60,17 @@ package struct User: Equatable, Sendable {
     }
 }
 
+extension User {
+    /// Splits a key of `databases`. Nil if a name in it is invalid.
+    package static func subject(ofGrant key: String) -> (database: String, collection: String?)? {
+        let names: [String] = key.split(separator: "/", omittingEmptySubsequences: false).map(String.init)
+        guard names.count <= 2, names.allSatisfy({ Array($0.utf8).withUnsafeBytes { NameRules.isValidName($0) } }) else {
+            return nil
+        }
+        return (names[0], names.count == 2 ? names[1] : nil)
+    }
+}
+
 // MARK: - As it is stored
 
 extension User {
@@ -79,7 +93,7 @@ extension User {
             let permissions = databases.sorted { $0.key < $1.key }
             entries.append(.init("databases", .map(permissions.map { .init($0.key, .string($0.value.rawValue)) })))
         }
-        return MessagePackValue.map(entries).encoded()
+        return MessagePackValue.map(entries + limits.entries).encoded()
     }
 
     /// Nil when the value makes no sense: an account that cannot be read in full must not grant anything.
@@ -88,6 +102,7 @@ extension User {
             let passwordHash = map["password"]?.stringValue, let createdAt = map["created_at"]?.intValue
         else { return nil }
         self.init(name: name, role: role, passwordHash: passwordHash, createdAt: createdAt)
+        limits = TenantLimits(in: map)
         passwordChangedAt = map["password_changed_at"]?.intValue
         if case .binary(let hash)? = map["key"] {
             apiKey = StoredKey(hash: hash, prefix: map["key_prefix"]?.stringValue ?? "")

@@ -36,6 +36,7 @@ package enum ErrorCode: String, Sendable, CaseIterable {
     case timeout = "TIMEOUT"
     case cancelled = "CANCELLED"
     case overloaded = "OVERLOADED"
+    case quotaExceeded = "QUOTA_EXCEEDED"
     case readOnly = "READ_ONLY"
     case storageFailed = "STORAGE_FAILED"
     case corruption = "CORRUPTION"

@@ -62,6 +62,7 @@ public enum MessageType: UInt8, Sendable, CaseIterable {
     case alterCollection = 0x47
     case alterIndex = 0x48
     case describeCollection = 0x49
+    case alterDatabase = 0x4A
     case materialize = 0x4B
     case createConsumer = 0x4C
     case advanceConsumer = 0x4D

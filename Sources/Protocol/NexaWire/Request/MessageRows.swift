@@ -19,7 +19,7 @@ extension MessageType {
     func makeRow() -> MessageRow {
         switch self {
         case .create:
-            MessageRow("CREATE", .write, .loop, isWrite: true, compact: [.collection, .data], fields: [
+            MessageRow("CREATE", .writeData, .loop, isWrite: true, compact: [.collection, .data], fields: [
                 .returning, .opID, .database, .durability, .writeConcern, .writeTimeoutMilliseconds,
                 .timeoutMilliseconds, .createDatabase, .name
             ], tolerated: [.rev, .includeVector, .atomic, .ordered], rules: [FieldRule(.name, requires: .createDatabase), FieldRule(.data, excludes: .createDatabase)])
@@ -29,17 +29,17 @@ extension MessageType {
                 .timeoutMilliseconds
             ])
         case .update:
-            MessageRow("UPDATE", .write, .loop, isWrite: true, compact: [.collection, .key, .updates], fields: [
+            MessageRow("UPDATE", .writeData, .loop, isWrite: true, compact: [.collection, .key, .updates], fields: [
                 .upsert, .ifMatch, .returning, .rev, .includeVector, .opID, .database, .durability, .writeConcern,
                 .writeTimeoutMilliseconds, .timeoutMilliseconds
             ], tolerated: [.hint, .sort])
         case .delete:
-            MessageRow("DELETE", .write, .loop, isWrite: true, compact: [.collection, .key], fields: [
+            MessageRow("DELETE", .writeData, .loop, isWrite: true, compact: [.collection, .key], fields: [
                 .ifMatch, .returning, .opID, .database, .durability, .writeConcern, .writeTimeoutMilliseconds,
                 .timeoutMilliseconds
             ], tolerated: [.hint, .sort])
         case .batchWrite:
-            MessageRow("BATCH_WRITE", .write, .loop, isWrite: true, compact: [.collection, .documents], fields: [
+            MessageRow("BATCH_WRITE", .writeData, .loop, isWrite: true, compact: [.collection, .documents], fields: [
                 .operations, .atomic, .ordered, .upsert, .opID, .database, .durability, .writeConcern,
                 .writeTimeoutMilliseconds, .timeoutMilliseconds
             ], tolerated: [.returning])
@@ -49,12 +49,12 @@ extension MessageType {
                 .timeoutMilliseconds
             ])
         case .updateByFilter:
-            MessageRow("UPDATE_BY_FILTER", .write, .loop, isWrite: true, compact: [.collection, .filters, .updates], fields: [
+            MessageRow("UPDATE_BY_FILTER", .writeData, .loop, isWrite: true, compact: [.collection, .filters, .updates], fields: [
                 .sort, .upsert, .hint, .data, .returning, .projection, .many, .startAfter, .rev, .includeVector, .opID,
                 .database, .durability, .writeConcern, .writeTimeoutMilliseconds, .timeoutMilliseconds
             ], tolerated: [.limit, .atomic], others: "collation any_order", rules: [FieldRule(.atomic, excludes: .many)])
         case .deleteByFilter:
-            MessageRow("DELETE_BY_FILTER", .write, .loop, isWrite: true, compact: [.collection, .filters], fields: [
+            MessageRow("DELETE_BY_FILTER", .writeData, .loop, isWrite: true, compact: [.collection, .filters], fields: [
                 .sort, .hint, .returning, .projection, .many, .startAfter, .rev, .includeVector, .opID, .database,
                 .durability, .writeConcern, .writeTimeoutMilliseconds, .timeoutMilliseconds
             ], tolerated: [.limit, .atomic], others: "collation any_order", rules: [FieldRule(.atomic, excludes: .many)])
@@ -79,7 +79,7 @@ extension MessageType {
                 .maxStalenessMilliseconds, .readConcern, .timeoutMilliseconds
             ], others: "collation any_order")
         case .materialize:
-            MessageRow("MATERIALIZE", .write, .pool, isWrite: true, fields: [
+            MessageRow("MATERIALIZE", .writeData, .pool, isWrite: true, fields: [
                 .collection, .pipeline, .hint, .database, .durability, .writeConcern, .writeTimeoutMilliseconds,
                 .timeoutMilliseconds
             ], others: "collation any_order")
@@ -122,12 +122,12 @@ extension MessageType {
                 .timeoutMilliseconds
             ], others: "snapshot lease_ms")
         case .openChannel:
-            MessageRow("OPEN_CHANNEL", .write, .pool, isWrite: true, fields: [
+            MessageRow("OPEN_CHANNEL", .writeData, .pool, isWrite: true, fields: [
                 .collection, .name, .database, .durability, .writeConcern, .writeTimeoutMilliseconds,
                 .timeoutMilliseconds
             ])
         case .channelWrite:
-            MessageRow("CHANNEL_WRITE", .write, .loop, isWrite: true, fields: [
+            MessageRow("CHANNEL_WRITE", .writeData, .loop, isWrite: true, fields: [
                 .collection, .name, .documents, .operations, .database, .durability, .writeConcern,
                 .writeTimeoutMilliseconds, .timeoutMilliseconds
             ], others: "owner sequence source_offset dead_letters record_sizes rejected")
@@ -149,6 +149,10 @@ extension MessageType {
             MessageRow("CREATE_DATABASE", .write, .pool, isWrite: true, fields: [
                 .database, .opID, .durability, .writeConcern, .writeTimeoutMilliseconds, .timeoutMilliseconds, .name
             ])
+        case .alterDatabase:
+            MessageRow("ALTER_DATABASE", .admin, .pool, isWrite: true, fields: [
+                .database, .durability, .writeConcern, .writeTimeoutMilliseconds, .timeoutMilliseconds
+            ], others: "limits", leniency: .strict)
         case .dropDatabase:
             MessageRow("DROP_DATABASE", .admin, .pool, isWrite: true, fields: [
                 .database, .opID, .durability, .writeConcern, .writeTimeoutMilliseconds, .timeoutMilliseconds, .name
@@ -220,11 +224,11 @@ extension MessageType {
             MessageRow("CREATE_USER", .admin, .pool, isWrite: true, fields: [
                 .username, .password, .database, .durability, .writeConcern, .writeTimeoutMilliseconds,
                 .timeoutMilliseconds
-            ], others: "role databases api_key_ttl_s")
+            ], others: "role databases api_key_ttl_s limits")
         case .alterUser:
             MessageRow("ALTER_USER", .admin, .pool, isWrite: true, fields: [
                 .username, .database, .durability, .writeConcern, .writeTimeoutMilliseconds, .timeoutMilliseconds
-            ], others: "role databases new_password new_api_key api_key_ttl_s api_key_overlap_s")
+            ], others: "role databases new_password new_api_key api_key_ttl_s api_key_overlap_s limits")
         case .changePassword:
             MessageRow("CHANGE_PASSWORD", .login, .pool, isWrite: true, fields: [
                 .username, .database, .durability, .writeConcern, .writeTimeoutMilliseconds, .timeoutMilliseconds
@@ -286,7 +290,7 @@ extension MessageType {
                 .timeoutMilliseconds
             ], others: "live")
         case .advanceConsumer:
-            MessageRow("ADVANCE_CONSUMER", .write, .pool, isWrite: true, fields: [
+            MessageRow("ADVANCE_CONSUMER", .writeData, .pool, isWrite: true, fields: [
                 .name, .resumeAfter, .database, .durability, .writeConcern, .writeTimeoutMilliseconds,
                 .timeoutMilliseconds
             ], others: "to_end")
@@ -309,7 +313,7 @@ extension MessageType {
                 .waitMilliseconds, .maxStalenessMilliseconds, .readConcern, .timeoutMilliseconds
             ], tolerated: [.hint, .rev])
         case .importToon:
-            MessageRow("IMPORT_TOON", .write, .pool, isWrite: true, fields: [
+            MessageRow("IMPORT_TOON", .writeData, .pool, isWrite: true, fields: [
                 .collection, .database, .durability, .writeConcern, .writeTimeoutMilliseconds, .timeoutMilliseconds
             ], others: "toon_data replace")
         case .getVectors:

@@ -9,7 +9,7 @@ package struct MessageRow: Sendable {
         case nothing
         /// Any user.
         case login
-        case read, write, admin
+        case read, writeData, write, admin
         /// Another node, or an administrator.
         case replication
         /// A response, which no client may send.

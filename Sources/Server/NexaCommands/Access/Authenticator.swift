@@ -90,6 +90,8 @@ package final class Authenticator: Sendable {
         }
     }
 
+    var hasDatabaseLimits: Bool { catalog.view.hasDatabaseLimits }
+
     /// Re-evaluates `principal` against the current users. The result is valid while the catalog
     /// has `usersVersion`.
     func renew(_ principal: Principal?) -> (principal: Principal?, isUnlimited: Bool, usersVersion: UInt64) {

@@ -48,7 +48,7 @@ struct UserRequest {
     func role() throws(DocumentError) -> Role? {
         guard let value = map["role"], value != .null else { return nil }
         guard let role = value.stringValue.flatMap(Role.init) else {
-            throw Self.bad("role", "Invalid role. Must be one of: admin, write, read, replication")
+            throw Self.bad("role", "Invalid role. Must be one of: admin, write, write_data, read, replication")
         }
         return role
     }
@@ -56,20 +56,27 @@ struct UserRequest {
     /// The databases that the user is confined to; an empty map lifts that.
     func databases(for role: Role) throws(DocumentError) -> [String: Role]? {
         guard let value = map["databases"], value != .null else { return nil }
-        let meaning = "'databases' must map database names to \"read\" or \"write\""
+        let meaning = "'databases' must map database names, or database/collection, to \"read\", \"write_data\" or \"write\""
         guard let entries = value.mapValue, entries.count <= Self.databaseCountMax else { throw Self.bad("databases", meaning) }
         var databases: [String: Role] = [:]
         for entry in entries {
-            guard var name = entry.key.stringValue, let role = entry.value.stringValue.flatMap(Role.init),
-                role == .read || role == .write,
-                name.withUTF8({ NameRules.isValidName(UnsafeRawBufferPointer($0)) })
+            guard let name = entry.key.stringValue, let role = entry.value.stringValue.flatMap(Role.init), role.isForTenants,
+                User.subject(ofGrant: name) != nil
             else { throw Self.bad("databases", meaning) }
             databases[name] = role
         }
-        if !databases.isEmpty && (role == .admin || role == .replication) {
+        if !databases.isEmpty && !role.isForTenants {
             throw Self.bad("databases", "The role \(role.rawValue) cannot be restricted to databases")
         }
         return databases
+    }
+
+    func limits(for role: Role) throws(DocumentError) -> TenantLimits? {
+        guard let value = map["limits"], value != .null else { return nil }
+        let limits = try TenantLimits(requested: value)
+        if limits[.storedBytes] != nil { throw Self.bad("limits", "Only a database has 'max_stored_bytes': see ALTER_DATABASE") }
+        if !limits.isEmpty, !role.isForTenants { throw Self.bad("limits", "The role \(role.rawValue) cannot have limits") }
+        return limits
     }
 
     func flag(_ field: String) throws(DocumentError) -> Bool {

@@ -21,6 +21,8 @@ package final class ChangeSubscription {
     /// Exists while it is catching up.
     package var catchUp: CatchUp?
     /// The buffer claim for the large events of its next turn, or for those that it holds.
+    /// Its place within `max_streams`.
+    package var lease: TenantUsage.Lease?
     package var claim: BufferClaim?
 
     package init(

@@ -81,7 +81,7 @@ package final class EventWriter: @unchecked Sendable {
     /// Returns false if `event_filters` reject the event.
     func report(_ change: Change, at position: StreamPosition, to output: OutputBytes) throws(DocumentError) -> Bool {
         var change: Change = change
-        if case .renameCollection = change.kind { change = change.hidingDatabases(unless: visibility.withLock { $0 }.shows) }
+        if case .renameCollection = change.kind { change = change.hidingNames(unless: visibility.withLock { $0 }.shows) }
         if let filter = selector.eventFilter {
             let start: Int = output.byteCount
             EventFormat(subscription: format.subscription, shape: format.shape).append(

@@ -1,6 +1,7 @@
 /// QUERY_TOON, EXPORT_TOON and IMPORT_TOON, as legacy clients use them. Text work on trees of
 /// values: convenience for small results, not a path for bulk data.
 
+import NexaAccess
 import NexaDocumentModel
 import NexaDocuments
 import NexaQuery
@@ -135,6 +136,11 @@ struct ToonCommands: RequestHandler {
         let replace: MessagePackValue = Self.value(of: "replace", in: payload) ?? .null
         guard let replaces: Bool = replace == .null ? false : replace.boolValue else {
             throw DocumentError(.badRequest, "'replace' must be true or false", details: [.init("field", "replace")])
+        }
+        if replaces, !session.isUnlimited {
+            let names: CollectionNames = fields.requestedNames(session)
+            try AccessCheck.authorize(
+                call.type, session.principal, needs: .write, in: .collection(names.database, names.collection))
         }
         try call.applyWriteConcern(fields, node)
         let durability = call.durability(try fields.durability(default: node.durability))

@@ -34,7 +34,7 @@ package struct DamageReport: CustomStringConvertible {
         affectsCatalog = isAffected(0)
         let all = catalog.databaseNames.flatMap { catalog.collections(of: $0) ?? [] }
             .filter { $0.keySpaceIDs.contains(where: isAffected) }
-        collections = all.filter { visibility.shows($0.database) }.map { "\($0.database).\($0.name)" }
+        collections = all.filter { visibility.shows(CollectionName($0)) }.map { "\($0.database).\($0.name)" }
         hiddenCount = all.count - collections.count
     }
 

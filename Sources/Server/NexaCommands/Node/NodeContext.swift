@@ -51,6 +51,8 @@ package final class NodeContext: Sendable {
     let memoryAdvisor: MemoryAdvisor
     let compactor: Compactor
     package let indexes: IndexLauncher
+    let usage = TenantUsage()
+    let storage: StorageMeters
     let indexAdvisor: IndexAdvisor
     package let limits: ConnectionLimits
     package let changes: ChangeFeed
@@ -123,6 +125,7 @@ package final class NodeContext: Sendable {
         jobs = JobScheduler(store.memory, running: running, logger: logger)
         let parallelism = HelperPool.parallelism(workerCount: configuration.workerCount)
         indexes = IndexLauncher(JobHost(store, logger: logger, parallelism: parallelism) { replicationState.leads }, jobs)
+        storage = StorageMeters(store, jobs)
         indexAdvisor = IndexAdvisor(logger: logger)
         transactions = TransactionManager(configuration)
         leases = SnapshotLeases(store, running: running)
@@ -145,6 +148,7 @@ package final class NodeContext: Sendable {
         indexes.start()
         jobs.add(consumers)
         jobs.add(space)
+        jobs.add(storage)
         jobs.add(memoryAdvisor)
     }
 
@@ -152,6 +156,7 @@ package final class NodeContext: Sendable {
         jobs.stop()
         leases.expire(at: .max)
         indexes.stop()
+        storage.stop()
         scrubber.report()
         compactor.stop()
     }

@@ -5,7 +5,7 @@ import NexaSettings
 import NexaWire
 
 /// Authenticates a request by its type before the payload is parsed, and authorizes it by the
-/// databases that it names afterwards. Requests of an admin, or on a node without authentication,
+/// databases and collections that it names afterwards. Requests of an admin, or on a node without authentication,
 /// bypass this with one comparison.
 struct AccessCheck {
     let node: NodeContext
@@ -19,7 +19,7 @@ struct AccessCheck {
             node.authenticator.countAnonymousRequest()
         }
         if session.isUnlimited || type.need == .nothing || session.principal != nil || endsStream(type, session) { return }
-        throw node.store.catalog.view.users.isEmpty ? noUsers : notAuthenticated
+        throw node.store.catalog.view.users.isEmpty ? noUsers : Self.notAuthenticated
     }
 
     /// A stream whose login has ended fails at its next step. Refusing the credit for that step would
@@ -29,20 +29,27 @@ struct AccessCheck {
         session.hasLostLogIn && (type == .cursorCredit || type == .cancel)
     }
 
-    /// Refuses what this user may not do.
+    /// Refuses what this user may not do. A pipeline's other collections are left to `PipelineAccess`.
     @inline(never)
-    func authorize(_ type: MessageType, _ session: Session) throws(DocumentError) {
+    func authorize(_ type: MessageType, _ session: Session, _ payload: Bytes = .none) throws(DocumentError) {
         if endsStream(type, session) { return }
-        let principal = session.principal
-        // Only a user with rights for single databases needs the names of the databases.
-        guard principal?.user.databases.isEmpty == false else { return try authorize(type, principal, in: .node) }
+        let (principal, need): (Principal?, Need) = (session.principal, try need(of: type))
+        // Only a restricted user needs the names.
+        guard principal?.grants != nil else { return try Self.authorize(type, principal, needs: need, in: .node) }
+        if type == .materialize { try Self.authorize(type, principal, needs: need, in: .node) }
         let (first, second): (Scope, Scope?) = try scopes(of: type, session)
-        try authorize(type, principal, in: first)
-        if let second { try authorize(type, principal, in: second) }
+        try Self.authorize(type, principal, needs: Self.need(need, ofOwnCollectionIn: type), in: first)
+        if let second { try Self.authorize(type, principal, needs: Self.need(need, ofOwnCollectionIn: type), in: second) }
+        guard type == .batchWrite || type == .channelWrite else { return }
+        for database in Set([first.database, second?.database].compactMap(\.self))
+        where Authorization.decide(principal, type, needs: need, in: .database(database)) != .allowed {
+            for name in otherCollections(ofBatch: payload) {
+                try Self.authorize(type, principal, needs: need, in: .collection(database, name))
+            }
+        }
     }
 
-    func authorize(_ type: MessageType, _ principal: Principal?, in scope: Scope) throws(DocumentError) {
-        let need: Need = try need(of: type)
+    static func authorize(_ type: MessageType, _ principal: Principal?, needs need: Need, in scope: Scope) throws(DocumentError) {
         switch Authorization.decide(principal, type, needs: need, in: scope) {
         case .allowed: return
         case .unauthenticated: throw notAuthenticated
@@ -50,33 +57,71 @@ struct AccessCheck {
         }
     }
 
-    /// The right that the request needs. A legacy client's DROP_COLLECTION can be a DROP_DATABASE
-    /// by one of its fields.
+    /// The right that the request needs. By one of its fields, a legacy client's request can be
+    /// another one.
     private func need(of type: MessageType) throws(DocumentError) -> Need {
-        if type == .dropCollection, fields.has(.dropDatabase), try fields.flag(.dropDatabase) == true {
-            return MessageType.dropDatabase.need
-        }
+        if type == .dropCollection, try isSet(.dropDatabase) { return MessageType.dropDatabase.need }
+        if type == .create, try isSet(.createDatabase) { return MessageType.createDatabase.need }
         return type.need
     }
 
-    /// The databases that the request concerns. A field can name one, and so can a handle of the compact form: some commands look
-    /// at both, others at the field alone, so both databases have to be allowed.
-    private func scopes(of type: MessageType, _ session: Session) throws(DocumentError) -> (Scope, Scope?) {
-        let makesDatabase = type == .create ? try fields.flag(.createDatabase) == true : false
+    private func isSet(_ field: RequestField) throws(DocumentError) -> Bool {
+        guard fields.has(field) else { return false }
+        return try fields.flag(field) == true
+    }
+
+    /// MATERIALIZE only reads the collection that it names.
+    static func need(_ need: Need, ofOwnCollectionIn type: MessageType) -> Need { type == .materialize ? .read : need }
+
+    /// What the request concerns. A field can name a database, and so can a handle of the compact form: some commands look
+    /// at both, others at the field alone, so both have to be allowed. A request that is not listed needs the whole database.
+    func scopes(of type: MessageType, _ session: Session) throws(DocumentError) -> (Scope, Scope?) {
+        var names: CollectionNames { fields.requestedNames(session) }
+        func scope(_ names: CollectionNames) -> Scope {
+            names.collection.isEmpty ? .database(names.database) : .collection(names.database, names.collection)
+        }
         switch type {
         case .connect, .ping, .disconnect, .status, .cancel, .cursorCredit, .unsubscribeChanges, .createUser, .deleteUser,
             .listUsers, .changePassword, .alterUser, .listDatabases, .snapshotBegin, .snapshotGet, .snapshotDone, .snapshotHash,
             .listOperations, .killOperation, .slowQueries, .collectionLoad, .compact, .begin, .commit, .abort, .leaseSnapshot,
             .listChannels:
             return (.node, nil)
-        case .listCollections where fields.asksForDatabases: return (.node, nil)
+        case .listCollections:
+            return (fields.asksForDatabases ? .node : .anyCollection(of: fields.requestedDatabase(session)), nil)
         case .createDatabase, .dropDatabase: return (.database(namedDatabase(session)), nil)
-        case .create where makesDatabase: return (.database(namedDatabase(session)), nil)
-        case .read, .create, .update, .delete, .multiRead, .query, .count, .vectorSearch, .textSearch, .hybridSearch:
-            return (.database(fields.requestedNames(session).database), nil)
-        case .batchWrite where !fields.has(.operations): return (.database(fields.requestedNames(session).database), nil)
-        default: return (.database(fields.requestedNames(session).database), .database(fields.requestedDatabase(session)))
+        case .create: return (try isSet(.createDatabase) ? .database(namedDatabase(session)) : scope(names), nil)
+        case .read, .update, .delete, .multiRead, .query, .count, .vectorSearch, .textSearch, .hybridSearch:
+            return (scope(names), nil)
+        case .batchWrite where !fields.has(.operations): return (scope(names), nil)
+        case .batchWrite:
+            let (names, database): (CollectionNames, String) = (names, fields.requestedDatabase(session))
+            return (names.collection.isEmpty ? .anyCollection(of: database) : scope(names), .anyCollection(of: database))
+        case .createCollection, .dropCollection, .collectionStats:
+            // These also take the name from the field `name`, and no handle.
+            guard try !isSet(.getDatabaseStats), let (database, name) = try? fields.requiredCollection(session) else { break }
+            return (.collection(database, name), nil)
+        case .distinct, .aggregate, .materialize, .explain, .splitPoints, .updateByFilter, .deleteByFilter, .bind,
+            .subscribeChanges,
+            .describeCollection, .alterCollection, .renameCollection, .createIndex, .alterIndex, .dropIndex, .listIndexes,
+            .openChannel, .channelWrite, .dropChannel, .queryToon, .exportToon, .importToon, .buildHNSWIndex:
+            let names: CollectionNames = names
+            return (scope(names), scope((fields.requestedDatabase(session), names.collection)))
+        default: break
         }
+        return (.database(names.database), .database(fields.requestedDatabase(session)))
+    }
+
+    /// Those that its operations name, and that of a channel's dead letters.
+    private func otherCollections(ofBatch payload: Bytes) -> Set<String> {
+        var (found, last): (Set<String>, Bytes) = ([], .none)
+        fields.eachOther(in: payload) { name, value in
+            if name.isEqual(to: "dead_letters"), let text = value.textBytes { found.insert(text.text) }
+        }
+        fields.eachOperation(field: "collection") { name in
+            if !name.isEmpty, !name.elementsEqual(last) { found.insert(name.text) }
+            last = name
+        }
+        return found
     }
 
     /// CREATE_DATABASE, DROP_DATABASE and a CREATE that makes a database also take its name from the field `name`.
@@ -108,7 +153,7 @@ struct AccessCheck {
             .unauthenticated, "Missing 'username' or 'password' field in CONNECT message", details: [.init("field", "username")])
     }
 
-    private var notAuthenticated: DocumentError {
+    private static var notAuthenticated: DocumentError {
         DocumentError(.unauthenticated, "Not authenticated. Send CONNECT with 'username' and 'password', or 'api_key', first.")
     }
 

@@ -89,6 +89,16 @@ extension RequestFields {
         return try text(field)
     }
 
+    /// Calls `body` with each string that a field of this name has in the operations of a batch.
+    func eachOperation(field name: StaticString, _ body: (Bytes) -> Void) {
+        guard let list: Bytes = raw(.operations), MessagePackReader(list).nextKind == .array else { return }
+        var operations = ElementWalk(list)
+        while let operation = operations.next() {
+            guard var walk = FieldWalk(operation) else { continue }
+            while walk.next() { if walk.isNamed(name), let text = walk.value.textBytes { body(text) } }
+        }
+    }
+
     /// `database: true` in LIST_COLLECTIONS: a legacy client asks for databases this way.
     var asksForDatabases: Bool { raw(.database).map { $0.count == 1 && $0[0] == 0xC3 } ?? false }
 }

@@ -70,6 +70,10 @@ package struct Session: Sendable {
     package var usersVersion: UInt64 = 0
     /// Everything is allowed: an admin, or a node that asks for no log-in.
     package var isUnlimited = false
+    /// Its user or some database has limits.
+    package private(set) var hasLimits = false
+    /// Its places within `max_connections`. Copies of the session share them.
+    package var leases = ConnectionLeases()
     /// A handle is an index into this array.
     package var bound: [BoundCollection] = []
 
@@ -85,10 +89,13 @@ package struct Session: Sendable {
     package mutating func refresh(_ authenticator: Authenticator) {
         let hadAccess: Bool = principal != nil || isUnlimited
         (principal, isUnlimited, usersVersion) = authenticator.renew(principal)
+        hasLimits = authenticator.hasDatabaseLimits || principal?.user.limits.isEmpty == false
         if hadAccess, principal == nil, !isUnlimited { hasLostLogIn = true }
     }
 
-    package var visibility: DatabaseVisibility { DatabaseVisibility(principal?.user, isUnlimited: isUnlimited) }
+    package var visibility: DatabaseVisibility {
+        DatabaseVisibility(principal?.user, isUnlimited: isUnlimited, grants: principal?.grants)
+    }
 
     /// Whether it may see a running or logged request of `user`: an admin sees all, other users
     /// their own in the databases that are visible to them now.

@@ -72,6 +72,10 @@ package final class PoolTask: @unchecked Sendable {
     package var isBroken: Bool { execution.isBroken }
 
     private var execution: TaskExecution
+    /// Its place within `max_streams`. Used only on the event loop.
+    private var streamLease: TenantUsage.Lease?
+    /// The `max_request_ms` that is its time limit.
+    private(set) var timeLimit: TenantLimit?
     /// Documents that are prefetched with its own in its first turn.
     private var upcoming: UpcomingKeys?
     private let ending = Atomic<UInt8>(Ending.none.rawValue)
@@ -182,7 +186,10 @@ package final class PoolTask: @unchecked Sendable {
     }
 
     /// A task in the pool is retired when it returns.
-    package func retire() { if state != .inPool { state.move(to: .ended) } }
+    package func retire() {
+        streamLease = nil
+        if state != .inPool { state.move(to: .ended) }
+    }
 
     /// What the response in `output` takes with it to the connection's queue.
     package func handOverResponse() -> (claim: BufferClaim?, concern: PendingConcern?) {
@@ -192,7 +199,7 @@ package final class PoolTask: @unchecked Sendable {
 
     // MARK: Streams
 
-    package func becomeStream() { isStream = true }
+    package func becomeStream(_ lease: TenantUsage.Lease?) { (isStream, streamLease) = (true, lease) }
     package func grantCredit(_ chunkCount: Int) { credit.grant(chunkCount) }
 
     /// `isHeld`: the chunk waits for other nodes.
@@ -315,7 +322,8 @@ package final class PoolTask: @unchecked Sendable {
     /// other jobs wait.
     package func turn(_ executor: Executor, othersWait: () -> Bool) -> Turn {
         let (start, diskStart): (UInt64, UInt64) = (MonotonicClock.nanoseconds(), DiskWait.nanoseconds)
-        executor.errorCode = nil
+        (executor.errorCode, executor.task) = (nil, self)
+        defer { executor.task = nil }
         // Long work may have made progress, and cannot start again.
         context.defersCostlyPatterns = lane == .largeWrite && execution.work == nil && type != .importToon
         let own = executor.worker.context
@@ -356,11 +364,11 @@ package final class PoolTask: @unchecked Sendable {
     func endAdmission() { wait.endAdmission() }
 
     /// Called by the executor once the request's fields are known.
-    func parsed(database: String, collection: String, limitNanoseconds limit: UInt64?) {
+    func parsed(database: String, collection: String, limitNanoseconds limit: UInt64?, setBy tenant: TenantLimit?) {
         self.database = database
         operation?.update { ($0.database, $0.collection) = (database, collection) }
         guard limitNanoseconds == nil, let limit else { return }
-        limitNanoseconds = limit
+        (limitNanoseconds, timeLimit) = (limit, tenant)
         context.deadline = submittedAt &+ limit
     }
 

@@ -27,6 +27,7 @@ struct TaskExecution: ~Copyable {
     private var sliceCount: Int = 0
     /// `Executor.accessVersion` before the request was last authorized.
     private var authorizedVersion: UInt64 = 0
+    private var pipelineAccess: PipelineAccess?
 
     init(_ payload: consuming RequestPayload, isValidated: Bool, session: Session) {
         self.payload = payload
@@ -95,13 +96,17 @@ struct TaskExecution: ~Copyable {
         }
     }
 
-    /// The error of long work whose user has lost the right to it; checked before every slice. It
+    /// The error of long work whose user has lost the right to it, or whose database is full; checked before every slice. It
     /// ends the work like a cancellation, so a change by filter reports its progress.
     private mutating func revocation(_ task: PoolTask, _ executor: Executor) throws(DocumentError) -> DocumentError? {
+        if work != nil, task.type.addsDataInSlices, session.hasLimits {
+            do throws(DocumentError) { try executor.node.checkStorage(of: task.database) } catch { return error }
+        }
         let version = executor.accessVersion
         guard work != nil, version != authorizedVersion else { return nil }
         do throws(DocumentError) {
             try executor.reauthorize(task.type, payload.bytes, &session, collectionID: task.meter.collectionID)
+            try pipelineAccess?.reauthorize(session)
         } catch {
             // A report of progress would give the new name of a moved collection.
             if error.code == .noSuchCollection { throw error }
@@ -192,7 +197,7 @@ struct TaskExecution: ~Copyable {
             type: task.type, requestID: task.requestID, wantsToken: task.wantsToken, payload: payload.bytes,
             isValidated: isValidated, session: &session, floor: task.floor, wait: task.wait,
             task: task.operation == nil ? nil : task, into: task.output, concern: &pending)
-        isValidated = true
+        (isValidated, pipelineAccess) = (true, executor.pipelineAccess.take())
         task.meter.collectionID = executor.collectionID
         task.meter.parts = task.type == .ping ? QueryParts() : executor.queryParts
         if executor.audits {

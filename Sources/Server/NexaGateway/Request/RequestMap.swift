@@ -7,7 +7,7 @@ struct RequestMap {
     /// Limit of fields; no request has that many.
     private static let fieldCountMax = 64
 
-    private let bytes: [UInt8]
+    let bytes: [UInt8]
     private var fields: [(name: String, value: Range<Int>)]
 
     var byteCount: Int { bytes.count }

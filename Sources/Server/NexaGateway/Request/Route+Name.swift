@@ -28,6 +28,7 @@ extension Route {
         case .action(_, .indexes), .index: "/collections/{collection}/indexes"
         case .databases: "/databases"
         case .database: "/databases/{database}"
+        case .databaseLimits: "/databases/{database}/limits"
         case .databaseStatistics: "/databases/{database}/stats"
         case .logIn: "/auth/login"
         case .session: "/auth/session"

@@ -47,6 +47,7 @@ package enum Route: Equatable, Sendable {
     case databases
     case database(String)
     case databaseStatistics(String)
+    case databaseLimits(String)
     case batch(database: String?)
     case changes
     case consumers
@@ -121,6 +122,7 @@ package enum Route: Equatable, Sendable {
             .action(Target(database: nil, collection: path[1]), .vectorSearch)
         case ("databases", 1): .databases
         case ("databases", 2): .database(path[1])
+        case ("databases", 3) where path[2] == "limits": .databaseLimits(path[1])
         case ("databases", 3) where path[2] == "stats": .databaseStatistics(path[1])
         case ("databases", 3) where path[2] == "collections": .collections(database: path[1])
         case ("databases", 3) where path[2] == "batch": .batch(database: path[1])
@@ -200,6 +202,7 @@ package enum Route: Equatable, Sendable {
         case .database, .operation: [.delete]
         case .user: [.put, .delete]
         case .slowQueries, .load: [.get, .head]
+        case .databaseLimits: [.put]
         case .databaseStatistics, .operations, .live, .ready, .health, .metrics, .status, .statistics, .openAPI: [.get, .head]
         }
     }

@@ -107,6 +107,10 @@ extension RouteFields {
             parameters: FieldNames("", tolerated: "bigints keep_types _ nocache bare include_vector rev"),
             body: FieldNames("name|database", tolerated: "comment")),
         RouteFields(
+            .put, "/databases/{database}/limits",
+            parameters: FieldNames("", tolerated: "bigints keep_types _ nocache bare include_vector rev"),
+            body: FieldNames("max_stored_bytes max_connections max_streams max_request_ms", tolerated: "comment")),
+        RouteFields(
             .delete, "/databases/{database}",
             parameters: FieldNames("", tolerated: "bigints keep_types _ nocache bare include_vector rev"),
             body: FieldNames("", tolerated: "comment")),
@@ -165,15 +169,15 @@ extension RouteFields {
         RouteFields(
             .post, "/users",
             parameters: FieldNames("", tolerated: "bigints keep_types _ nocache bare include_vector rev"),
-            body: FieldNames("username|name password role databases|database_permissions api_key_ttl_s", tolerated: "comment")),
+            body: FieldNames("username|name password role databases|database_permissions limits api_key_ttl_s", tolerated: "comment")),
         RouteFields(
             .post, "/users/create",
             parameters: FieldNames("", tolerated: "bigints keep_types _ nocache bare include_vector rev"),
-            body: FieldNames("username|name password role databases|database_permissions api_key_ttl_s", tolerated: "comment")),
+            body: FieldNames("username|name password role databases|database_permissions limits api_key_ttl_s", tolerated: "comment")),
         RouteFields(
             .put, "/users/{name}",
             parameters: FieldNames("", tolerated: "bigints keep_types _ nocache bare include_vector rev"),
-            body: FieldNames("password|new_password role databases|database_permissions new_api_key api_key_ttl_s api_key_overlap_s", tolerated: "comment")),
+            body: FieldNames("password|new_password role databases|database_permissions limits new_api_key api_key_ttl_s api_key_overlap_s", tolerated: "comment")),
         RouteFields(
             .delete, "/users/{name}",
             parameters: FieldNames("", tolerated: "bigints keep_types _ nocache bare include_vector rev"),

@@ -100,6 +100,7 @@ package struct Problem: Error {
         case .forbidden: 403
         case .noSuchCollection, .noSuchDatabase, .noSuchIndex, .noSuchUser: 404
         // Not 503 for a killed request: proxies and HTTP clients would send it again.
+        case .quotaExceeded: 507
         case .duplicate, .conflict, .tokenLost, .cancelled, .channelFenced, .channelGap: 409
         case .transactionConflict, .transactionLost, .transactionAborted, .transactionTimeout, .transactionTooLarge: 409
         case .historyLost, .subscriptionLost, .snapshotLost: 410

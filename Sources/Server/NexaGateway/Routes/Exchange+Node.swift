@@ -32,7 +32,7 @@ extension Exchange {
     }
 
     func health() -> Answer {
-        let healthProblem = node.healthProblem(for: node.authenticator.isRequired ? .only([:]) : .all)
+        let healthProblem = node.healthProblem(for: node.authenticator.isRequired ? .nothing : .all)
         return Answer(
             status: healthProblem == nil ? 200 : 503,
             value: .map(

@@ -1,4 +1,4 @@
-/// Log-in and users.
+/// Log-in, users and limits.
 
 import HTTPTypes
 import NIOCore
@@ -61,12 +61,21 @@ extension Exchange {
         try checkTagless()
         let map = try await map()
         let changesPassword = map.value("password") != nil
-        let changesMore = ["role", "databases", "new_api_key", "api_key_ttl_s", "api_key_overlap_s"].contains {
+        let changesMore = ["role", "databases", "limits", "new_api_key", "api_key_ttl_s", "api_key_overlap_s"].contains {
             map.value($0) != nil
         }
         var change = NodeRequest(changesPassword && !changesMore ? .changePassword : .alterUser)
         change.add("username", name)
         change.add(map, renaming: ["password": "new_password"])
+        try change.addWriteOptions(self, isRepeatable: false)
+        return try await success(try await ask(change.frame(), isWrite: true))
+    }
+
+    func setLimits(ofDatabase name: String) async throws(Problem) -> Answer {
+        try checkTagless()
+        var change = NodeRequest(.alterDatabase)
+        change.add("database", name)
+        try await map().bytes.withUnsafeBytes { change.add("limits", raw: $0) }
         try change.addWriteOptions(self, isRepeatable: false)
         return try await success(try await ask(change.frame(), isWrite: true))
     }

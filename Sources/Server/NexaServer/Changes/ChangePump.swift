@@ -51,12 +51,14 @@ final class ChangePump {
     func subscribe(_ request: SubscriptionRequest, requestID: UInt32?) {
         let node: NodeContext = loop.node
         if requestID == nil { remove { $0.requestID == nil } }
+        let lease: TenantUsage.Lease?
         do throws(DocumentError) {
             guard case let countMax = node.configuration.subscriptionCountMax, subscriptions.count < countMax else {
                 throw DocumentError(
                     .overloaded,
                     "A connection has at most \(node.configuration.subscriptionCountMax) subscriptions (max-subscriptions)")
             }
+            lease = try node.takeStream(connection.session, in: request.database)
             try feed.counters.admit(byteCount: request.byteCount, countMax: node.configuration.nodeSubscriptionCountMax)
         } catch {
             return connection.refuse(error, requestID: requestID)
@@ -68,6 +70,7 @@ final class ChangePump {
             subscription.machine.wake()
             loop.changes.schedule(self)
         }
+        subscription.lease = lease
         subscriptions.append(subscription)
         (nextNumber, usersVersion) = (nextNumber + 1, 0)
         loop.metrics.add(to: .subscriptionsOpened)
@@ -106,7 +109,7 @@ final class ChangePump {
         for subscription in named {
             if subscription.machine.state == .inPool { subscription.catchUp?.context.cancel() } else { release(subscription) }
             subscription.machine.end()
-            subscription.claim = nil
+            (subscription.claim, subscription.lease) = (nil, nil)
             subscription.route.listeners[ObjectIdentifier(subscription)] = nil
             feed.leave(subscription.route)
             feed.counters.leave(byteCount: subscription.byteCount)
@@ -268,7 +271,10 @@ final class ChangePump {
         for subscription in subscriptions {
             subscription.writer.visibility.withLock { [visibility = session.visibility] in $0 = visibility }
             if session.isUnlimited { continue }
-            let scope: Scope = subscription.scope.database.map { .database($0) } ?? .node
+            let scope: Scope =
+                subscription.scope.database.map { name in
+                    subscription.scope.collection.map { .collection(name, $0) } ?? .database(name)
+                } ?? .node
             let mayReadScope: Bool = subscription.scope.database != nil || session.principal?.user.databases.isEmpty == true
             let decision = Authorization.decide(
                 session.principal, .subscribeChanges, needs: MessageType.subscribeChanges.need, in: scope)

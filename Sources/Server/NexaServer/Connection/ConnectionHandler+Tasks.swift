@@ -225,7 +225,10 @@ extension ConnectionHandler {
                             .overloaded, "A connection has at most \(machine.limits.streamCountMax) streams (max-streams)"))
                     break
                 }
-                task.becomeStream()
+                do throws(DocumentError) { task.becomeStream(try loop.node.takeStream(task.session, in: task.database)) } catch {
+                    end(task, error)
+                    break
+                }
                 // The client gets documents now, and decides itself when the stream ends.
                 if let record = task.takeAuditRecord() { audit(record, error: nil) }
                 noteOffloaded(task)

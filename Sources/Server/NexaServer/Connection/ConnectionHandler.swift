@@ -178,6 +178,7 @@ final class ConnectionHandler {
         tasks.removeAll()
         claimDeadlines = [:]
         session.transactions?.removeAll()
+        session.leases.removeAll()
         changes?.remove()
         releaseBuffers()
         if place >= 0 { loop.remove(at: place) }

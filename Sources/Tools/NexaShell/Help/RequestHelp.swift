@@ -179,7 +179,7 @@ enum RequestHelp {
             op_id?: bytes
                 An idempotency key of 24 bytes for retries.
             Also: database, durability, w, wtimeout_ms, timeout_ms.
-            Permission: write.
+            Permission: write_data.
             """#
         case "READ":
             #"""
@@ -221,7 +221,7 @@ enum RequestHelp {
             op_id?: bytes
                 An idempotency key of 24 bytes for retries.
             Also: database, durability, w, wtimeout_ms, timeout_ms.
-            Permission: write.
+            Permission: write_data.
             """#
         case "DELETE":
             #"""
@@ -238,7 +238,7 @@ enum RequestHelp {
             op_id?: bytes
                 An idempotency key of 24 bytes for retries.
             Also: database, durability, w, wtimeout_ms, timeout_ms.
-            Permission: write.
+            Permission: write_data.
             """#
         case "BATCH_WRITE":
             #"""
@@ -261,7 +261,7 @@ enum RequestHelp {
             op_id?: bytes
                 An idempotency key of 24 bytes for retries.
             Also: database, durability, w, wtimeout_ms, timeout_ms.
-            Permission: write.
+            Permission: write_data.
             """#
         case "MULTI_READ":
             #"""
@@ -319,7 +319,7 @@ enum RequestHelp {
             op_id?: bytes
                 An idempotency key of 24 bytes for retries.
             Also: database, durability, w, wtimeout_ms, timeout_ms.
-            Permission: write.
+            Permission: write_data.
             """#
         case "DELETE_BY_FILTER":
             #"""
@@ -354,7 +354,7 @@ enum RequestHelp {
             op_id?: bytes
                 An idempotency key of 24 bytes for retries.
             Also: database, durability, w, wtimeout_ms, timeout_ms.
-            Permission: write.
+            Permission: write_data.
             """#
         case "QUERY":
             #"""
@@ -469,7 +469,7 @@ enum RequestHelp {
             any_order?: bool
                 As in AGGREGATE.
             Also: database, durability, w, wtimeout_ms, timeout_ms.
-            Permission: write.
+            Permission: write_data.
             """#
         case "VECTOR_SEARCH":
             #"""
@@ -723,7 +723,7 @@ enum RequestHelp {
                 The name of the channel, unique in its collection: up to 120 letters,
                 digits and _.-.
             Also: database, durability, w, wtimeout_ms, timeout_ms.
-            Permission: write.
+            Permission: write_data.
             """#
         case "CHANNEL_WRITE":
             #"""
@@ -754,7 +754,7 @@ enum RequestHelp {
             rejected?: array<RejectedRecord>
                 Records that the writer has rejected itself. Needs dead_letters.
             Also: database, durability, w, wtimeout_ms, timeout_ms.
-            Permission: write.
+            Permission: write_data.
             """#
         case "DROP_CHANNEL":
             #"""
@@ -797,6 +797,16 @@ enum RequestHelp {
                 An idempotency key of 24 bytes for retries.
             Also: durability, w, wtimeout_ms, timeout_ms.
             Permission: write.
+            """#
+        case "ALTER_DATABASE":
+            #"""
+            ALTER_DATABASE {"database": "shop", "limits": {"max_stored_bytes": 1000000000,
+            "max_connections": 50}}
+                Replaces the limits of a database.
+            limits: Limits
+                An empty map removes them.
+            Also: database, durability, w, wtimeout_ms, timeout_ms.
+            Permission: admin.
             """#
         case "DROP_DATABASE":
             #"""
@@ -1010,9 +1020,12 @@ enum RequestHelp {
             role?: Role
                 Default: read.
             databases?: map<DatabaseRole>
-                Restricts the user to these databases.
+                Restricts the user to these databases, and to collections named
+                database/collection.
             api_key_ttl_s?: uint
                 The API key expires after this many seconds. Default: never.
+            limits?: Limits
+                Default: none.
             Also: database, durability, w, wtimeout_ms, timeout_ms.
             Permission: admin.
             """#
@@ -1025,7 +1038,7 @@ enum RequestHelp {
             role?: Role
                 The role of the user.
             databases?: map<DatabaseRole>
-                Restricts the user to these databases; empty for all.
+                Restricts the user to these databases and collections; empty for all.
             new_password?: string
                 The new password.
             new_api_key?: bool
@@ -1035,6 +1048,8 @@ enum RequestHelp {
             api_key_overlap_s?: uint
                 With new_api_key: the old key holds for this many seconds more. Default:
                 it ends at once.
+            limits?: Limits
+                Replaces all its limits.
             Also: database, durability, w, wtimeout_ms, timeout_ms.
             Permission: admin.
             """#
@@ -1267,7 +1282,7 @@ enum RequestHelp {
                 Instead of resume_after: skips all events so far, also those that are
                 lost. A live query then starts again.
             Also: database, durability, w, wtimeout_ms, timeout_ms.
-            Permission: write.
+            Permission: write_data.
             """#
         case "DROP_CONSUMER":
             #"""
@@ -1338,7 +1353,7 @@ enum RequestHelp {
             replace?: bool
                 Replaces the contents of the collection.
             Also: database, durability, w, wtimeout_ms, timeout_ms.
-            Permission: write.
+            Permission: write_data.
             """#
         case "GET_VECTORS":
             #"""

@@ -11,7 +11,7 @@ struct UserAdd: ParsableCommand {
     static let configuration = CommandConfiguration(commandName: "add", abstract: "Create a user and print its API key, once.")
 
     @Argument(help: "Name of the user.") var name: String
-    @Option(help: "admin, write, read or replication.") var role: Role
+    @Option(help: "admin, write, write_data, read or replication.") var role: Role
     @OptionGroup var permissions: DatabasePermissions
     @OptionGroup var password: NewPassword
     @Flag(help: "Give it a random password that is not shown, for a user who logs in by certificate or API key.") var noPassword =
@@ -23,8 +23,8 @@ struct UserAdd: ParsableCommand {
         if noPassword, password.newPasswordFile != nil {
             throw ValidationError("--no-password and --new-password-file are mutually exclusive")
         }
-        if !(try permissions.parse()).isEmpty && role != .read && role != .write {
-            throw ValidationError("only the roles read and write can be confined to databases")
+        if !(try permissions.parse()).isEmpty && !role.isForTenants {
+            throw ValidationError("only the roles read, write_data and write can be confined to databases")
         }
     }
 
@@ -64,7 +64,7 @@ struct UserRole: ParsableCommand {
         commandName: "role", abstract: "Change a user's role. Without --database it applies to all databases.")
 
     @Argument(help: "Name of the user.") var name: String
-    @Argument(help: "admin, write, read or replication.") var role: Role
+    @Argument(help: "admin, write, write_data, read or replication.") var role: Role
     @OptionGroup var permissions: DatabasePermissions
     @OptionGroup var place: UserPlace
 

@@ -80,15 +80,17 @@ struct NewPassword: ParsableArguments {
 struct DatabasePermissions: ParsableArguments {
     @Option(
         name: .customLong("database"),
-        help: ArgumentHelp("Restrict the user to this database; may be repeated.", valueName: "name=read|write"))
+        help: ArgumentHelp(
+            "Restrict the user to this database, or to NAME/COLLECTION; may be repeated.", valueName: "name=read|write_data|write"
+        ))
     var databases: [String] = []
 
     func parse() throws -> [String: Role] {
         var result: [String: Role] = [:]
         for text in databases {
             let parts = text.split(separator: "=", omittingEmptySubsequences: false)
-            guard parts.count == 2, let role = Role(rawValue: String(parts[1])), role == .read || role == .write else {
-                throw ValidationError("--database is NAME=read or NAME=write, not '\(text)'")
+            guard parts.count == 2, let role = Role(rawValue: String(parts[1])), role.isForTenants else {
+                throw ValidationError("--database is NAME=read, NAME=write_data or NAME=write, not '\(text)'")
             }
             result[String(parts[0])] = role
         }

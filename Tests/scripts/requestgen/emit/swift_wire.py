@@ -36,7 +36,7 @@ def members(names: Iterable[str]) -> list[str]:
 
 
 def row(table: Table, request: Request) -> str:
-    need = "nothing" if request.permission == "none" else request.permission
+    need = {"none": "nothing", "write_data": "writeData"}.get(request.permission, request.permission)
     names = [field.name for field in request.fields + request.common] + list(request.legacy_fields)
     named = members(name for name in names if name in table.indexed and name not in request.compact)
     arguments = f'"{request.name}", .{need}, .{request.runs}'

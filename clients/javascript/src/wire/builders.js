@@ -284,6 +284,11 @@ class ListChannelsBuilder extends Builder {
   limit(value) { this.writer.value('limit', value); return this; }
 }
 
+/** Replaces the limits of a database. */
+class AlterDatabaseBuilder extends Builder {
+  limits(value) { this.writer.value('limits', value); return this; }
+}
+
 /** Returns the size of a database. */
 class GetDatabaseStatsBuilder extends Builder {
   scan(value) { this.writer.value('scan', value); return this; }
@@ -353,6 +358,7 @@ class CreateUserBuilder extends Builder {
   role(value) { this.writer.value('role', value); return this; }
   databases(value) { this.writer.value('databases', value); return this; }
   apiKeyTtlS(value) { this.writer.value('api_key_ttl_s', value); return this; }
+  limits(value) { this.writer.value('limits', value); return this; }
 }
 
 /** Changes the given properties of a user atomically. */
@@ -364,6 +370,7 @@ class AlterUserBuilder extends Builder {
   newApiKey(value) { this.writer.value('new_api_key', value); return this; }
   apiKeyTtlS(value) { this.writer.value('api_key_ttl_s', value); return this; }
   apiKeyOverlapS(value) { this.writer.value('api_key_overlap_s', value); return this; }
+  limits(value) { this.writer.value('limits', value); return this; }
 }
 
 /** Changes a password. */
@@ -482,6 +489,7 @@ const BUILDERS = {
   [Type.LIST_CHANNELS]: ListChannelsBuilder,
   [Type.LIST_DATABASES]: Builder,
   [Type.CREATE_DATABASE]: Builder,
+  [Type.ALTER_DATABASE]: AlterDatabaseBuilder,
   [Type.DROP_DATABASE]: Builder,
   [Type.GET_DATABASE_STATS]: GetDatabaseStatsBuilder,
   [Type.LIST_COLLECTIONS]: Builder,

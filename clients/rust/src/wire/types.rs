@@ -142,6 +142,10 @@ request_types! {
     CreateDatabase = 0x41, Write, [
         "database" "op_id" "durability" "w" "wtimeout_ms" "timeout_ms"
     ];
+    /// Replaces the limits of a database.
+    AlterDatabase = 0x4A, Write, [
+        "limits" "database" "durability" "w" "wtimeout_ms" "timeout_ms"
+    ];
     /// Drops a database with its collections.
     DropDatabase = 0x42, Write, [
         "database" "op_id" "durability" "w" "wtimeout_ms" "timeout_ms"
@@ -208,13 +212,13 @@ request_types! {
     ];
     /// Creates a user.
     CreateUser = 0x0E, Write, [
-        "username" "password" "role" "databases" "api_key_ttl_s" "database" "durability" "w"
-        "wtimeout_ms" "timeout_ms"
+        "username" "password" "role" "databases" "api_key_ttl_s" "limits" "database" "durability"
+        "w" "wtimeout_ms" "timeout_ms"
     ];
     /// Changes the given properties of a user atomically.
     AlterUser = 0x12, Write, [
         "username" "role" "databases" "new_password" "new_api_key" "api_key_ttl_s"
-        "api_key_overlap_s" "database" "durability" "w" "wtimeout_ms" "timeout_ms"
+        "api_key_overlap_s" "limits" "database" "durability" "w" "wtimeout_ms" "timeout_ms"
     ];
     /// Changes a password.
     ChangePassword = 0x11, Write, [

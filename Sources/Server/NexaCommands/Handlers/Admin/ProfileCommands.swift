@@ -37,7 +37,8 @@ struct ProfileCommands {
         let visible: [(collection: Collection, counts: LoadCounts)] = node.load.counts.compactMap { id, counts in
             guard let collection = catalog.collection(id: id),
                 session.isUnlimited
-                    || Authorization.decide(session.principal, .read, needs: .read, in: .database(collection.database))
+                    || Authorization.decide(
+                        session.principal, .read, needs: .read, in: .collection(collection.database, collection.name))
                         == .allowed
             else { return nil }
             return (collection, counts)

@@ -36,7 +36,7 @@ struct StatusReport {
         if case let byteCount = node.memoryAdvisor.suggestedByteCount.load(ordering: .relaxed), byteCount > 0 {
             optional.append(.init("suggested_memory", .string(ByteCount(byteCount).text)))
         }
-        if let consumers = node.consumers.status(visibility.shows) { optional.append(.init("consumers", consumers)) }
+        if let consumers = node.consumers.status(visibility.showsAll) { optional.append(.init("consumers", consumers)) }
         if let backups = node.backups.withLock({ $0 }) { optional.append(.init("backup", backups.value)) }
         return .map(
             [

@@ -1,5 +1,6 @@
 import Logging
 import NexaAccess
+import NexaCluster
 import NexaDocumentModel
 import NexaDocuments
 import NexaSettings
@@ -21,6 +22,8 @@ struct UserCommands {
         let role = try request.role() ?? .read
         let databases = try request.databases(for: role) ?? [:]
         let lifetime = try request.seconds("api_key_ttl_s", hasNewKey: true)
+        let limits = try request.limits(for: role)
+        try requireFormats(role, databases, limits)
         try call.applyWriteConcern(fields, node)
         // Checked before the password is hashed, which is expensive. The catalog checks it again when it commits.
         if node.store.catalog.view.users[name] != nil {
@@ -30,9 +33,10 @@ struct UserCommands {
         let isFirst: Bool = node.store.catalog.view.users.isEmpty && role == .admin
         try refuseLockout(.add(password: password, role: role, isFirst: isFirst), of: name)
         let (key, now) = (APIKey(), WallClock.system.microseconds())
-        let user = User(
+        var user = User(
             name: name, role: role, databases: databases, passwordHash: PasswordHash(of: password).text,
             apiKey: key.stored(lifetime: lifetime, from: now), createdAt: now)
+        user.limits = limits ?? TenantLimits()
         let lsn = try node.store.catalog.addUser(user, durability: fields.catalogDurability(node))
         log("user created", name, session, ["role": "\(role.rawValue)"])
         var entries: [MessagePackValue.Entry] = [
@@ -97,6 +101,8 @@ struct UserCommands {
         guard let before = node.store.catalog.view.users[name] else { throw Catalog.noSuchUser(name) }
         let role = try request.role()
         let databases = try request.databases(for: role ?? before.role)
+        let limits = try request.limits(for: role ?? before.role)
+        try requireFormats(role, databases, limits)
         let password = try request.optionalPassword("new_password")
         let key = try request.flag("new_api_key") ? APIKey() : nil
         let lifetime = try request.seconds("api_key_ttl_s", hasNewKey: key != nil)
@@ -112,7 +118,8 @@ struct UserCommands {
             }
             if let role { user.role = role }
             if let databases { user.databases = databases }
-            if user.role == .admin || user.role == .replication { user.databases = [:] }
+            if let limits { user.limits = limits }
+            if !user.role.isForTenants { (user.databases, user.limits) = ([:], TenantLimits()) }
             if let key {
                 user.replaceKey(with: key.stored(lifetime: lifetime, from: now), overlapEnd: overlap.map { now + $0 * 1_000_000 })
             }
@@ -125,6 +132,18 @@ struct UserCommands {
         ]
         if let key { entries.append(.init("api_key", .string(key.text))) }
         return Reply(.map(entries), committedAt: lsn)
+    }
+
+    /// Release 1.0 cannot read the role `write_data`, and would ignore limits and grants on collections.
+    private func requireFormats(_ role: Role?, _ databases: [String: Role]?, _ limits: TenantLimits?) throws(DocumentError) {
+        let state: ReplicationState = node.replicationState
+        if role == .writeData || databases?.values.contains(.writeData) == true {
+            try state.requireFormatsOf11(for: "The role write_data")
+        }
+        if databases?.keys.contains(where: { $0.contains("/") }) == true {
+            try state.requireFormatsOf11(for: "A grant on a collection")
+        }
+        if limits?.isEmpty == false { try state.requireFormatsOf11(for: "A limit") }
     }
 
     /// CONFLICT for a change after which one member of the cluster could not log in to another.
@@ -154,13 +173,14 @@ extension User {
     fileprivate func publicValue(lastLogin: Int64?) -> MessagePackValue {
         func seconds(_ microseconds: Int64?) -> MessagePackValue { microseconds.map { .double(Double($0) / 1e6) } ?? .null }
         let permissions = databases.sorted { $0.key < $1.key }
-        return .map([
-            .init("role", .string(role.rawValue)),
-            .init("database_permissions", .map(permissions.map { .init($0.key, .string($0.value.rawValue)) })),
-            .init("api_key_prefix", .string(apiKey?.prefix ?? "")), .init("created_at", seconds(createdAt)),
-            .init("last_login", seconds(lastLogin)), .init("password_changed_at", seconds(passwordChangedAt)),
-            .init("api_key_expires_at", seconds(apiKey?.expiresAt)),
-            .init("previous_api_key_expires_at", seconds(previousKey?.expiresAt)),
-        ])
+        return .map(
+            [
+                .init("role", .string(role.rawValue)),
+                .init("database_permissions", .map(permissions.map { .init($0.key, .string($0.value.rawValue)) })),
+                .init("api_key_prefix", .string(apiKey?.prefix ?? "")), .init("created_at", seconds(createdAt)),
+                .init("last_login", seconds(lastLogin)), .init("password_changed_at", seconds(passwordChangedAt)),
+                .init("api_key_expires_at", seconds(apiKey?.expiresAt)),
+                .init("previous_api_key_expires_at", seconds(previousKey?.expiresAt)),
+            ] + limits.entries)
     }
 }

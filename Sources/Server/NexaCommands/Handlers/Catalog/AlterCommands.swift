@@ -1,4 +1,4 @@
-/// RENAME_COLLECTION, ALTER_COLLECTION, ALTER_INDEX and DESCRIBE_COLLECTION.
+/// ALTER_DATABASE, RENAME_COLLECTION, ALTER_COLLECTION, ALTER_INDEX and DESCRIBE_COLLECTION.
 
 import NexaAccess
 import NexaCluster
@@ -37,8 +37,10 @@ struct AlterCommands: RequestHandler {
             let options: CollectionOptions = try CollectionOptions(fields, payload, known: ["to", "to_database", "drop_target"])
             let (target, replaces): (CollectionName, Bool) = try options.renameTarget(from: database)
             if !session.isUnlimited {
-                try executor.access.authorize(call.type, session.principal, in: .database(target.database))
+                try AccessCheck.authorize(
+                    call.type, session.principal, needs: .write, in: .collection(target.database, target.collection))
             }
+            if session.hasLimits, target.database != database { try node.checkStorage(of: target.database) }
             return try run(.renameCollection, target.collection, target, "Collection renamed") { note throws(DocumentError) in
                 try catalog.renameCollection(name, to: target, replacing: replaces, durability: durability, note: note)
             }
@@ -63,6 +65,21 @@ struct AlterCommands: RequestHandler {
                 try catalog.setExpireAfter(Int64(seconds), ofIndex: index, in: name, durability: durability, note: note)
             }
         }
+    }
+
+    func alterDatabase(_ call: inout Call, _ payload: Bytes) throws(DocumentError) -> Reply {
+        let database: String = try fields.requiredDatabase()
+        guard let given = fields.other("limits", in: payload, of: .alterDatabase), given.count <= 1_024,
+            let value = try? MessagePackValue(decoding: given)
+        else {
+            throw DocumentError(.badRequest, "'limits' must be an object: {} removes them", details: [.init("field", "limits")])
+        }
+        let limits = try TenantLimits(requested: value)
+        try call.applyWriteConcern(fields, node)
+        if !limits.isEmpty { try replicationState.requireFormatsOf11(for: "A limit") }
+        let lsn: LSN = try catalog.setLimits(limits, of: database, durability: try fields.catalogDurability(node))
+        if let byteCountMax = limits[.storedBytes] { _ = node.storage.size(of: database, limit: byteCountMax) }
+        return Reply(["database": .string(database), "message": "Database altered"], committedAt: lsn)
     }
 
     func describeCollection(_ call: inout Call, _ session: Session) throws(DocumentError) -> Reply {

@@ -26,7 +26,7 @@ struct CatalogCommands: RequestHandler {
         _ = try readPosition(&call)
         let view = node.store.catalog.view
         if !mayBlock, view.databaseCount > Self.inlineNameCountMax { throw .mustOffload }
-        let names = view.databaseNames.filter(session.visibility.shows)
+        let names = view.databaseNames.filter { [visibility = session.visibility] in visibility.shows($0) }
         let mark = begin(.success, call, lsn: view.lsn, output)
         output.writeMapHeader(2)
         output.writeString("databases")
@@ -48,7 +48,10 @@ struct CatalogCommands: RequestHandler {
         if !mayBlock, count > Self.inlineNameCountMax { throw .mustOffload }
         var memory = MemoryReservation(worker.context, for: "The list of collections")
         try memory.grow(to: count * Self.listedNameByteCount)
-        let names: [String] = try view.collections(of: database, worker.context).map(\.name)
+        var names: [String] = try view.collections(of: database, worker.context).map(\.name)
+        if case let visibility = session.visibility, !visibility.showsAll(of: database) {
+            names.removeAll { !visibility.shows(CollectionName(database: database, collection: $0)) }
+        }
         try memory.grow(to: count * Self.listedNameByteCount + 2 * names.reduce(0) { $0 + $1.utf8.count + 2 })
         let mark = begin(.success, call, lsn: view.lsn, output)
         output.writeMapHeader(3)

@@ -86,6 +86,7 @@ private struct Statistics: LongOperation {
                 .map([.init("name", .string(scan.collections[place].name))] + scan.statistics[place].sizeEntries(of: scan))
             }
             entries.append(.init("largest_collections", .array(listed)))
+            entries += slice.executor.catalog.view.limits(of: database)?.entries ?? []
         }
         return slice.respond(entries, at: scan.lsn)
     }

@@ -94,9 +94,12 @@ struct ChannelCommands: RequestHandler {
         if let named = try fields.text(.database), !named.isEmpty, !NameRules.isValidName(named) { throw .badName("database") }
         let isAll: Bool = try fields.otherFlag("all_databases", in: payload, of: .listChannels) ?? false
         if !isAll, !session.isUnlimited {
-            try executor.access.authorize(
-                .listChannels, session.principal, in: .database(fields.requestedNames(session).database))
+            let (database, name): CollectionNames = fields.requestedNames(session)
+            try AccessCheck.authorize(
+                .listChannels, session.principal, needs: .read,
+                in: name.isEmpty ? .anyCollection(of: database) : .collection(database, name))
         }
+        if !isAll, session.hasLimits { try node.countConnection(session, in: fields.requestedNames(session).database) }
         let (limit, lsn): (Int, LSN) = (try fields.count(.limit) ?? .max, try readPosition(&call))
         var only: UInt32?
         if fields.raw(.collection) != nil {
@@ -107,7 +110,7 @@ struct ChannelCommands: RequestHandler {
         var (channels, count, byteCount): ([MessagePackValue], Int, Int) = ([], 0, 0)
         try ChannelScan(engine).each(of: only, at: lsn) { (id, name, record) throws(DocumentError) in
             guard let collection = view.collection(id: id),
-                isAll ? session.visibility.shows(collection.database) : collection.database == database
+                isAll || collection.database == database, session.visibility.shows(CollectionName(collection))
             else { return }
             count += 1
             guard channels.count < limit else { return }

@@ -21,6 +21,11 @@ struct AggregateCommand: RequestHandler {
         spec.hint = try fields.text(.hint).map { String(decoding: $0, as: UTF8.self) }
         spec.deadline = try fields.deadline(of: call, node)
         spec.database = fields.requestedNames(session).database
+        if !session.isUnlimited {
+            let access = PipelineAccess(call.type, session.principal)
+            spec.authorize = access.authorize
+            if mayBlock { executor.pipelineAccess = access }
+        }
         return spec
     }
 

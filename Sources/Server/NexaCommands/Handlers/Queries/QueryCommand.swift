@@ -45,7 +45,10 @@ struct QueryCommand: RequestHandler {
     func isTimedByChunk(_ mode: StreamMode) -> Bool { mode != .never && fields.raw(.timeoutMilliseconds) == nil }
 
     func makeStream(_ cursor: any RowCursor, _ mode: StreamMode, batchSize: Int, of collection: Collection) -> RowStream {
-        let (rows, limit) = (RowStream(cursor, mode, batchSize: batchSize, of: collection, executor), node.requestLimit)
+        let (rows, limit) = (
+            RowStream(cursor, mode, batchSize: batchSize, of: collection, executor),
+            executor.task?.timeLimit?.time ?? node.requestLimit
+        )
         if mayBlock, isTimedByChunk(mode), !limit.isOff { rows.flushNanoseconds = UInt64(limit.milliseconds) * 1_000_000 / 4 }
         return rows
     }

@@ -48,6 +48,9 @@ struct SessionCommands: RequestHandler {
             if !agreed.isUnlimited { try executor.access.authorize(.replHello, agreed) }
             return .replicate(as: agreed.principal)
         }
+        agreed.leases = session.leases
+        agreed.leases.removeAll()
+        if agreed.hasLimits { try node.countConnection(agreed, in: nil) }
         if agreed.features.contains(.transactions) { agreed.transactions = TransactionTable() }
         session.transactions?.removeAll()
         session = agreed

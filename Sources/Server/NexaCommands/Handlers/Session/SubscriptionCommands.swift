@@ -22,6 +22,9 @@ package struct SubscriptionRequest {
     package let applied: [String]
     /// The memory of the idle subscription and its route.
     package let byteCount: Int
+
+    /// Nil: all.
+    package var database: String? { selector.scope.database }
 }
 
 /// Which subscriptions an UNSUBSCRIBE_CHANGES names.

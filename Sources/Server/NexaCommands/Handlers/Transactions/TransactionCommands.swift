@@ -45,7 +45,7 @@ struct TransactionCommands: RequestHandler {
         let (id, now): (UInt64, UInt64) = (call.wait.claimOwner ?? node.running.takeID(), MonotonicClock.nanoseconds())
         let deadline: UInt64 = try fields.deadline(limit: manager.timeout, from: now) ?? .max
         let targets: [RetryToken.Target] = options.retry.targets.filter {
-            !options.isReadOnly && mayWrite(session, in: .database($0.collection.database))
+            !options.isReadOnly && mayWrite(session, in: .collection($0.collection.database, $0.collection.collection))
         }
         if !targets.isEmpty, call.wait.claimOwner == nil {
             let request = Claims.Request(owner: id, targets: targets, nanoseconds: options.retry.claimNanoseconds)
@@ -153,7 +153,7 @@ struct TransactionCommands: RequestHandler {
         guard let writes = TransactionCommitter(worker).finalWrites(of: transaction) else {
             throw open.error(for: TransactionConflict(nil, .catalog))
         }
-        if let denied = writes.first(where: { !mayWrite(session, in: .database($0.collection.database)) }) {
+        if let denied = writes.first(where: { !mayWrite(session, in: .collection($0.collection.database, $0.collection.name)) }) {
             throw DocumentError(.forbidden, "Permission denied: the user may no longer write in '\(denied.collection.database)'")
         }
         if executor.claims.isActive.load(ordering: .relaxed), let conflict = claimed(writes, notBy: open) {
@@ -211,6 +211,6 @@ struct TransactionCommands: RequestHandler {
     }
 
     private func mayWrite(_ session: Session, in scope: Scope) -> Bool {
-        session.isUnlimited || Authorization.decide(session.principal, .update, needs: .write, in: scope) == .allowed
+        session.isUnlimited || Authorization.decide(session.principal, .update, needs: .writeData, in: scope) == .allowed
     }
 }

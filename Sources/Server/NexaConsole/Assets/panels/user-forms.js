@@ -27,14 +27,17 @@ function passwordFields() {
   };
 }
 
+const GRANTS = ["read", "write_data", "write"];
+
 /** @param {string} initialRole @param {Record<string, string>} initialGrants */
 function accessFields(initialRole, initialGrants) {
   /** @type {Set<{database: HTMLInputElement, access: HTMLSelectElement}>} */
   const grants = new Set();
   const list = h("div.stack.tight"), names = uniqueId();
-  const hasGrants = () => role.value === "read" || role.value === "write";
+  const hasGrants = () => GRANTS.includes(role.value);
   const role = select([
-    ["read", "read: queries and searches"], ["write", "write: also documents and indexes"],
+    ["read", "read: queries and searches"], ["write_data", "write_data: also changes documents"],
+    ["write", "write: also collections and indexes"],
     ["admin", "admin: everything, including users"], ["replication", "replication: for nodes"],
   ], { value: initialRole, onchange: () => section.hidden = !hasGrants() });
 
@@ -42,7 +45,7 @@ function accessFields(initialRole, initialGrants) {
   function add(name, right) {
     const grant = {
       database: input({ value: name, list: names, "aria-label": "Database" }),
-      access: select(["read", "write"], { value: right, "aria-label": "Access" }),
+      access: select(GRANTS, { value: right, "aria-label": "Access" }),
     };
     const row = h("div.form-row", grant.database, grant.access, button("Remove database", () => {
       grants.delete(grant);
@@ -56,7 +59,7 @@ function accessFields(initialRole, initialGrants) {
   const more = button("Add database", () => add("", role.value).focus(), { icon: "plus", kind: "ghost" });
   const section = h("div.field", { hidden: !hasGrants() },
     h("span.label", "Databases"),
-    h("span.muted.small", "With none listed, the role applies to all databases."),
+    h("span.muted.small", "With none listed, the role applies to all databases. Name a collection as database/collection."),
     list, h("div", more),
     h("datalist", { id: names }, [...catalog.keys()].map((value) => h("option", { value }))));
   for (const [name, right] of Object.entries(initialGrants)) add(name, right);

@@ -60,6 +60,7 @@ class Request(IntEnum):
     ALTER_COLLECTION = 0x47
     ALTER_INDEX = 0x48
     DESCRIBE_COLLECTION = 0x49
+    ALTER_DATABASE = 0x4A
     MATERIALIZE = 0x4B
     CREATE_CONSUMER = 0x4C
     ADVANCE_CONSUMER = 0x4D
@@ -102,13 +103,13 @@ WRITES = frozenset({
 })
 #: Writes without an `op_id`.
 UNRETRYABLE_WRITES = frozenset({
-    Request.CREATE_USER, Request.DELETE_USER, Request.CHANGE_PASSWORD, Request.ALTER_USER, Request.MATERIALIZE,
-    Request.CREATE_CONSUMER, Request.ADVANCE_CONSUMER, Request.DROP_CONSUMER, Request.OPEN_CHANNEL,
+    Request.CREATE_USER, Request.DELETE_USER, Request.CHANGE_PASSWORD, Request.ALTER_USER, Request.ALTER_DATABASE,
+    Request.MATERIALIZE, Request.CREATE_CONSUMER, Request.ADVANCE_CONSUMER, Request.DROP_CONSUMER, Request.OPEN_CHANNEL,
     Request.CHANNEL_WRITE, Request.DROP_CHANNEL
 })
 #: Requests in which the server rejects unknown fields.
 STRICT = frozenset({
-    Request.COMPACT, Request.BEGIN, Request.RENAME_COLLECTION, Request.ALTER_COLLECTION
+    Request.COMPACT, Request.BEGIN, Request.RENAME_COLLECTION, Request.ALTER_COLLECTION, Request.ALTER_DATABASE
 })
 
 #: The fields of the compact form, after the collection.

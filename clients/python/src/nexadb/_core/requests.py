@@ -343,6 +343,13 @@ if TYPE_CHECKING:
         "wtimeout_ms": int | None,
     }, total=False)
 
+    AlterDatabaseOptions = TypedDict("AlterDatabaseOptions", {
+        "limits": Required[Mapping[str, Any]],
+        "durability": str | None,
+        "w": int | str | None,
+        "wtimeout_ms": int | None,
+    }, total=False)
+
     DropDatabaseOptions = TypedDict("DropDatabaseOptions", {
         "durability": str | None,
         "w": int | str | None,
@@ -465,6 +472,7 @@ if TYPE_CHECKING:
         "role": str | None,
         "databases": Mapping[str, str] | None,
         "api_key_ttl_s": int | None,
+        "limits": Mapping[str, Any] | None,
         "durability": str | None,
         "w": int | str | None,
         "wtimeout_ms": int | None,
@@ -478,6 +486,7 @@ if TYPE_CHECKING:
         "new_api_key": bool | None,
         "api_key_ttl_s": int | None,
         "api_key_overlap_s": int | None,
+        "limits": Mapping[str, Any] | None,
         "durability": str | None,
         "w": int | str | None,
         "wtimeout_ms": int | None,
@@ -747,6 +756,11 @@ def list_databases(options: ListDatabasesOptions | None = None) -> Message:
 def create_database(options: CreateDatabaseOptions | None = None) -> Message:
     """Creates a database."""
     return Request.CREATE_DATABASE, (), options, ()
+
+
+def alter_database(options: AlterDatabaseOptions) -> Message:
+    """Replaces the limits of a database."""
+    return Request.ALTER_DATABASE, (), options, ()
 
 
 def drop_database(options: DropDatabaseOptions | None = None) -> Message:

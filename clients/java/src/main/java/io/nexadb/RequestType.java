@@ -97,6 +97,9 @@ public enum RequestType {
     /** Creates a database. */
     CREATE_DATABASE(0x41, Access.RETRYABLE_WRITE, "database",
             ""),
+    /** Replaces the limits of a database. */
+    ALTER_DATABASE(0x4A, Access.WRITE, "limits",
+            "database"),
     /** Drops a database with its collections. */
     DROP_DATABASE(0x42, Access.RETRYABLE_WRITE, "database",
             ""),
@@ -144,10 +147,10 @@ public enum RequestType {
             "database wait_ms"),
     /** Creates a user. */
     CREATE_USER(0x0E, Access.WRITE, "username password",
-            "role databases api_key_ttl_s database"),
+            "role databases api_key_ttl_s limits database"),
     /** Changes the given properties of a user atomically. */
     ALTER_USER(0x12, Access.WRITE, "username",
-            "role databases new_password new_api_key api_key_ttl_s api_key_overlap_s database"),
+            "role databases new_password new_api_key api_key_ttl_s api_key_overlap_s limits database"),
     /** Changes a password. */
     CHANGE_PASSWORD(0x11, Access.WRITE, "username new_password",
             "database"),
