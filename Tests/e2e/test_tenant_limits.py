@@ -158,6 +158,19 @@ def test_the_command_line_and_http_set_limits_and_mistakes_are_refused(shop):
     assert not is_full(admin)
 
 
+def test_use_is_shown_by_database_in_a_bounded_number_of_series(shop):
+    node, admin = shop
+    for n in range(120):
+        admin.ok(wire.CREATE, database=f"d{n}", collection="c", data={})
+    for name in ("a", "b", "b"):
+        admin.ok(wire.CREATE, database="other", collection=name, data={})
+    with log_in(node, "app") as app:
+        assert {each["database"]: each["writes"] for each in app.ok(wire.COLLECTION_LOAD)["databases"]} == {"shop": 1, "other": 3}
+    assert node.http("/metrics")[1].count("\nnexadb_database_requests_total{") == 100
+    shown = tool_ok("top", "--by-database", "--count", "1", "--interval", "0.1", "--json", "--port", str(node.port), env=LOGIN)
+    assert json.loads(shown.stdout)["databases"] == []
+
+
 @pytest.mark.parametrize("direction", [1, -1])
 @pytest.mark.parametrize("form", ["timestamp", "string"])
 def test_a_sleeping_ttl_index_wakes_for_its_deadline_for_writes_and_for_a_new_ttl(make_node, direction, form):

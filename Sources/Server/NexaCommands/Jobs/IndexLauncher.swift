@@ -28,7 +28,8 @@ package final class IndexLauncher: Job, Sendable {
         var clockOffset: Int64 = 0
     }
 
-    private static let periodNanoseconds: UInt64 = 100_000_000
+    /// Between two rounds of wake-ups, and else between two looks at the leadership and the clock.
+    private static let periodNanoseconds: (busy: UInt64, idle: UInt64) = (100_000_000, 500_000_000)
     private static let waiterCountMax = 10_000
 
     package let priority = JobPriority.system
@@ -42,8 +43,9 @@ package final class IndexLauncher: Job, Sendable {
     }
 
     func start() {
-        let own = scheduler.add(self)
+        let own = JobScheduler.Handle(self)
         state.withLock { $0.own = own }
+        scheduler.wake(own)
         for method in host.store.catalog.accessMethods.all {
             for job in method.makeJobs(host) { scheduler.add(job) }
         }
@@ -63,8 +65,11 @@ package final class IndexLauncher: Job, Sendable {
         }
         if wakesAll { for collection in store.catalog.maintainedCollections { store.catalog.activity.note(collection) } }
         notifyWaiters()
-        try wake(store.catalog.activity.take(), launches: epoch != nil)
-        let next = state.withLock { $0.waiters.values.reduce(now + Self.periodNanoseconds) { min($0, $1.deadline) } }
+        let own: JobScheduler.Handle? = state.withLock { $0.own }
+        let changed: [Collection] = store.catalog.activity.take { [weak scheduler] in if let own { scheduler?.wake(own) } }
+        try wake(changed, launches: epoch != nil)
+        let period: UInt64 = changed.isEmpty ? Self.periodNanoseconds.idle : Self.periodNanoseconds.busy
+        let next = state.withLock { $0.waiters.values.reduce(now + period) { min($0, $1.deadline) } }
         return .sleep(nanoseconds: next - min(next, now))
     }
 

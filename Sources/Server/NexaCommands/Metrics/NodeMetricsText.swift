@@ -23,6 +23,7 @@ extension NodeContext {
         writeChanges(&text)
         writeEngine(engine.metrics(), &text)
         space.sizes().write(&text)
+        writeDatabaseLoad(&text)
         writeIntegrity(&text)
         writeHealth(&text)
         backups.withLock { $0 }?.write(&text, configuration)

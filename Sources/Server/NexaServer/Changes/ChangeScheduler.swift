@@ -4,8 +4,8 @@ import NexaResources
 import NexaStorage
 import NexaSystem
 
-/// Runs the `ChangePump`s of one event loop that have events to send, in FIFO order and for about a
-/// millisecond at a time. Confined to the loop.
+/// Runs the `ChangePump`s of one event loop that have events to send, in FIFO order and for about
+/// 250 µs at a time. Confined to the loop.
 final class ChangeScheduler {
     /// What all subscriptions need in one tick of the loop.
     struct Facts {
@@ -14,7 +14,7 @@ final class ChangeScheduler {
         let isStale: Bool
     }
 
-    private static let sliceNanoseconds: UInt64 = 1_000_000
+    private static let sliceNanoseconds: UInt64 = 250_000
 
     private let node: NodeContext
     private let eventLoop: SocketLoop

@@ -179,7 +179,11 @@ extension ConnectionHandler {
                 task.syncLog(of: executor.engine)
             }
             if turn == .again, run(task, in: pool, for: share, home: home, isContinued: true) { return }
-            home.eventLoop.execute { home.handler.value.returned(task, turn, admission) }
+            home.eventLoop.execute {
+                let handler: ConnectionHandler = home.handler.value
+                guard task.isStream, turn == .chunk else { return handler.returned(task, turn, admission) }
+                handler.loop.eventLoop.runAsBulk { handler.returned(task, turn, admission) }
+            }
         }
     }
 

@@ -65,7 +65,8 @@ final class SocketConnection: PolledDescriptor {
             if awaitsHandshake, hasReplied, !isHandshakeQueued { receive(in: loop.inputSpace) }
             return close()
         }
-        if ready & NEXA_POLL_WRITABLE != 0 {
+        // The poll is level-triggered, so the next turn reports the socket again.
+        if ready & NEXA_POLL_WRITABLE != 0, loop.bulk.mayRun() {
             register(interests & ~NEXA_POLL_WRITABLE)
             sendUnsent()
             if !hasUnsent, !isClosed, !awaitsHandshake { handler.becameWritable() }

@@ -92,6 +92,7 @@ package final class SocketLoop: @unchecked Sendable {
     var blockingCall: (prepare: () -> Void, run: @Sendable () -> Void, finish: (_ isTakeover: Bool) -> Void)?
     /// Whether this turn ends with `blockingCall`.
     var mustBlock: Bool = false
+    var bulk = BulkOutput()
 
     /// Starts the thread. Throws when the system gives no descriptor.
     init(name: String, _ stalls: StallMonitor, allowsIOUring: Bool) throws(StartError) {
@@ -134,6 +135,8 @@ package final class SocketLoop: @unchecked Sendable {
             finishedCount = 0
             runTimers()
             runTasks()
+            if bulk.hasDeferred { runBulk() }
+            bulk.endTurn()
             if finishedRead != nil { finishedRead = nil }
             isTurnLong = false
             hasSpareTime = true
@@ -151,6 +154,7 @@ package final class SocketLoop: @unchecked Sendable {
         }
         // On the loop: from another thread their callbacks would be posted, and retain it for ever.
         while let timer = timers.pop(at: .distantFuture) { timer.fire(isDue: false) }
+        while bulk.hasDeferred { runBulk() }
         runTasks()
         Glibc.close(pollDescriptor)
         Glibc.close(wakeDescriptor)
@@ -193,7 +197,7 @@ package final class SocketLoop: @unchecked Sendable {
 
     /// How long to wait for sockets; negative: for ever.
     private func sleepNanoseconds() -> Int64 {
-        if !tasks.isEmpty || mustBlock { return 0 }
+        if !tasks.isEmpty || mustBlock || bulk.hasDeferred { return 0 }
         // `post` reads this flag after it has added its task: either the task is seen here, or `post` wakes the loop.
         isAsleep.store(true, ordering: .sequentiallyConsistent)
         if hasPosted.load(ordering: .sequentiallyConsistent) { return 0 }
@@ -219,6 +223,14 @@ package final class SocketLoop: @unchecked Sendable {
         // The longer-lived of the two arrays keeps its memory.
         if tasks.isEmpty { swap(&due, &tasks) }
     }
+
+    private func runBulk() {
+        var isFirst = true
+        while let work = bulk.next(isFirst: exchange(&isFirst, with: false)) { work() }
+    }
+
+    /// Runs `work` now, or in a later turn if this one has sent enough.
+    func runAsBulk(_ work: @escaping () -> Void) { if !bulk.postpone(work) { work() } }
 
     private func runTimers() {
         let now = NIODeadline.now()

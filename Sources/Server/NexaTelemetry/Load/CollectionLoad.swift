@@ -5,6 +5,12 @@ package struct LoadCounts: Equatable, Sendable {
     var cells: SIMD8<UInt64> = .zero
 
     package subscript(cell: LoadCell) -> UInt64 { cells[cell.rawValue] }
+
+    /// The sums of the counts that have the same key, the busiest first.
+    package static func sums<Key: Hashable & Comparable>(_ counts: [(Key, LoadCounts)]) -> [(key: Key, value: LoadCounts)] {
+        Dictionary(counts) { LoadCounts(cells: $0.cells &+ $1.cells) }
+            .sorted { ($0.value[.busyNanoseconds], $1.key) > ($1.value[.busyNanoseconds], $0.key) }
+    }
 }
 
 /// The node's request counters by collection: the sum of each thread's `LoadMeter` and of what the

@@ -7,7 +7,7 @@ import NexaWire
 /// `nexadb top`: prints the load of one node by collection, repeatedly.
 struct Top: ParsableCommand {
     static let configuration = CommandConfiguration(
-        abstract: "Show the live load of a node by collection.",
+        abstract: "Show the live load of a node by collection or database.",
         discussion: """
             Shows the rates over each interval, the busiest collection first. BUSY is the time that threads spent on the \
             collection's requests: 100% is one thread. On a terminal each table replaces the previous one; Ctrl-C ends it. The \
@@ -23,7 +23,8 @@ struct Top: ParsableCommand {
     @OptionGroup var node: NodeOptions
     @Option(help: "Seconds between two tables.") var interval: Double = 1
     @Option(name: .shortAndLong, help: "Exit after this many tables.") var count: Int?
-    @Option(help: "The maximum number of collections in a table.") var limit: Int = 20
+    @Option(help: "The maximum number of rows in a table.") var limit: Int = 20
+    @Flag(help: "Show a row for each database instead of each collection.") var byDatabase: Bool = false
     @Flag(help: "Print each table as one line of JSON.") var json: Bool = false
 
     func validate() throws {
@@ -36,14 +37,21 @@ struct Top: ParsableCommand {
         try ToolExit.guarded {
             let connection: ClientConnection = try node.connectForOperations()
             var previous: MessagePackValue = try connection.collectionLoad()
+            if byDatabase, previous["databases"] == nil {
+                Console.complain("--by-database needs a node of release 1.1.0 or later")
+                throw ToolExit.failed
+            }
             for index in 0..<(count ?? .max) {
                 usleep(useconds_t(interval * 1_000_000))
                 let current: MessagePackValue = try connection.collectionLoad()
-                let rates = LoadRates(from: previous, to: current)
+                let rates = LoadRates(from: previous, to: current, byDatabase: byDatabase)
                 previous = current
                 let time: String = TimeOfDay.now().text.prefix(19) + "Z"
                 if json {
-                    Console.say(JSONText.write(["time": .string(time), "collections": rates.encoded(limit: limit)]))
+                    Console.say(
+                        JSONText.write([
+                            "time": .string(time), byDatabase ? "databases" : "collections": rates.encoded(limit: limit),
+                        ]))
                     continue
                 }
                 if Console.isOutputTerminal && count != 1 {

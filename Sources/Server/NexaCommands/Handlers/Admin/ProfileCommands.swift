@@ -46,15 +46,21 @@ struct ProfileCommands {
         let busiest: ArraySlice<(collection: Collection, counts: LoadCounts)> =
             visible.sorted { ($0.counts[.busyNanoseconds], $1.collection.id) > ($1.counts[.busyNanoseconds], $0.collection.id) }
             .prefix(Self.collectionCountMax)
-        let rows: [MessagePackValue] = busiest.map { collection, counts in
-            [
-                "database": .string(collection.database), "collection": .string(collection.name),
-                "reads": .uint(counts[.reads]), "writes": .uint(counts[.writes]), "queries": .uint(counts[.queries]),
-                "documents_examined": .uint(counts[.documentsExamined]), "keys_examined": .uint(counts[.keysExamined]),
-                "busy_ms": .init(millisecondsOf: counts[.busyNanoseconds]),
-            ]
-        }
-        return Reply(["uptime_seconds": .double(node.uptimeSeconds), "collections": .array(rows)], at: node.engine.visibleLSN)
+        let rows: [MessagePackValue] = busiest.map { .map($0.collection.nameFields + Self.entries($0.counts)) }
+        let databases: [MessagePackValue] = LoadCounts.sums(visible.map { ($0.collection.database, $0.counts) })
+            .prefix(Self.collectionCountMax).map { .map([.init("database", .string($0.key))] + Self.entries($0.value)) }
+        return Reply(
+            ["uptime_seconds": .double(node.uptimeSeconds), "collections": .array(rows), "databases": .array(databases)],
+            at: node.engine.visibleLSN)
+    }
+
+    private static func entries(_ counts: LoadCounts) -> [MessagePackValue.Entry] {
+        [
+            .init("reads", .uint(counts[.reads])), .init("writes", .uint(counts[.writes])),
+            .init("queries", .uint(counts[.queries])),
+            .init("documents_examined", .uint(counts[.documentsExamined])), .init("keys_examined", .uint(counts[.keysExamined])),
+            .init("busy_ms", .init(millisecondsOf: counts[.busyNanoseconds])),
+        ]
     }
 }
 

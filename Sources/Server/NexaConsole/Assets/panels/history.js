@@ -95,7 +95,7 @@ export class History {
 /**
  * @typedef {{database: string, collection: string, reads: number, writes: number, queries: number,
  *   documents_examined: number, busy_ms: number}} CollectionLoad
- * @typedef {{uptime_seconds: number, collections: CollectionLoad[]}} Load
+ * @typedef {{uptime_seconds: number, collections: CollectionLoad[], databases: CollectionLoad[]}} Load
  */
 
 /**
@@ -103,16 +103,17 @@ export class History {
  * collections are omitted. Returns null across a restart.
  * @param {Load} before
  * @param {Load} after
+ * @param {"collections" | "databases"} [list] The rows of databases have no `collection`.
  * @returns {CollectionLoad[] | null}
  */
-export function loadRates(before, after) {
+export function loadRates(before, after, list = "collections") {
   const seconds = after.uptime_seconds - before.uptime_seconds;
   if (seconds <= 0) return null;
   const key = (/** @type {CollectionLoad} */ row) => JSON.stringify([row.database, row.collection]);
-  const earlier = new Map(before.collections.map((row) => [key(row), row]));
+  const earlier = new Map(before[list].map((row) => [key(row), row]));
   const counters = /** @type {const} */ (
     ["reads", "writes", "queries", "documents_examined", "busy_ms"]);
-  return after.collections
+  return after[list]
     .map((row) => {
       const [old, rates] = [earlier.get(key(row)), { ...row }];
       for (const name of counters) rates[name] = increase(old?.[name] ?? 0, row[name]) / seconds;

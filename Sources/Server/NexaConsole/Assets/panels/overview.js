@@ -52,6 +52,10 @@ export default function overview({ root, signal }) {
     disk.show(points, series({ tables: "Tables", log: "Log", temporary: "Temporary" }));
   }
 
+  const databaseLoad = h("div");
+  const databaseCard = card({ title: "Load by database" }, databaseLoad);
+  databaseCard.hidden = true;
+
   const { toggle, problem } = live(signal, INTERVAL_MS, summary, async (signal) => {
     const metrics = parseMetrics(await fetchText("GET", "/metrics", { signal }));
     history.add(Date.now(), metrics);
@@ -67,6 +71,9 @@ export default function overview({ root, signal }) {
     loads.push(current);
     const rates = loadRates(loads[0], current);
     update(load, rates ? loadTable(rates) : loadingState("Measuring…"));
+    const byDatabase = loadRates(loads[0], current, "databases") ?? [];
+    databaseCard.hidden = byDatabase.length < 2;
+    update(databaseLoad, !databaseCard.hidden && loadTable(byDatabase, "Database"));
   }, () => {
     history.add(Date.now(), null);
     loads = [];
@@ -84,6 +91,7 @@ export default function overview({ root, signal }) {
       card({ title: "Latency", actions: chooser }, latency.element),
       card({ title: "Memory" }, memory.element),
       card({ title: "Disk" }, disk.element)),
+    databaseCard,
     card({
       title: "Load by collection",
       actions: h("span.muted.small", `Over the last ${LOAD_WINDOW_SECONDS} seconds`),
@@ -139,11 +147,11 @@ function restorableWindow(backup, metrics) {
 }
 
 /** @param {import("./history.js").CollectionLoad[]} rates */
-function loadTable(rates) {
+function loadTable(rates, subject = "Collection") {
   if (!rates.length) return emptyState("activity", "Idle", "No collection is being read or written.");
   const busiest = rates[0].busy_ms;
-  return keyedTable("Load by collection", [
-    { title: "Collection", cell: (row) => collectionLink(row) },
+  return keyedTable(`Load by ${subject.toLowerCase()}`, [
+    { title: subject, cell: (row) => row.collection ? collectionLink(row) : row.database },
     { title: "Reads", class: "number", cell: (row) => formatRate(row.reads) },
     { title: "Writes", class: "number", cell: (row) => formatRate(row.writes) },
     { title: "Queries", class: "number", cell: (row) => formatRate(row.queries) },
