@@ -3,7 +3,8 @@
 Each database has a user and a collection with three indexes: an ordinary one, and two of TTL, text
 and vector. `default` and the admin count as one tenant.
 
-idle      the node's CPU time without requests, at most 1 % of a core
+idle      the node's CPU time without requests, at most 1 % of a core. It is measured for five times
+          --seconds, after as long a pause in which the indexes finish with the last writes
 floods    a quiet tenant's latency beside another with one busy connection and with many. Its p99 may
           grow by a factor of three. It sends one request at a time, 2 ms apart: in turn a read, a
           synced write, a batch of 100 documents and a scan of 200
@@ -77,6 +78,7 @@ def populate(bench: Bench) -> Nexa:
 
 
 def idle(bench: Bench, server: Nexa) -> tuple[list[str], bool]:
+    time.sleep(5 * bench.options.seconds)
     before, seconds = server.cpu_seconds(), 5 * bench.options.seconds
     time.sleep(seconds)
     percent = 100 * (server.cpu_seconds() - before) / seconds
