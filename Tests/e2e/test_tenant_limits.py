@@ -52,6 +52,9 @@ def test_inserts_stop_at_the_storage_limit_and_deletes_and_drops_make_room(shop)
         wait_until(lambda: is_full(app), "the growth by an update")
         app.ok(wire.DROP_COLLECTION, collection="items")
         assert not is_full(app)
+        app.ok(wire.CREATE, database="other", collection="huge", data={"text": "x" * 100_000})
+        moves = [{"database": "other", "collection": name, "to": name, "to_database": "shop"} for name in ("huge", "big")]
+        assert [app.ask(wire.RENAME_COLLECTION, each).code for each in moves] == ["QUOTA_EXCEEDED", None]
 
 
 def test_a_pipeline_stops_writing_at_the_storage_limit(shop):
@@ -70,11 +73,11 @@ def test_connections_count_for_their_user_at_login_and_for_a_database_once_they_
     with log_in(node, "stranger") as stranger, log_in(node, "app") as first, log_in(node, "app") as second, node.wire() as third:
         assert stranger.ask(wire.COUNT, {"collection": "items"}).code == "FORBIDDEN"
         login = {"username": "app", "password": PASSWORD}
-        assert named(third.ask(wire.CONNECT, login)) == ("OVERLOADED", "max_connections", None, "app")
+        assert named(third.ask(wire.CONNECT, login)) == ("QUOTA_EXCEEDED", "max_connections", None, "app")
         first.connect(**login, database="shop")
         first.ok(wire.COUNT, collection="items")
         admin.ok(wire.COUNT, collection="items")
-        assert named(second.ask(wire.COUNT, {"collection": "items"})) == ("OVERLOADED", "max_connections", "shop", None)
+        assert named(second.ask(wire.COUNT, {"collection": "items"})) == ("QUOTA_EXCEEDED", "max_connections", "shop", None)
         second.ok(wire.COUNT, database="other", collection="items")
         first.close()
         wait_until(lambda: second.ask(wire.COUNT, {"collection": "items"}).code is None, "the free place")
@@ -92,7 +95,7 @@ def test_cursors_and_change_streams_share_one_limit_across_connections(shop, ten
         one.send(wire.QUERY, query, request_id=2)
         assert [one.recv().type for _ in range(3)] == [wire.STREAM_START, wire.STREAM_CHUNK, wire.STREAM_CHUNK]
         for kind, request in ((wire.QUERY, query), (wire.SUBSCRIBE_CHANGES, {"collection": "items"})):
-            assert named(two.ask(kind, request, request_id=1)) == ("OVERLOADED", "max_streams", *tenant)
+            assert named(two.ask(kind, request, request_id=1)) == ("QUOTA_EXCEEDED", "max_streams", *tenant)
         one.ok(wire.UNSUBSCRIBE_CHANGES, subscription=subscription)
         assert two.ask(wire.SUBSCRIBE_CHANGES, {"collection": "items"}, request_id=1).code is None
         one.close()

@@ -24,7 +24,8 @@ OF_A_DATABASE = {"CREATE_DATABASE", "GET_DATABASE_STATS", "GET_VECTORS", "CREATE
                  "LIST_CONSUMERS"}
 #: The writes that a database at its storage limit still accepts.
 WITHOUT_GROWTH = {"DELETE", "DELETE_BY_FILTER", "DROP_COLLECTION", "DROP_INDEX", "DROP_CHANNEL", "DROP_CONSUMER", "ALTER_COLLECTION",
-                  "ALTER_INDEX", "RENAME_COLLECTION", "OPEN_CHANNEL", "CREATE_CONSUMER", "ADVANCE_CONSUMER", "CREATE_DATABASE"}
+                  "ALTER_INDEX", "RENAME_COLLECTION", "OPEN_CHANNEL", "CREATE_CONSUMER", "ADVANCE_CONSUMER", "CREATE_DATABASE",
+                  "CREATE_COLLECTION", "CREATE_INDEX", "BUILD_HNSW_INDEX"}
 each_request = pytest.mark.parametrize("entry", REQUESTS, ids=lambda each: each.name)
 
 
@@ -89,6 +90,6 @@ def test_a_full_database_refuses_only_what_adds_data(served, entry):
 def test_a_connection_beyond_the_limit_of_a_database_is_refused_every_request_there(served, entry):
     response = respond(served, "write", entry, "crowded")
     is_refused = entry.permission in ("read", "write_data", "write") and entry.name not in OF_THE_NODE - {"LIST_CHANNELS"}
-    assert (response.code == "OVERLOADED") == is_refused, response.value
+    assert (response.code == "QUOTA_EXCEEDED") == is_refused, response.value
     if is_refused:
         assert (response.value["setting"], response.value["limit"], response.value["database"]) == ("max_connections", 1, "crowded")

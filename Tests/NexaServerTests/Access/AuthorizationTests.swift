@@ -18,11 +18,11 @@ import Testing
     ]
     private static let writingData: Set<MessageType> = [
         .create, .update, .delete, .batchWrite, .importToon, .updateByFilter, .deleteByFilter, .materialize, .advanceConsumer,
-        .openChannel, .channelWrite,
+        .openChannel, .channelWrite, .createConsumer,
     ]
     private static let writing: Set<MessageType> = writingData.union([
         .createCollection, .dropCollection, .createDatabase, .createIndex, .dropIndex, .buildHNSWIndex, .renameCollection,
-        .alterCollection, .alterIndex, .createConsumer, .dropConsumer, .dropChannel,
+        .alterCollection, .alterIndex, .dropConsumer, .dropChannel,
     ])
     private static let administering: Set<MessageType> = [
         .dropDatabase, .createUser, .deleteUser, .listUsers, .alterUser, .compact, .alterDatabase,

@@ -285,7 +285,7 @@ extension MessageType {
                 .database, .collection, .subscription
             ], rules: [FieldRule(.collection, excludes: .subscription)])
         case .createConsumer:
-            MessageRow("CREATE_CONSUMER", .write, .pool, isWrite: true, fields: [
+            MessageRow("CREATE_CONSUMER", .writeData, .pool, isWrite: true, fields: [
                 .name, .resumeAfter, .database, .durability, .writeConcern, .writeTimeoutMilliseconds,
                 .timeoutMilliseconds
             ], others: "live")

@@ -62,7 +62,7 @@ struct UserRequest {
         for entry in entries {
             guard let name = entry.key.stringValue, let role = entry.value.stringValue.flatMap(Role.init), role.isForTenants,
                 User.subject(ofGrant: name) != nil
-            else { throw Self.bad("databases", meaning) }
+            else { throw Self.bad("databases", meaning + "; the grant '\((entry.key.stringValue ?? "").prefix(240))' does not") }
             databases[name] = role
         }
         if !databases.isEmpty && !role.isForTenants {

@@ -4,6 +4,8 @@ import NexaAccess
 import NexaCluster
 import NexaDocumentModel
 import NexaDocuments
+import NexaQuery
+import NexaStorage
 import NexaSystem
 import NexaWire
 
@@ -33,10 +35,11 @@ extension NodeContext {
         return limits.isEmpty ? nil : try usage.take(limits)
     }
 
-    func checkStorage(of database: String) throws(DocumentError) {
-        guard let limit = store.catalog.view.limits(of: database)?[.storedBytes], replicationState.leads,
-            storage.size(of: database, limit: limit) >= limit
-        else { return }
+    /// `exceeds` tells whether the request needs more than the bytes that are left.
+    func checkStorage(of database: String, exceeds: (Int) throws(DocumentError) -> Bool = { _ in false }) throws(DocumentError) {
+        guard let limit = store.catalog.view.limits(of: database)?[.storedBytes], replicationState.leads else { return }
+        let room: Int = limit - storage.size(of: database, limit: limit)
+        if room > 0, try !exceeds(room) { return }
         throw TenantLimit(tenant: .database(database), kind: .storedBytes, value: limit)
             .error(.quotaExceeded, advice: ": delete documents, or have the limit raised")
     }
@@ -55,6 +58,15 @@ extension Executor {
         if type == .batchWrite, let other = second?.database, other != database { try node.checkStorage(of: other) }
     }
 
+    /// Refuses to move a collection into a database that has no room for it. It reads at most that room.
+    func checkStorage(of database: String, forMoving collection: Collection) throws(DocumentError) {
+        try node.checkStorage(of: database) { room throws(DocumentError) in
+            let scan: StatisticsScan = worker.makeStatistics([collection], atLeast: engine.appliedLSN, deadline: nil)
+            while scan.statistics[0].byteCount <= room, try scan.step(budget: StepBudget()) != .done {}
+            return scan.statistics[0].byteCount > room
+        }
+    }
+
     /// The least `max_request_ms`, if that is shorter than the request's own limit.
     func timeLimit(_ type: MessageType, _ session: Session, below nanoseconds: UInt64?) -> TenantLimit? {
         let database: String? = (try? access.scopes(of: type, session))?.0.database
@@ -69,7 +81,7 @@ extension Executor {
             var addsData: Bool = fields.raw(.documents).map { $0.count > 1 } ?? false
             if !addsData { fields.eachOperation(field: "op") { addsData = addsData || !$0.isEqual(to: "delete") } }
             return addsData
-        case .create, .update, .importToon, .createCollection, .createIndex, .buildHNSWIndex: return true
+        case .create, .update, .importToon: return true
         default: return type.addsDataInSlices
         }
     }

@@ -22,7 +22,8 @@ package final class TenantUsage: Sendable {
 
     private let counts = Mutex<[Key: Int]>([:])
 
-    /// Takes a place within each of the limits, or throws OVERLOADED and takes none.
+    /// Takes a place within each of the limits, or takes none and throws QUOTA_EXCEEDED. After
+    /// OVERLOADED, clients would try to subscribe for ever.
     func take(_ limits: [TenantLimit]) throws(DocumentError) -> Lease {
         let keys: [Key] = limits.map { Key(tenant: $0.tenant, kind: $0.kind) }
         let reached: TenantLimit? = counts.withLock { counts in
@@ -30,7 +31,7 @@ package final class TenantUsage: Sendable {
             for key in keys { counts[key, default: 0] += 1 }
             return nil
         }
-        if let reached { throw reached.error(.overloaded) }
+        if let reached { throw reached.error(.quotaExceeded) }
         return Lease(self, keys)
     }
 }

@@ -81,7 +81,8 @@ package struct Problem: Error {
         code = value?["code"]?.stringValue ?? ErrorCode.internal.rawValue
         detail = value?["error"]?.stringValue ?? "The node returned an error that cannot be decoded"
         details = (value?.mapValue ?? []).filter { $0.key != "code" && $0.key != "error" }
-        status = Self.status(of: ErrorCode(rawValue: code) ?? .internal, field: value?["field"]?.stringValue)
+        status = Self.status(
+            of: ErrorCode(rawValue: code) ?? .internal, field: (value?["field"] ?? value?["setting"])?.stringValue)
         noteRetry()
         if status == 401 { leavesConnectionUsable = false }
         if code == ErrorCode.storageFailed.rawValue { details.append(.init("outcome", "unknown")) }
@@ -100,13 +101,13 @@ package struct Problem: Error {
         case .forbidden: 403
         case .noSuchCollection, .noSuchDatabase, .noSuchIndex, .noSuchUser: 404
         // Not 503 for a killed request: proxies and HTTP clients would send it again.
-        case .quotaExceeded: 507
         case .duplicate, .conflict, .tokenLost, .cancelled, .channelFenced, .channelGap: 409
         case .transactionConflict, .transactionLost, .transactionAborted, .transactionTimeout, .transactionTooLarge: 409
         case .historyLost, .subscriptionLost, .snapshotLost: 410
         case .tooLarge, .resultTooLarge: 413
         case .notLeader: 421
-        case .overloaded: 429
+        case .quotaExceeded where field == "max_stored_bytes": 507
+        case .overloaded, .quotaExceeded: 429
         case .unknownType, .unsupported: 501
         case .staleRead, .readOnly, .storageFailed, .shuttingDown: 503
         case .timeout, .writeConcernTimeout: 504

@@ -1267,7 +1267,7 @@ enum RequestHelp {
                 It serves a live query, and by default starts before the current matches.
                 CONFLICT if it was created without.
             Also: database, durability, w, wtimeout_ms, timeout_ms.
-            Permission: write.
+            Permission: write_data.
             """#
         case "ADVANCE_CONSUMER":
             #"""

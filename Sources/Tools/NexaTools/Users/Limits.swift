@@ -42,7 +42,7 @@ struct Limits: ParsableCommand {
             guard let text else { return nil }
             if text == "off" { return (kind, nil) }
             guard let value = parse(text), value > 0 else {
-                throw ValidationError("--\(flag) is a positive amount or off, not '\(text)'")
+                throw ValidationError("--\(flag) is a whole number above 0, with its unit, or off, not '\(text)'")
             }
             return (kind, value)
         }

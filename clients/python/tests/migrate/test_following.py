@@ -231,7 +231,11 @@ def test_a_lost_oplog_another_source_and_a_user_with_one_database(make_replica_s
         output = run("reader:secret-3").exits(1)
         assert "Authentication failed" in output
         assert "secret" not in output
-        run("reader:secret-2").says("^verified").kill()
+        client.admin.command("grantRolesToUser", "reader", roles=[{"role": "read", "db": "local"}])
+        tool = run("reader:secret-2").says("^verified")
+        client.admin.command("revokeRolesFromUser", "reader", roles=[{"role": "read", "db": "local"}])
+        tool.says("may no longer read the oplog")
+        tool.says("^following", after=len(tool.output)).kill()
         source.items.insert_one({"_id": 2})
         assert "from the replica set small, not source" in migrate().exits(1)
         now = Timestamp(client.admin.command("hello")["lastWrite"]["opTime"]["ts"].time + 1, 0)

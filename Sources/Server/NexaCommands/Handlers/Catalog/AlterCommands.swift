@@ -40,7 +40,11 @@ struct AlterCommands: RequestHandler {
                 try AccessCheck.authorize(
                     call.type, session.principal, needs: .write, in: .collection(target.database, target.collection))
             }
-            if session.hasLimits, target.database != database { try node.checkStorage(of: target.database) }
+            if session.hasLimits, target.database != database,
+                let moved = catalog.view.collection(database: database, name: collection)
+            {
+                try executor.checkStorage(of: target.database, forMoving: moved)
+            }
             return try run(.renameCollection, target.collection, target, "Collection renamed") { note throws(DocumentError) in
                 try catalog.renameCollection(name, to: target, replacing: replaces, durability: durability, note: note)
             }

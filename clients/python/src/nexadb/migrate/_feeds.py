@@ -25,7 +25,7 @@ from ._source import Source, time_of, timestamp_of
 
 _HISTORY_LOST = 286
 #: The codes with which MongoDB and Atlas refuse a read.
-_FORBIDDEN = (13, 8000)
+FORBIDDEN = (13, 8000)
 #: MongoDB 8.0, the last version whose oplog was tested.
 _WIRE_VERSION_MAX = 25
 _BATCH_COUNT, _AWAIT_MS = 10_000, 200
@@ -94,6 +94,8 @@ def change_stream(source: Source, databases: list[str], position: int) -> Iterat
                 yield _batch(events, position + 1, now, is_partial=True)
                 return
     except OperationFailure as error:
+        if error.code in FORBIDDEN:
+            raise Stop("MongoDB's user may not follow the changes: give it read on local, or readAnyDatabase for several databases") from None
         raise _history_lost() if error.code == _HISTORY_LOST else error from None
 
 
@@ -102,7 +104,7 @@ def has_oplog(source: Source) -> bool:
     try:
         _find_entry(source, {}, {"ts": 1})
     except OperationFailure as error:
-        if error.code not in _FORBIDDEN:
+        if error.code not in FORBIDDEN:
             raise
         return False
     return bool(source.client.admin.command("hello")["maxWireVersion"] <= _WIRE_VERSION_MAX)

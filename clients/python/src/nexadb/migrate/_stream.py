@@ -5,8 +5,12 @@ from __future__ import annotations
 import queue
 import threading
 import time
+from collections.abc import Iterator
 
-from ._feeds import Batch, change_stream, has_oplog, oplog
+from pymongo.errors import OperationFailure
+
+from ._feeds import FORBIDDEN, Batch, change_stream, has_oplog, oplog
+from ._report import warn
 from ._source import Source
 
 #: After a smaller batch the reader pauses, because few large batches cost all three sides less.
@@ -42,8 +46,17 @@ class Stream:
             self._batches.put(error)
 
     def _follow(self) -> None:
-        feed = oplog if self._source.may_use_oplog and has_oplog(self._source) else change_stream
-        for number, batch in enumerate(feed(self._source, self._databases, self._position)):
+        if self._source.may_use_oplog and has_oplog(self._source):
+            try:
+                return self._read(oplog(self._source, self._databases, self._position))
+            except OperationFailure as error:
+                if error.code not in FORBIDDEN:
+                    raise
+                warn("MongoDB's user may no longer read the oplog: following a change stream")
+        self._read(change_stream(self._source, self._databases, self._position))
+
+    def _read(self, batches: Iterator[Batch]) -> None:
+        for number, batch in enumerate(batches):
             # A failover may have rolled back DDL without an event.
             batch.has_ddl |= number == 0
             self._position, is_small = batch.position, _is_small(batch)
