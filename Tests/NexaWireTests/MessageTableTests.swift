@@ -7,19 +7,19 @@ struct MessageTableTests {
     /// Byte, name, permission, place, `changes` for a write, and the indexed fields.
     private static let released = """
         01 CONNECT nothing connection client version dialect features database username password api_key purpose
-        02 CREATE write loop changes collection data @writing op_id return create_database name
+        02 CREATE writeData loop changes collection data @writing op_id return create_database name
         03 READ read loop collection key @reading rev include_vector
-        04 UPDATE write loop changes collection key updates @writing op_id return upsert if_match rev include_vector
-        05 DELETE write loop changes collection key @writing op_id return if_match
+        04 UPDATE writeData loop changes collection key updates @writing op_id return upsert if_match rev include_vector
+        05 DELETE writeData loop changes collection key @writing op_id return if_match
         06 QUERY read loop collection filters @reading projection sort limit skip page stream batch_size rev include_vector \
         hint
         07 VECTOR_SEARCH read loop collection vector limit @reading filters field metric skip projection rev include_vector
-        08 BATCH_WRITE write loop changes collection documents @writing op_id operations atomic ordered upsert
+        08 BATCH_WRITE writeData loop changes collection documents @writing op_id operations atomic ordered upsert
         09 PING nothing loop
         0A DISCONNECT nothing connection
         0B QUERY_TOON read pool @reading collection filters projection sort limit skip include_vector
         0C EXPORT_TOON read pool @reading collection filters projection sort limit skip include_vector
-        0D IMPORT_TOON write pool changes @writing collection
+        0D IMPORT_TOON writeData pool changes @writing collection
         0E CREATE_USER admin pool changes @writing username password
         0F DELETE_USER admin pool changes @writing username
         10 LIST_USERS admin loop
@@ -44,9 +44,9 @@ struct MessageTableTests {
         2F DISTINCT read loop collection field filters @reading limit hint
         30 SUBSCRIBE_CHANGES read connection database collection operations resume_after after heartbeat_ms include_vector filters projection
         31 UNSUBSCRIBE_CHANGES login connection database collection subscription
-        32 UPDATE_BY_FILTER write loop changes collection filters updates @writing op_id data many sort upsert return \
+        32 UPDATE_BY_FILTER writeData loop changes collection filters updates @writing op_id data many sort upsert return \
         projection start_after rev include_vector hint
-        33 DELETE_BY_FILTER write loop changes collection filters @writing op_id many sort return projection start_after rev \
+        33 DELETE_BY_FILTER writeData loop changes collection filters @writing op_id many sort return projection start_after rev \
         include_vector hint
         34 LIST_OPERATIONS login loop
         35 KILL_OPERATION login loop
@@ -69,7 +69,7 @@ struct MessageTableTests {
         47 ALTER_COLLECTION write pool changes @writing op_id collection
         48 ALTER_INDEX write pool changes @writing op_id collection name expire_after
         49 DESCRIBE_COLLECTION read pool @reading collection
-        4B MATERIALIZE write pool changes @writing collection pipeline hint
+        4B MATERIALIZE writeData pool changes @writing collection pipeline hint
         60 REPL_HELLO replication peers
         61 SNAPSHOT_BEGIN replication pool
         62 SNAPSHOT_GET replication pool

@@ -64,6 +64,7 @@ CONNECTING = {
     "export": "c {dir}/out.jsonl {at}",
     "watch": "watched --count 1 {at}",
     "compact": "c {at}",
+    "limits": "database default {at}",
     "shell": "--execute 'db.c.countDocuments()' {at}",
     "bench server": "--mix ping --requests 10 --connections 1 --warm-up 0 {at}",
     "user add": "app --role read --no-password {at}",

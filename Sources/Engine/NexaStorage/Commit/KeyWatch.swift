@@ -76,8 +76,8 @@ extension CommitPipeline {
     }
 
     func notifyWatches(_ lsn: LSN, _ payload: UnsafeRawBufferPointer) {
-        watches.notify(lsn, payload)
         prefixWatches.notify(lsn, payload)
+        watches.notify(lsn, payload)
     }
 }
 
