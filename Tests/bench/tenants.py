@@ -184,8 +184,9 @@ OPTIONS = [
 
 def run(bench: Bench) -> bool:
     server, is_met = populate(bench) if set(bench.options.only) - {"searches"} else None, True
-    for bench.part in bench.options.only:
-        lines, holds = searches(bench) if bench.part == "searches" else {"idle": idle, "floods": floods}[bench.part](bench, server)
+    for part in bench.options.only:
+        bench.part = part
+        lines, holds = searches(bench) if part == "searches" else {"idle": idle, "floods": floods}[part](bench, server)
         bench.write(lines)
         is_met &= holds
     return not (is_met or bench.quick)

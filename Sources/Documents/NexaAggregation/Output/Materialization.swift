@@ -105,7 +105,9 @@ package final class Materialization {
         let notRetried: [ErrorCode] = [
             .badRequest, .badFilter, .duplicate, .conflict, .timeout, .cancelled, .resultTooLarge, .quotaExceeded,
         ]
-        guard !notRetried.contains(error.code) else { return DocumentError(error.code, error.message, details: error.details + [written]) }
+        guard !notRetried.contains(error.code) else {
+            return DocumentError(error.code, error.message, details: error.details + [written])
+        }
         return DocumentError(
             .cancelled, "$merge was interrupted after it had written \(count) documents: \(error.message)",
             details: [written, .init("cause", .string(error.code.rawValue))])
