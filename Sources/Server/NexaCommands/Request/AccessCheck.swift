@@ -32,7 +32,7 @@ struct AccessCheck {
     /// Refuses what this user may not do. A pipeline's other collections are left to `PipelineAccess`.
     @inline(never)
     func authorize(_ type: MessageType, _ session: Session, _ payload: Bytes = .none) throws(DocumentError) {
-        if endsStream(type, session) { return }
+        if endsStream(type, session) || isGrantedDatabase(type, session) { return }
         let (principal, need): (Principal?, Need) = (session.principal, try need(of: type))
         // Only a restricted user needs the names.
         guard principal?.grants != nil else { return try Self.authorize(type, principal, needs: need, in: .node) }
@@ -46,6 +46,17 @@ struct AccessCheck {
             for name in otherCollections(ofBatch: payload) {
                 try Self.authorize(type, principal, needs: need, in: .collection(database, name))
             }
+        }
+    }
+
+    /// The fast path for the most frequent requests of a tenant, which spares the collection's name.
+    @inline(__always)
+    private func isGrantedDatabase(_ type: MessageType, _ session: Session) -> Bool {
+        switch type {
+        case .read, .update, .delete, .multiRead, .query, .count:
+            Authorization.decide(session.principal, type, needs: type.need, in: .database(fields.databaseOfCollection(session)))
+                == .allowed
+        default: false
         }
     }
 
