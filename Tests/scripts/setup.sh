@@ -80,6 +80,8 @@ group_e2e() {
     environment .venv-e2e Tests/e2e/requirements.txt
     want strace command -v strace
     want iproute2 command -v ip
+    want spin command -v spin
+    want gcc command -v gcc
     want zstd command -v zstd
     want curl command -v curl
     want nodejs command -v node
