@@ -220,21 +220,22 @@ static inline bool ranks_after(nexa_bm25_hit a, nexa_bm25_hit b) {
 }
 
 /// `hits` is a binary heap with the worst hit on top.
-static void offer(nexa_bm25_search *s, nexa_bm25_hit hit) {
+static inline __attribute__((always_inline)) void offer(nexa_bm25_search *s, nexa_bm25_hit hit) {
     nexa_bm25_hit *heap = s->hits;
-    uint32_t at = 0;
-    if (s->hit_count < s->capacity) {
+    const size_t capacity = s->capacity;
+    size_t at = 0;
+    if (s->hit_count < capacity) {
         for (at = s->hit_count++; at && ranks_after(hit, heap[(at - 1) / 2]); at = (at - 1) / 2) heap[at] = heap[(at - 1) / 2];
     } else {
-        for (uint32_t child; (child = 2 * at + 1) < s->capacity; at = child) {
-            child += child + 1 < s->capacity && ranks_after(heap[child + 1], heap[child]);
+        for (size_t child; (child = 2 * at + 1) < capacity; at = child) {
+            child += child + 1 < capacity && ranks_after(heap[child + 1], heap[child]);
             if (!ranks_after(heap[child], hit)) break;
             heap[at] = heap[child];
         }
     }
     heap[at] = hit;
     // Later documents lose ties.
-    if (s->hit_count == s->capacity) s->threshold = heap[0].score + 1;
+    if (s->hit_count == capacity) s->threshold = heap[0].score + 1;
 }
 
 /// Until there is a threshold, a conjunction rejects candidates by their terms and none by its score.
@@ -243,9 +244,9 @@ static inline bool intersects(const nexa_bm25_search *s) {
 }
 
 /// Applies the remaining conditions to candidates whose scores are complete.
-static inline void take_hits(nexa_bm25_search *s, window *w) {
+static inline __attribute__((always_inline)) void take_hits(nexa_bm25_search *s, window *w) {
     for (uint32_t i = s->scoring_count; i < s->term_count && w->count; i++) probe(s, &s->terms[i], 0, w);
-    for (const candidate *sum = w->candidates; sum < w->candidates + w->count; sum++) {
+    for (const candidate *sum = w->candidates, *end = sum + w->count; sum < end; sum++) {
         nexa_bm25_hit hit = {sum->score, sum->document};
         if (hit.score < s->threshold || (sum->clauses & s->clauses) != s->clauses || !ranks_after(hit, s->after)) continue;
         if (s->deleted && s->deleted[hit.document >> 6] >> (hit.document & 63) & 1) continue;

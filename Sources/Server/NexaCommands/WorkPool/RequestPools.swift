@@ -44,6 +44,7 @@ package final class RequestPools: Sendable {
         let value: Atomic<Int> = Atomic(0)
     }
 
+    package let activeDatabases = ActiveDatabases()
     package let work: WorkPool<Executor>
     /// For the steps of TLS handshakes; nil without TLS.
     package let handshakes: WorkPool<Void>?

@@ -34,6 +34,9 @@ final class ChangePump {
     private var pendingError: DocumentError?
     /// It is in the queue of its `ChangeScheduler`.
     var isScheduled = false
+    /// Its events wait for the pace, and the connection's next requests wait for its turn. Without
+    /// this backpressure, a client's writes would outrun their own events.
+    private(set) var holdsInput: Bool = false
 
     private var inPoolCount: Int = 0
 
@@ -143,9 +146,28 @@ final class ChangePump {
 
     // MARK: Events
 
+    private var hasWork: Bool { subscriptions.contains { $0.machine.state != .idle } && connection.machine.phase == .open }
+
+    /// Pumps now if the loop has time for it, and otherwise after the other connections. One sync can
+    /// release the responses of many connections, each with events of all their writes.
+    func pumpInTurn() {
+        guard hasWork else { return }
+        let now: UInt64 = MonotonicClock.nanoseconds()
+        if loop.eventLoop.bulk.allowsWork(at: now) { return loop.eventLoop.chargeAsBulk(pump) }
+        if loop.eventLoop.bulk.pause(at: now) > 0 { holdsInput = true }
+        loop.changes.schedule(self)
+    }
+
+    /// Called by the `ChangeScheduler`.
+    func takeTurn() {
+        isScheduled = false
+        pump()
+        if exchange(&holdsInput, with: false), connection.machine.phase != .closed { connection.readOn() }
+    }
+
     /// Gives each subscription one turn, and flushes the events.
     func pump() {
-        guard subscriptions.contains(where: { $0.machine.state != .idle }), connection.machine.phase == .open else { return }
+        guard hasWork else { return }
         let before: Int = output.byteCount
         // Read first: a revocation is in the catalog before any later record is committed.
         let committed: LSN = feed.shownLSN
@@ -250,7 +272,7 @@ final class ChangePump {
         subscription.machine.returned(hasEvents: missing == nil)
         guard subscription.machine.state != .ended else { return release(subscription) }
         subscription.claim = missing.map { connection.awaitBuffer($0, for: .output) } ?? claim
-        pump()
+        pumpInTurn()
     }
 
     // MARK: Access
@@ -292,7 +314,7 @@ final class ChangePump {
         for subscription in subscriptions where subscription.machine.position.log.nextLSN <= facts.committed || !isAccessCurrent {
             subscription.machine.wake()
         }
-        pump()
+        if !isScheduled { pump() }
         for subscription in subscriptions {
             let (machine, canSend): (SubscriptionMachine, Bool) = (subscription.machine, canSend(subscription))
             if machine.state != .idle { loop.changes.noteBehind(machine.position.log.nextLSN) }

@@ -1,11 +1,12 @@
 import NIOCore
 import NexaCommands
+import NexaDocuments
 import NexaResources
 import NexaStorage
 import NexaSystem
 
-/// Runs the `ChangePump`s of one event loop that have events to send, in FIFO order and for about
-/// 250 µs at a time. Confined to the loop.
+/// Runs the `ChangePump`s of one event loop that have events to send, by turns of their databases and
+/// within the slice and the pace of `BulkOutput`. Confined to the loop.
 final class ChangeScheduler {
     /// What all subscriptions need in one tick of the loop.
     struct Facts {
@@ -14,11 +15,9 @@ final class ChangeScheduler {
         let isStale: Bool
     }
 
-    private static let sliceNanoseconds: UInt64 = 250_000
-
     private let node: NodeContext
     private let eventLoop: SocketLoop
-    private var queue = CircularBuffer<(pump: ChangePump, owner: ConnectionHandler)>()
+    private var queue = RoundRobin<(pump: ChangePump, owner: ConnectionHandler)>()
     /// `run` is in progress, or its timer is set.
     private var isRunning = false
     private var tickFacts: Facts?
@@ -30,12 +29,13 @@ final class ChangeScheduler {
     func wake(_ port: LoopPort) {
         let wasRunning: Bool = exchange(&isRunning, with: true)
         for route in node.changes.takeReady(on: port) { for listener in route.listeners.values { listener() } }
-        if !wasRunning { run() }
+        guard !wasRunning else { return }
+        if eventLoop.bulk.allowsWork(at: MonotonicClock.nanoseconds()) { run() } else { runLater() }
     }
 
     func schedule(_ pump: ChangePump) {
         guard !exchange(&pump.isScheduled, with: true) else { return }
-        queue.append((pump, pump.connection))
+        queue.append((pump, pump.connection), of: pump.subscriptions.first?.scope.database ?? "")
         if !isRunning { runLater() }
     }
 
@@ -43,17 +43,18 @@ final class ChangeScheduler {
     private func runLater() {
         isRunning = true
         let bound = NIOLoopBound(self, eventLoop: eventLoop)
-        eventLoop.scheduleTask(in: .microseconds(20)) { bound.value.run() }
+        let pause = Int64(eventLoop.bulk.pause(at: MonotonicClock.nanoseconds()))
+        eventLoop.scheduleTask(in: .nanoseconds(max(20_000, pause))) { bound.value.run() }
     }
 
     private func run() {
         let start: UInt64 = MonotonicClock.nanoseconds()
         let isCorking: Bool = eventLoop.sends.open(count: queue.count)
-        while MonotonicClock.nanoseconds() &- start < Self.sliceNanoseconds, let (pump, owner) = queue.popFirst() {
-            pump.isScheduled = false
-            withExtendedLifetime(owner) { pump.pump() }
+        while MonotonicClock.nanoseconds() &- start < BulkOutput.sliceNanoseconds, let (pump, owner) = queue.popFirst() {
+            withExtendedLifetime(owner) { pump.takeTurn() }
         }
         if isCorking { eventLoop.sends.close() }
+        eventLoop.bulk.charge(from: start, to: MonotonicClock.nanoseconds())
         if queue.isEmpty { isRunning = false } else { runLater() }
     }
 

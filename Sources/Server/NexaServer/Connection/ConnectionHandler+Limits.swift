@@ -141,4 +141,18 @@ extension ConnectionHandler {
         }
         watchForDisconnect()
     }
+
+    // MARK: Active databases
+
+    /// Collection 0 stands for none.
+    @inline(never)
+    func noteDatabase(ofCollection id: UInt32) {
+        guard id != 0, let collection = loop.node.store.catalog.view.collection(id: id) else { return }
+        noteDatabase(collection.database)
+    }
+
+    func noteDatabase(_ database: String) {
+        hasNotedDatabase = true
+        loop.pools.activeDatabases.note(database, at: MonotonicClock.nanoseconds())
+    }
 }

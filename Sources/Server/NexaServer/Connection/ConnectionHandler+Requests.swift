@@ -174,6 +174,7 @@ extension ConnectionHandler {
         let outcome = executor.execute(
             type: type, requestID: frame.requestID, wantsToken: wantsToken, payload: payload, session: &session, floor: floor,
             into: output, concern: &concern)
+        if !hasNotedDatabase { noteDatabase(ofCollection: executor.collectionID) }
         if case .responded(let hold, let count) = outcome {
             if output.byteCount - start > BufferBudget.smallByteCount,
                 !admitResponse(from: start, type, frame, payload, wantsToken: wantsToken)

@@ -182,14 +182,17 @@ extension ConnectionHandler {
             home.eventLoop.execute {
                 let handler: ConnectionHandler = home.handler.value
                 guard task.isStream, turn == .chunk else { return handler.returned(task, turn, admission) }
-                handler.loop.eventLoop.runAsBulk { handler.returned(task, turn, admission) }
+                handler.loop.eventLoop.runAsBulk(of: task.database) { handler.returned(task, turn, admission) }
             }
         }
     }
 
     private func returned(_ task: PoolTask, _ turn: PoolTask.Turn, _ admission: PoolTask.Admission) {
         releasePoolSlot(task)
-        if !task.lane.isPoint { lastDatabase = task.database }
+        if !task.lane.isPoint {
+            lastDatabase = task.database
+            if !hasNotedDatabase, task.type.need == .read || task.type.need == .writeData { noteDatabase(task.database) }
+        }
         guard machine.phase != .closed else {
             if task.isStream { streamEnded() }
             if case .finished = turn { observe(task) } else { observe(task, error: .cancelled) }

@@ -33,6 +33,8 @@ final class ConnectionHandler {
     let writeShare = ClientShare()
     /// That of the last long request, which is charged for a large one until that is parsed.
     var lastDatabase: String?
+    /// Since the last tick, it has told `ActiveDatabases` of a request.
+    var hasNotedDatabase: Bool = false
     /// The client's address. It is read at the start, because a closed socket has none.
     var peer: SocketAddress?
     var isWatchingDisconnect = false
@@ -220,7 +222,7 @@ final class ConnectionHandler {
         guard machine.phase != .closed else { return }
         endBurst()
         serveRestSoon()
-        changes?.pump()
+        changes?.pumpInTurn()
         readOn()
     }
 
@@ -236,7 +238,7 @@ final class ConnectionHandler {
         endBurst()
         serveRestSoon()
         pumpStreams()
-        changes?.pump()
+        changes?.pumpInTurn()
         readOn()
     }
 
@@ -261,7 +263,8 @@ final class ConnectionHandler {
     }
 
     /// Requests more input, unless earlier requests or responses have to be finished first.
-    private func readOn() {
+    func readOn() {
+        if changes?.holdsInput == true { return }
         guard let outlet, isActive, !isReadPending else { return }
         let buffered = inbound?.readableBytes ?? 0
         if hasYielded, buffered > 0 { return }
@@ -313,6 +316,7 @@ final class ConnectionHandler {
             machine.clock.taken(Int64(machine.responses.sentByteCount) - Int64(outlet.unsentByteCount), at: now)
         }
         if outlet.isRemote, evictIfStalled(now, outlet) || expireInputWait(now) || yieldDescriptor() { return }
+        hasNotedDatabase = false
         expireStreams(now)
         session.transactions?.expire(at: MonotonicClock.nanoseconds())
         expireClaimWaits()

@@ -62,6 +62,7 @@ final class LoopContext {
         self.pools = pools
         self.eventLoop = eventLoop
         eventLoop.partNanosecondsMax = policy.partNanosecondsMax
+        eventLoop.bulk.pace(while: pools.activeDatabases, coreCount: UsableCores.count)
         self.policy = policy
         changes = ChangeScheduler(node, eventLoop)
         executor = Executor(

@@ -66,9 +66,9 @@ final class SocketConnection: PolledDescriptor {
             return close()
         }
         // The poll is level-triggered, so the next turn reports the socket again.
-        if ready & NEXA_POLL_WRITABLE != 0, loop.bulk.mayRun() {
+        if ready & NEXA_POLL_WRITABLE != 0, loop.bulk.hasTimeLeft {
             register(interests & ~NEXA_POLL_WRITABLE)
-            sendUnsent()
+            loop.chargeAsBulk(sendUnsent)
             if !hasUnsent, !isClosed, !awaitsHandshake { handler.becameWritable() }
         }
         guard ready & NEXA_POLL_READABLE != 0, !isClosed else { return }

@@ -154,7 +154,7 @@ package final class SocketLoop: @unchecked Sendable {
         }
         // On the loop: from another thread their callbacks would be posted, and retain it for ever.
         while let timer = timers.pop(at: .distantFuture) { timer.fire(isDue: false) }
-        while bulk.hasDeferred { runBulk() }
+        while let work = bulk.next(isFirst: true, at: .max) { work() }
         runTasks()
         Glibc.close(pollDescriptor)
         Glibc.close(wakeDescriptor)
@@ -197,12 +197,14 @@ package final class SocketLoop: @unchecked Sendable {
 
     /// How long to wait for sockets; negative: for ever.
     private func sleepNanoseconds() -> Int64 {
-        if !tasks.isEmpty || mustBlock || bulk.hasDeferred { return 0 }
+        if !tasks.isEmpty || mustBlock { return 0 }
+        let pause: Int64? = bulk.hasDeferred ? Int64(bulk.pause(at: MonotonicClock.nanoseconds())) : nil
+        if pause == 0 { return 0 }
         // `post` reads this flag after it has added its task: either the task is seen here, or `post` wakes the loop.
         isAsleep.store(true, ordering: .sequentiallyConsistent)
         if hasPosted.load(ordering: .sequentiallyConsistent) { return 0 }
-        guard let next = timers.deadline else { return -1 }
-        return max(0, (next - .now()).nanoseconds)
+        guard let next = timers.deadline else { return pause ?? -1 }
+        return min(max(0, (next - .now()).nanoseconds), pause ?? .max)
     }
 
     private func runTasks() {
@@ -226,11 +228,21 @@ package final class SocketLoop: @unchecked Sendable {
 
     private func runBulk() {
         var isFirst = true
-        while let work = bulk.next(isFirst: exchange(&isFirst, with: false)) { work() }
+        while let work = bulk.next(isFirst: exchange(&isFirst, with: false), at: MonotonicClock.nanoseconds()) {
+            chargeAsBulk(work)
+        }
     }
 
-    /// Runs `work` now, or in a later turn if this one has sent enough.
-    func runAsBulk(_ work: @escaping () -> Void) { if !bulk.postpone(work) { work() } }
+    /// Runs `work` now, or in a later turn if `BulkOutput` says so.
+    func runAsBulk(of database: String, _ work: @escaping () -> Void) {
+        if !bulk.postpone(work, of: database, at: MonotonicClock.nanoseconds()) { chargeAsBulk(work) }
+    }
+
+    func chargeAsBulk(_ work: () -> Void) {
+        let start: UInt64 = MonotonicClock.nanoseconds()
+        work()
+        bulk.charge(from: start, to: MonotonicClock.nanoseconds())
+    }
 
     private func runTimers() {
         let now = NIODeadline.now()
