@@ -121,3 +121,17 @@ def test_a_read_only_user_gets_explanations_and_changes_only_their_password(tmp_
             console.open(f"#/{route}")
             expect(main).to_contain_text(text)
             expect(main.get_by_role("alert")).to_have_count(0)
+
+
+def test_a_grant_on_one_collection_offers_writing_documents_only_there(tmp_path, make_console):
+    with Node(tmp_path / "node", *NODE_OPTIONS) as node:
+        Api(node)("POST", "/users", {"username": "ann", "password": "a", "role": "admin"})
+        admin = Api(node, "ann", "a")
+        admin("POST", "/users", {"username": "app", "password": "b", "role": "write_data", "databases": {"default": "read", "default/mine": "write_data"}})
+        for name in ("mine", "other"):
+            admin("POST", f"/collections/{name}/bulk", [{"_id": f"in-{name}"}])
+        console = make_console(node).open("#/d/default/c/mine").log_in("app", "b")
+        expect(console.button("Insert")).to_be_visible()
+        expect(console.open("#/d/default/c/other").page.locator("main")).to_contain_text("in-other")
+        expect(console.button("Insert")).to_have_count(0)
+        expect(console.open("#/d/default/c/mine/indexes").page.locator("main")).to_contain_text("needs write access")

@@ -32,11 +32,20 @@ export function basicAuthorization(username, password) {
 
 export const isAdmin = () => session.role === "admin";
 
-/** @param {string} [database] Without it: whether the user may write to any new database. */
-export function canWrite(database) {
+/**
+ * @param {string} [database] Without it: whether the user may write to any new database.
+ * @param {string} [collection] Without it: to the whole database.
+ * @param {string[]} [roles] Those that suffice.
+ */
+export function canWrite(database, collection, roles = ["write"]) {
   const grants = new Map(Object.entries(session.databases ?? {}));
-  return isAdmin() ||
-    session.role === "write" && (!grants.size || grants.get(database ?? "") === "write");
+  const isGranted = [database ?? "", `${database}/${collection ?? ""}`].some((name) => roles.includes(grants.get(name) ?? ""));
+  return isAdmin() || roles.includes(session.role ?? "") && (!grants.size || isGranted);
+}
+
+/** @param {{database: string, collection: string}} target */
+export function canWriteDocuments(target) {
+  return canWrite(target.database, target.collection, ["write_data", "write"]);
 }
 
 /**

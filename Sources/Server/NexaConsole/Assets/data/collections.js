@@ -24,7 +24,7 @@ const NAME_HINT = "A letter or _, then letters, digits, _ . or -";
 /** @param {Page} page */
 export default async function (page) {
   const outlet = h("div.stack", loadingState()), run = taskRunner(outlet, page.signal);
-  const writable = () => [...catalog.keys()].filter(canWrite);
+  const writable = () => [...catalog.keys()].filter((name) => canWrite(name));
   const actions = h("div.row");
   page.root.append(pageHeader("Collections", null, actions), outlet);
   const render = () => run(async (signal) => {
@@ -76,7 +76,7 @@ async function databaseCard(page, database, names, signal) {
     {
       title: "Actions",
       class: "actions",
-      cell: (row) => canWrite(database) &&
+      cell: (row) => canWrite(database, row.collection) &&
         dropButton("collection", row.collection, collectionPath(row), "its documents and indexes"),
     },
   ];

@@ -5,7 +5,7 @@ import { ApiError, collectionPath, fetchExact, request, transfer, TYPED } from "
 import { fill, h } from "../core/dom.js";
 import { clip, formatBytes } from "../core/format.js";
 import { parse, stringify } from "../core/json.js";
-import { canWrite } from "../core/session.js";
+import { canWriteDocuments } from "../core/session.js";
 import { button, copyButton } from "../ui/controls.js";
 import { confirmByName, openDialog } from "../ui/dialog.js";
 import { notice } from "../ui/layout.js";
@@ -57,7 +57,7 @@ export const openDocument = (page, id, onChange) =>
 
 /** @param {Page} page @param {Id} id @param {Version} base @param {() => unknown} onChange */
 function showDocument(page, id, base, onChange) {
-  const query = addressOf(page, id), writable = canWrite(page.database), folds = new Folds();
+  const query = addressOf(page, id), writable = canWriteDocuments(page), folds = new Folds();
   const original = stringify(folds.fold(base.fields), "  ");
   const editor = jsonEditor({ label: "Document", value: original, rows: 8, readOnly: !writable });
   const edited = () => folds.unfold(editor.object());

@@ -1,7 +1,7 @@
 // The Documents tab: the collection in key order. It reads one page.
 
 import { h } from "../core/dom.js";
-import { canWrite } from "../core/session.js";
+import { canWriteDocuments } from "../core/session.js";
 import { button, input } from "../ui/controls.js";
 import { emptyState } from "../ui/layout.js";
 import { toastError } from "../ui/toast.js";
@@ -14,7 +14,7 @@ import { resultsView } from "./results.js";
 
 /** @param {import("../core/router.js").Page} page */
 export default function (page) {
-  const writable = canWrite(page.database);
+  const writable = canWriteDocuments(page);
   const count = countButton(page), source = querySource(page, {});
   const reload = () => results.reload();
   const id = input({ placeholder: "Open by _id", "aria-label": "Open by _id", required: true });

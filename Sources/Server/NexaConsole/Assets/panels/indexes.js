@@ -22,7 +22,7 @@ const INTERVAL_MS = 2000;
 
 /** @param {import("../core/router.js").Page} page */
 export default function indexes({ root, signal, database, collection }) {
-  const target = { database, collection }, isWritable = canWrite(database);
+  const target = { database, collection }, isWritable = canWrite(database, collection);
   const title = h("span", "Indexes"), body = h("div", loadingState());
 
   /** @param {Index} index */

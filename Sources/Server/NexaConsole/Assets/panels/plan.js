@@ -118,8 +118,9 @@ function suggestion(target, keys, onBuilt) {
   }
   const element = notice("accent", h("div.row",
     h("span.grow", "An index on ", h("strong", formatKeys(keyPairs(keys))), " would help this query.",
-      progress, !canWrite(target.database) && " Creating it needs write access to the database."),
-    canWrite(target.database) && button("Create index", create, { icon: "bolt", kind: "primary" })));
+      progress, !canWrite(target.database, target.collection) && " Creating it needs write access to the database."),
+    canWrite(target.database, target.collection) &&
+    button("Create index", create, { icon: "bolt", kind: "primary" })));
   element.classList.add("suggestion");
   return element;
 }

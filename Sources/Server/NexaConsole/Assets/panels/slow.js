@@ -61,7 +61,7 @@ export default function slow({ root, signal, parameters }) {
     };
     return h("div.row.advice", { "data-key": text },
       h("span.name", h("span.muted", "Suggested index: "), h("strong", text)),
-      canWrite(database)
+      canWrite(database, collection)
         ? button("Create index", create, { icon: "bolt" })
         : h("span.muted", "(needs write access)"));
   }
