@@ -14,7 +14,8 @@ import Testing
         [
             .collections(database: nil), .collections(database: "d"), .documents(targetInDatabase), .namedDocument, .databases,
             .session, .changes, .consumers, .consumer("n"), .batch(database: nil), .batch(database: "d"),
-            .database("d"), .databaseStatistics("d"), .databaseLimits("d"), .logIn, .users, .newUser, .user("n"), .live, .ready,
+            .database("d"), .databaseStatistics("d"), .databaseLimits("d"), .databaseRename("d"), .logIn, .users, .newUser,
+            .user("n"), .live, .ready,
             .health, .metrics,
             .status, .statistics, .openAPI, .operations, .operation(id: "1"), .compactions, .compaction(id: "1"),
             .slowQueries, .load, .channels, .channel("n"),
@@ -41,6 +42,7 @@ import Testing
         case .database: "/databases/{database}"
         case .databaseStatistics: "/databases/{database}/stats"
         case .databaseLimits: "/databases/{database}/limits"
+        case .databaseRename: "/databases/{database}/rename"
         case .logIn: "/auth/login"
         case .session: "/auth/session"
         case .batch(let database): database == nil ? "/batch" : "/databases/{database}/batch"

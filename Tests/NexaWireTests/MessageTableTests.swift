@@ -158,7 +158,8 @@ struct MessageTableTests {
             repeatable == [
                 "ALTER_COLLECTION", "ALTER_INDEX", "BATCH_WRITE", "COMMIT", "CREATE", "CREATE_COLLECTION", "CREATE_DATABASE",
                 "CREATE_INDEX", "DELETE",
-                "DELETE_BY_FILTER", "DROP_COLLECTION", "DROP_DATABASE", "DROP_INDEX", "RENAME_COLLECTION", "UPDATE",
+                "DELETE_BY_FILTER", "DROP_COLLECTION", "DROP_DATABASE", "DROP_INDEX", "RENAME_COLLECTION", "RENAME_DATABASE",
+                "UPDATE",
                 "UPDATE_BY_FILTER",
             ])
     }

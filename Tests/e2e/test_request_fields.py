@@ -267,6 +267,7 @@ BODIES = {
     "CollectionOptions": [{}],
     "Validation": [{"validator": {}}],
     "Rename": [{"to": "renamed"}],
+    "DatabaseRename": [{"to": "renamed"}],
     "NewIndex": [{"keys": "n"}],
     "IndexChange": [{"expire_after": 1}],
     "CompactionScope": [{}],

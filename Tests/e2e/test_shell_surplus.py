@@ -36,7 +36,7 @@ COLLECTION_METHODS = {
 DATABASE_METHODS = {
     "compact": "", "createCollection": "'created', OPTIONS", "currentOp": "",
     "dropDatabase": "OPTIONS", "getCollection": "'c'", "getCollectionInfos": "OPTIONS",
-    "getCollectionNames": "", "killOp": "999999", "stats": "",
+    "getCollectionNames": "", "killOp": "999999", "renameDatabase": "'renamed', OPTIONS", "stats": "",
     "runCommand": "{collMod: 'c', validator: {}}",
 }
 CHAIN_METHODS = {

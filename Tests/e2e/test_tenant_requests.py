@@ -2,6 +2,7 @@
 
 The expected results follow from a request's permission and fields, and from the lists below.
 """
+import functools
 import json
 import sys
 
@@ -26,6 +27,11 @@ OF_A_DATABASE = {"CREATE_DATABASE", "GET_DATABASE_STATS", "GET_VECTORS", "CREATE
 WITHOUT_GROWTH = {"DELETE", "DELETE_BY_FILTER", "DROP_COLLECTION", "DROP_INDEX", "DROP_CHANNEL", "DROP_CONSUMER", "ALTER_COLLECTION",
                   "ALTER_INDEX", "RENAME_COLLECTION", "OPEN_CHANNEL", "CREATE_CONSUMER", "ADVANCE_CONSUMER", "CREATE_DATABASE",
                   "CREATE_COLLECTION", "CREATE_INDEX", "BUILD_HNSW_INDEX"}
+#: Their filter is not evaluated within the request.
+KEEPING_A_FILTER = {"SUBSCRIBE_CHANGES", "CREATE_INDEX"}
+#: A billion steps for each document.
+ENDLESS = {"$expr": {"$lt": [functools.reduce(
+    lambda body, _: {"$reduce": {"input": {"$range": [0, 1_000]}, "initialValue": 0, "in": {"$add": ["$$value", body]}}}, range(3), "$n"), 0]}}
 each_request = pytest.mark.parametrize("entry", REQUESTS, ids=lambda each: each.name)
 
 
@@ -39,13 +45,20 @@ def served(tmp_path_factory):
             admin.ok(wire.CREATE, database=database, collection="kept", data={"text": "x" * 100})
         limit(admin, "full", max_stored_bytes=50)
         limit(admin, "crowded", max_connections=1)
-        with log_in(node, "write", database="crowded") as holder:
+        for database in ("streaming", "hurried"):
+            admin.ok(wire.CREATE, database=database, collection="kept", data={"n": 1, "body": "red mugs", "vector": [1, 0]})
+        admin.ok(wire.CREATE_INDEX, database="hurried", collection="kept", keys={"body": 1}, text={})
+        limit(admin, "streaming", max_streams=1)
+        limit(admin, "hurried", max_request_ms=50)
+        add_user(admin, "holder")
+        with log_in(node, "holder", database="crowded") as holder:
             holder.ok(wire.COUNT, collection="kept")
+            holder.ok(wire.SUBSCRIBE_CHANGES, database="streaming", collection="kept")
             wait_until(lambda: admin.ask(wire.CREATE, {"database": "full", "collection": "kept", "data": {}}).code, "the limit")
             yield node
 
 
-def respond(node, user, entry, database="shop", collection="mine"):
+def respond(node, user, entry, database="shop", collection="mine", **more):
     """Sends the table's example for these names, on a new connection."""
     request = json.loads(entry.example)
     request.pop("database", None)
@@ -56,8 +69,8 @@ def respond(node, user, entry, database="shop", collection="mine"):
     request |= {"RENAME_COLLECTION": {"to": "result"}, "MATERIALIZE": {"pipeline": [{"$merge": "result"}]},
                 "BATCH_WRITE": {"operations": None, "documents": [{}]}, "CHANGE_PASSWORD": {"username": user, "new_password": "made-up"},
                 "CURSOR_CREDIT": {"stream": "malformed, so that it has a response"}}.get(entry.name, {})
-    with log_in(node, user, database=database, features=["compact", "transactions"]) as link:
-        return link.ask(entry.byte, request)
+    with log_in(node, user, database=database, features=["compact", "transactions", "stream"]) as link:
+        return link.ask(entry.byte, request | more)
 
 
 @each_request
@@ -93,3 +106,24 @@ def test_a_connection_beyond_the_limit_of_a_database_is_refused_every_request_th
     assert (response.code == "QUOTA_EXCEEDED") == is_refused, response.value
     if is_refused:
         assert (response.value["setting"], response.value["limit"], response.value["database"]) == ("max_connections", 1, "crowded")
+
+
+@each_request
+def test_a_database_at_its_limit_of_streams_refuses_only_what_opens_one(served, entry):
+    with log_in(served, "root", database="streaming") as admin:
+        admin.insert("mine", [{"name": "Ann", "age": 31}] * 3)
+    is_cursor = entry.field("stream") is not None and entry.permission == "read"
+    more = {"stream": True, "batch_size": 1} | ({"pipeline": []} if entry.field("pipeline") else {}) if is_cursor else {}
+    response = respond(served, "write", entry, "streaming", **more)
+    assert (response.code == "QUOTA_EXCEEDED") == (is_cursor or entry.name == "SUBSCRIBE_CHANGES"), response.value
+    if response.code == "QUOTA_EXCEEDED":
+        assert (response.value["setting"], response.value["limit"], response.value["database"]) == ("max_streams", 1, "streaming")
+
+
+@pytest.mark.parametrize("entry", [each for each in REQUESTS if (each.field("filters") or each.field("pipeline")) and each.name not in KEEPING_A_FILTER],
+                         ids=lambda each: each.name)
+def test_the_time_limit_ends_every_request_that_evaluates_a_filter(served, entry):
+    stages = [{"$match": ENDLESS}] + [{"$merge": "result"}] * (entry.name == "MATERIALIZE")
+    more = {"filters": ENDLESS} if entry.field("filters") else {"pipeline": stages}
+    response = respond(served, "write", entry, "hurried", "kept", **more)
+    assert (response.code, response.value.get("setting"), response.value.get("limit")) == ("TIMEOUT", "max_request_ms", 50), response.value

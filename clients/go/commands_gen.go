@@ -64,6 +64,8 @@ const (
 	CommandCreateDatabase Command = 0x41
 	// CommandAlterDatabase replaces the limits of a database.
 	CommandAlterDatabase Command = 0x4A
+	// CommandRenameDatabase renames a database atomically, or swaps two.
+	CommandRenameDatabase Command = 0x57
 	// CommandDropDatabase drops a database with its collections.
 	CommandDropDatabase Command = 0x42
 	// CommandGetDatabaseStats returns the size of a database.
@@ -306,6 +308,11 @@ var specs = [256]*spec{
 
 	CommandAlterDatabase: {"ALTER_DATABASE", true, false, []string{
 		"limits", "database", "durability", "w", "wtimeout_ms", "timeout_ms",
+	}},
+
+	CommandRenameDatabase: {"RENAME_DATABASE", true, false, []string{
+		"database", "to", "swap", "move_grants", "op_id", "durability", "w", "wtimeout_ms",
+		"timeout_ms",
 	}},
 
 	CommandDropDatabase: {"DROP_DATABASE", true, false, []string{

@@ -23,6 +23,7 @@ var sampleOptions = map[string]Option{
 	"Collation": WithCollation(Collation{Locale: "en"}), "Collection": WithCollection("other"),
 	"Database": WithDatabase("other"), "DatabaseRoles": WithDatabaseRoles(map[string]DatabaseRole{}),
 	"Dimensions": WithDimensions(7), "DropTarget": WithDropTarget(), "Durability": WithDurability("os"),
+	"MoveGrants": WithMoveGrants(), "Swap": WithSwap(),
 	"Effort": WithEffort("fast"), "EffortPercent": WithEffortPercent(7), "Exact": WithExact(),
 	"ExpireAfter": WithExpireAfter(time.Hour), "Field": WithField("other"), "Filter": WithFilter(M{"n": 7}),
 	"Highlight": WithHighlight(HighlightOptions{}), "Hint": WithHint("none"), "IfMatch": WithIfMatch(7),

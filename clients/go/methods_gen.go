@@ -63,6 +63,13 @@ func (c *Client) CreateDatabase(ctx context.Context, database string, opts ...Op
 	return err
 }
 
+// RenameDatabase renames a database atomically, or swaps two.
+func (c *Client) RenameDatabase(ctx context.Context, database string, to string, opts ...Option) error {
+	r := c.request(CommandRenameDatabase).set("database", database).set("to", to).with(opts)
+	_, err := r.do(ctx)
+	return err
+}
+
 // DropDatabase drops a database with its collections.
 func (c *Client) DropDatabase(ctx context.Context, database string, opts ...Option) error {
 	r := c.request(CommandDropDatabase).set("database", database).with(opts)

@@ -209,6 +209,18 @@ func WithDropTarget() Option {
 	return Option{"drop_target", true}
 }
 
+// WithSwap sets "swap". Exchanges the collections of two existing databases. Their grants and
+// limits stay.
+func WithSwap() Option {
+	return Option{"swap", true}
+}
+
+// WithMoveGrants sets "move_grants". Rewrites the grants that name the database, so that its users
+// keep their access.
+func WithMoveGrants() Option {
+	return Option{"move_grants", true}
+}
+
 // WithRole sets "role". Default: read.
 func WithRole(value Role) Option {
 	return Option{"role", value}

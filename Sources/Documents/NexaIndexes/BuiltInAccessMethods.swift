@@ -9,4 +9,9 @@ extension IndexAccessMethods {
     package static func builtIn(_ engine: Engine) -> IndexAccessMethods {
         IndexAccessMethods([SecondaryAccessMethod(), VectorAccessMethod(engine), TextAccessMethod(engine)])
     }
+
+    /// The types of `builtIn`.
+    package static var builtInTypes: [any IndexAccessMethod.Type] {
+        [SecondaryAccessMethod.self, VectorAccessMethod.self, TextAccessMethod.self]
+    }
 }

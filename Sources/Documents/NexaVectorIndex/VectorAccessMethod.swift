@@ -17,6 +17,10 @@ package final class VectorAccessMethod: IndexAccessMethod {
         cache = VectorCache(engine)
     }
 
+    package static func keySpaces(ofIndex id: UInt32, stored entry: MessagePackValue) -> [UInt32] {
+        VectorIndexState(stored: entry, at: 0)?.keySpaces.map(\.id) ?? []
+    }
+
     /// Accepts a request with the field `vector`.
     package func definition(in request: IndexRequest) throws(DocumentError) -> (any CatalogIndexDefinition)? {
         guard let options = request.fields.raw(.vector) else { return nil }

@@ -98,6 +98,8 @@ extension Executor {
         case .createCollection: return try CatalogCommands(executor: self).createCollection(&call, payload, session, output)
         case .renameCollection, .alterCollection, .alterIndex:
             return respond(try AlterCommands(executor: self).alter(&call, payload, session), call, session, output)
+        case .renameDatabase:
+            return respond(try AlterCommands(executor: self).renameDatabase(&call, payload), call, session, output)
         case .alterDatabase:
             return respond(try AlterCommands(executor: self).alterDatabase(&call, payload), call, session, output)
         case .describeCollection:

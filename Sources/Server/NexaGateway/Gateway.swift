@@ -184,6 +184,7 @@ extension Exchange {
         case (.database(let name), _): try await dropDatabase(name)
         case (.databaseStatistics(let name), _): try await databaseStatistics(name)
         case (.databaseLimits(let name), _): try await setLimits(ofDatabase: name)
+        case (.databaseRename(let name), _): try await renameDatabase(name)
         case (.logIn, _): try await logIn()
         case (.session, _): try await session()
         case (.batch(let database), _): try await batch(in: database)

@@ -25,7 +25,7 @@ import Testing
         .alterCollection, .alterIndex, .dropConsumer, .dropChannel,
     ])
     private static let administering: Set<MessageType> = [
-        .dropDatabase, .createUser, .deleteUser, .listUsers, .alterUser, .compact, .alterDatabase,
+        .dropDatabase, .createUser, .deleteUser, .listUsers, .alterUser, .compact, .alterDatabase, .renameDatabase,
     ]
     private static let replicating = Set(MessageType.allCases.filter { (0x60...0x7F).contains($0.rawValue) })
 

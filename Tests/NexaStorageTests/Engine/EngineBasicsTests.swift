@@ -19,6 +19,19 @@ func smallOptions() -> EngineOptions {
 }
 
 @Suite struct EngineBasicsTests {
+    @Test func anOldPositionCanBePinnedUntilSomethingIsMerged() throws {
+        let engine = try Engine.open(directory: "/db", fileSystem: CrashFileSystem(), options: smallOptions())
+        let old = try engine.writeDurably { $0.put("key", "old") }
+        try engine.writeDurably { $0.put("key", "new") }
+        #expect(try !engine.stepCompaction())
+        let snapshot = try #require(engine.makeSnapshot(at: old))
+        #expect(try engine.text("key", at: old) == "old")
+        snapshot.release()
+        try engine.flush()
+        #expect(engine.makeSnapshot(at: old) == nil)
+        try engine.close()
+    }
+
     @Test func waitingForAWriteThatNeverComesFails() throws {
         let engine = try Engine.open(directory: "/db", fileSystem: CrashFileSystem(), options: smallOptions())
         let lsn = try engine.write { $0.put("a", "1") }

@@ -67,10 +67,15 @@ class TLSProxy:
 
     def __exit__(self, *_):
         async def stop():
+            # A connection that was just accepted gets its transport in a task that needs the open server.
+            self.loop.remove_reader(self.server.sockets[0])
+            await asyncio.sleep(0)
             self.server.close()
             tasks = [task for task in asyncio.all_tasks() if task is not asyncio.current_task()]
             [task.cancel() for task in tasks]
             await asyncio.gather(*tasks, return_exceptions=True)
+            # Transports close their sockets in a later turn.
+            await asyncio.sleep(0)
 
         asyncio.run_coroutine_threadsafe(stop(), self.loop).result(10)
         self.loop.call_soon_threadsafe(self.loop.stop)

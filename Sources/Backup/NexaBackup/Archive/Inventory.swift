@@ -8,6 +8,9 @@ import NexaSystem
 package struct Inventory: Sendable {
     /// Oldest first.
     package let backups: [BackupManifest]
+    /// The backups on which WAL is replayed: those of the whole store, and those of a database
+    /// that were asked for.
+    let bases: [BackupManifest]
     /// Manifests that cannot be read.
     package let damage: [String]
     /// By key.
@@ -23,10 +26,17 @@ package struct Inventory: Sendable {
     /// Why the newest position of an epoch is on no timeline, or its head cannot be read.
     package private(set) var unreadable: [(epoch: Epoch, reason: String)] = []
 
-    /// - Parameter listing: the `logObjects` of an earlier inventory, which saves a request for
-    ///   each 1,000 segments.
-    package init(_ repository: BackupRepository, listing: [StoredObject]? = nil) throws(BackupError) {
+    /// - Parameters:
+    ///   - listing: the `logObjects` of an earlier inventory, which saves a request for each 1,000
+    ///     segments.
+    ///   - named: is a base even if it has only one database.
+    ///   - database: its backups are bases if there is none of the whole store.
+    package init(
+        _ repository: BackupRepository, listing: [StoredObject]? = nil, named: BackupName? = nil, database: String? = nil
+    ) throws(BackupError) {
         (backups, damage) = try repository.manifests()
+        let scope: String? = backups.contains { $0.database == nil } ? nil : database
+        bases = backups.filter { $0.database == scope || $0.name == named }
         var objects: [StoredObject] = if let listing { listing } else { try repository.list(SegmentName.folder) }
         var heads: [Epoch: SegmentHeader] = [:]
         var unreadable: [(epoch: Epoch, reason: String)] = []
@@ -61,7 +71,7 @@ package struct Inventory: Sendable {
 
     /// The part of the repository that belongs to a history.
     package func timeline(_ history: EpochHistory, head: SegmentHeader?) -> Timeline {
-        Timeline(history, segments: segments, backups: backups, head: head, steps: steps)
+        Timeline(history, segments: segments, backups: bases, head: head, steps: steps)
     }
 
     /// Whose data the backups and the archive are.
@@ -89,7 +99,7 @@ package struct Inventory: Sendable {
     private mutating func findTimelines(_ repository: BackupRepository) throws(BackupError) {
         typealias Tip = (epoch: Epoch, lsn: LSN, history: EpochHistory?, key: String?)
         var tips: [Tip] = heads.values.map { ($0.name.epoch, $0.name.last, $0.history, nil) }
-        tips += backups.map { ($0.checkpoint.point.epoch, $0.lsn, EpochHistory($0.checkpoint.epochs), nil) }
+        tips += bases.map { ($0.checkpoint.point.epoch, $0.lsn, EpochHistory($0.checkpoint.epochs), nil) }
         tips += segments.map { ($0.name.epoch, $0.name.last, heads[$0.name.epoch]?.history, $0.name.key) }
         for tip in tips.sorted(by: { ($0.epoch, $0.lsn) > ($1.epoch, $1.lsn) })
         where !timelines.contains(where: { $0.history.contains(epoch: tip.epoch, lsn: tip.lsn) }) {

@@ -81,7 +81,7 @@ extension BackupCreation {
                     Throttle.sleep(pause)
                     throttle.take(count, now: .now)
                     let get = SnapshotGet(id: snapshot.id, file: plan[next].file, offset: asked, byteCount: count)
-                    try connected { () throws(ClientError) in try source.ask(get) }
+                    try Self.connected { () throws(ClientError) in try source.ask(get) }
                     owed.append((get, next))
                     asked += count
                 } else {
@@ -114,7 +114,7 @@ extension BackupCreation {
         report(progress)
     }
 
-    private func connected<R>(_ body: () throws(ClientError) -> R) throws(Interruption) -> R {
+    static func connected<R>(_ body: () throws(ClientError) -> R) throws(Interruption) -> R {
         do throws(ClientError) { return try body() } catch { throw .connection(error) }
     }
 
@@ -122,7 +122,8 @@ extension BackupCreation {
         do throws(StorageError) { return try body() } catch { throw .failed(.storage(error)) }
     }
 
-    private mutating func take(_ get: SnapshotGet, into file: PartFile) throws(Interruption) {
+    /// The response to `get`, which is the oldest request.
+    static func receive(_ get: SnapshotGet, from source: any CheckpointSource) throws(Interruption) -> [UInt8] {
         guard let piece = try connected({ () throws(ClientError) in try source.next() }) else { throw .checkpointGone }
         let header = piece.header
         let hash = piece.bytes.withUnsafeBytes { nexa_xxh3($0.baseAddress, $0.count, 0) }
@@ -131,8 +132,13 @@ extension BackupCreation {
         else {
             throw .connection(.disconnected(operation: "fetching a checkpoint", reason: "a chunk does not match its request"))
         }
-        try stored { () throws(StorageError) in try file.append(piece.bytes) }
-        progress.fetchedByteCount += UInt64(piece.bytes.count)
+        return piece.bytes
+    }
+
+    private mutating func take(_ get: SnapshotGet, into file: PartFile) throws(Interruption) {
+        let bytes: [UInt8] = try Self.receive(get, from: source)
+        try stored { () throws(StorageError) in try file.append(bytes) }
+        progress.fetchedByteCount += UInt64(bytes.count)
     }
 
     private mutating func finishing(_ body: () throws(ObjectFinisher.Failure) -> Void) throws(Interruption) {

@@ -38,6 +38,8 @@ package struct BackupCreation {
         package var patience = Duration.seconds(60)
         /// Reads the whole backup from the repository before it is committed.
         package var verifies: Bool = false
+        /// Backs up only this database.
+        package var database: String?
 
         package init(name: BackupName, createdAt: Int64, source: String) {
             self.name = name
@@ -101,11 +103,12 @@ package struct BackupCreation {
         if let first = damage.first { throw .damaged("\(first). Make that backup readable or delete it") }
         defer { if let heldID { source.done(heldID) } }
         let staging: Staging = try BackupError.storing { () throws(StorageError) in try repository.store.staging() }
-        let snapshot = try fetch(known, into: staging)
+        let (cluster, checkpoint): (ClusterID, CheckpointManifest) = try fetch(known, into: staging)
         let earlier = known.reduce(into: Set<BackupObject>()) { $0.formUnion($1.objects) }
         var manifest = BackupManifest(
             name: options.name, createdAt: options.createdAt, source: source.name ?? options.source, newByteCount: 0,
-            clusterID: snapshot.clusterID, checkpoint: snapshot.checkpoint)
+            clusterID: cluster, checkpoint: checkpoint)
+        manifest.database = options.database
         manifest.newByteCount = manifest.objects.subtracting(earlier).reduce(0) { $0 + $1.byteCount }
         manifest.takenAt = source.checkpointTime ?? options.createdAt
         if options.verifies { try verify(manifest) }
@@ -132,15 +135,20 @@ package struct BackupCreation {
     // MARK: - Fetching
 
     /// Fetches until the repository has all files of one checkpoint.
-    private mutating func fetch(_ known: [BackupManifest], into staging: Staging) throws(BackupError) -> SnapshotManifest {
+    private mutating func fetch(_ known: [BackupManifest], into staging: Staging) throws(BackupError) -> (
+        ClusterID, CheckpointManifest
+    ) {
         var snapshot = try begin(resuming: nil)
         var beginningCount = 1
         while true {
             try check(snapshot, known)
-            let plan = try plan(snapshot, staging)
+            let plan: [Wanted] = options.database == nil ? try plan(snapshot, staging) : []
             do throws(Interruption) {
+                if let database = options.database {
+                    return (snapshot.clusterID, try extract(database, from: snapshot, into: staging))
+                }
                 try fetch(plan, of: snapshot, into: staging)
-                return snapshot
+                return (snapshot.clusterID, snapshot.checkpoint)
             } catch {
                 let id = snapshot.id
                 switch error {
@@ -151,10 +159,13 @@ package struct BackupCreation {
                 case .connection(let failure): snapshot = try resume(id, after: failure)
                 }
                 resumptionCount += 1
-                if snapshot.id != id { beginningCount += 1 }
+                // The backup of a database starts over.
+                if snapshot.id != id || options.database != nil { beginningCount += 1 }
                 guard beginningCount <= Self.beginningCountMax else {
                     throw .refused(
-                        "the node gave up \(beginningCount - 1) checkpoints before all of one was here: is its disk full?")
+                        options.database != nil
+                            ? "the backup was interrupted \(beginningCount - 1) times: is the connection unstable, or the node's disk full?"
+                            : "the node gave up \(beginningCount - 1) checkpoints before all of one was here: is its disk full?")
                 }
             }
         }

@@ -8,7 +8,8 @@
 //      "epochs": [[epoch, first lsn], ...], "files": [{"name": "...", "bytes": n, "digest": "16 hex digits"}, ...]}
 //     xxh3 0123456789abcdef
 //
-// `log` is unused. Older manifests lack `taken`.
+// `log` is unused. Older manifests lack `taken`. The backup of one database has `"database": name` and
+// version 2, so that release 1.0 does not take it for a backup of the whole store.
 
 import CSupport
 import NexaReplication
@@ -19,6 +20,7 @@ import NexaWire
 package struct BackupManifest: Equatable, Sendable {
     static let format = "nexadb backup"
     package static let version: UInt64 = 1
+    private static let databaseVersion: UInt64 = 2
     /// The limit when a manifest is read. One with as many files as a checkpoint can have is smaller.
     static let byteCountMax = 32 << 20
 
@@ -34,6 +36,8 @@ package struct BackupManifest: Equatable, Sendable {
     /// `none` for a node without a cluster.
     package var clusterID: ClusterID
     package var checkpoint: CheckpointManifest
+    /// The only database that the backup has; nil if it has the whole store.
+    package var database: String?
 
     package init(
         name: BackupName, createdAt: Int64, source: String, newByteCount: UInt64, clusterID: ClusterID,
@@ -54,8 +58,9 @@ package struct BackupManifest: Equatable, Sendable {
 
     package func encoded() -> [UInt8] {
         let point = checkpoint.point
-        let value: MessagePackValue = .map([
-            .init("format", .string(Self.format)), .init("version", .uint(Self.version)), .init("name", .string(name.text)),
+        var entries: [MessagePackValue.Entry] = [
+            .init("format", .string(Self.format)), .init("version", .uint(database == nil ? Self.version : Self.databaseVersion)),
+            .init("name", .string(name.text)),
             .init("created", .int(createdAt)), .init("source", .string(source)), .init("new_bytes", .uint(newByteCount)),
             .init("taken", .int(takenAt)), .init("store", .string(checkpoint.storeUUID.description)),
             .init("cluster", .string(Hex.string(clusterID.high) + Hex.string(clusterID.low))),
@@ -80,8 +85,9 @@ package struct BackupManifest: Equatable, Sendable {
                             .init("digest", .string(Hex.string(file.digest))),
                         ])
                     })),
-        ])
-        var bytes = Array((JSONText.write(value, indent: 1) + "\n").utf8)
+        ]
+        if let database { entries.insert(.init("database", .string(database)), at: 3) }
+        var bytes = Array((JSONText.write(.map(entries), indent: 1) + "\n").utf8)
         let hash = bytes.withUnsafeBytes { nexa_xxh3($0.baseAddress, $0.count, 0) }
         bytes += Array((Self.checksumPrefix + Hex.string(hash) + "\n").utf8)
         return bytes
@@ -99,11 +105,12 @@ package struct BackupManifest: Equatable, Sendable {
         let fields = Fields(try Self.checked(bytes))
         guard try fields.text("format") == Self.format else { throw Problem(reason: "it is not a backup manifest") }
         let version = try fields.number("version")
-        guard version == Self.version else {
+        guard version == Self.version || version == Self.databaseVersion else {
             throw Problem(reason: "it has version \(version), which this program does not know")
         }
         guard let name = BackupName(try fields.text("name")) else { throw Problem(reason: "its name is invalid") }
         self.name = name
+        database = version == Self.databaseVersion ? try fields.text("database") : nil
         createdAt = try fields.time("created")
         // Without `taken`, a minute is allowed for the node's flush.
         takenAt = fields.map["taken"] == nil ? min(createdAt + 60_000_000, Fields.timeMax) : try fields.time("taken")

@@ -26,6 +26,12 @@ package struct BackupName: Hashable, Comparable, Sendable, CustomStringConvertib
     /// The time as a name, so that names sort by time: `20261126T070012Z`.
     package init(at seconds: Int64) { text = Self.format(seconds, "%Y%m%dT%H%M%SZ") }
 
+    /// For the backup of one database: `20261126T070012Z-shop`, truncated if it is too long.
+    package init(at seconds: Int64, of database: String) {
+        let time = BackupName(at: seconds)
+        self = BackupName(String("\(time)-\(database)".prefix(Self.byteCountMax))) ?? time
+    }
+
     /// The name of a backup that a node takes by itself: `auto-20261126T070012Z`.
     package init(scheduledAt seconds: Int64) { text = "auto-" + BackupName(at: seconds).text }
 

@@ -26,22 +26,23 @@ package enum BackupRemoval {
         return try remove(Set(names).sorted(), of: repository)
     }
 
-    /// Removes all but the newest `count` backups and the newest of each timeline in use. Refuses
-    /// to if a manifest cannot be read, because the age of that backup is unknown, and if the
-    /// newest backup lacks files, because the older ones may be the only complete ones.
+    /// Removes all but the newest `count` backups of the whole store, as many of each database, and
+    /// the newest of each timeline in use. Refuses to if a manifest cannot be read, because the age
+    /// of that backup is unknown, and if a newest backup lacks files, because the older ones may be
+    /// the only complete ones.
     package static func keep(_ count: Int, of repository: BackupRepository) throws(BackupError) -> Outcome {
         let lock: any FileLock = try repository.lock()
         defer { lock.release() }
         let inventory: Inventory = try Inventory(repository)
-        let manifests: [BackupManifest] = inventory.backups
+        let series: [String?: [BackupManifest]] = Dictionary(grouping: inventory.backups, by: \.database)
         if let first = inventory.damage.first { throw .damaged("\(first). Make that backup readable or delete it by its name") }
-        if manifests.count > count, let newest = manifests.last {
-            try repository.requireObjects(of: newest, otherwise: "nothing was removed")
-        }
+        try repository.requireObjects(
+            of: series.values.filter { $0.count > count }.compactMap(\.last), otherwise: "nothing was removed")
         // A newer backup may be of a trial restore, or of writes that a failover has rolled back.
-        let since: Int64 = (manifests.suffix(count).map(\.takenAt).min() ?? 0) - liveMicroseconds
+        let since: Int64 = (series[nil]?.suffix(count).map(\.takenAt).min() ?? 0) - liveMicroseconds
         let needed: [BackupName?] = inventory.timelines.filter { $0.completeUntil > max(0, since) }.map { $0.backups.last?.name }
-        let names: [BackupName] = manifests.dropLast(count).map(\.name).filter { !needed.contains($0) }
+        let old: Set<BackupName> = Set(series.values.flatMap { $0.dropLast(count) }.map(\.name))
+        let names: [BackupName] = inventory.backups.map(\.name).filter { old.contains($0) && !needed.contains($0) }
         return try remove(names, of: repository, listing: inventory.logObjects)
     }
 
@@ -54,7 +55,7 @@ package enum BackupRemoval {
         if let first = inventory.damage.first { throw .damaged("\(first); nothing has expired") }
         let cutoff: Int64? = Retention.cutoff(on: inventory.timeline(own, head: nil), interval: interval, retention: period)
         let retention = Retention(inventory, cutoff: min(cutoff ?? .min, now - period), own: own)
-        for anchor in retention.anchors { try repository.requireObjects(of: anchor, otherwise: "nothing has expired") }
+        try repository.requireObjects(of: retention.anchors, otherwise: "nothing has expired")
         return try remove(retention.expiredBackups, of: repository, retention)
     }
 
@@ -78,6 +79,7 @@ package enum BackupRemoval {
         try BackupError.storing { () throws(StorageError) in
             try store.remove(garbage.map(\.key))
             let staging: Staging = try store.staging()
+            try staging.removeExtraction()
             for name in try staging.fileSystem.list(staging.directory)
             where BackupObject.isName(name[...]) || name == BackupRepository.manifestPartName {
                 try staging.fileSystem.remove(Path.join(staging.directory, name))

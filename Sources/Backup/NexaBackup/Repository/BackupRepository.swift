@@ -105,22 +105,30 @@ package struct BackupRepository: Sendable {
 
     /// The objects of `checkpoint` that are absent or have another length. Reads no content.
     func missingObjects(of checkpoint: CheckpointManifest) throws(BackupError) -> Set<BackupObject> {
-        let lengths: [String: UInt64] = Dictionary(try list("objects").map { ($0.key, $0.byteCount) }) { first, _ in first }
+        let lengths: [String: UInt64] = try objectLengths()
         return Set(checkpoint.files.map { BackupObject($0) }.filter { lengths[$0.key] != $0.byteCount })
     }
 
-    /// Throws unless every object of the backup exists with its full length.
-    func requireObjects(of manifest: BackupManifest, otherwise outcome: String) throws(BackupError) {
-        guard let key = try missingObjects(of: manifest.checkpoint).map(\.key).min() else { return }
-        throw .damaged(
-            "\(store.location(of: key)) of backup \(manifest.name) is missing or has the wrong size: \(outcome); "
-                + "nexadb backup verify says more")
+    private func objectLengths() throws(BackupError) -> [String: UInt64] {
+        Dictionary(try list("objects").map { ($0.key, $0.byteCount) }) { first, _ in first }
+    }
+
+    /// Throws unless every object of the backups exists with its full length.
+    func requireObjects(of manifests: [BackupManifest], otherwise outcome: String) throws(BackupError) {
+        let lengths: [String: UInt64] = manifests.isEmpty ? [:] : try objectLengths()
+        for manifest in manifests {
+            guard let key = manifest.objects.filter({ lengths[$0.key] != $0.byteCount }).map(\.key).min() else { continue }
+            throw .damaged(
+                "\(store.location(of: key)) of backup \(manifest.name) is missing or has the wrong size: \(outcome); "
+                    + "nexadb backup verify says more")
+        }
     }
 
     /// How the stored object differs from what it should be; nil if it does not. Reads all of it.
     func mismatch(of object: BackupObject) throws(StorageError) -> String? {
-        let path: String = store.location(of: object.key)
-        return try object.mismatch(at: path, StoreView(store, keys: [path: object.key]))
+        let file = CheckpointManifest.File(
+            name: object.isTable ? StoreLayout.tableName(0) : object.name, byteCount: object.byteCount, digest: object.digest)
+        return try object.mismatch(at: StoreView.layout.path(ofFile: file.name), StoreView([file], in: store))
     }
 
     /// Checks a complete part and makes it the object. If its content is wrong, removes the part

@@ -86,7 +86,7 @@ package struct BackupVerification {
         report.damage += damage
         if let live = inventory.timelines.max(by: { $0.completeUntil < $1.completeUntil }), live.head != nil,
             live.backups.isEmpty,
-            !inventory.backups.isEmpty
+            !inventory.bases.isEmpty
         {
             report.damage.append("the timeline of epoch \(live.epoch) was archived last, but has no backup to replay its WAL on")
         }

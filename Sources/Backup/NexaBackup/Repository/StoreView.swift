@@ -3,45 +3,83 @@ import NexaObjectStore
 import NexaReplication
 import NexaStorage
 import NexaSystem
+import NexaWAL
+import Synchronization
 
-/// Objects as a read-only file system, so that the engine's code can read a backup in place.
+/// The files of a checkpoint as a read-only file system, so that the engine's code can read a
+/// backup, or a node's checkpoint, in place.
 final class StoreView: FileSystem {
-    /// Where the files of a backup appear.
+    typealias Opener = @Sendable (CheckpointManifest.File) throws(StorageError) -> any ReadableFile
+
+    /// Where the files appear.
     static let layout = StoreLayout(directory: "backup")
 
-    private let store: any ObjectStore
-    /// The key behind each path.
-    private let keys: [String: String]
+    /// By path.
+    private let files: [String: CheckpointManifest.File]
+    private let locate: @Sendable (CheckpointManifest.File) -> String
+    private let opener: Opener
+    fileprivate let readCount = Atomic<UInt64>(0)
 
-    init(_ store: any ObjectStore, keys: [String: String]) {
-        self.store = store
-        self.keys = keys
+    /// - Parameter locate: says where a file really is, for messages.
+    init(
+        _ files: [CheckpointManifest.File], locate: @escaping @Sendable (CheckpointManifest.File) -> String,
+        open: @escaping Opener
+    ) {
+        self.files = Dictionary(files.map { (Self.layout.path(ofFile: $0.name), $0) }) { first, _ in first }
+        self.locate = locate
+        opener = open
+    }
+
+    convenience init(_ files: [CheckpointManifest.File], in store: any ObjectStore) {
+        self.init(
+            files, locate: { store.location(of: BackupObject($0).key) },
+            open: { file throws(StorageError) in try store.open(BackupObject(file).key) })
     }
 
     convenience init(_ manifest: BackupManifest, in repository: BackupRepository) {
-        var keys: [String: String] = [:]
-        for file in manifest.checkpoint.files { keys[Self.layout.path(ofFile: file.name)] = BackupObject(file).key }
-        self.init(repository.store, keys: keys)
+        self.init(manifest.checkpoint.files, in: repository.store)
+    }
+
+    var readByteCount: UInt64 { readCount.load(ordering: .relaxed) }
+
+    /// Runs code that reads the files, and names the real place of one that is damaged.
+    func reading<R>(_ body: () throws(StorageError) -> R) throws(BackupError) -> R {
+        do throws(StorageError) {
+            return try body()
+        } catch .corruption(let corruption) {
+            throw BackupError(reading: .corruption(corruption), files[corruption.file].map(locate) ?? corruption.file)
+        } catch .io(_, let path, ENOENT) where files.values.contains(where: { locate($0) == path }) {
+            throw .damaged("\(path) is missing")
+        } catch {
+            throw .storage(error)
+        }
+    }
+
+    /// The store's manifest, which must agree with `checkpoint`.
+    func state(of checkpoint: CheckpointManifest) throws(StorageError) -> ManifestState {
+        let state: ManifestState? = try ManifestReader.read(directory: Self.layout.directory, fileSystem: self)?.state
+        if let state, checkpoint.contradiction(of: state) == nil { return state }
+        let path: String = files.keys.first { ManifestFileName.manifestID(Path.name(of: $0)) != nil } ?? Self.layout.directory
+        throw .corruption(Corruption(file: path, offset: 0, reason: checkpoint.contradiction(of: state) ?? "", remedy: ""))
     }
 
     func open(_ path: String, _ mode: OpenMode) throws(StorageError) -> any File {
         guard mode == .read else { throw Self.refuse(path) }
-        guard let key = keys[path] else { throw .io(operation: "open", path: path, errno: ENOENT) }
-        return ObjectFile(path: path, object: try store.open(key))
+        guard let file = files[path] else { throw .io(operation: "open", path: path, errno: ENOENT) }
+        return ObjectFile(path: path, object: try opener(file), view: self)
     }
 
     func byteCount(of path: String) throws(StorageError) -> UInt64 {
-        guard let key = keys[path], let byteCount = try store.byteCount(of: key) else {
-            throw .io(operation: "stat", path: path, errno: ENOENT)
-        }
-        return byteCount
+        let file: any File = try open(path, .read)
+        defer { file.closeOrLog() }
+        return try file.byteCount()
     }
 
     func list(_ directory: String) throws(StorageError) -> [String] {
-        keys.keys.filter { Path.directory(of: $0) == directory }.map { Path.name(of: $0) }.sorted()
+        files.keys.filter { Path.directory(of: $0) == directory }.map { Path.name(of: $0) }.sorted()
     }
 
-    func exists(_ path: String) -> Bool { keys[path] != nil }
+    func exists(_ path: String) -> Bool { files[path] != nil }
     func identity(of path: String) throws(StorageError) -> FileIdentity { throw Self.refuse(path) }
     func rename(_ from: String, to: String) throws(StorageError) { throw Self.refuse(from) }
     func remove(_ path: String) throws(StorageError) { throw Self.refuse(path) }
@@ -58,14 +96,14 @@ final class StoreView: FileSystem {
 private final class ObjectFile: File {
     let path: String
     private let object: any ReadableFile
+    private let view: StoreView
 
-    init(path: String, object: any ReadableFile) {
-        self.path = path
-        self.object = object
-    }
+    init(path: String, object: any ReadableFile, view: StoreView) { (self.path, self.object, self.view) = (path, object, view) }
 
     func read(into buffer: UnsafeMutableRawBufferPointer, at offset: UInt64) throws(StorageError) -> Int {
-        try object.read(into: buffer, at: offset)
+        let count: Int = try object.read(into: buffer, at: offset)
+        view.readCount.add(UInt64(count), ordering: .relaxed)
+        return count
     }
 
     func byteCount() throws(StorageError) -> UInt64 { try object.byteCount() }
@@ -79,18 +117,22 @@ extension BackupManifest {
     /// How the manifest of the store in `directory` differs from this one; nil if both name the same tables at the same
     /// position of the same history.
     func contradiction(in directory: String, _ fileSystem: any FileSystem) throws(StorageError) -> String? {
-        guard let found = try ManifestReader.read(directory: directory, fileSystem: fileSystem)?.state else {
-            return "there is no manifest of a store"
-        }
+        checkpoint.contradiction(of: try ManifestReader.read(directory: directory, fileSystem: fileSystem)?.state)
+    }
+}
+
+extension CheckpointManifest {
+    fileprivate func contradiction(of found: ManifestState?) -> String? {
+        guard let found else { return "there is no manifest of a store" }
         let tables = Set(
             found.files.values.map {
-                CheckpointManifest.File(name: StoreLayout.tableName($0.number), byteCount: $0.byteCount, digest: $0.digest)
+                File(name: StoreLayout.tableName($0.number), byteCount: $0.byteCount, digest: $0.digest)
             })
-        guard found.storeUUID == checkpoint.storeUUID, found.flushedLSN == checkpoint.point.lsn,
-            (found.epochs.last?.epoch ?? 1) == checkpoint.point.epoch,
-            let history = EpochHistory(found.epochs), history == EpochHistory(checkpoint.epochs)
+        guard found.storeUUID == storeUUID, found.flushedLSN == point.lsn,
+            (found.epochs.last?.epoch ?? 1) == point.epoch,
+            let history = EpochHistory(found.epochs), history == EpochHistory(epochs)
         else { return "the store's manifest and the backup's have different LSNs" }
-        guard tables == Set(checkpoint.files.filter { StoreLayout.tableNumber($0.name) != nil }) else {
+        guard tables == Set(files.filter { StoreLayout.tableNumber($0.name) != nil }) else {
             return "the store's manifest names other files than the backup's"
         }
         return nil

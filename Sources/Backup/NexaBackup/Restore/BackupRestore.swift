@@ -3,6 +3,8 @@
 //     RESTORING, durably ─► files copied and checked ─► WAL replayed ─► a new epoch, ─► RESTORING goes
 //                                                                        or a cluster
 //
+// For one database or collection, an `Extraction` takes the place of the copy and the replay.
+//
 // Invariants: while the file RESTORING exists, no node opens the directory, and another restore into it starts from nothing. So
 // a node sees either the whole backup or none of it. RESTORING is removed only under the directory's lock. Each file is read
 // back from the new disk and checked.
@@ -24,14 +26,17 @@ package struct BackupRestore {
         /// The current time in seconds since 1970. It becomes the new epoch, which is therefore above all epochs that were
         /// counted up from 1, and differs between restores.
         package var seconds: Int64
-        /// Changes the restored store before a node can open it. Not for a follower.
-        package var edit: (@Sendable (Engine) throws(BackupError) -> Void)?
+        /// Restores only this. Not for a follower.
+        package var selection: Selection?
+        /// The store is only for `CollectionCopy`, so a selection needs neither users nor index entries.
+        package var isScratch: Bool = false
 
         package init(seconds: Int64) { self.seconds = seconds }
     }
 
     package enum Progress: Sendable {
         case copying(byteCount: UInt64, total: UInt64)
+        case extracting(byteCount: UInt64)
         case replaying(recordCount: UInt64, total: UInt64)
     }
 
@@ -43,6 +48,8 @@ package struct BackupRestore {
         package var time: Int64?
         /// The new epoch; nil for a follower.
         package var epoch: Epoch?
+        /// Of the backup's files.
+        package var readByteCount: UInt64
     }
 
     /// Bounds the memtables of the replay.
@@ -78,6 +85,15 @@ package struct BackupRestore {
         guard options.join == nil || plan?.clusterID ?? manifest.clusterID != .none else {
             throw .refused("\(manifest.name) is from a standalone node and cannot seed a follower")
         }
+        var options: Options = options
+        if let database = manifest.database {
+            guard options.join == nil else { throw .refused("\(manifest.name) has only one database and cannot seed a follower") }
+            // With the WAL, the database may have another name at the target.
+            guard plan != nil || options.selection?.database ?? database == database else {
+                throw .missing("backup \(manifest.name) has only the database \(database)")
+            }
+            options.selection = options.selection ?? Selection(database: database, collection: nil)
+        }
         self.manifest = manifest
         self.plan = plan
         self.repository = repository
@@ -93,20 +109,11 @@ package struct BackupRestore {
             if isInterrupted() { throw .interrupted }
             progress(state)
         }
-        try repository.requireObjects(of: manifest, otherwise: "nothing was restored")
+        if options.selection == nil { try repository.requireObjects(of: [manifest], otherwise: "nothing was restored") }
         let lock: any FileLock = try claim()
         defer { lock.release() }
-        try FileCopy(from: repository.store, to: layout, fileSystem).run(manifest.checkpoint.files) { count throws(BackupError) in
-            try poll(.copying(byteCount: count, total: manifest.checkpoint.byteCount))
-        }
-        let reason: String? = try BackupError.storing { () throws(StorageError) in
-            for directory in [layout.tableDirectory, layout.logDirectory, layout.directory] {
-                try fileSystem.syncDirectory(directory)
-            }
-            return try manifest.contradiction(in: layout.directory, fileSystem)
-        }
-        if let reason { throw .damaged("\(manifest.name): \(reason)") }
-        var outcome = Outcome(manifest: manifest, lsn: manifest.lsn)
+        var outcome = Outcome(manifest: manifest, lsn: manifest.lsn, readByteCount: manifest.checkpoint.byteCount)
+        if let selection = options.selection { try extract(selection, &outcome, poll) } else { try copy(poll) }
         guard options.join == nil || plan != nil else {
             try finish(nil, &outcome)
             return outcome
@@ -114,19 +121,16 @@ package struct BackupRestore {
         // `Engine.open` takes the directory's lock itself.
         lock.release()
         var engineOptions: EngineOptions =
-            plan == nil && options.edit == nil
+            plan == nil && options.selection == nil
             ? EngineOptions(memoryByteCount: 64 << 20) : .documents(memoryByteCount: Self.memoryByteCount)
         engineOptions.follows = true
         let engine: Engine = try BackupError.storing { [engineOptions] () throws(StorageError) in
             try Engine.open(directory: layout.directory, fileSystem: fileSystem, options: engineOptions)
         }
         do throws(BackupError) {
-            if let plan {
-                var replay = LogReplay(plan, into: engine)
-                let total: UInt64 = plan.lsn - manifest.lsn
-                try replay.run { lsn throws(BackupError) in
-                    try poll(.replaying(recordCount: min(lsn - manifest.lsn, total), total: total))
-                }
+            if let plan, options.selection == nil {
+                var replay = LogReplay(plan)
+                try replay.run(into: engine, poll: poll)
                 (outcome.lsn, outcome.time) = (replay.lsn, replay.time)
             }
             try finish(engine, &outcome)
@@ -138,6 +142,33 @@ package struct BackupRestore {
         return outcome
     }
 
+    private func copy(_ poll: (Progress) throws(BackupError) -> Void) throws(BackupError) {
+        try FileCopy(from: repository.store, to: layout, fileSystem).run(manifest.checkpoint.files) { count throws(BackupError) in
+            try poll(.copying(byteCount: count, total: manifest.checkpoint.byteCount))
+        }
+        let reason: String? = try BackupError.storing { () throws(StorageError) in
+            for directory in [layout.tableDirectory, layout.logDirectory, layout.directory] {
+                try fileSystem.syncDirectory(directory)
+            }
+            return try manifest.contradiction(in: layout.directory, fileSystem)
+        }
+        if let reason { throw .damaged("\(manifest.name): \(reason)") }
+    }
+
+    /// The store keeps its identity only if it keeps the catalog. Otherwise nothing in its history
+    /// would say that the other databases are gone.
+    private func extract(
+        _ selection: Selection, _ outcome: inout Outcome, _ poll: (Progress) throws(BackupError) -> Void
+    ) throws(BackupError) {
+        let content: Extraction.Content = options.isScratch ? .documents : manifest.database == nil ? .withCatalog : .withIndexes
+        let view = StoreView(manifest, in: repository)
+        let extraction = Extraction(
+            selection: selection, content: content, source: view, checkpoint: manifest.checkpoint, plan: plan)
+        let identity: StoreUUID = content == .withCatalog ? manifest.checkpoint.storeUUID : .random()
+        let (checkpoint, time) = try extraction.run(into: layout, fileSystem, as: identity, poll: poll)
+        (outcome.lsn, outcome.time, outcome.readByteCount) = (checkpoint.point.lsn, time, view.readByteCount)
+    }
+
     private func finish(_ engine: Engine?, _ outcome: inout Outcome) throws(BackupError) {
         if let join = options.join {
             try BackupError.storing { () throws(StorageError) in try join(layout.directory, plan?.clusterID ?? manifest.clusterID)
@@ -146,7 +177,7 @@ package struct BackupRestore {
             let epoch: Epoch = max(max(engine.epoch, plan?.newestEpoch ?? 0) + 1, Epoch(clamping: options.seconds))
             _ = try BackupError.storing { () throws(StorageError) in try engine.beginEpoch(epoch) }
             outcome.epoch = epoch
-            try options.edit?(engine)
+            if manifest.database == nil, !options.isScratch { try options.selection?.dropOthers(in: engine) }
         }
         try BackupError.storing { () throws(StorageError) in try endRestoring() }
     }

@@ -38,7 +38,6 @@ package struct CollectionCopy {
     private static let batchByteCount: Int = 1 << 20
     private static let batchCount: Int = 2_000
     private static let skippedCountMax: Int = 100
-    private static let stagingPrefix: String = "nexadb_restoring_"
 
     private let source: Selection
     private let target: Selection
@@ -77,15 +76,9 @@ package struct CollectionCopy {
 
     private static func digest(_ text: String) -> String { Hex.string(nexa_xxh3(text, text.utf8.count, 0)) }
 
-    private func stagingName(of name: String) -> String { Self.stagingPrefix + Self.digest(name) + tag }
+    private func stagingName(of name: String) -> String { RestoreStaging.prefix + Self.digest(name) + tag }
 
-    /// Other names with the prefix are those of users' collections.
-    private static func isStaging(_ name: String) -> Bool {
-        let digests: [Substring] = name.dropFirst(stagingPrefix.count).split(separator: "_", omittingEmptySubsequences: false)
-        return name.hasPrefix(stagingPrefix) && digests.count == 2 && digests.allSatisfy { Hex.value($0) != nil }
-    }
-
-    private func isOwnStaging(_ name: String) -> Bool { Self.isStaging(name) && name.hasSuffix(tag) }
+    private func isOwnStaging(_ name: String) -> Bool { RestoreStaging.isName(name) && name.hasSuffix(tag) }
 
     private func exists(_ selection: Selection) -> BackupError {
         .conflict("\(selection) exists: choose a new name, or pass --missing-only to add the documents that it lacks")
@@ -101,7 +94,10 @@ package struct CollectionCopy {
         // An interrupted copy of a database may have renamed some of its collections.
         let isResumed: Bool = names.contains(where: isOwnStaging)
         let isTaken: Bool =
-            target.collection.map(names.contains) ?? (!isResumed && names.contains { !Self.isStaging($0) })
+            target.collection.map(names.contains) ?? (!isResumed && names.contains { !RestoreStaging.isName($0) })
+        if isTaken, !addsMissing, target.collection == nil, names.contains(where: RestoreStaging.isName) {
+            throw .conflict("\(target) holds an unfinished restore of another moment or source: drop it, or choose a new name")
+        }
         guard addsMissing || !isTaken else { throw exists(target) }
         return Set(names)
     }
@@ -111,17 +107,17 @@ package struct CollectionCopy {
         let store: DocumentStore = try BackupError.inDocuments { () throws(DocumentError) in
             try DocumentStore(engine: engine, accessMethods: .builtIn(engine))
         }
-        let selected: [Collection] = try source.collections(in: store.catalog.view)
-        let collections: [Collection] = selected.filter { source.collection != nil || !Self.isStaging($0.name) }
-        for other in selected where source.collection == nil && Self.isStaging(other.name) {
+        let selected: [Collection] = source.collections(in: store.catalog.view)
+        let collections: [Collection] = selected.filter { source.collection != nil || !RestoreStaging.isName($0.name) }
+        for other in selected where source.collection == nil && RestoreStaging.isName(other.name) {
             outcome.notes.append("\(other.name) is left out: a restore was filling it; --collection restores it")
         }
         let existing: Set<String> = try existingCollections()
         do throws(BackupError) {
             if existing.isEmpty { _ = try request(.createDatabase, nil) }
         } catch .node(let error) where error.code == "CONFLICT" {}
-        let ownPrefix: String = Self.stagingPrefix + (target.collection.map(Self.digest) ?? "")
-        for name in existing where Self.isStaging(name) && name.hasPrefix(ownPrefix) && !name.hasSuffix(tag) {
+        let ownPrefix: String = RestoreStaging.prefix + (target.collection.map(Self.digest) ?? "")
+        for name in existing where RestoreStaging.isName(name) && name.hasPrefix(ownPrefix) && !name.hasSuffix(tag) {
             _ = try request(.dropCollection, name)
         }
 
@@ -152,6 +148,19 @@ package struct CollectionCopy {
                 throw .conflict("\(staging) has changed during the restore: is another one running?")
             }
             _ = try request(.renameCollection, staging, [.init("to", .string(name))])
+        }
+        if source.collection == nil, let limits = store.catalog.view.limits(of: source.database) { try copy(limits) }
+    }
+
+    /// Limits come last, because they may forbid the copy. A target keeps those that it has.
+    private mutating func copy(_ limits: TenantLimits) throws(BackupError) {
+        guard try request(.getDatabaseStats, nil)["limits"]?.mapValue?.isEmpty ?? true else { return }
+        let given: [MessagePackValue.Entry] = limits.entries
+        guard !addsMissing else { return outcome.notes.append("the database had limits then; --missing-only does not set them") }
+        do throws(BackupError) {
+            _ = try request(.alterDatabase, nil, given)
+        } catch .node(let error) where error.code != nil {
+            outcome.notes.append("the limits of the database are left out: \(error)")
         }
     }
 

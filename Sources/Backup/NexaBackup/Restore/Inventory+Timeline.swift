@@ -26,7 +26,7 @@ extension Inventory {
     ) throws(BackupError) -> Timeline {
         guard let newest = timelines.first else {
             if let reason = damage.first ?? unreadable.first?.reason { throw .damaged(reason) }
-            throw .missing("\(repository.location) holds no backup")
+            throw .missing(noBase(in: repository) ?? "\(repository.location) holds no backup")
         }
         if let epoch {
             let found: Timeline? =
@@ -58,6 +58,13 @@ extension Inventory {
         }
         guard candidates.count <= 1 else { throw .conflict("several timelines have that target: \(choices(candidates))") }
         return candidates.first ?? newest
+    }
+
+    /// Nil unless all backups are of other databases.
+    func noBase(in repository: BackupRepository) -> String? {
+        guard bases.isEmpty, let database = backups.last?.database else { return nil }
+        return "\(repository.location) holds no backup of the whole store, only of single databases, such as \(database): "
+            + "a restore from one needs its name, or --database with the name that the database had then"
     }
 
     private func choices(_ timelines: [Timeline]) -> String {

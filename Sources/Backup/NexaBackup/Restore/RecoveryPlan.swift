@@ -24,12 +24,14 @@ package struct RecoveryPlan: Sendable {
     /// - Parameters:
     ///   - name: the backup to start from; by default the newest before the target.
     ///   - epoch: chooses the timeline.
+    ///   - database: the only one that will be restored.
     ///   - node: without `epoch`, chooses the timeline if the repository is that node's.
     package init(
-        _ target: RecoveryTarget, from name: BackupName?, epoch: Epoch?, node: NodeHistory? = nil, local: LocalLog?,
+        _ target: RecoveryTarget, from name: BackupName?, epoch: Epoch?, database: String? = nil, node: NodeHistory? = nil,
+        local: LocalLog?,
         in repository: BackupRepository
     ) throws(BackupError) {
-        let inventory: Inventory = try Inventory(repository)
+        let inventory: Inventory = try Inventory(repository, named: name, database: database)
         let own: Timeline? = epoch == nil ? node.flatMap(inventory.timeline(of:)) : nil
         let timeline: Timeline = if let own { own } else { try inventory.timeline(for: target, epoch: epoch, in: repository) }
         let isChosen: Bool = epoch != nil || own != nil
@@ -40,7 +42,7 @@ package struct RecoveryPlan: Sendable {
         hidden = inventory.unreadable.first { $0.epoch == timeline.epoch || (!isChosen && $0.epoch > timeline.epoch) }?.reason
         reader = LogReader(repository, timeline, local: local)
         guard let oldest = timeline.backups.first else {
-            throw .missing("\(repository.location) holds WAL, but no backup to replay it on")
+            throw .missing(inventory.noBase(in: repository) ?? "\(repository.location) holds WAL, but no backup to replay it on")
         }
         backup = oldest
         switch target {

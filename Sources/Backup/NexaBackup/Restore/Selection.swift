@@ -16,25 +16,32 @@ package struct Selection: Equatable, Sendable, CustomStringConvertible {
 
     package var description: String { collection.map { "collection \(database).\($0)" } ?? "database \(database)" }
 
-    /// Throws `missing`, with the names that exist, if the selection does not.
-    func collections(in catalog: CatalogView) throws(BackupError) -> [Collection] {
+    /// The ids of its collections by name. Throws `missing`, with the names that exist, if the
+    /// selection does not.
+    func collections(in catalog: CatalogImage) throws(BackupError) -> [String: UInt32] {
         func missing(_ names: [String]) -> BackupError {
             let known: String = names.prefix(20).joined(separator: ", ") + (names.count > 20 ? ", ..." : "")
             return .missing("there was no \(self) at that moment" + (names.isEmpty ? "" : "; there were: \(known)"))
         }
-        guard let all = catalog.collections(of: database) else { throw missing(catalog.databaseNames) }
+        guard catalog.databaseNames.contains(database) else { throw missing(catalog.databaseNames) }
+        let all: [String: UInt32] = catalog.collections(of: database)
         guard let collection else { return all }
-        guard let found = catalog.collection(database: database, name: collection) else { throw missing(all.map(\.name)) }
-        return [found]
+        guard let id = all[collection] else { throw missing(all.keys.sorted()) }
+        return [collection: id]
     }
 
-    /// Drops everything else from a restored store, except its users, and reclaims the space.
-    @Sendable package func dropOthers(in engine: Engine) throws(BackupError) {
+    func collections(in catalog: CatalogView) -> [Collection] {
+        (catalog.collections(of: database) ?? []).filter { collection == nil || $0.name == collection }
+    }
+
+    /// Drops everything else from a restored store's catalog, except its users. The drops are logged,
+    /// so that they also hold where the new timeline is restored from an older backup.
+    func dropOthers(in engine: Engine) throws(BackupError) {
         let store: DocumentStore = try BackupError.inDocuments { () throws(DocumentError) in
             try DocumentStore(engine: engine, accessMethods: .builtIn(engine))
         }
         let view: CatalogView = store.catalog.view
-        let kept: Set<UInt32> = Set(try collections(in: view).map(\.id))
+        let kept: Set<UInt32> = Set(collections(in: view).map(\.id))
         try BackupError.inDocuments { () throws(DocumentError) in
             for name in view.databaseNames {
                 guard name == database || name == CatalogView.defaultDatabase else {
@@ -49,7 +56,6 @@ package struct Selection: Equatable, Sendable, CustomStringConvertible {
         try BackupError.storing { () throws(StorageError) in
             try engine.syncLog()
             try engine.flush()
-            try engine.compactAll()
         }
     }
 }

@@ -413,6 +413,17 @@ extension Request {
         return request
     }
 
+    /// Renames a database atomically, or swaps two.
+    static func renameDatabase(
+        database: String, to: String, swap: Bool? = nil, moveGrants: Bool? = nil
+    ) -> Request {
+        var request = Request(.renameDatabase, isWrite: true, database: database)
+        request.add("to", scalar: to)
+        request.add("swap", scalar: swap)
+        request.add("move_grants", scalar: moveGrants)
+        return request
+    }
+
     /// Drops a database with its collections.
     static func dropDatabase(database: String) -> Request {
         Request(.dropDatabase, isWrite: true, database: database)

@@ -23,6 +23,9 @@ package final class Materialization {
 
     private let destination: Destination
     private let database: String
+    /// The collection that it reads, and `Catalog.databaseRenameCount` at its start; nil if a rename
+    /// came between its snapshot and that.
+    private let input: (collection: Collection?, renameCount: Int?)
     private let options: WriteOptions
     private let merge: MergeOperations?
     private let origins: RowOrigins?
@@ -49,6 +52,8 @@ package final class Materialization {
     package init(_ worker: DocumentWorker, _ collection: Collection?, _ spec: AggregateSpec, _ options: WriteOptions)
         throws(DocumentError)
     {
+        let renameCount: Int = worker.store.catalog.databaseRenameCount
+        input = (collection, collection?.database == spec.database ? renameCount : nil)
         rows = try Aggregation(worker, collection, spec)
         guard let destination = rows.destination else {
             throw DocumentError(
@@ -77,6 +82,7 @@ package final class Materialization {
         if pending.isEmpty, !isInputOver { try readPage(budget) } else { try rows.work.begin(budget) }
         guard !pending.isEmpty || isInputOver else { return false }
         (hasBegun, worker.context.mode) = (true, .committed)
+        if isReplacing { try checkDatabase(worker.store.catalog) }
         if isReplacing, staging == nil {
             staging = try StagingCollection(for: destination, in: database, worker.store.catalog, options.durability)
             collection = staging!.collection
@@ -86,8 +92,21 @@ package final class Materialization {
             try rows.work.look()
             if rows.work.isStepOver { return false }
         }
-        if isInputOver, let staging { lsn = try staging.publish(destination) }
+        if isInputOver, let staging {
+            try checkDatabase(worker.store.catalog)
+            lsn = try staging.publish(destination)
+        }
         return isInputOver
+    }
+
+    /// The target is known by name. After a rename of the database, that name would put the rows into
+    /// another one.
+    private func checkDatabase(_ catalog: Catalog) throws(DocumentError) {
+        guard catalog.databaseRenameCount != input.renameCount else { return }
+        guard input.collection?.database ?? database != database else { return }
+        throw DocumentError(
+            .conflict, "The database '\(database)' was renamed while \(isReplacing ? "$out" : "$merge") was running",
+            details: [.init("database", .string(database))])
     }
 
     /// Ends a request that has failed or was cancelled, and returns the error to respond with.
@@ -95,11 +114,7 @@ package final class Materialization {
     /// Clients take some codes to mean that nothing has happened, and send the request again. A
     /// `$merge` that has written reports those as CANCELLED.
     package func fail(with error: DocumentError) -> DocumentError {
-        var error: DocumentError = error
-        if let staging = staging.take() {
-            staging.drop()
-            error.message = error.message.replacing(staging.collection.name, with: destination.collection)
-        }
+        let error: DocumentError = staging.take()?.drop(after: error) ?? error
         guard hasBegun, !isReplacing else { return error }
         let written: MessagePackValue.Entry = .init("written", .int(Int64(count)))
         let notRetried: [ErrorCode] = [
@@ -127,9 +142,11 @@ package final class Materialization {
     private func writeBatch(_ worker: DocumentWorker) throws(DocumentError) {
         if self.collection == nil {
             let catalog: Catalog = worker.store.catalog
+            try checkDatabase(catalog)
             self.collection = try catalog.createCollection(
                 database: database, name: destination.collection, durability: options.durability
             ).collection
+            try checkDatabase(catalog)
         }
         let collection: Collection = self.collection!
         let (places, end): ([Int], Int) = try prepareBatch(collection)

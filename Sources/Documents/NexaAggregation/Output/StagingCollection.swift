@@ -36,7 +36,7 @@ struct StagingCollection {
         let suffix: String = "." + target.collection.prefix(90)
         for old in catalog.view.unsortedCollections(of: database) ?? []
         where old.name.hasPrefix("tmp.out.") && old.name.dropFirst(24) == suffix {
-            _ = try? catalog.dropCollection(database: database, name: old.name, durability: durability)
+            try Self.drop(old, catalog, durability)
         }
         let model: Collection? = catalog.view.collection(database: database, name: target.collection)
         let name: String = "tmp.out." + String(UInt64.random(in: 1 << 60...UInt64.max), radix: 16) + suffix
@@ -49,8 +49,7 @@ struct StagingCollection {
                 _ = try catalog.createIndex(index, database: database, collection: name, durability: durability)
             }
         } catch {
-            drop()
-            throw error
+            throw drop(after: error)
         }
     }
 
@@ -67,8 +66,27 @@ struct StagingCollection {
             note: nil)
     }
 
-    /// Fails on a node that has lost its leadership; the next `$out` then drops it.
-    func drop() { _ = try? catalog.dropCollection(database: target.database, name: collection.name, durability: durability) }
+    /// Returns the error to respond with. It names the collection if the drop fails too, as it does
+    /// on a node that has lost its leadership.
+    func drop(after cause: DocumentError) -> DocumentError {
+        var cause: DocumentError = cause
+        cause.message = cause.message.replacing(collection.name, with: target.collection)
+        do throws(DocumentError) {
+            try Self.drop(collection, catalog, durability)
+        } catch {
+            cause.message += " (the next $out drops the staging collection '\(collection.name)': \(error.message))"
+        }
+        return cause
+    }
+
+    /// Another `$out` may have dropped it already.
+    private static func drop(_ collection: Collection, _ catalog: Catalog, _ durability: Durability) throws(DocumentError) {
+        do throws(DocumentError) {
+            _ = try catalog.dropCollection(database: collection.database, name: collection.name, durability: durability)
+        } catch {
+            guard error.code == .noSuchCollection else { throw error }
+        }
+    }
 
     private static func indexes(of collection: Collection?) -> [IndexDefinition] {
         (collection?.secondaryIndexes ?? []).filter { $0.state == .ready || $0.state == .building }.map(\.currentDefinition)

@@ -11,6 +11,9 @@ package protocol IndexAccessMethod: AnyObject, Sendable {
     /// use.
     static var tag: UInt8 { get }
 
+    /// The ids of `CatalogIndex.keySpaces`, from a catalog entry of a store that is not open.
+    static func keySpaces(ofIndex id: UInt32, stored entry: MessagePackValue) -> [UInt32]
+
     /// Parses CREATE_INDEX. Returns nil if the request is for another method.
     func definition(in request: IndexRequest) throws(DocumentError) -> (any CatalogIndexDefinition)?
     /// Decodes a catalog entry that was written at `lsn`. Returns nil if it is malformed.
@@ -29,6 +32,7 @@ package protocol IndexAccessMethod: AnyObject, Sendable {
 }
 
 extension IndexAccessMethod {
+    package static func keySpaces(ofIndex id: UInt32, stored entry: MessagePackValue) -> [UInt32] { [id] }
     package func makeJob(for index: any CatalogIndex, of collection: Collection, _ host: JobHost) -> (any Job)? { nil }
     package func makeJobs(_ host: JobHost) -> [any Job] { [] }
     package func writeMetrics(of indexes: [CollectionIndex], _ store: DocumentStore, to text: inout PrometheusText) {}

@@ -12,6 +12,17 @@ extension Catalog {
         defer { changes.unlock() }
         let before: CatalogView = view
         guard before.hasDatabase(database) else { throw Self.noSuchDatabase(database) }
+        let batch = WriteBatch(reserve: 256)
+        put(CatalogRecord.key(.database, database.utf8), try databaseValue(of: database, with: limits), to: batch)
+        let committed: LSN = try commit(batch, durability)
+        var table: CollectionTable = before.table
+        table.setLimits(limits, of: database)
+        publish(before.replacing(table: table, at: committed))
+        return committed
+    }
+
+    /// The catalog entry of a database with these limits. Under `changes`.
+    func databaseValue(of database: String, with limits: TenantLimits) throws(DocumentError) -> [UInt8] {
         let (key, lsn, reader) = (CatalogRecord.key(.database, database.utf8), try engine.settledLSN(), engine.makeReader())
         // `default` has no entry at first.
         let createdAt: Int64? = try DocumentError.mapping { () throws(StorageError) in
@@ -20,12 +31,6 @@ extension Catalog {
             }
         }
         reader.release()
-        let batch = WriteBatch(reserve: 256)
-        put(key, CatalogRecord.databaseValue(createdAt: createdAt ?? clock.microseconds(), limits: limits), to: batch)
-        let committed: LSN = try commit(batch, durability)
-        var table: CollectionTable = before.table
-        table.setLimits(limits, of: database)
-        publish(before.replacing(table: table, at: committed))
-        return committed
+        return CatalogRecord.databaseValue(createdAt: createdAt ?? clock.microseconds(), limits: limits)
     }
 }

@@ -39,6 +39,7 @@ package final class Catalog: Sendable {
     private let indexVersionCounter = Atomic<UInt64>(1)
     /// See `renameLSN`.
     let lastRename = Atomic<LSN>(0)
+    let databaseRenames = Atomic<Int>(0)
     let formerNames = FormerNames()
     /// `formerNames` has all drops and renames after this LSN.
     let openedLSN: LSN
@@ -275,16 +276,18 @@ package final class Catalog: Sendable {
         let now = clock.microseconds()
         for collection in collections { addDropWithIndexes(of: collection, at: now, to: batch) }
         try ChannelScan(engine).addDrops(of: collections, to: batch)
-        if let database {
-            ChangeNote.drop(database: database, collection: nil, at: now).withUnsafeBytes { batch.note($0) }
-            CatalogRecord.key(.database, database.utf8).withUnsafeBytes { batch.delete(key: $0) }
-        }
+        if let database { addDrop(ofDatabase: database, at: now, to: batch) }
         let lsn = try commit(batch, drops: collections, durability, note)
         var table: CollectionTable = before.table
         for collection in collections { table.remove(collection) }
         if let database { table.removeDatabase(database) }
         publish(before.replacing(table: table, at: lsn))
         return lsn
+    }
+
+    func addDrop(ofDatabase name: String, at now: Int64, to batch: WriteBatch) {
+        ChangeNote.drop(database: name, collection: nil, at: now).withUnsafeBytes { batch.note($0) }
+        CatalogRecord.key(.database, name.utf8).withUnsafeBytes { batch.delete(key: $0) }
     }
 
     func addDropWithIndexes(of collection: Collection, at now: Int64, to batch: WriteBatch) {

@@ -81,7 +81,7 @@ enum CatalogLoader {
         return collection
     }
 
-    private static func damage(_ what: String, _ lsn: LSN) -> StorageError {
+    static func damage(_ what: String, _ lsn: LSN) -> StorageError {
         .corruption(
             Corruption(
                 file: "catalog", offset: 0, lsn: lsn, reason: "\(what) cannot be read",

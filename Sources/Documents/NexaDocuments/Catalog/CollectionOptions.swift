@@ -16,8 +16,8 @@ package struct CollectionSettings {
     }
 }
 
-/// The fields of CREATE_COLLECTION, ALTER_COLLECTION and RENAME_COLLECTION that the server does not
-/// index. A null counts as absent.
+/// The fields of CREATE_COLLECTION, ALTER_COLLECTION and the renames that the server does not index.
+/// A null counts as absent.
 package struct CollectionOptions {
     private var values: [String: MessagePackValue] = [:]
 
@@ -61,10 +61,19 @@ package struct CollectionOptions {
     /// The new name of a collection in `database`, and whether it may replace another one.
     package func renameTarget(from database: String) throws(DocumentError) -> (name: CollectionName, replaces: Bool) {
         guard let name = try text("to") else { throw Self.refusal("to", "is missing: the new name of the collection") }
-        guard let replaces = (values["drop_target"] ?? false).boolValue else {
-            throw Self.refusal("drop_target", "must be true or false")
-        }
-        return (CollectionName(database: try text("to_database") ?? database, collection: name), replaces)
+        return (CollectionName(database: try text("to_database") ?? database, collection: name), try flag("drop_target"))
+    }
+
+    package func databaseRename() throws(DocumentError) -> (target: String, kind: Catalog.DatabaseRename) {
+        guard let name = try text("to") else { throw Self.refusal("to", "is missing: the new name of the database") }
+        let (swaps, movesGrants): (Bool, Bool) = (try flag("swap"), try flag("move_grants"))
+        if swaps, movesGrants { throw Self.refusal("move_grants", "cannot be combined with 'swap'") }
+        return (name, swaps ? .swap : .move(withGrants: movesGrants))
+    }
+
+    private func flag(_ name: String) throws(DocumentError) -> Bool {
+        guard let flag = (values[name] ?? false).boolValue else { throw Self.refusal(name, "must be true or false") }
+        return flag
     }
 
     private func text(_ name: String) throws(DocumentError) -> String? {

@@ -32,8 +32,8 @@ package final class ConsumerTable: Sendable {
     }
 
     package static let countMax: Int = 10_000
-    private static let prefix: [UInt8] = [0, 0, 0, 0, 0x7F]
-    private static let rosterKey: [UInt8] = [0, 0, 0, 0, 0x81]
+    static let prefix: [UInt8] = [0, 0, 0, 0, 0x7F]
+    static let rosterKey: [UInt8] = [0, 0, 0, 0, 0x81]
 
     private let engine: Engine
     private let clock: WallClock

@@ -25,9 +25,12 @@ final class FormerNames: Sendable {
     nonisolated(unsafe) private var count = 0
     nonisolated(unsafe) private var countAtPruning = 512
 
+    /// Of several names that end in one record, only the first was ever that of a write.
     func add(_ id: UInt32, _ name: CollectionName, until lsn: LSN, oldestLSN: LSN) {
         lock.withLock {
-            if entries[id, default: [:]].updateValue(name, forKey: lsn) == nil { count += 1 }
+            guard entries[id]?[lsn] == nil else { return }
+            entries[id, default: [:]][lsn] = name
+            count += 1
             guard count > 2 * countAtPruning else { return }
             entries = entries.mapValues { $0.filter { $0.key >= oldestLSN } }.filter { !$0.value.isEmpty }
             count = entries.values.reduce(0) { $0 + $1.count }

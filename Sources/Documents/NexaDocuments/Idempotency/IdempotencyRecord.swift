@@ -25,6 +25,7 @@ package enum IdempotencyRecord {
         case createIndex, dropIndex
         case commit
         case renameCollection, alterCollection, alterIndex
+        case renameDatabase
     }
 
     static let notSynced: UInt8 = 1

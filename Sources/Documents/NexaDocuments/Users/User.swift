@@ -69,6 +69,21 @@ extension User {
         }
         return (names[0], names.count == 2 ? names[1] : nil)
     }
+
+    /// Its keys of `databases` that name a database or one of its collections.
+    package func grants(in database: String) -> [String] {
+        databases.keys.filter { $0 == database || $0.hasPrefix(database + "/") }
+    }
+
+    /// Nil if it has no grant in `source`. One that moves replaces the same one in `target`.
+    func movingGrants(from source: String, to target: String) -> User? {
+        var moved: User = self
+        for key in grants(in: source) {
+            moved.databases[key] = nil
+            moved.databases[target + key.dropFirst(source.count)] = databases[key]
+        }
+        return moved == self ? nil : moved
+    }
 }
 
 // MARK: - As it is stored

@@ -27,11 +27,7 @@ extension VectorIndex: CatalogIndex {
         return [.init("name", .string(name)), .init("keys", [[.string(definition.field), 1]]), .init("vector", options)]
     }
 
-    package var keySpaces: [(id: UInt32, suffix: String)] {
-        let state = allPartitions
-        return (state.current.map { [($0.id, "")] } ?? [])
-            + (state.next.map { [($0.id, " (next)"), ($0.stagingID, " (staging)")] } ?? [])
-    }
+    package var keySpaces: [(id: UInt32, suffix: String)] { allPartitions.keySpaces }
 
     /// Unchanged partitions keep their objects and loaded centroids.
     package func follow(_ newer: any CatalogIndex, at lsn: LSN) -> Bool {

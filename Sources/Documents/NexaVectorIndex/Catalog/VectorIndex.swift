@@ -78,4 +78,8 @@ struct VectorIndexState: Sendable {
     var next: IVFPartitions?
     var invalidCount: Int?
     var recall: RecallRecord?
+
+    var keySpaces: [(id: UInt32, suffix: String)] {
+        (current.map { [($0.id, "")] } ?? []) + (next.map { [($0.id, " (next)"), ($0.stagingID, " (staging)")] } ?? [])
+    }
 }

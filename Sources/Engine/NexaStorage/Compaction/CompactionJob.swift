@@ -11,12 +11,17 @@ extension Engine {
         try compacting.withLock { () throws(StorageError) -> Bool in
             defer { tableStore.removeDiscarded() }
             let version = views.load().view.version
-            let boundaries = snapshots.boundaries { visibleLSN }
-            if try dropCoveredTables(of: version, boundaries: boundaries) { return true }
+            // Boundaries make older positions unavailable to new pins, so they are taken only for work that is due.
+            let outlook: RetentionBoundaries = snapshots.outlook { visibleLSN }
+            if !coveredTables(of: version, boundaries: outlook).isEmpty,
+                try dropCoveredTables(of: version, boundaries: snapshots.boundaries { visibleLSN })
+            {
+                return true
+            }
             let levels: [[TableFile]] = version.files
             var policy = CompactionPolicy(options, plan)
             policy.isTiered = background.isBulkLoading.load(ordering: .relaxed)
-            guard let pick = CompactionPicker.pick(levels: levels, oldestBoundary: boundaries.positions[0], policy: policy) else {
+            guard let pick = CompactionPicker.pick(levels: levels, oldestBoundary: outlook.positions[0], policy: policy) else {
                 return false
             }
             if pick.isMove {
@@ -25,7 +30,7 @@ extension Engine {
             }
             if defersCompaction(LevelShape(levels: levels, policy: policy), isTiered: policy.isTiered) { return false }
             let space = CompactionSpace(pick, levels: levels, engine: self)
-            try merge(space, in: version, boundaries: boundaries, effort: .fast) { _ in }
+            try merge(space, in: version, boundaries: snapshots.boundaries { visibleLSN }, effort: .fast) { _ in }
             return true
         }
     }
@@ -61,9 +66,8 @@ extension Engine {
         }
     }
 
-    /// Removes the tables that a range tombstone hides whole from every reader, without reading
-    /// them (a delete-only compaction). False when there is none.
-    private func dropCoveredTables(of version: Version, boundaries: RetentionBoundaries) throws(StorageError) -> Bool {
+    /// The levels of the tables that a range tombstone hides whole from every reader, by file number.
+    private func coveredTables(of version: Version, boundaries: RetentionBoundaries) -> [UInt64: Int] {
         var covered: [UInt64: Int] = [:]
         for holder in version.levels.joined() where holder.file.rangeTombstoneCount > 0 {
             // A table that cannot be read fails its own compaction; it must not stop all others.
@@ -79,6 +83,12 @@ extension Engine {
                 }
             }
         }
+        return covered
+    }
+
+    /// Removes those without reading them (a delete-only compaction). False when there is none.
+    private func dropCoveredTables(of version: Version, boundaries: RetentionBoundaries) throws(StorageError) -> Bool {
+        let covered: [UInt64: Int] = coveredTables(of: version, boundaries: boundaries)
         guard !covered.isEmpty else { return false }
         var edit = VersionEdit()
         edit.removed = covered.sorted { $0.key < $1.key }.map { VersionEdit.RemovedFile(level: $0.value, number: $0.key) }

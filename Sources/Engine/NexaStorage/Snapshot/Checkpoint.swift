@@ -32,7 +32,7 @@ package final class Checkpoint: Sendable {
         try Self.remove(layout, fileSystem: fileSystem)
     }
 
-    static func remove(_ layout: StoreLayout, fileSystem: any FileSystem) throws(StorageError) {
+    package static func remove(_ layout: StoreLayout, fileSystem: any FileSystem) throws(StorageError) {
         // The marker is removed first: what a crash leaves is then not taken for a store.
         for directory in [layout.directory, layout.tableDirectory, layout.logDirectory] where try fileSystem.exists(directory) {
             let names = try fileSystem.list(directory)

@@ -32,22 +32,14 @@ extension Engine {
         try fileSystem.syncDirectory(directory)
 
         var edit = VersionEdit()
-        edit.storeUUID = storeUUID
         edit.added = state.files.values.sorted { $0.number < $1.number }
         edit.nextFile = state.nextFile
-        edit.flushedLSN = state.flushedLSN
         edit.counts = state.counts
         edit.epochs = epochs.all.kept(through: state.flushedLSN)
         let point = LogPoint(
             epoch: edit.epochs.last?.epoch ?? 1, lsn: state.flushedLSN, chain: try chain(at: state.flushedLSN) ?? LogChain.start)
-        // The mark is in no segment, because the copy has no log yet: its log begins behind this LSN, with this chain.
-        edit.durableMark = DurableMark(segmentID: 0, offset: 0, lsn: point.lsn, chain: point.chain)
-        try ManifestWriter.create(directory: directory, fileSystem: fileSystem, initial: edit).close()
-        try fileSystem.syncDirectory(Path.directory(of: directory))
-        withExtendedLifetime(view) {}
-        return CheckpointManifest(
-            storeUUID: storeUUID, point: point, epochs: edit.epochs,
-            files: edit.added.map { CheckpointManifest.File(table: $0) } + (try manifestFiles(in: directory)))
+        defer { withExtendedLifetime(view) {} }
+        return try CheckpointManifest.write(edit, of: storeUUID, at: point, in: directory, fileSystem)
     }
 
     /// A follower's copy holds nothing that its leader could still lose. Without a leader it cannot learn that, and after some
@@ -56,9 +48,28 @@ extension Engine {
         let start = MonotonicClock.nanoseconds()
         while shownLSN < lsn, MonotonicClock.nanoseconds() - start < 5_000_000_000 { usleep(1_000) }
     }
+}
+
+extension CheckpointManifest {
+    /// Writes the manifest that makes the tables of `edit` a checkpoint.
+    static func write(
+        _ edit: VersionEdit, of storeUUID: StoreUUID, at point: LogPoint, in directory: String, _ fileSystem: any FileSystem
+    ) throws(StorageError) -> CheckpointManifest {
+        var edit: VersionEdit = edit
+        (edit.storeUUID, edit.flushedLSN) = (storeUUID, point.lsn)
+        // The mark is in no segment, because the copy has no log yet: its log begins behind this LSN, with this chain.
+        edit.durableMark = DurableMark(segmentID: 0, offset: 0, lsn: point.lsn, chain: point.chain)
+        try ManifestWriter.create(directory: directory, fileSystem: fileSystem, initial: edit).close()
+        try fileSystem.syncDirectory(Path.directory(of: directory))
+        return CheckpointManifest(
+            storeUUID: storeUUID, point: point, epochs: edit.epochs,
+            files: edit.added.map { File(table: $0) } + (try manifestFiles(in: directory, fileSystem)))
+    }
 
     /// The manifest of a copy and its marker.
-    private func manifestFiles(in directory: String) throws(StorageError) -> [CheckpointManifest.File] {
+    private static func manifestFiles(in directory: String, _ fileSystem: any FileSystem) throws(StorageError)
+        -> [CheckpointManifest.File]
+    {
         var files: [CheckpointManifest.File] = []
         for name in try fileSystem.list(directory)
         where ManifestFileName.manifestID(name) != nil || ManifestFileName.marker(name) != nil {

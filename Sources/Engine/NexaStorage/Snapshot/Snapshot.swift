@@ -121,6 +121,11 @@ final class SnapshotList: Sendable {
     /// Snapshots that are held.
     var count: Int { lock.withLock { pins.values.reduce(0, +) } }
 
+    /// What `boundaries` would return. Nothing may be collapsed by it.
+    func outlook(visible: () -> LSN) -> RetentionBoundaries {
+        lock.withLock { RetentionBoundaries(pinned: Array(pins.keys), visible: visible()) }
+    }
+
     /// The oldest pinned position.
     var oldest: LSN? { lock.withLock { pins.keys.min() } }
 

@@ -73,6 +73,7 @@ public enum MessageType: UInt8, Sendable, CaseIterable {
     case dropChannel = 0x54
     case listChannels = 0x55
     case leaseSnapshot = 0x56
+    case renameDatabase = 0x57
     case replHello = 0x60
     case snapshotBegin = 0x61
     case snapshotGet = 0x62

@@ -153,6 +153,10 @@ extension MessageType {
             MessageRow("ALTER_DATABASE", .admin, .pool, isWrite: true, fields: [
                 .database, .durability, .writeConcern, .writeTimeoutMilliseconds, .timeoutMilliseconds
             ], others: "limits", leniency: .strict)
+        case .renameDatabase:
+            MessageRow("RENAME_DATABASE", .admin, .pool, isWrite: true, fields: [
+                .database, .opID, .durability, .writeConcern, .writeTimeoutMilliseconds, .timeoutMilliseconds
+            ], others: "to swap move_grants", leniency: .strict)
         case .dropDatabase:
             MessageRow("DROP_DATABASE", .admin, .pool, isWrite: true, fields: [
                 .database, .opID, .durability, .writeConcern, .writeTimeoutMilliseconds, .timeoutMilliseconds, .name

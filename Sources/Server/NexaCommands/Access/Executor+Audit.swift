@@ -23,7 +23,7 @@ private enum AuditRule {
         case .createUser, .alterUser, .changePassword, .deleteUser, .createDatabase, .dropDatabase, .createCollection,
             .alterCollection, .renameCollection, .dropCollection, .createIndex, .alterIndex, .dropIndex, .buildHNSWIndex,
             .materialize, .compact, .killOperation, .snapshotBegin, .snapshotDone, .createConsumer, .dropConsumer,
-            .dropChannel, .alterDatabase:
+            .dropChannel, .alterDatabase, .renameDatabase:
             self = .always
         case .commit, .abort: self = .outcome
         case .connect, .disconnect, .ping, .bind, .cancel, .cursorCredit, .unsubscribeChanges, .begin, .status, .listOperations,
@@ -45,7 +45,7 @@ extension Executor {
         ("to_database", "to_database"), ("drop_target", "drop_target"), ("drop_database", "drop_database"), ("keys", "keys"),
         ("unique", "unique"), ("expire_after", "expire_after"), ("validator", "validator"),
         ("validation_level", "validation_level"), ("before_images", "before_images"), ("operation", "operation"),
-        ("limits", "limits"),
+        ("limits", "limits"), ("swap", "swap"), ("move_grants", "move_grants"),
     ]
     /// The fields by which a batch or a stage names another collection.
     private static let collectionFields: Set<String> = outputFields.union(["collection", "from", "$unionWith"])

@@ -29,6 +29,7 @@ extension Route {
         case .databases: "/databases"
         case .database: "/databases/{database}"
         case .databaseLimits: "/databases/{database}/limits"
+        case .databaseRename: "/databases/{database}/rename"
         case .databaseStatistics: "/databases/{database}/stats"
         case .logIn: "/auth/login"
         case .session: "/auth/session"

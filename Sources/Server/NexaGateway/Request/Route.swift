@@ -48,6 +48,7 @@ package enum Route: Equatable, Sendable {
     case database(String)
     case databaseStatistics(String)
     case databaseLimits(String)
+    case databaseRename(String)
     case batch(database: String?)
     case changes
     case consumers
@@ -123,6 +124,7 @@ package enum Route: Equatable, Sendable {
         case ("databases", 1): .databases
         case ("databases", 2): .database(path[1])
         case ("databases", 3) where path[2] == "limits": .databaseLimits(path[1])
+        case ("databases", 3) where path[2] == "rename": .databaseRename(path[1])
         case ("databases", 3) where path[2] == "stats": .databaseStatistics(path[1])
         case ("databases", 3) where path[2] == "collections": .collections(database: path[1])
         case ("databases", 3) where path[2] == "batch": .batch(database: path[1])
@@ -203,6 +205,7 @@ package enum Route: Equatable, Sendable {
         case .user: [.put, .delete]
         case .slowQueries, .load: [.get, .head]
         case .databaseLimits: [.put]
+        case .databaseRename: [.post]
         case .databaseStatistics, .operations, .live, .ready, .health, .metrics, .status, .statistics, .openAPI: [.get, .head]
         }
     }

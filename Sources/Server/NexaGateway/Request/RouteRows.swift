@@ -111,6 +111,10 @@ extension RouteFields {
             parameters: FieldNames("", tolerated: "bigints keep_types _ nocache bare include_vector rev"),
             body: FieldNames("max_stored_bytes max_connections max_streams max_request_ms", tolerated: "comment")),
         RouteFields(
+            .post, "/databases/{database}/rename",
+            parameters: FieldNames("", tolerated: "bigints keep_types _ nocache bare include_vector rev"),
+            body: FieldNames("to swap move_grants", tolerated: "comment")),
+        RouteFields(
             .delete, "/databases/{database}",
             parameters: FieldNames("", tolerated: "bigints keep_types _ nocache bare include_vector rev"),
             body: FieldNames("", tolerated: "comment")),

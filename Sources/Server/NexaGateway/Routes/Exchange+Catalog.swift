@@ -91,6 +91,17 @@ extension Exchange {
         return try await success(try await ask(list.frame()))
     }
 
+    /// POST /databases/{d}/rename `{to, swap, move_grants}`
+    func renameDatabase(_ name: String) async throws(Problem) -> Answer {
+        let map = try await map()
+        try checkTagless()
+        var rename = NodeRequest(.renameDatabase)
+        rename.add("database", name)
+        rename.add(map)
+        try rename.addWriteOptions(self)
+        return try await success(try await ask(rename.frame(), isWrite: true))
+    }
+
     /// POST /databases `{name}`
     func createDatabase() async throws(Problem) -> Answer {
         let map = try await map()

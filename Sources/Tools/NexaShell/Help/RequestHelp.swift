@@ -7,6 +7,8 @@ enum RequestHelp {
         #"""
         show databases
             Lists the databases.
+        db.renameDatabase("e", {moveGrants: true})
+            Renames the current database; {swap: true} exchanges two.
         db.dropDatabase()
             Drops the current database.
         db.stats()
@@ -806,6 +808,25 @@ enum RequestHelp {
             limits: Limits
                 An empty map removes them.
             Also: database, durability, w, wtimeout_ms, timeout_ms.
+            Permission: admin.
+            """#
+        case "RENAME_DATABASE":
+            #"""
+            RENAME_DATABASE {"database": "shop", "to": "store"}
+                Renames a database atomically, or swaps two.
+            database: string
+                The database.
+            to: string
+                The new name. Without swap, CONFLICT if it is taken.
+            swap?: bool
+                Exchanges the collections of two existing databases. Their grants and
+                limits stay.
+            move_grants?: bool
+                Rewrites the grants that name the database, so that its users keep their
+                access.
+            op_id?: bytes
+                An idempotency key of 24 bytes for retries.
+            Also: durability, w, wtimeout_ms, timeout_ms.
             Permission: admin.
             """#
         case "DROP_DATABASE":

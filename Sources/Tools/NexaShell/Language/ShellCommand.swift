@@ -29,7 +29,7 @@ package enum ShellCommand: Equatable {
     /// Sends a message by its name, with the given payload.
     case raw(MessageType, MessagePackValue)
     case createCollection(String, MessagePackValue?)
-    /// RENAME_COLLECTION, ALTER_COLLECTION or ALTER_INDEX, with the payload except for the database.
+    /// A rename, ALTER_COLLECTION or ALTER_INDEX, with the payload except for the database.
     case alter(MessageType, MessagePackValue)
     /// The options of a collection, or with nil of all in the current database.
     case describe(collection: String?)

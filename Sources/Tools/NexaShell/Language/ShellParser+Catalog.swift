@@ -1,12 +1,12 @@
 import NexaWire
 
-/// Parses `createCollection`, `renameCollection` and `collMod`, with the options of MongoDB's shell.
+/// Parses `createCollection`, the renames and `collMod`, with the options of MongoDB's shell.
 extension ShellParser {
     private static let validationOptions: [String] = [
         "validationAction", "validationLevel", "validation_level", "validator", "before_images",
     ]
     private static let fieldNames: [MessagePackValue.Entry] = [
-        .init("validationLevel", "validation_level"), .init("dropTarget", "drop_target"),
+        .init("validationLevel", "validation_level"), .init("dropTarget", "drop_target"), .init("moveGrants", "move_grants"),
     ]
 
     func createCollection(_ arguments: Arguments) throws(TextProblem) -> ShellCommand {
@@ -30,6 +30,14 @@ extension ShellParser {
             .init("collection", .string(collection)), .init("to", .string(try text(arguments, 0, "the new name"))),
         ]
         return .alter(.renameCollection, .map(names + (try fields(given, at: arguments.offset))))
+    }
+
+    func renameDatabase(_ arguments: Arguments) throws(TextProblem) -> ShellCommand {
+        try expectAtMost(2, arguments, of: "renameDatabase")
+        let name = MessagePackValue.Entry("to", .string(try text(arguments, 0, "the new name")))
+        let known: [String] = Self.writeOptions + ["moveGrants", "move_grants", "swap"]
+        let given: MessagePackValue = try options(arguments, 1, of: "renameDatabase", known) ?? [:]
+        return .alter(.renameDatabase, .map([name] + (try fields(given, at: arguments.offset))))
     }
 
     func runCommand(_ arguments: Arguments) throws(TextProblem) -> ShellCommand {

@@ -18,6 +18,7 @@ extension ShellParser {
         let arguments = try arguments(of: word)
         switch word {
         case "createCollection": return try createCollection(arguments)
+        case "renameDatabase": return try renameDatabase(arguments)
         case "runCommand": return try runCommand(arguments)
         case "getCollectionInfos":
             try expectAtMost(1, arguments, of: word)

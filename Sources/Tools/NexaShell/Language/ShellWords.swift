@@ -11,7 +11,7 @@ package enum ShellWords {
     ]
     package static let databaseMethods = [
         "compact", "createCollection", "currentOp", "dropDatabase", "getCollection", "getCollectionInfos",
-        "getCollectionNames", "killOp", "runCommand", "stats",
+        "getCollectionNames", "killOp", "renameDatabase", "runCommand", "stats",
     ]
     package static let collectionMethods = [
         "aggregate", "bulkWrite", "compact", "count", "countDocuments", "createIndex", "delete", "deleteMany", "deleteOne",

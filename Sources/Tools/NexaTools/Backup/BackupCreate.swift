@@ -18,18 +18,23 @@ struct BackupCreate: ParsableCommand {
             The directory is created if necessary. Files of earlier backups in it are not fetched again. An interrupted \
             run leaves no backup; the next run resumes the transfer.
 
+            With --database, only that database is read from the node and stored, without users. Such a backup shares \
+            no files with others and is not resumed.
+
             EXAMPLES
               nexadb backup create /backups/shop
+              nexadb backup create /backups/acme --database acme
               nexadb backup create s3://backups/shop --key-file backup.key
               nexadb backup create /backups/shop --host db2 --user ann --password-file ann.password --rate 50 --progress
 
-            EXIT CODES  0 done, 1 failed, 4 the name is taken or the directory belongs to another node, 5 the node cannot be \
+            EXIT CODES  0 done, 1 failed, 3 no such database, 4 the name is taken or the directory belongs to another node, 5 the node cannot be \
             reached.
             """)
 
     @OptionGroup var node: NodeOptions
     @OptionGroup var repository: RepositoryOptions
     @Option(help: "Name of the backup. (default: a timestamp such as 20261126T070012Z)") var name: BackupName?
+    @Option(help: "Back up only this database.") var database: String?
     @Option(help: ArgumentHelp("Rate limit in MiB per second.", valueName: "mib")) var rate: Double?
     @Flag(help: "Show progress even if stderr is not a terminal.") var progress = false
     @Flag(help: "Print the result as JSON.") var json = false
@@ -47,9 +52,10 @@ struct BackupCreate: ParsableCommand {
             var now = timespec()
             clock_gettime(CLOCK_REALTIME, &now)
             var options = BackupCreation.Options(
-                name: name ?? BackupName(at: Int64(now.tv_sec)),
+                name: name ?? database.map { BackupName(at: Int64(now.tv_sec), of: $0) } ?? BackupName(at: Int64(now.tv_sec)),
                 createdAt: Int64(now.tv_sec) * 1_000_000 + Int64(now.tv_nsec) / 1000,
                 source: endpoint.description)
+            options.database = database
             options.bytesPerSecond = rate.map { UInt64(max(1, $0 * 1_048_576)) }
             let source = try NodeSource(endpoint, clientOptions, notify: Console.note)
             let repository = try BackupRepository.openOrCreate(try repository.store())
@@ -58,6 +64,7 @@ struct BackupCreate: ParsableCommand {
             var creation = BackupCreation(
                 repository, from: source, options,
                 report: { progress in
+                    guard database == nil else { return line.show(progress.fetchedByteCount) }
                     line.show(
                         progress.presentByteCount + progress.fetchedByteCount, of: progress.byteCount,
                         detail: "\(progress.wholeFileCount) of \(Console.counted(progress.fileCount, "file"))")
@@ -66,7 +73,8 @@ struct BackupCreate: ParsableCommand {
                 return try creation.run()
             } catch BackupError.interrupted {
                 line.end()
-                Console.complain("interrupted: no backup was made. The next run resumes the transfer")
+                Console.complain(
+                    "interrupted: no backup was made" + (database == nil ? ". The next run resumes the transfer" : ""))
                 throw ToolExit.failed
             }
         }
@@ -84,7 +92,7 @@ struct BackupCreate: ParsableCommand {
             return Console.say(JSONText.write(.map(value)))
         }
         Console.say(
-            "backup \(manifest.name): LSN \(manifest.checkpoint.point.lsn), \(Console.counted(manifest.checkpoint.files.count, "file")), "
+            "backup \(manifest.name)\(database.map { " of database \($0)" } ?? ""): LSN \(manifest.checkpoint.point.lsn), \(Console.counted(manifest.checkpoint.files.count, "file")), "
                 + "\(Console.bytes(manifest.checkpoint.byteCount)), of which \(Console.bytes(manifest.newByteCount)) are new; "
                 + "fetched \(Console.bytes(fetched)) in \(Console.fixed(seconds, 1)) s")
     }

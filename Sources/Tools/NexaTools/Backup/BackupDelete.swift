@@ -18,7 +18,8 @@ struct BackupDelete: ParsableCommand {
 
     @OptionGroup var repository: RepositoryOptions
     @Argument(help: "Names of backups.") var names: [BackupName] = []
-    @Option(help: "Keep this many of the newest backups and remove the others.") var keep: Int?
+    @Option(help: "Keep this many of the newest backups, of the whole store and of each database, and remove the others.")
+    var keep: Int?
     @Flag(help: "Print the result as JSON.") var json = false
 
     func validate() throws {

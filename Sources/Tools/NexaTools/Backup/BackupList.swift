@@ -30,8 +30,9 @@ struct BackupList: ParsableCommand {
         if json {
             Console.say(JSONText.write(.array(rows.map { .map($0.value) })))
         } else {
-            let titles: [String] = windows ? RestorableWindow.titles : BackupRow.titles
-            for line in Console.columns([titles] + rows.map(\.cells)) { Console.say(line) }
+            let isWhole: Bool = inventory.backups.allSatisfy { $0.database == nil }
+            let titles: [String] = windows ? RestorableWindow.titles : BackupRow.titles.dropLast(isWhole ? 1 : 0)
+            for line in Console.columns([titles] + rows.map { Array($0.cells.prefix(titles.count)) }) { Console.say(line) }
             for range in windows || inventory.segments.isEmpty ? [] : ranges { Console.note(range.text) }
         }
         for line in damage { Console.complain(line) }
@@ -65,7 +66,7 @@ struct BackupRow: ListedRow {
 
     init(_ manifest: BackupManifest) { self.manifest = manifest }
 
-    static let titles = ["NAME", "TIME", "EPOCH", "LSN", "FILES", "BYTES", "NEW", "FROM"]
+    static let titles = ["NAME", "TIME", "EPOCH", "LSN", "FILES", "BYTES", "NEW", "FROM", "DATABASE"]
 
     var cells: [String] {
         let checkpoint = manifest.checkpoint
@@ -73,7 +74,7 @@ struct BackupRow: ListedRow {
             manifest.name.text, BackupName.time(manifest.createdAt / 1_000_000), "\(checkpoint.point.epoch)",
             "\(checkpoint.point.lsn)",
             "\(checkpoint.files.count)", Console.bytes(checkpoint.byteCount), Console.bytes(manifest.newByteCount),
-            manifest.source,
+            manifest.source, manifest.database ?? "(all)",
         ]
     }
 
@@ -85,6 +86,7 @@ struct BackupRow: ListedRow {
             .init("files", .int(Int64(checkpoint.files.count))), .init("bytes", .uint(checkpoint.byteCount)),
             .init("new_bytes", .uint(manifest.newByteCount)), .init("source", .string(manifest.source)),
             .init("store", .string(checkpoint.storeUUID.description)),
+            .init("database", manifest.database.map { .string($0) } ?? .null),
         ]
     }
 }

@@ -66,7 +66,7 @@ struct BackupLog: ParsableCommand {
 
     private func reader() throws(BackupError) -> LogReader {
         let opened: BackupRepository = try repository.open()
-        let (inventory, local): (Inventory, LocalLog?) = (try Inventory(opened), try log.local())
+        let (inventory, local): (Inventory, LocalLog?) = (try Inventory(opened, database: database), try log.local())
         guard local != nil || !inventory.segments.isEmpty else {
             throw .missing("\(opened.location) holds no archived WAL: --log-from DATA-DIR reads a node's own")
         }

@@ -24,6 +24,9 @@ struct BackupRestoreCommand: ParsableCommand {
             tokens fail with TOKEN_LOST. With --as-follower the epoch is kept, for a node that will follow the cluster \
             that the backup came from: it catches up from the log instead of transferring a snapshot.
 
+            With --database or --collection, only that part of the backup is read and written. The backup of a single \
+            database is used if it is named, or if the repository has none of the whole store.
+
             With --into there is no data directory: the database or collection is restored in a scratch directory and \
             copied, with its indexes, into a running node or cluster.
 
@@ -55,16 +58,17 @@ struct BackupRestoreCommand: ParsableCommand {
 
     func validate() throws {
         let target: RecoveryTarget? = try target()
-        try online.check(selection)
+        try online.check(selection(), isNamed: first != nil)
         _ = try operands()
         if target == nil, log.logFrom != nil || log.epoch != nil {
             throw ValidationError("--log-from and --epoch need --to, --to-lsn or --before-lsn")
         }
-        if asFollower, selection != nil { throw ValidationError("a follower needs all data: --as-follower takes no selection") }
+        if asFollower, selection() != nil { throw ValidationError("a follower needs all data: --as-follower takes no selection") }
     }
 
-    private var selection: Selection? {
-        database == nil && collection == nil ? nil : Selection(database: database ?? "default", collection: collection)
+    /// - Parameter only: the database of a backup that has only one.
+    private func selection(only: String? = nil) -> Selection? {
+        (database ?? only ?? collection.map { _ in "default" }).map { Selection(database: $0, collection: collection) }
     }
 
     private func target() throws -> RecoveryTarget? {
@@ -102,10 +106,14 @@ struct BackupRestoreCommand: ParsableCommand {
             if name == nil, let directory, try opened.names().contains(where: { $0.text == directory }) {
                 throw BackupError.refused("\(directory) is a backup: name a data directory after it")
             }
+            let selection: Selection? = selection(only: try name.flatMap { try opened.manifest($0).database })
+            if directory == nil, selection == nil { throw ValidationError("--into needs --collection or --database") }
             let topology: NexaBlockingClient.Topology? = directory == nil ? try online.topology() : nil
             let node: NodeHistory? = try topology.map { try NodeHistory($0) }
             let plan: RecoveryPlan? = try target.map {
-                try RecoveryPlan($0, from: name, epoch: log.epoch, node: node, local: try log.local(), in: opened)
+                try RecoveryPlan(
+                    $0, from: name, epoch: log.epoch, database: selection?.database, node: node, local: try log.local(),
+                    in: opened)
             }
             if let plan, log.epoch == nil, !plan.otherEpochs.isEmpty {
                 let others: String = plan.otherEpochs.map { "--epoch \($0)" }.joined(separator: ", ")
@@ -129,6 +137,7 @@ struct BackupRestoreCommand: ParsableCommand {
                 return try restore.run(progress: line.show, isInterrupted: { signals.isRaised })
             }
             var options = BackupRestore.Options(seconds: Int64(time(nil)))
+            (options.selection, options.isScratch) = (selection, directory == nil)
             guard let directory else {
                 let backup: BackupManifest = try plan?.backup ?? opened.manifest(name!)
                 let lsn: LSN = plan?.lsn ?? backup.lsn
@@ -138,8 +147,7 @@ struct BackupRestoreCommand: ParsableCommand {
                 ) { try restore(into: $0, options) }
             }
             if asFollower { options.join = Self.join }
-            if let selection { options.edit = selection.dropOthers }
-            show(try restore(into: directory, options), in: directory)
+            show(try restore(into: directory, options), selection, in: directory)
         }
     }
 
@@ -152,7 +160,10 @@ struct BackupRestoreCommand: ParsableCommand {
         try CoordinationFile.store(state, directory: directory, fileSystem: PosixFileSystem())
     }
 
-    private func show(_ outcome: BackupRestore.Outcome, in directory: String) {
+    private func show(_ outcome: BackupRestore.Outcome, _ selection: Selection?, in directory: String) {
+        if outcome.manifest.database != nil {
+            Console.note("the backup of a database has no users: a node on \(directory) has none")
+        }
         let checkpoint: CheckpointManifest = outcome.manifest.checkpoint
         if json {
             var value: [MessagePackValue.Entry] = outcome.value
@@ -160,9 +171,13 @@ struct BackupRestoreCommand: ParsableCommand {
             value.append(.init("new_epoch", outcome.epoch.map { .uint($0) } ?? .null))
             return Console.say(JSONText.write(.map(value)))
         }
+        let size: String =
+            selection == nil
+            ? "\(Console.counted(checkpoint.files.count, "file")), \(Console.bytes(checkpoint.byteCount))"
+            : "read \(Console.bytes(outcome.readByteCount))"
         Console.say(
             "restored \(selection.map { "\($0) of " } ?? "")\(outcome.manifest.name) into \(directory): "
-                + "LSN \(checkpoint.point.lsn), \(Console.counted(checkpoint.files.count, "file")), \(Console.bytes(checkpoint.byteCount))"
+                + "LSN \(checkpoint.point.lsn), \(size)"
                 + (outcome.lsn > checkpoint.point.lsn ? "; replayed the WAL to \(outcome.position)" : "")
                 + (outcome.epoch.map { "; it continues in epoch \($0)" } ?? ""))
     }
@@ -173,6 +188,9 @@ extension BackupRestore.Outcome {
 
     var value: [MessagePackValue.Entry] {
         BackupRow(manifest).value
-            + [.init("restored_lsn", .uint(lsn)), .init("last_write", time.map { .string(Moment.text($0)) } ?? .null)]
+            + [
+                .init("read_bytes", .uint(readByteCount)), .init("restored_lsn", .uint(lsn)),
+                .init("last_write", time.map { .string(Moment.text($0)) } ?? .null),
+            ]
     }
 }

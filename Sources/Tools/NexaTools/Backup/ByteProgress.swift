@@ -22,6 +22,11 @@ final class ByteProgress {
             text: text(done, of: total, rate: Double(done - min(done, first)) / max(seconds, 0.001), share: share, detail))
     }
 
+    /// For a total that is not known.
+    func show(_ done: UInt64) {
+        line.show(at: (ContinuousClock.now - start) / .seconds(1), share: nil, text: "\(what) \(Console.bytes(done))")
+    }
+
     /// Removes the progress bar.
     func end() { line.clear() }
 

@@ -17,13 +17,14 @@ struct OnlineRestore: ParsableArguments {
     var missingOnly: Bool = false
     @Flag(help: "Leave out TTL indexes, which would delete what has expired since.")
     var noTtl: Bool = false
-    @Option(help: ArgumentHelp("Needs room for the whole store. (default: $TMPDIR or /var/tmp)", valueName: "directory"))
+    @Option(help: ArgumentHelp("Needs room for the selected documents. (default: $TMPDIR or /var/tmp)", valueName: "directory"))
     var scratchDir: DirectoryPath?
     @Option(help: "Nodes that must acknowledge each write: a number or majority. (default: majority)")
     var writeConcern: String?
     @OptionGroup var node: NodeOptions
 
-    func check(_ selection: Selection?) throws {
+    /// - Parameter isNamed: a backup is named, which may be that of one database.
+    func check(_ selection: Selection?, isNamed: Bool) throws {
         guard into != nil else {
             if intoDatabase != nil || missingOnly || noTtl || writeConcern != nil || scratchDir != nil || node.host != nil
                 || node.port != nil
@@ -33,8 +34,8 @@ struct OnlineRestore: ParsableArguments {
             }
             return
         }
-        guard let selection else { throw ValidationError("--into needs --collection or --database") }
-        if intoDatabase != nil, selection.collection == nil { throw ValidationError("--into-database needs --collection") }
+        guard selection != nil || isNamed else { throw ValidationError("--into needs --collection or --database") }
+        if intoDatabase != nil, selection?.collection == nil { throw ValidationError("--into-database needs --collection") }
     }
 
     func topology() throws -> Topology {

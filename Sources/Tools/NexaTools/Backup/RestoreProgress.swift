@@ -14,6 +14,7 @@ final class RestoreProgress {
     func show(_ progress: BackupRestore.Progress) {
         switch progress {
         case .copying(let byteCount, let total): copy.show(byteCount, of: total)
+        case .extracting(let byteCount): copy.show(byteCount)
         case .replaying(let count, let total):
             guard total > 0 else { return }
             if replayStart == nil { copy.end() }

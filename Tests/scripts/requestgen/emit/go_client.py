@@ -20,7 +20,7 @@ METHODS = {
     "COLLECTION_STATS": "Stats", "SPLIT_POINTS": "SplitPoints", "DROP_INDEX": "DropIndex", "LIST_INDEXES": "ListIndexes",
     "DESCRIBE_COLLECTION": "Describe", "ALTER_COLLECTION": "Alter", "RENAME_COLLECTION": "Rename", "ALTER_INDEX": "AlterIndex",
     "CREATE_USER": "CreateUser", "CHANGE_PASSWORD": "ChangePassword", "DELETE_USER": "DeleteUser", "LIST_USERS": "ListUsers", "STATUS": "Status",
-    "DROP_CHANNEL": "DropChannel",
+    "DROP_CHANNEL": "DropChannel", "RENAME_DATABASE": "RenameDatabase",
 }
 #: Fields of a response that only repeat the request or the result.
 ECHOES = {"database", "collection", "name", "username", "message", "note", "count"}
@@ -43,6 +43,7 @@ OPTIONS = (
     ("Wait", "CREATE_INDEX", "wait", "bool"), ("Dimensions", "CREATE_COLLECTION", "dimensions", "int"), ("Scan", "COLLECTION_STATS", "scan", "bool"),
     ("Validator", "ALTER_COLLECTION", "validator", "M"), ("ValidationLevel", "ALTER_COLLECTION", "validation_level", "string"),
     ("ToDatabase", "RENAME_COLLECTION", "to_database", "string"), ("DropTarget", "RENAME_COLLECTION", "drop_target", "true"),
+    ("Swap", "RENAME_DATABASE", "swap", "true"), ("MoveGrants", "RENAME_DATABASE", "move_grants", "true"),
     ("Role", "CREATE_USER", "role", "Role"), ("DatabaseRoles", "CREATE_USER", "databases", "map[string]DatabaseRole"),
     ("ResumeAfter", "SUBSCRIBE_CHANGES", "resume_after", "[]byte"), ("Operations", "SUBSCRIBE_CHANGES", "operations", "...ChangeType"),
 )

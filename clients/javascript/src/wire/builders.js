@@ -289,6 +289,13 @@ class AlterDatabaseBuilder extends Builder {
   limits(value) { this.writer.value('limits', value); return this; }
 }
 
+/** Renames a database atomically, or swaps two. */
+class RenameDatabaseBuilder extends Builder {
+  to(value) { this.writer.text('to', value); return this; }
+  swap(value) { this.writer.value('swap', value); return this; }
+  moveGrants(value) { this.writer.value('move_grants', value); return this; }
+}
+
 /** Returns the size of a database. */
 class GetDatabaseStatsBuilder extends Builder {
   scan(value) { this.writer.value('scan', value); return this; }
@@ -490,6 +497,7 @@ const BUILDERS = {
   [Type.LIST_DATABASES]: Builder,
   [Type.CREATE_DATABASE]: Builder,
   [Type.ALTER_DATABASE]: AlterDatabaseBuilder,
+  [Type.RENAME_DATABASE]: RenameDatabaseBuilder,
   [Type.DROP_DATABASE]: Builder,
   [Type.GET_DATABASE_STATS]: GetDatabaseStatsBuilder,
   [Type.LIST_COLLECTIONS]: Builder,

@@ -146,6 +146,10 @@ request_types! {
     AlterDatabase = 0x4A, Write, [
         "limits" "database" "durability" "w" "wtimeout_ms" "timeout_ms"
     ];
+    /// Renames a database atomically, or swaps two.
+    RenameDatabase = 0x57, Write, [
+        "database" "to" "swap" "move_grants" "op_id" "durability" "w" "wtimeout_ms" "timeout_ms"
+    ];
     /// Drops a database with its collections.
     DropDatabase = 0x42, Write, [
         "database" "op_id" "durability" "w" "wtimeout_ms" "timeout_ms"

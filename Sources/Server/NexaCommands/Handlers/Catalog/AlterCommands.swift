@@ -1,4 +1,4 @@
-/// ALTER_DATABASE, RENAME_COLLECTION, ALTER_COLLECTION, ALTER_INDEX and DESCRIBE_COLLECTION.
+/// The ALTER and RENAME requests, and DESCRIBE_COLLECTION.
 
 import NexaAccess
 import NexaCluster
@@ -84,6 +84,24 @@ struct AlterCommands: RequestHandler {
         let lsn: LSN = try catalog.setLimits(limits, of: database, durability: try fields.catalogDurability(node))
         if let byteCountMax = limits[.storedBytes] { _ = node.storage.size(of: database, limit: byteCountMax) }
         return Reply(["database": .string(database), "message": "Database altered"], committedAt: lsn)
+    }
+
+    func renameDatabase(_ call: inout Call, _ payload: Bytes) throws(DocumentError) -> Reply {
+        let source: String = try fields.requiredDatabase()
+        let (target, kind) = try CollectionOptions(fields, payload, known: ["to", "swap", "move_grants"]).databaseRename()
+        try call.applyWriteConcern(fields, node)
+        try replicationState.requireFormatsOf11(for: call.type.name)
+        let durability: Durability = try fields.catalogDurability(node)
+        let lsn: LSN = try IdempotentWriter(worker).changeCatalog(
+            .renameDatabase, database: source, index: "\(target) \(kind.name)", operation: try fields.idempotencyKey(),
+            durability: durability
+        ) { note throws(DocumentError) in
+            try catalog.renameDatabase(source, to: target, kind, durability: durability, note: note)
+        }
+        if case .swap = kind { return Reply(["database": .string(target), "message": "Databases swapped"], committedAt: lsn) }
+        let count: Int = catalog.view.users.all.count { !$0.grants(in: source).isEmpty }
+        let left: String = count == 0 ? "" : "; \(count) \(count == 1 ? "user has" : "users have") grants on '\(source)'"
+        return Reply(["database": .string(target), "message": .string("Database renamed" + left)], committedAt: lsn)
     }
 
     func describeCollection(_ call: inout Call, _ session: Session) throws(DocumentError) -> Reply {

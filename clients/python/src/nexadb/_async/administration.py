@@ -77,6 +77,10 @@ class AsyncAdministration:
     async def drop_database(self, name: str) -> None:
         await self._map(requests.drop_database(), database=named("database", name))
 
+    async def rename_database(self, name: str, to: str, *, swap: bool = False, move_grants: bool = False) -> None:
+        """Renames a database atomically; `swap` exchanges the collections of two that exist."""
+        await self._map(requests.rename_database({"to": to, "swap": swap, "move_grants": move_grants}), database=named("database", name))
+
     async def database_stats(self, name: str | None = None) -> Document:
         return await self._map(requests.get_database_stats(), database=name)
 

@@ -71,6 +71,7 @@ class Request(IntEnum):
     DROP_CHANNEL = 0x54
     LIST_CHANNELS = 0x55
     LEASE_SNAPSHOT = 0x56
+    RENAME_DATABASE = 0x57
 
 
 SUCCESS = 0x81
@@ -99,7 +100,7 @@ WRITES = frozenset({
     Request.CREATE, Request.UPDATE, Request.DELETE, Request.BATCH_WRITE, Request.DROP_COLLECTION, Request.CREATE_INDEX,
     Request.DROP_INDEX, Request.UPDATE_BY_FILTER, Request.DELETE_BY_FILTER, Request.COMMIT, Request.CREATE_DATABASE,
     Request.DROP_DATABASE, Request.CREATE_COLLECTION, Request.RENAME_COLLECTION, Request.ALTER_COLLECTION,
-    Request.ALTER_INDEX
+    Request.ALTER_INDEX, Request.RENAME_DATABASE
 })
 #: Writes without an `op_id`.
 UNRETRYABLE_WRITES = frozenset({
@@ -109,7 +110,8 @@ UNRETRYABLE_WRITES = frozenset({
 })
 #: Requests in which the server rejects unknown fields.
 STRICT = frozenset({
-    Request.COMPACT, Request.BEGIN, Request.RENAME_COLLECTION, Request.ALTER_COLLECTION, Request.ALTER_DATABASE
+    Request.COMPACT, Request.BEGIN, Request.RENAME_COLLECTION, Request.ALTER_COLLECTION, Request.ALTER_DATABASE,
+    Request.RENAME_DATABASE
 })
 
 #: The fields of the compact form, after the collection.

@@ -350,6 +350,15 @@ if TYPE_CHECKING:
         "wtimeout_ms": int | None,
     }, total=False)
 
+    RenameDatabaseOptions = TypedDict("RenameDatabaseOptions", {
+        "to": Required[str],
+        "swap": bool | None,
+        "move_grants": bool | None,
+        "durability": str | None,
+        "w": int | str | None,
+        "wtimeout_ms": int | None,
+    }, total=False)
+
     DropDatabaseOptions = TypedDict("DropDatabaseOptions", {
         "durability": str | None,
         "w": int | str | None,
@@ -761,6 +770,11 @@ def create_database(options: CreateDatabaseOptions | None = None) -> Message:
 def alter_database(options: AlterDatabaseOptions) -> Message:
     """Replaces the limits of a database."""
     return Request.ALTER_DATABASE, (), options, ()
+
+
+def rename_database(options: RenameDatabaseOptions) -> Message:
+    """Renames a database atomically, or swaps two."""
+    return Request.RENAME_DATABASE, (), options, ()
 
 
 def drop_database(options: DropDatabaseOptions | None = None) -> Message:

@@ -78,6 +78,10 @@ class Administration:
     def drop_database(self, name: str) -> None:
         self._map(requests.drop_database(), database=named("database", name))
 
+    def rename_database(self, name: str, to: str, *, swap: bool = False, move_grants: bool = False) -> None:
+        """Renames a database atomically; `swap` exchanges the collections of two that exist."""
+        self._map(requests.rename_database({"to": to, "swap": swap, "move_grants": move_grants}), database=named("database", name))
+
     def database_stats(self, name: str | None = None) -> Document:
         return self._map(requests.get_database_stats(), database=name)
 

@@ -100,6 +100,9 @@ public enum RequestType {
     /** Replaces the limits of a database. */
     ALTER_DATABASE(0x4A, Access.WRITE, "limits",
             "database"),
+    /** Renames a database atomically, or swaps two. */
+    RENAME_DATABASE(0x57, Access.RETRYABLE_WRITE, "database to",
+            "swap move_grants"),
     /** Drops a database with its collections. */
     DROP_DATABASE(0x42, Access.RETRYABLE_WRITE, "database",
             ""),

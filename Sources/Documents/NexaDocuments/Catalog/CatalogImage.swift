@@ -1,0 +1,85 @@
+import NexaDocumentModel
+import NexaStorage
+import NexaSystem
+import NexaWire
+
+/// The catalog entries of a store that is not open, from its checkpoint and the WAL after it. It
+/// tells which keys belong to a database, so that they can be copied without reading the others.
+package struct CatalogImage {
+    /// What a store needs to have some collections.
+    package struct Part {
+        package var entries: [CheckpointWriter.Entry]
+        /// All after the entries.
+        package var ranges: [KeyRanges.Bounds]
+    }
+
+    private var entries: [[UInt8]: (value: [UInt8], lsn: LSN)] = [:]
+
+    package init(_ checkpoint: CheckpointReader) throws(StorageError) {
+        try checkpoint.forEach(in: KeyRanges([(CatalogRecord.lowerBound, CatalogRecord.upperBound)])) { key, value, lsn in
+            entries[Array(key)] = (Array(value), lsn)
+        }
+    }
+
+    /// Applies an operation of a catalog record.
+    package mutating func apply(_ operation: NexaStorage.BatchOperation, at lsn: LSN) {
+        guard operation.kind != .rangeDelete, CatalogRecord.kind(of: operation.key) != nil else { return }
+        entries[Array(operation.key)] = operation.kind == .put ? (Array(operation.value), lsn) : nil
+    }
+
+    /// Higher ids were not yet assigned.
+    package var nextID: UInt32 { entries[CatalogRecord.key(.nextID, [])]?.value.withUnsafeBytes(CatalogRecord.id) ?? 1 }
+
+    package func hasCollection(_ id: UInt32) -> Bool {
+        entries[CatalogRecord.key(.collection, CatalogRecord.bytes(of: id))] != nil
+    }
+
+    package var databaseNames: [String] {
+        let stored: [String] = entries.keys.compactMap { key in
+            key.withUnsafeBytes { CatalogRecord.kind(of: $0) == .database ? CatalogRecord.rest(of: $0).text : nil }
+        }
+        return Set(stored + [CatalogView.defaultDatabase]).sorted()
+    }
+
+    /// The ids of a database's collections, by name.
+    package func collections(of database: String) -> [String: UInt32] {
+        var ids: [String: UInt32] = [:]
+        for (key, entry) in entries {
+            let made = key.withUnsafeBytes { key in entry.value.withUnsafeBytes { CatalogRecord.keySpace(madeBy: key, $0) } }
+            if case (let id, .collection(let name))? = made, name.database == database { ids[name.collection] = id }
+        }
+        return ids
+    }
+
+    /// Some collections of a database with their channels, and the definitions of their indexes.
+    /// - Parameters:
+    ///   - indexes: adds the content of the indexes, which have these access methods.
+    ///   - withCatalog: adds the users, the consumers and the catalog entries of all other databases.
+    package func part(
+        _ ids: Set<UInt32>, of database: String, indexes: [any IndexAccessMethod.Type], withCatalog: Bool
+    ) throws(StorageError) -> Part {
+        var prefixes: [[UInt8]] = ids.flatMap { [CatalogRecord.bytes(of: $0), ChannelRecord.key($0)] }
+        if withCatalog { prefixes += [ConsumerTable.prefix, ConsumerTable.rosterKey] }
+        var kept: [CheckpointWriter.Entry] = []
+        for (key, (value, lsn)) in entries {
+            let id: UInt32 = key.withUnsafeBytes { CatalogRecord.id(CatalogRecord.rest(of: $0)) } ?? KeySpace.catalogID
+            let isOwn: Bool
+            switch key.withUnsafeBytes(CatalogRecord.kind(of:)) {
+            case .nextID, .format: isOwn = true
+            case .database: isOwn = key == CatalogRecord.key(.database, database.utf8)
+            case .collection: isOwn = ids.contains(id)
+            case .user, nil: isOwn = false
+            case .index:
+                guard let stored = value.withUnsafeBytes({ try? MessagePackValue(decoding: $0) }) else {
+                    throw CatalogLoader.damage("the entry of index \(id)", lsn)
+                }
+                isOwn = stored["collection"]?.intValue.flatMap(UInt32.init(exactly:)).map(ids.contains) ?? false
+                if isOwn, let method = indexes.first(where: { $0.tag == key[4] }) {
+                    prefixes += method.keySpaces(ofIndex: id, stored: stored).map(CatalogRecord.bytes(of:))
+                }
+            }
+            if isOwn || withCatalog { kept.append((key, value, lsn)) }
+        }
+        return Part(entries: kept, ranges: prefixes.map { ($0, KeySpace.upperBound(ofPrefix: $0)) })
+    }
+}
