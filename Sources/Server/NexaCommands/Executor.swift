@@ -140,7 +140,8 @@ package final class Executor {
                 try? fields.parse(UnsafeRawBufferPointer(start: nil, count: 0), type: type, acceptsCompact: false)
                 if messages.isWrite(type) { session.transactions?.abortAll(error) }
             }
-            let error = error.code == .readOnly && messages.isWrite(type) ? admitter.refusedAsReadOnly(error, &call) : error
+            var error = error.code == .readOnly && messages.isWrite(type) ? admitter.refusedAsReadOnly(error, &call) : error
+            if error.isFenced { error = waitAtFence(&call) }
             switch error.deferral {
             case .offload: return .offload
             case .wait: return call.requestWait.map { .wait($0) } ?? .waitForMemory
@@ -184,7 +185,10 @@ package final class Executor {
         throws(DocumentError)
     {
         if !session.isUnlimited { try access.authorize(call.type, session, payload) }
-        if session.hasLimits { try checkLimits(call.type, session) }
+        if session.hasLimits {
+            if catalog.hasClosedDatabases { try checkPlacement(&call, session) }
+            try checkLimits(call.type, session)
+        }
         if let task { describe(to: task, session) }
         if replicationState.isClosed, messages.isWrite(call.type) { try admitter.admitWrite(&call) }
         if !isStatement, claims.isActive.load(ordering: .relaxed) { try Statements(executor: self).yieldToClaims(&call, session) }

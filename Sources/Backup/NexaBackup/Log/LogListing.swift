@@ -23,6 +23,8 @@ package struct LogListing {
         case dropIndex = "drop-index"
         case user
         case dropUser = "drop-user"
+        /// A step of a move between clusters.
+        case move
     }
 
     package struct Row: Sendable {
@@ -160,6 +162,7 @@ package struct LogListing {
         switch kind {
         case .nextID, .format: return nil
         case .database: return Group(operation: isPut ? .createDatabase : .dropDatabase, database: rest.text)
+        case .placement: return Group(operation: .move, database: rest.text)
         case .user: return Group(operation: isPut ? .user : .dropUser, name: rest.text)
         case .collection:
             if isPut { return Group(operation: .createCollection, collectionID: CatalogRecord.id(rest)) }

@@ -44,6 +44,8 @@ package struct Selection: Equatable, Sendable, CustomStringConvertible {
         let kept: Set<UInt32> = Set(collections(in: view).map(\.id))
         try BackupError.inDocuments { () throws(DocumentError) in
             for name in view.databaseNames {
+                // The result is a store of its own, which takes part in no move.
+                try store.catalog.changePlacement(of: name) { _, _ in nil }
                 guard name == database || name == CatalogView.defaultDatabase else {
                     _ = try store.catalog.dropDatabase(name, durability: .os)
                     continue

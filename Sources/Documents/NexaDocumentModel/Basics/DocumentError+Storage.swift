@@ -12,6 +12,7 @@ extension DocumentError {
         case .corruption, .unsupportedFormat:
             self.init(.corruption, "\(error)")
         case .conflict: self.init(.transactionConflict, error.description)
+        case .fenced: self.init(.moved, error.description)
         case .locked, .writesRefused, .following, .staleEpoch:
             self.init(.readOnly, "\(error)")
         case .tooLarge:

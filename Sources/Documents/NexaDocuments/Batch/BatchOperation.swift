@@ -116,7 +116,7 @@ struct BatchOperation {
     }
 
     /// The bytes come as a bin, so that the levels of the request do not count toward their depth.
-    private static func isStoredDocument(_ bytes: UnsafeRawBufferPointer) -> Bool {
+    static func isStoredDocument(_ bytes: UnsafeRawBufferPointer) -> Bool {
         guard payloadIsValid(bytes, depthMax: DocumentSplice.storedDepthMax), let layout = StoredLayout(bytes) else {
             return false
         }

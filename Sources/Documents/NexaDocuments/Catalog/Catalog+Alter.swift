@@ -27,7 +27,9 @@ extension Catalog {
         return lsn
     }
 
+    /// The collection that a change concerns. A move changes the indexes of its target in this way, too.
     func existing(_ name: CollectionName) throws(DocumentError) -> Collection {
+        if view.placement(of: name.database)?.isImport == false { try view.checkOwnership(of: name.database) }
         guard let collection = view.collection(database: name.database, name: name.collection) else {
             throw Self.noSuchCollection(name.collection, database: name.database)
         }

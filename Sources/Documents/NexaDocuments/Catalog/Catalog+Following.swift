@@ -11,6 +11,11 @@ extension Catalog {
     func follow(_ payload: UnsafeRawBufferPointer, lsn: LSN) {
         changes.lock()
         defer { changes.unlock() }
+        apply(payload, lsn: lsn)
+    }
+
+    /// Under `changes`.
+    func apply(_ payload: UnsafeRawBufferPointer, lsn: LSN) {
         var following = FollowedChange(self, lsn)
         var cursor = BatchCursor(payload)
         while let operation = try? cursor.next() { following.take(operation) }
@@ -75,6 +80,10 @@ private struct FollowedChange {
             } else {
                 users.remove(rest.text)
             }
+        case .placement:
+            // One that cannot be read takes no writes.
+            let unknown = Placement(.released, lineage: "")
+            table.setPlacement(isPut ? Placement(stored: operation.value, at: lsn) ?? unknown : nil, of: rest.text)
         }
     }
 

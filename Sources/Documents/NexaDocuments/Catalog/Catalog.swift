@@ -40,6 +40,7 @@ package final class Catalog: Sendable {
     /// See `renameLSN`.
     let lastRename = Atomic<LSN>(0)
     let databaseRenames = Atomic<Int>(0)
+    let hasClosed = Atomic<Bool>(false)
     let formerNames = FormerNames()
     /// `formerNames` has all drops and renames after this LSN.
     let openedLSN: LSN
@@ -58,6 +59,7 @@ package final class Catalog: Sendable {
             try CatalogLoader.load(engine, accessMethods, keyFormat)
         }
         current = stored.replacing(nextCollectionID: max(stored.nextCollectionID, firstID), at: stored.lsn)
+        if stored.table.closed.count > 0 { setFence(stored.table) }
     }
 
     /// Grows with every change: what was looked up in the view is valid while this stays the same.
@@ -75,6 +77,9 @@ package final class Catalog: Sendable {
     package func noteKeyExpiry() { usersVersionCounter.add(1, ordering: .acquiringAndReleasing) }
 
     func noteIndexChange() { indexVersionCounter.add(1, ordering: .acquiringAndReleasing) }
+
+    /// Blocks while a change is running, so that the view has every record that was committed before.
+    package func waitForChange() { changes.withLock {} }
 
     /// The current view.
     package var view: CatalogView { published.withLock { current } }
@@ -339,6 +344,7 @@ package final class Catalog: Sendable {
     func commit(
         _ batch: WriteBatch, _ durability: Durability, _ note: OperationNote? = nil
     ) throws(DocumentError) -> LSN {
+        if hasClosedDatabases, !batch.passesFence { try checkOwnership(of: batch) }
         if let note { idempotency.remember(note, outcome: .none, at: clock.microseconds(), durability, in: batch) }
         return try DocumentError.mapping { () throws(StorageError) in
             try engine.commit(batch, changesCatalog: true, durability: durability)
@@ -350,6 +356,7 @@ package final class Catalog: Sendable {
         let changed: [Collection] = exchange(&table.changed, with: [])
         defer { for collection in changed { activity.note(collection) } }
         let view: CatalogView = changed.isEmpty ? view : view.replacing(table: table, at: view.lsn)
+        if hasClosedDatabases || table.closed.count > 0 { setFence(table) }
         let changesUsers = published.withLock {
             defer { current = view }
             return view.users.version != current.users.version || view.table.limitsVersion != current.table.limitsVersion

@@ -46,6 +46,11 @@ enum CatalogLoader {
                     throw damage("a user's entry", entries.lsn)
                 }
                 users.put(user)
+            case .placement:
+                guard let placement = Placement(stored: entries.value, at: entries.lsn) else {
+                    throw damage("the placement of a database", entries.lsn)
+                }
+                table.setPlacement(placement, of: rest.text)
             }
             lastLSN = max(lastLSN, entries.lsn)
             try entries.next()

@@ -13,9 +13,10 @@ import NexaWire
 ///                                           the fields of its `IndexAccessMethod`
 ///     [0 0 0 0] 'u' [name]                  MessagePack map {role, password, created_at, password_changed_at?, key?,
 ///                                           key_prefix?, databases?, limits?}
+///     [0 0 0 0] 'p' [name]                  MessagePack map: the `Placement` of a database
 ///
 /// The entries of idempotency records follow these (`IdempotencyRecord`), then those of
-/// `ConsumerTable`, the key of `BeforeImage` and the entries of `ChannelRecord`.
+/// `ConsumerTable`, the key of `BeforeImage`, and the entries of `ChannelRecord` and `MoveProgress`.
 /// Ids start at 1 and are never reused: 'n' grows in the batch that creates a collection or an index, and never shrinks.
 /// Unknown fields of the maps are ignored by a reader, so that later versions may add some.
 package enum CatalogRecord {
@@ -25,6 +26,7 @@ package enum CatalogRecord {
         case database = 0x64
         case collection = 0x63
         case user = 0x75
+        case placement = 0x70
         /// Any other lower-case letter.
         case index = 0
 

@@ -16,7 +16,10 @@ struct CollectionTable: Sendable {
     private(set) var withFormat2: HashTrie<UInt32, Collection> = HashTrie()
     /// Of the databases that have any.
     private(set) var limits: HashTrie<String, TenantLimits> = HashTrie()
-    /// Grows with each change of `limits`.
+    private(set) var placements: HashTrie<String, Placement> = HashTrie()
+    /// The databases whose placement takes no writes.
+    private(set) var closed: HashTrie<String, Bool> = HashTrie()
+    /// Grows with each change of `limits` or `closed`.
     private(set) var limitsVersion: UInt64 = 0
     /// Those with jobs that were put or removed since the table was last published.
     var changed: [Collection] = []
@@ -38,6 +41,16 @@ struct CollectionTable: Sendable {
         guard new != limits[database] ?? TenantLimits() else { return }
         limits[database] = new.isEmpty ? nil : new
         limitsVersion += 1
+    }
+
+    /// Wakes the jobs of a database that opens or closes.
+    mutating func setPlacement(_ placement: Placement?, of database: String) {
+        placements[database] = placement
+        let isClosed: Bool = placement?.takesWrites == false
+        guard isClosed != (closed[database] != nil) else { return }
+        closed[database] = isClosed ? true : nil
+        limitsVersion += 1
+        changed += (databases[database]?.values ?? []).filter { withJobs[$0.id] != nil }
     }
 
     /// Takes over the catalog entry of a database.

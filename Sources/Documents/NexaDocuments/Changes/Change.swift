@@ -7,6 +7,8 @@ import NexaWire
 package struct Change {
     package enum Kind: String, Sendable {
         case insert, update, delete, dropCollection, dropDatabase, renameCollection
+        /// The database was released to another cluster. It ends a stream, and is no event. `note` is the `Placement`.
+        case release
 
         /// The operation that a subscription has to ask for to get this change; nil: every subscription gets it.
         package var operation: ChangeOperations? {
@@ -14,7 +16,7 @@ package struct Change {
             case .insert: .insert
             case .update: .update
             case .delete: .delete
-            case .dropCollection, .dropDatabase, .renameCollection: nil
+            case .dropCollection, .dropDatabase, .renameCollection, .release: nil
             }
         }
     }
@@ -65,6 +67,7 @@ extension Change {
             guard let document, let layout = StoredLayout(document.bytes) else { return nil }
             return TimestampFormatter.microseconds(
                 UnsafeRawBufferPointer(rebasing: document.bytes[layout.updatedAtOffset...].prefix(TimestampFormatter.byteCount)))
+        case .release: return nil
         case .delete: return ChangeNote.time(in: note)
         case .dropCollection, .dropDatabase, .renameCollection: return ChangeNote.drop(in: note)?.microseconds
         }

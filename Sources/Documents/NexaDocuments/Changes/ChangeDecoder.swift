@@ -111,7 +111,8 @@ package struct ChangeDecoder {
         }
         if id == KeySpace.catalogID {
             guard record.isCatalog else { return .nothing }
-            return (operation.kind == .put ? rename(operation) : drop(operation)).map(Look.change) ?? .nothing
+            return (operation.kind == .put ? rename(operation) ?? release(operation) : drop(operation)).map(Look.change)
+                ?? .nothing
         }
         let name: CollectionName
         if let known = wanted[id] {
@@ -162,6 +163,13 @@ package struct ChangeDecoder {
         return Change(
             kind: .renameCollection, database: old.database, collection: old.collection, key: .none, document: nil,
             note: operation.note, newName: new)
+    }
+
+    private func release(_ operation: NexaStorage.BatchOperation) -> Change? {
+        guard CatalogRecord.kind(of: operation.key) == .placement, case let database = CatalogRecord.rest(of: operation.key).text,
+            filter.database ?? database == database, Placement(stored: operation.value, at: 0)?.phase == .released
+        else { return nil }
+        return Change(kind: .release, database: database, collection: nil, key: .none, document: nil, note: operation.value)
     }
 
     private func drop(_ operation: NexaStorage.BatchOperation) -> Change? {

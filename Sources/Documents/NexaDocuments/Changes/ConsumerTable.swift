@@ -11,6 +11,23 @@ package struct Consumer: Equatable, Sendable {
     package var isLive: Bool
     /// When it was created or last advanced, in microseconds since 1970.
     package var updatedAt: Int64
+
+    package init(database: String, name: String, position: StreamPosition, isLive: Bool, updatedAt: Int64) {
+        (self.database, self.name, self.position, self.isLive, self.updatedAt) = (database, name, position, isLive, updatedAt)
+    }
+
+    /// As a move sends it.
+    package var portable: MessagePackValue {
+        ["name": .string(name), "position": position.token, "live": .bool(isLive), "updated_at": .int(updatedAt)]
+    }
+
+    package init(portable fields: MoveFields, in database: String) throws(DocumentError) {
+        self.init(
+            database: database, name: try fields.text("name"), position: try fields.token("position"),
+            isLive: fields.flag("live"),
+            updatedAt: try fields.read("updated_at", \.intValue))
+        try Catalog.check(name, isNameOf: "consumer")
+    }
 }
 
 /// The consumers of a store. They are ordinary keys of the engine, so the WAL, snapshots and backups
@@ -92,20 +109,52 @@ package final class ConsumerTable: Sendable {
             throw DocumentError(.tooLarge, "A cluster holds at most \(Self.countMax) consumers")
         }
         let batch = WriteBatch(reserve: 256)
-        if old == nil || new == nil {
-            Self.rosterKey.withUnsafeBytes { key in withUnsafeBytes(of: lsn.bigEndian) { batch.put(key: key, value: $0) } }
-        }
         if let new {
-            var value: [UInt8] = withUnsafeBytes(of: clock.microseconds().bigEndian) { Array($0) }
-            value.append(new.isLive ? 1 : 0)
-            value += ResumeToken.encode(new.position)
-            key.withUnsafeBytes { key in value.withUnsafeBytes { batch.put(key: key, value: $0) } }
+            if old == nil { Self.noteRoster(after: lsn, in: batch) }
+            let now: Int64 = clock.microseconds()
+            Self.put(
+                Consumer(database: database, name: name, position: new.position, isLive: new.isLive, updatedAt: now), in: batch)
         } else {
-            key.withUnsafeBytes { batch.delete(key: $0) }
+            Self.delete(name, in: database, after: lsn, in: batch)
         }
         return (
             new, true, try DocumentError.mapping { () throws(StorageError) in try engine.commit(batch, durability: durability) }
         )
+    }
+
+    // MARK: Parts of a record that follows `lsn`
+
+    package static func noteRoster(after lsn: LSN, in batch: WriteBatch) {
+        rosterKey.withUnsafeBytes { key in withUnsafeBytes(of: lsn.bigEndian) { batch.put(key: key, value: $0) } }
+    }
+
+    /// A new consumer needs `noteRoster`, too.
+    package static func put(_ consumer: Consumer, in batch: WriteBatch) {
+        var value: [UInt8] = withUnsafeBytes(of: consumer.updatedAt.bigEndian) { Array($0) }
+        value.append(consumer.isLive ? 1 : 0)
+        value += ResumeToken.encode(consumer.position)
+        key(consumer.database, consumer.name).withUnsafeBytes { key in value.withUnsafeBytes { batch.put(key: key, value: $0) } }
+    }
+
+    package static func delete(_ name: String, in database: String, after lsn: LSN, in batch: WriteBatch) {
+        noteRoster(after: lsn, in: batch)
+        key(database, name).withUnsafeBytes { batch.delete(key: $0) }
+    }
+
+    package static func replace(in database: String, by consumers: [Consumer], after lsn: LSN, in batch: WriteBatch) {
+        let lower: [UInt8] = key(database, "")
+        lower.withUnsafeBytes { start in
+            KeySpace.upperBound(ofPrefix: lower).withUnsafeBytes { batch.deleteRange(start: start, end: $0) }
+        }
+        noteRoster(after: lsn, in: batch)
+        for consumer in consumers { put(consumer, in: batch) }
+    }
+
+    // MARK: Keys
+
+    /// Nil for the key of anything else.
+    static func database(ofKey key: UnsafeRawBufferPointer) -> String? {
+        key.starts(with: prefix) ? String(decoding: key.dropFirst(prefix.count).prefix { $0 != 0 }, as: UTF8.self) : nil
     }
 
     private static func key(_ database: String, _ name: String) -> [UInt8] { prefix + Array("\(database)\0\(name)".utf8) }

@@ -43,6 +43,11 @@ package struct ChannelRecord: Equatable, Sendable {
         prefix + CatalogRecord.bytes(of: collectionID) + name.utf8
     }
 
+    /// Nil for the key of anything else.
+    static func collectionID(ofKey key: UnsafeRawBufferPointer) -> UInt32? {
+        key.starts(with: prefix) ? KeySpace.id(of: UnsafeRawBufferPointer(rebasing: key[prefix.count...])) : nil
+    }
+
     package var encoded: [UInt8] {
         var value: [UInt8] = []
         value.reserveCapacity(Self.headerByteCount + (offset?.utf8.count ?? 0))

@@ -88,6 +88,7 @@ extension Catalog {
         }
         try IndexDefinition.check(expireAfter: seconds, index.definition.keys, index.definition.collation)
         let lsn = try alter(index, durability: durability, note: note) { change throws(DocumentError) in
+            try view.checkOwnership(of: collection.database)
             guard CollectionName(change.collection) == collectionName else {
                 throw Self.noSuchCollection(collectionName.collection, database: collectionName.database)
             }

@@ -355,7 +355,7 @@ package final class FilterChange {
     package func endsWell(with error: DocumentError) -> Bool {
         guard mayEnd else { return false }
         switch error.code {
-        case .notLeader, .overloaded, .readOnly, .shuttingDown, .timeout: return true
+        case .notLeader, .moved, .overloaded, .readOnly, .shuttingDown, .timeout: return true
         default: return false
         }
     }

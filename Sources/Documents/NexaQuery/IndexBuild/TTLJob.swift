@@ -25,6 +25,8 @@ final class TTLJob: Job {
     }
 
     func step() throws(DocumentError) -> JobStep {
+        // Only the owner of a database expires its documents.
+        if store.catalog.hasClosedDatabases, !store.catalog.view.takesWrites(collection.database) { return .sleepUntilWoken }
         let now: UInt64 = MonotonicClock.nanoseconds()
         let due: UInt64 = max(pausedUntil, isInPass ? 0 : beganAt.map { $0 + Self.periodNanoseconds } ?? 0)
         guard now >= due else { return .sleep(nanoseconds: due - now) }

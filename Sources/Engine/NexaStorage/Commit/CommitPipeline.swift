@@ -54,6 +54,8 @@ final class CommitPipeline: Sendable {
         var refusal: StorageError?
         /// Records come from a leader; commits are refused.
         var isFollowing: Bool
+        /// See `Engine.setFence`.
+        var fence: (@Sendable (UnsafeRawBufferPointer) -> Bool)?
         var waiterCount = 0
         var delay = CommitDelay()
         /// When a committer first found the log buffers or the ring full; each group resets it.
@@ -164,6 +166,8 @@ final class CommitPipeline: Sendable {
                     waitsForReaders: batch.waitsForReaders)
                 if state.pointee.isFollowing { throw StorageError.following }
             }
+            // Last, because the waits above release the gate.
+            if let fence = state.pointee.fence, !batch.passesFence, fence(batch.bytes) { throw StorageError.fenced }
         } catch {
             gate.unlock()
             throw error

@@ -30,6 +30,8 @@ package final class WriteBatch {
     package var waitsForReaders: Bool = false
     /// The next commit fails with `conflict` unless this has found none.
     package var validation: Validation?
+    /// `Engine.setFence` does not apply.
+    package var passesFence: Bool = false
 
     /// The result of `Engine.prepare`, valid while the payload has `rawByteCount` bytes. Whatever
     /// shrinks the payload or reuses the scratch memory clears it.

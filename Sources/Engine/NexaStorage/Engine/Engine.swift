@@ -181,6 +181,15 @@ package final class Engine: Sendable {
         return lsn
     }
 
+    /// Refuses with `fenced` the batches for whose payload `fence` returns true. It is called under
+    /// the commit gate, so a batch that it has not seen has a lower LSN than any later commit.
+    package func setFence(_ fence: (@Sendable (UnsafeRawBufferPointer) -> Bool)?) {
+        pipeline.gate.lock()
+        let old = exchange(&pipeline.state.pointee.fence, with: fence)
+        pipeline.gate.unlock()
+        withExtendedLifetime(old) {}
+    }
+
     /// If there is no WAL writer, writes and syncs what is pending on this thread, without a thread switch, and returns true.
     /// Otherwise what this thread committed is written as soon as the current writer is done.
     @discardableResult

@@ -19,6 +19,8 @@ package enum StorageError: Error, Equatable, Sendable {
     case overloaded(reason: String)
     /// The engine follows a leader and takes no writes of its own.
     case following
+    /// The batch has a key that `Engine.setFence` protects.
+    case fenced
     /// A leadership cannot begin with an epoch that is not above all before.
     case staleEpoch(offered: Epoch, current: Epoch)
     /// Something that the batch's transaction read has been written since.
@@ -81,6 +83,7 @@ extension StorageError: CustomStringConvertible {
             return "overloaded: \(reason)"
         case .following:
             return "this node is a follower and does not accept writes"
+        case .fenced: return "the database is being moved to another cluster"
         case .conflict: return "the transaction conflicts with a concurrent write"
         case .staleEpoch(let offered, let current):
             return "epoch \(offered) is not above epoch \(current)"

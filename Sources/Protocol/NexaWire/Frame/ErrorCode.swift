@@ -28,6 +28,7 @@ package enum ErrorCode: String, Sendable, CaseIterable {
     case channelFenced = "CHANNEL_FENCED"
     case channelGap = "CHANNEL_GAP"
     case notLeader = "NOT_LEADER"
+    case moved = "MOVED"
     case staleRead = "STALE_READ"
     case tokenLost = "TOKEN_LOST"
     case historyLost = "HISTORY_LOST"

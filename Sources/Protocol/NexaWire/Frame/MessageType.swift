@@ -74,6 +74,8 @@ public enum MessageType: UInt8, Sendable, CaseIterable {
     case listChannels = 0x55
     case leaseSnapshot = 0x56
     case renameDatabase = 0x57
+    case moveOut = 0x58
+    case moveIn = 0x59
     case replHello = 0x60
     case snapshotBegin = 0x61
     case snapshotGet = 0x62

@@ -261,6 +261,14 @@ extension MessageType {
             MessageRow("COMPACT", .admin, .pool, fields: [
                 .database, .collection
             ], others: "operation", leniency: .strict)
+        case .moveOut:
+            MessageRow("MOVE_OUT", .admin, .pool, isWrite: true, fields: [
+                .database, .durability, .writeConcern, .writeTimeoutMilliseconds, .timeoutMilliseconds
+            ], others: "step arguments", leniency: .strict)
+        case .moveIn:
+            MessageRow("MOVE_IN", .admin, .pool, isWrite: true, fields: [
+                .database, .durability, .writeConcern, .writeTimeoutMilliseconds, .timeoutMilliseconds
+            ], others: "step arguments entries", leniency: .strict)
         case .connect:
             MessageRow("CONNECT", .nothing, .connection, fields: [
                 .client, .version, .dialect, .features, .database, .username, .password, .apiKey, .purpose

@@ -90,7 +90,7 @@ package final class Authenticator: Sendable {
         }
     }
 
-    var hasDatabaseLimits: Bool { catalog.view.hasDatabaseLimits }
+    var hasDatabaseLimits: Bool { catalog.view.hasDatabaseLimits || catalog.hasClosedDatabases }
 
     /// Re-evaluates `principal` against the current users. The result is valid while the catalog
     /// has `usersVersion`.

@@ -23,7 +23,7 @@ private enum AuditRule {
         case .createUser, .alterUser, .changePassword, .deleteUser, .createDatabase, .dropDatabase, .createCollection,
             .alterCollection, .renameCollection, .dropCollection, .createIndex, .alterIndex, .dropIndex, .buildHNSWIndex,
             .materialize, .compact, .killOperation, .snapshotBegin, .snapshotDone, .createConsumer, .dropConsumer,
-            .dropChannel, .alterDatabase, .renameDatabase:
+            .dropChannel, .alterDatabase, .renameDatabase, .moveOut, .moveIn:
             self = .always
         case .commit, .abort: self = .outcome
         case .connect, .disconnect, .ping, .bind, .cancel, .cursorCredit, .unsubscribeChanges, .begin, .status, .listOperations,
@@ -45,7 +45,7 @@ extension Executor {
         ("to_database", "to_database"), ("drop_target", "drop_target"), ("drop_database", "drop_database"), ("keys", "keys"),
         ("unique", "unique"), ("expire_after", "expire_after"), ("validator", "validator"),
         ("validation_level", "validation_level"), ("before_images", "before_images"), ("operation", "operation"),
-        ("limits", "limits"), ("swap", "swap"), ("move_grants", "move_grants"),
+        ("limits", "limits"), ("swap", "swap"), ("move_grants", "move_grants"), ("step", "step"),
     ]
     /// The fields by which a batch or a stage names another collection.
     private static let collectionFields: Set<String> = outputFields.union(["collection", "from", "$unionWith"])
@@ -125,7 +125,10 @@ extension Executor {
     private func isAudited(_ type: MessageType, _ payload: Bytes, _ session: Session) -> Bool {
         guard let chosen = node.audit?.collections else { return false }
         switch AuditRule(type) {
-        case .always: return true
+        case .always:
+            guard type == .moveOut || type == .moveIn else { return true }
+            // The steps that copy are as many as its chunks, and `begin` grants them.
+            return !["schema", "scan", "log", "write", "hash"].contains(findValue("step", in: payload)?.textBytes?.text)
         case .exempt: return false
         case .outcome: return !chosen.isEmpty
         case .chosen:

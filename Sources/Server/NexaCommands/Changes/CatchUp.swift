@@ -143,8 +143,8 @@ package final class CatchUp: @unchecked Sendable {
             return
         }
         if turn.position.log.nextLSN <= lsn {
-            // A client that has nothing yet needs none of the earlier changes.
-            if key.isEmpty {
+            // A client that has nothing yet needs none of the earlier changes, except a release.
+            if key.isEmpty, scan!.snapshot.catalog.placement(of: database)?.isCurrent(turn.position.generation) ?? true {
                 turn.position.log = try DocumentError.mapping { () throws(StorageError) in try log.readPosition(at: lsn) }
             } else {
                 try replay(through: lsn)

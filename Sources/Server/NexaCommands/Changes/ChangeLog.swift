@@ -79,7 +79,7 @@ package final class ChangeLog: Sendable {
     /// Throws HISTORY_LOST if the WAL no longer has the records after the position.
     func checkRetained(_ position: StreamPosition) throws(DocumentError) {
         guard let oldest = engine.oldestLogLSN, position.neededLSN ?? oldest < oldest else { return }
-        let first = StreamPosition(ChangePosition(history.position(at: oldest - 1)))
+        let first = StreamPosition(ChangePosition(history.position(at: oldest - 1)), generation: position.generation)
         throw DocumentError(
             .historyLost,
             "The changes after this position are no longer in the log, which begins at LSN \(oldest): read the data again "

@@ -133,8 +133,12 @@ package final class ChangeRouter {
         return names.compactMap { scopesByName[$0] }
     }
 
-    /// Passes the routes of a drop or rename to `body`, some maybe twice.
+    /// Passes the routes of a change of the catalog to `body`, some maybe twice.
     package func route(catalog change: Change, _ body: (ChangeRoute) -> Void) {
+        if case .release = change.kind {
+            for (name, scope) in scopesByName where name.database == change.database { scope.all.forEach(body) }
+            return
+        }
         let renamed: [Scope] = change.newName.map { scopes(database: $0.database, collection: $0.collection) } ?? []
         for scope in scopes(database: change.database, collection: change.collection) + renamed { scope.all.forEach(body) }
     }

@@ -58,6 +58,7 @@ package struct ChangeSelector {
     /// `change` is within the scope. While a live query is reading its collection, it skips the
     /// changes beyond `scanKey`, whose result the scan will find.
     package func select(_ change: Change, scanKey: [UInt8]?) throws(DocumentError) -> Verdict {
+        if case .release = change.kind { return .skip }
         guard let operation = change.kind.operation else { return isLive ? selectLive(catalog: change) : .report(change) }
         if let scanKey, scanKey.lexicographicallyPrecedes(change.key) { return .skip }
         guard filter != nil else { return .report(change) }

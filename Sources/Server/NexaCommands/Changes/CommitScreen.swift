@@ -57,6 +57,7 @@ final class CommitScreen: @unchecked Sendable {
             guard operation.key.count > 4 else { return false }
             return operation.key[4] == CatalogRecord.Kind.collection.rawValue
                 || operation.key[4] == CatalogRecord.Kind.database.rawValue
+                || operation.key[4] == CatalogRecord.Kind.placement.rawValue
         }
         let old: UnsafeRawBufferPointer = exchange(&image, with: .none)
         guard id == lastID || select(id) else { return true }

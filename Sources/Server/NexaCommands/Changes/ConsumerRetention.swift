@@ -44,6 +44,7 @@ package final class ConsumerRetention: Job, Sendable {
     package let priority = JobPriority.system
     let table: ConsumerTable
     private let engine: Engine
+    private let catalog: Catalog
     private let byteCountMax: UInt64
     /// Held while the table is read, so that an older result cannot replace a newer one.
     private let refreshing = NexaLock()
@@ -51,6 +52,12 @@ package final class ConsumerRetention: Job, Sendable {
 
     init(_ store: DocumentStore, byteCountMax: Int) {
         (table, engine, self.byteCountMax) = (ConsumerTable(store), store.engine, UInt64(byteCountMax))
+        catalog = store.catalog
+    }
+
+    private func neededLSN(_ consumer: Consumer) -> LSN? {
+        guard let placement = catalog.view.placement(of: consumer.database) else { return consumer.position.neededLSN }
+        return placement.neededLSN(from: consumer.position)
     }
 
     package func step() throws(DocumentError) -> JobStep {
@@ -66,7 +73,7 @@ package final class ConsumerRetention: Job, Sendable {
         let known: State = state.withLock { $0 }
         let (consumers, roster) = try table.reread(known.consumers, roster: known.roster)
         let floor: LSN? = lags(of: consumers).filter { !$0.isLost && $0.retainedByteCount <= byteCountMax }
-            .compactMap(\.consumer.position.neededLSN).min()
+            .compactMap { neededLSN($0.consumer) }.min()
         let before: State = state.withLock {
             exchange(&$0, with: State(consumers: consumers, roster: roster, lsn: lsn, floor: floor))
         }
@@ -83,7 +90,7 @@ package final class ConsumerRetention: Job, Sendable {
         let headroom: UInt64 = engine.headroom(of: .consumers) ?? byteCountMax
         var byteCounts: [LSN: UInt64] = [:]
         return consumers.map { consumer in
-            let lsn: LSN = min(consumer.position.neededLSN ?? end, end)
+            let lsn: LSN = min(neededLSN(consumer) ?? end, end)
             let byteCount: UInt64 = lsn < oldest || lsn == end ? 0 : byteCounts[lsn] ?? engine.logByteCount(from: lsn)
             byteCounts[lsn] = byteCount
             let used = Double(byteCount) / Double(max(min(byteCountMax, byteCount + headroom), 1))
@@ -96,12 +103,12 @@ package final class ConsumerRetention: Job, Sendable {
     /// For STATUS; nil without consumers in the databases that are shown.
     func status(_ isShown: (String) -> Bool) -> MessagePackValue? {
         let (oldest, all) = (engine.oldestLogLSN ?? 0, state.withLock { $0.consumers }.filter { isShown($0.database) })
-        let held: [Consumer] = all.filter { $0.position.neededLSN ?? .max >= oldest }
+        let held: [Consumer] = all.filter { neededLSN($0) ?? .max >= oldest }
         guard !all.isEmpty else { return nil }
-        let slowest: Consumer? = held.min { $0.position.neededLSN ?? .max < $1.position.neededLSN ?? .max }
+        let slowest: Consumer? = held.min { neededLSN($0) ?? .max < neededLSN($1) ?? .max }
         return [
             "count": .int(Int64(all.count)), "lost": .int(Int64(all.count - held.count)),
-            "first_lost": all.first { $0.position.neededLSN ?? .max < oldest }.map { .string("\($0.database).\($0.name)") }
+            "first_lost": all.first { neededLSN($0) ?? .max < oldest }.map { .string("\($0.database).\($0.name)") }
                 ?? .null,
             "slowest": slowest.flatMap { lags(of: [$0])[0].value.mapValue }.map { .map($0.filter { $0.key != "resume_token" }) }
                 ?? .null,

@@ -62,12 +62,13 @@ package final class EventWriter: @unchecked Sendable {
     /// the turn has to end.
     func write(_ change: Change, at position: ChangePosition, _ turn: inout StreamTurn, to output: OutputBytes) -> Bool {
         do throws(DocumentError) {
-            let next = StreamPosition(position, scanKey: turn.position.scanKey)
+            let next = StreamPosition(position, scanKey: turn.position.scanKey, generation: turn.position.generation)
+            if case .release = change.kind, selector.scope.database != nil { throw Self.redirect(after: change, next) }
             switch try selector.select(change, scanKey: next.scanKey) {
             case .skip: break
             case .report(let change): if try report(change, at: next, to: output) { turn.eventCount += 1 }
             case .rescan:
-                turn.position = StreamPosition(position, scanKey: [])
+                turn.position = StreamPosition(position, scanKey: [], generation: next.generation)
                 return false
             }
             turn.position = next
@@ -76,6 +77,17 @@ package final class EventWriter: @unchecked Sendable {
             turn.outcome = .failed(error)
             return false
         }
+    }
+
+    /// Ends a stream at the release of its database, with the token that continues it on the new owner.
+    private static func redirect(after release: Change, _ position: StreamPosition) -> DocumentError {
+        guard let placement = Placement(stored: release.note, at: 0), var next = placement.continuation else {
+            return DocumentError(.corruption, "The placement of a database cannot be read; run `nexadb check`")
+        }
+        next.scanKey = position.scanKey
+        var error: DocumentError = placement.redirect(release.database)
+        error.details.append(.init("resume_token", next.token))
+        return error
     }
 
     /// Returns false if `event_filters` reject the event.

@@ -51,6 +51,7 @@ package final class NodeContext: Sendable {
     let memoryAdvisor: MemoryAdvisor
     let compactor: Compactor
     package let indexes: IndexLauncher
+    let moves: MoveKeeper
     let usage = TenantUsage()
     let storage: StorageMeters
     let indexAdvisor: IndexAdvisor
@@ -125,6 +126,7 @@ package final class NodeContext: Sendable {
         jobs = JobScheduler(store.memory, running: running, logger: logger)
         let parallelism = HelperPool.parallelism(workerCount: configuration.workerCount)
         indexes = IndexLauncher(JobHost(store, logger: logger, parallelism: parallelism) { replicationState.leads }, jobs)
+        moves = MoveKeeper(indexes.host)
         storage = StorageMeters(store, jobs)
         indexAdvisor = IndexAdvisor(logger: logger)
         transactions = TransactionManager(configuration)
@@ -147,6 +149,7 @@ package final class NodeContext: Sendable {
     package func startJobs() {
         indexes.start()
         jobs.add(consumers)
+        jobs.add(moves)
         jobs.add(space)
         jobs.add(storage)
         jobs.add(memoryAdvisor)

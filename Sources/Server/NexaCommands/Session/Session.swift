@@ -70,7 +70,7 @@ package struct Session: Sendable {
     package var usersVersion: UInt64 = 0
     /// Everything is allowed: an admin, or a node that asks for no log-in.
     package var isUnlimited = false
-    /// Its user or some database has limits.
+    /// Its user or some database has limits, or a move has closed a database.
     package private(set) var hasLimits = false
     /// Its places within `max_connections`. Copies of the session share them.
     package var leases = ConnectionLeases()

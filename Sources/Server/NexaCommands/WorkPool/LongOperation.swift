@@ -60,6 +60,7 @@ struct OperationSlice {
             if executor.replicationState.isClosed { try executor.admitter.admitWrite(&call) }
             return try step()
         } catch {
+            if error.isFenced { throw executor.waitAtFence(&call, in: executor.task?.database ?? "") }
             throw error.code == .readOnly ? executor.admitter.refusedAsReadOnly(error, &call) : error
         }
     }

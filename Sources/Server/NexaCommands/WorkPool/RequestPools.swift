@@ -31,7 +31,7 @@ package final class RequestPools: Sendable {
             case .multiRead where isSmall: self = .pointRead
             case .create, .update, .delete: self = payloadByteCount <= 256 << 10 ? .pointWrite : .largeWrite
             case .batchWrite, .channelWrite: self = isSmall ? .pointWrite : .largeWrite
-            case .importToon: self = .largeWrite
+            case .importToon, .moveIn: self = .largeWrite
             default: self = .work
             }
         }

@@ -105,7 +105,7 @@ package struct Problem: Error {
         case .transactionConflict, .transactionLost, .transactionAborted, .transactionTimeout, .transactionTooLarge: 409
         case .historyLost, .subscriptionLost, .snapshotLost: 410
         case .tooLarge, .resultTooLarge: 413
-        case .notLeader: 421
+        case .notLeader, .moved: 421
         case .quotaExceeded where field == "max_stored_bytes": 507
         case .overloaded, .quotaExceeded: 429
         case .unknownType, .unsupported: 501

@@ -1164,6 +1164,34 @@ enum RequestHelp {
                 then have no effect.
             Permission: admin.
             """#
+        case "MOVE_OUT":
+            #"""
+            MOVE_OUT {"database": "shop", "step": "status"}
+                Runs a step of a move on its source, for nexadb move.
+            database: string
+                The database.
+            step: string
+                The name of the step.
+            arguments?: object
+                Those of the step.
+            Also: durability, w, wtimeout_ms, timeout_ms.
+            Permission: admin.
+            """#
+        case "MOVE_IN":
+            #"""
+            MOVE_IN {"database": "archive", "step": "check"}
+                Runs a step of a move on its target, for nexadb move.
+            database: string
+                The database.
+            step: string
+                The name of the step.
+            arguments?: object
+                Those of the step.
+            entries?: bytes
+                The documents and channels of the step write.
+            Also: durability, w, wtimeout_ms, timeout_ms.
+            Permission: admin.
+            """#
         case "CONNECT":
             #"""
             CONNECT {"dialect": "plain", "features": ["request_id", "op_id"], "username":

@@ -406,6 +406,19 @@ class CompactBuilder extends Builder {
   operation(value) { this.writer.value('operation', value); return this; }
 }
 
+/** Runs a step of a move on its source, for `nexadb move`. */
+class MoveOutBuilder extends Builder {
+  step(value) { this.writer.text('step', value); return this; }
+  arguments(value) { this.writer.value('arguments', value); return this; }
+}
+
+/** Runs a step of a move on its target, for `nexadb move`. */
+class MoveInBuilder extends Builder {
+  step(value) { this.writer.text('step', value); return this; }
+  arguments(value) { this.writer.value('arguments', value); return this; }
+  entries(value) { this.writer.value('entries', value); return this; }
+}
+
 /** Logs in and negotiates the dialect and features. */
 class ConnectBuilder extends Builder {
   client(value) { this.writer.value('client', value); return this; }
@@ -524,6 +537,8 @@ const BUILDERS = {
   [Type.SLOW_QUERIES]: SlowQueriesBuilder,
   [Type.COLLECTION_LOAD]: Builder,
   [Type.COMPACT]: CompactBuilder,
+  [Type.MOVE_OUT]: MoveOutBuilder,
+  [Type.MOVE_IN]: MoveInBuilder,
   [Type.CONNECT]: ConnectBuilder,
   [Type.DISCONNECT]: Builder,
   [Type.BIND]: Builder,

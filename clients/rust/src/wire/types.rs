@@ -259,6 +259,14 @@ request_types! {
     Compact = 0x36, Other, [
         "database" "collection" "operation"
     ];
+    /// Runs a step of a move on its source, for `nexadb move`.
+    MoveOut = 0x58, Write, [
+        "database" "step" "arguments" "durability" "w" "wtimeout_ms" "timeout_ms"
+    ];
+    /// Runs a step of a move on its target, for `nexadb move`.
+    MoveIn = 0x59, Write, [
+        "database" "step" "arguments" "entries" "durability" "w" "wtimeout_ms" "timeout_ms"
+    ];
     /// Logs in and negotiates the dialect and features.
     Connect = 0x01, Other, [
         "client" "version" "dialect" "features" "database" "username" "password" "api_key" "purpose"

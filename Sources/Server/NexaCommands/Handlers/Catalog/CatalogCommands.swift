@@ -26,7 +26,9 @@ struct CatalogCommands: RequestHandler {
         _ = try readPosition(&call)
         let view = node.store.catalog.view
         if !mayBlock, view.databaseCount > Self.inlineNameCountMax { throw .mustOffload }
-        let names = view.databaseNames.filter { [visibility = session.visibility] in visibility.shows($0) }
+        let names = view.databaseNames.filter { [visibility = session.visibility] in
+            visibility.shows($0) && view.placement(of: $0)?.servesReads ?? true
+        }
         let mark = begin(.success, call, lsn: view.lsn, output)
         output.writeMapHeader(2)
         output.writeString("databases")

@@ -9,6 +9,18 @@ import NexaSystem
 import NexaWire
 import Synchronization
 
+extension RequestHandler {
+    /// With the formats that this cluster allows.
+    func indexRequest(_ fields: RequestFields, _ payload: Bytes) -> IndexRequest {
+        var request = IndexRequest(fields, payload)
+        request.requireCurrentFormats = replicationState.requireCurrentFormats
+        request.needsOlderFormats = replicationState.needsOlderFormats
+        request.allowsFormat2 =
+            !request.needsOlderFormats && !replicationState.hasOlderNode && engine.options.tableFormatVersion > 1
+        return request
+    }
+}
+
 struct IndexCommands: RequestHandler {
     let executor: Executor
 
@@ -16,15 +28,11 @@ struct IndexCommands: RequestHandler {
         _ call: inout Call, _ payload: Bytes, _ session: Session, _ output: OutputBytes
     ) throws(DocumentError) -> Outcome {
         let operation = try fields.idempotencyKey()
-        var request = IndexRequest(fields, payload)
+        var request: IndexRequest = indexRequest(fields, payload)
         // A request that is refused must not leave a new collection behind.
         request.collection = { [call] () throws(DocumentError) in
             try collection(call, session, create: false, for: operation, missing: "Missing 'collection' field")
         }
-        request.requireCurrentFormats = replicationState.requireCurrentFormats
-        request.needsOlderFormats = replicationState.needsOlderFormats
-        request.allowsFormat2 =
-            !request.needsOlderFormats && !replicationState.hasOlderNode && engine.options.tableFormatVersion > 1
         let definition = try catalog.accessMethods.definition(in: request)
         let (waits, deadline) = (try fields.flag(.wait) ?? true, try fields.deadline(of: call, node) ?? .max)
         try call.applyWriteConcern(fields, node)

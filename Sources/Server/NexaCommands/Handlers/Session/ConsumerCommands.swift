@@ -21,9 +21,13 @@ struct ConsumerCommands: RequestHandler {
         if type == .advanceConsumer, (try fields.otherFlag("to_end", in: payload, of: type) ?? false) == (token != nil) {
             throw DocumentError.badField(.resumeAfter, "ADVANCE_CONSUMER needs either 'resume_after' or 'to_end'")
         }
+        guard name != MoveOutCommand.consumerName else {
+            throw DocumentError.badField(.name, "The consumer '\(name)' belongs to a move: `nexadb move --abort` ends that")
+        }
         if type == .createConsumer { try replicationState.requireFormatsOf11(for: "A consumer") }
         try call.applyWriteConcern(fields, node)
         let durability: Durability = call.durability(try fields.durability(default: node.durability))
+        let placement: Placement? = catalog.view.placement(of: database)
         let result = try node.consumers.table.change(name, in: database, durability: durability) { stored throws(DocumentError) in
             if type == .dropConsumer { return nil }
             if let stored, type == .createConsumer {
@@ -42,13 +46,19 @@ struct ConsumerCommands: RequestHandler {
             guard let token else {
                 // A live query that skips changes has to read its matches again.
                 let isLive: Bool = stored?.isLive ?? isLive
-                return ConsumerTable.Entry(
-                    StreamPosition(log.position(at: engine.visibleLSN), scanKey: isLive ? [] : nil), isLive: isLive)
+                let end = StreamPosition(
+                    log.position(at: engine.visibleLSN), scanKey: isLive ? [] : nil, generation: placement?.generation ?? 0)
+                return ConsumerTable.Entry(end, isLive: isLive)
             }
-            _ = try log.check(token.log, isToken: true)
-            try log.verify(token.log)
+            // Only a former owner could check the token of an earlier generation.
+            let isLocal: Bool = placement.map { token.generation >= $0.generation } ?? true
+            if isLocal {
+                try Placement.checkHistory(placement, of: database, generation: token.generation)
+                _ = try log.check(token.log, isToken: true)
+                try log.verify(token.log)
+            }
             if let stored { return stored.position.precedes(token) ? ConsumerTable.Entry(token, isLive: stored.isLive) : stored }
-            try log.checkRetained(token)
+            if isLocal { try log.checkRetained(token) }
             return ConsumerTable.Entry(token, isLive: isLive)
         }
         if result.isChanged, type != .advanceConsumer { try node.consumers.refresh(at: result.lsn) }

@@ -49,7 +49,8 @@ struct SubscriptionCommands {
         if fields.has(.includeVector), try fields.flag(.includeVector) == false { shape.insert(.dropsVector) }
         let heartbeat = try fields.count(.heartbeatMilliseconds)
         let isLive: Bool = try fields.otherFlag("live", in: payload, of: .subscribeChanges) ?? false
-        let (position, trust) = try start(isLive: isLive)
+        let scope: ChangeFilter = try changeFilter(session)
+        let (position, trust) = try start(in: scope.database, isLive: isLive)
         let (filterBytes, projectionBytes): (Bytes?, Bytes?) = (try fields.mapBytes(.filters), fields.raw(.projection))
         let eventBytes: Bytes? = fields.other("event_filters", in: payload, of: .subscribeChanges)
         if eventBytes?.isMap == false {
@@ -57,7 +58,7 @@ struct SubscriptionCommands {
         }
         let filter: CompiledFilter? = try Self.compile(filterBytes, on: FilterSubject(documents: shape))
         let eventFilter: CompiledFilter? = try Self.compile(eventBytes, on: FilterSubject())
-        let selector = ChangeSelector(try changeFilter(session), filter: filter, eventFilter: eventFilter, isLive: isLive)
+        let selector = ChangeSelector(scope, filter: filter, eventFilter: eventFilter, isLive: isLive)
         try check(
             selector, hasEventFilter: eventBytes != nil, isPlaced: trust != .ahead,
             isNew: !fields.has(.resumeAfter))
@@ -162,19 +163,32 @@ struct SubscriptionCommands {
             details: [.init("field", "operations")])
     }
 
-    private func start(isLive: Bool) throws(DocumentError) -> (StreamPosition, SubscriptionMachine.Trust) {
+    private func start(in database: String?, isLive: Bool) throws(DocumentError) -> (StreamPosition, SubscriptionMachine.Trust) {
         let (log, after): (ChangeLog, LogPosition?) = (node.changes.log, try fields.token())
         let token: StreamPosition? = try fields.resumeToken()
         if token != nil, after != nil { throw RequestFields.badResumeToken }
         if token?.scanKey != nil, !isLive {
             throw DocumentError.badField(.resumeAfter, "'resume_after' is the token of a live query, and needs 'live'")
         }
-        guard let asked = token ?? after.map({ StreamPosition(ChangePosition($0), scanKey: isLive ? [] : nil) }) else {
-            // A node of a cluster that has just started does not know yet what is committed. The subscription then begins at the
-            // visible position, and its events wait until that is committed.
-            let committed: LSN = log.committedLSN
-            let position: ChangePosition = log.position(at: committed > 0 ? committed : node.engine.visibleLSN)
-            return (StreamPosition(position, scanKey: isLive ? [] : nil), position.record.lsn <= committed ? .verified : .ahead)
+        // A node of a cluster that has just started does not know yet what is committed. The subscription then begins at the
+        // visible position, and its events wait until that is committed.
+        let committed: LSN = log.committedLSN
+        var first: LSN = committed > 0 ? committed : node.engine.visibleLSN
+        // Read after the position, so that no stream begins beyond a release without noticing it.
+        let placement: Placement? = database.flatMap(node.store.catalog.view.placement)
+        if let token {
+            try Placement.checkHistory(placement, of: database ?? "", generation: token.generation)
+        } else if let placement, let database {
+            guard placement.servesReads else { throw placement.redirect(database) }
+            if placement.phase == .fenced { first = min(first, placement.lsn) }
+        }
+        func position(_ log: ChangePosition) -> StreamPosition {
+            StreamPosition(log, scanKey: isLive ? [] : nil, generation: placement?.generation ?? 0)
+        }
+        guard let asked = token ?? after.map({ position(ChangePosition($0)) }) else {
+            // What precedes the arrival of a database is its import.
+            first = max(first, placement.flatMap { $0.owned[$0.generation] } ?? 0)
+            return (position(log.position(at: first)), first <= committed ? .verified : .ahead)
         }
         try log.checkRetained(asked)
         return (asked, try log.check(asked.log, isToken: token != nil) ? .placed : .ahead)

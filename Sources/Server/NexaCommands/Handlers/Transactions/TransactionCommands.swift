@@ -119,6 +119,8 @@ struct TransactionCommands: RequestHandler {
                 do throws(DocumentError) {
                     return try commit(open, transaction, &call, session, output)
                 } catch {
+                    // The client runs it again, and its first write then waits for the cutover.
+                    if error.isFenced { throw open.error(for: TransactionConflict(nil, .catalog)) }
                     throw error.code == .readOnly ? executor.admitter.refusedAsReadOnly(error, &call) : error
                 }
             }

@@ -186,6 +186,12 @@ public enum RequestType {
     /** Starts a manual compaction, or returns its progress. */
     COMPACT(0x36, Access.NONE, "",
             "database collection operation"),
+    /** Runs a step of a move on its source, for {@code nexadb move}. */
+    MOVE_OUT(0x58, Access.WRITE, "database step",
+            "arguments"),
+    /** Runs a step of a move on its target, for {@code nexadb move}. */
+    MOVE_IN(0x59, Access.WRITE, "database step",
+            "arguments entries"),
     /** Logs in and negotiates the dialect and features. */
     CONNECT(0x01, Access.NONE, "",
             "client version dialect features database username password api_key purpose"),

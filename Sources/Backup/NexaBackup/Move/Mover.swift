@@ -1,0 +1,135 @@
+import Glibc
+import NexaBlockingClient
+import NexaDocumentModel
+import NexaDocuments
+import NexaWire
+
+/// Moves a database between two clusters (docs/internals/moves.md). It has no state of its own: after
+/// a failure it begins again from what the two logs say.
+package struct Mover {
+    package enum Stage: String {
+        case copying, following, indexing, verifying
+        case cuttingOver = "cutting over"
+    }
+
+    package struct Status {
+        package let placement: Placement?
+        /// The source has the database, or a copy of it.
+        package let exists: Bool
+        package let documentCount: UInt64
+    }
+
+    package struct Outcome {
+        package let released: Placement
+        /// From the fence to the new owner; nil if an earlier mover had released the database.
+        package let pause: Duration?
+    }
+
+    private static let copyCountMax: Int = 3
+
+    private let source: MovePeer
+    /// For how long failures in a row are retried.
+    private let patience: Duration
+    private let notify: (String) -> Void
+    private let isInterrupted: () -> Bool
+
+    package init(_ source: MovePeer, patience: Duration, notify: @escaping (String) -> Void, isInterrupted: @escaping () -> Bool)
+    {
+        (self.source, self.patience, self.notify, self.isInterrupted) = (source, patience, notify, isInterrupted)
+    }
+
+    package func status() throws(MoveError) -> Status {
+        let response: MoveFields = try source.run("status")
+        return Status(
+            placement: try response.placement(), exists: response.flag("exists"), documentCount: try response.count("documents"))
+    }
+
+    package func move(to target: MovePeer, mergesUsers: Bool, report: @escaping (Stage, MoveProgress) -> Void) throws(MoveError)
+        -> Outcome
+    {
+        let known: Placement? = try status().placement
+        if known?.phase != .released { try target.run("check", ["lineage": known.map { .string($0.lineage) } ?? .null]) }
+        var (copyCount, restarts, hasAdvanced) = (1, false, false)
+        var (released, fencedAt): (Placement?, ContinuousClock.Instant?)
+        try retrying(hasAdvanced: { exchange(&hasAdvanced, with: false) }) { () throws(MoveError) -> Bool in
+            let begun: MoveFields = try source.run("begin", ["cluster": target.addresses])
+            guard let placement = try begun.placement(), placement.phase == .moving else {
+                released = try begun.placement()
+                return true
+            }
+            fencedAt = nil
+            let stored: MoveProgress? =
+                try target.run("begin", ["source": placement.value, "cluster": source.addresses]).progress()
+            let (resumed, fresh) = (restarts ? nil : stored, MoveProgress(at: try begun.position()))
+            var attempt = MoveAttempt(
+                source, target, ticket: placement.ticket, from: resumed ?? fresh,
+                restarts: resumed == nil, mergesUsers: mergesUsers
+            ) { stage, progress throws(MoveError) in
+                if stage != .cuttingOver, isInterrupted() { throw .interrupted }
+                report(stage, progress)
+            }
+            defer { (restarts, hasAdvanced) = (restarts || attempt.restarts, attempt.progress.uncopied != stored?.uncopied) }
+            restarts = false
+            do throws(MoveError) {
+                (released, fencedAt) = try attempt.run()
+                return true
+            } catch {
+                if error.cause == "schema" { return false }
+                guard ["HISTORY_LOST", "TOKEN_LOST", "DUPLICATE"].contains(error.cause), copyCount < Self.copyCountMax else {
+                    throw error
+                }
+                notify("copying again: \(error)")
+                (copyCount, restarts) = (copyCount + 1, true)
+                return false
+            }
+        }
+        guard let released else { throw .refused("the source has no release") }
+        try adopt(released, on: target)
+        return Outcome(released: released, pause: fencedAt.map { .now - $0 })
+    }
+
+    /// Returns the source's state. If that is a release, the move has been completed instead.
+    package func abort(target: MovePeer) throws(MoveError) -> Placement? {
+        var state: Placement?
+        try retrying { () throws(MoveError) -> Bool in
+            state = try source.run("abort").placement()
+            return true
+        }
+        guard let state else { return nil }
+        if state.phase == .released {
+            try adopt(state, on: target)
+            return state
+        }
+        notify("the source has ended the move")
+        try retrying { () throws(MoveError) -> Bool in try target.run("discard", ["source": state.value]).has("lsn") }
+        return state
+    }
+
+    /// Drops the source's copy, once the target is known to own the database.
+    /// - Parameter forgets: the source stops redirecting, too.
+    package func dropCopy(_ released: Placement, target: MovePeer?, forgets: Bool) throws(MoveError) {
+        if let target { try adopt(released, on: target) }
+        try source.run("drop", ["ticket": .uint(released.ticket), "forgets": .bool(forgets)])
+    }
+
+    private func adopt(_ released: Placement, on target: MovePeer) throws(MoveError) {
+        try retrying { () throws(MoveError) -> Bool in try target.run("adopt", ["source": released.value]).has("placement") }
+    }
+
+    /// Repeats `body` until it returns true, or has failed for `patience` without advancing.
+    private func retrying(hasAdvanced: () -> Bool = { false }, _ body: () throws(MoveError) -> Bool) throws(MoveError) {
+        var (failingSince, lastMessage): (ContinuousClock.Instant?, String?)
+        while true {
+            do throws(MoveError) {
+                if try body() { return }
+            } catch {
+                if hasAdvanced() { failingSince = nil }
+                let since: ContinuousClock.Instant = failingSince ?? .now
+                guard error.isTransient, .now - since < patience else { throw error }
+                if isInterrupted() { throw .interrupted }
+                if exchange(&lastMessage, with: error.description) != error.description { notify("retrying: \(error)") }
+                if exchange(&failingSince, with: since) != nil { usleep(100_000) }
+            }
+        }
+    }
+}

@@ -1,0 +1,131 @@
+import NexaDocumentModel
+import NexaStorage
+import NexaSystem
+import NexaWire
+
+/// Applies a `MoveChunk` on the target, with the entries of its indexes. Documents keep their bytes,
+/// and no validator sees them. It can be repeated.
+package struct ChunkWriter {
+    private struct Entry {
+        let collection: Collection
+        let key: [UInt8]
+        /// Empty: a delete.
+        let value: UnsafeRawBufferPointer
+        let isChannel: Bool
+    }
+
+    /// Of one record, which holds the latches of its keys.
+    private static let entryCountMax: Int = 500
+    private static let byteCountMax: Int = 256 << 10
+
+    private let worker: DocumentWorker
+    private var options = WriteOptions()
+
+    package init(_ worker: DocumentWorker) {
+        self.worker = worker
+        options.durability = .os
+    }
+
+    /// `collections` are in the order of the schema. The caller syncs the WAL.
+    package func write(_ chunk: UnsafeRawBufferPointer, to collections: [Collection]) throws(DocumentError) {
+        let entries: [Entry] = try parse(chunk, collections)
+        worker.changes.batch.passesFence = true
+        defer { worker.changes.batch.passesFence = false }
+        do throws(DocumentError) {
+            try write(entries)
+        } catch {
+            // Documents have exchanged unique values. Without their old versions, any order works.
+            guard error.code == .duplicate else { throw error }
+            try write(
+                entries.filter { !$0.isChannel }.map {
+                    Entry(collection: $0.collection, key: $0.key, value: .none, isChannel: false)
+                })
+            try write(entries)
+        }
+    }
+
+    private func parse(_ chunk: UnsafeRawBufferPointer, _ collections: [Collection]) throws(DocumentError) -> [Entry] {
+        var (entries, cursor): ([Entry], BatchCursor) = ([], BatchCursor(chunk))
+        var keys: Set<[UInt8]> = []
+        while !cursor.isAtEnd {
+            guard let operation = try? cursor.next(), operation.kind != .rangeDelete,
+                let place = MoveChunk.collectionID(ofKey: operation.key), collections.indices.contains(Int(place) - 1)
+            else { throw Self.malformed }
+            let (collection, isChannel): (Collection, Bool) = (
+                collections[Int(place) - 1], KeySpace.id(of: operation.key) == KeySpace.catalogID
+            )
+            let key: [UInt8] = MoveChunk.withKey(operation.key, in: collection.id) { Array($0) }
+            let documentKey: UnsafeRawBufferPointer = DocumentWorker.documentKey(operation.key)
+            guard keys.insert(key).inserted, isChannel || (1...NameRules.keyByteCountMax).contains(documentKey.count) else {
+                throw Self.malformed
+            }
+            if operation.kind == .put, isChannel {
+                guard (try? ChannelRecord(decoding: operation.value)) != nil else { throw Self.malformed }
+            } else if operation.kind == .put {
+                guard let document = DocumentView(key: documentKey, value: operation.value, lsn: 0),
+                    BatchOperation.isStoredDocument(document.bytes), let id = findValue("_id", in: document.bytes),
+                    DocumentKey.isKey(documentKey, of: id)
+                else { throw Self.malformed }
+            }
+            entries.append(
+                Entry(
+                    collection: collection, key: key, value: operation.kind == .put ? operation.value : .none,
+                    isChannel: isChannel))
+        }
+        return entries
+    }
+
+    private func write(_ entries: [Entry]) throws(DocumentError) {
+        var rest: ArraySlice<Entry> = entries[...]
+        while !rest.isEmpty {
+            var byteCount: Int = 0
+            let first: ArraySlice<Entry> = rest.prefix(Self.entryCountMax).prefix { entry in
+                defer { byteCount += entry.value.count }
+                return byteCount < Self.byteCountMax
+            }
+            try commit(first)
+            rest = rest.dropFirst(first.count)
+        }
+    }
+
+    private func commit(_ entries: ArraySlice<Entry>) throws(DocumentError) {
+        var collections: [Collection] = []
+        for entry in entries
+        where collections.last !== entry.collection && !collections.contains(where: { $0 === entry.collection }) {
+            collections.append(entry.collection)
+        }
+        try worker.awaitIndexJobs(of: collections, options)
+        worker.beginWrite()
+        defer { worker.endWrite() }
+        worker.stampNow()
+        let note: ContiguousArray<UInt8> = ChangeNote.restored(at: worker.nowMicroseconds)
+        try worker.withLatches(entries.map { $0.key.withUnsafeBytes(DocumentWorker.hash) }, options) { () throws(DocumentError) in
+            try worker.guardingUniqueValues(of: collections, options) { () throws(DocumentError) in
+                worker.changes.removeAll()
+                for entry in entries {
+                    try entry.key.span.withUnsafeBytes { key throws(DocumentError) in
+                        try note.span.withUnsafeBytes { note throws(DocumentError) in try add(entry, key, note) }
+                    }
+                }
+                if !worker.changes.isEmpty { _ = try worker.commitWrites(options) }
+            }
+        }
+    }
+
+    private func add(_ entry: Entry, _ key: UnsafeRawBufferPointer, _ note: UnsafeRawBufferPointer) throws(DocumentError) {
+        guard !entry.isChannel else {
+            return entry.value.isEmpty
+                ? worker.changes.batch.delete(key: key) : worker.changes.batch.put(key: key, value: entry.value)
+        }
+        let old: DocumentView? = try worker.stored(key, at: .max, mayBlock: true, transaction: nil)
+        if !entry.value.isEmpty {
+            try worker.changes.put(key, value: entry.value, in: entry.collection, replacing: old, note: note, transaction: nil)
+        } else if let old {
+            try worker.changes.delete(key, in: entry.collection, old, at: worker.nowMicroseconds, transaction: nil)
+        }
+    }
+
+    private static var malformed: DocumentError {
+        DocumentError(.badRequest, "'entries' is malformed", details: [.init("field", "entries")])
+    }
+}

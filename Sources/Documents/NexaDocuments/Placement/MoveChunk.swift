@@ -1,0 +1,144 @@
+import CSupport
+import NexaDocumentModel
+import NexaStorage
+import NexaSystem
+import NexaWire
+
+/// Documents and channels on their way to another cluster, in the format of a batch. Each key occurs
+/// once. In place of a collection's id it has the collection's place in the `MoveSchema`, from 1.
+package struct MoveChunk {
+    /// A chunk ends with the entry that reaches this size.
+    package static let byteCountMax: Int = 2 << 20
+
+    package let batch = WriteBatch(reserve: 64 << 10)
+
+    package init() {}
+
+    package var isFull: Bool { batch.byteCount >= Self.byteCountMax }
+    package var digest: String { Hex.string(nexa_xxh3(batch.bytes.baseAddress, batch.byteCount, 0)) }
+
+    /// The collection of the key of a document or channel.
+    static func collectionID(ofKey key: UnsafeRawBufferPointer) -> UInt32? {
+        if let id = ChannelRecord.collectionID(ofKey: key) { return id }
+        return KeySpace.id(of: key).flatMap { $0 == KeySpace.catalogID || $0 & KeySpace.indexBit != 0 ? nil : $0 }
+    }
+
+    /// Calls `body` with the key of the same document or channel in another collection.
+    static func withKey<Result, Failure>(
+        _ key: UnsafeRawBufferPointer, in id: UInt32, _ body: (UnsafeRawBufferPointer) throws(Failure) -> Result
+    ) throws(Failure) -> Result {
+        let offset: Int = KeySpace.id(of: key) == KeySpace.catalogID ? ChannelRecord.prefix.count : 0
+        return try withUnsafeTemporaryAllocation(byteCount: key.count, alignment: 1) { copy throws(Failure) in
+            copy.copyMemory(from: key)
+            copy.storeBytes(of: id.bigEndian, toByteOffset: offset, as: UInt32.self)
+            return try body(UnsafeRawBufferPointer(copy))
+        }
+    }
+
+    /// An empty `value` deletes. Whether a document has replaced another is a fact of one store only.
+    fileprivate func add(_ key: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer, place: UInt32) {
+        Self.withKey(key, in: place) { placed in
+            guard !value.isEmpty else { return batch.delete(key: placed) }
+            batch.put(key: placed, valueByteCount: value.count) { copy in
+                copy.copyMemory(from: value)
+                if KeySpace.id(of: key) != KeySpace.catalogID { copy[0] &= ~DocumentFlags.replaced.rawValue }
+            }
+        }
+    }
+
+    /// Fills the chunk with the documents after `key`, expired ones included, and with the channels if
+    /// `key` is empty. Returns the last key, or nil at the end, and the LSN that was read.
+    package func scan(_ collection: Collection, place: UInt32, after key: [UInt8], _ engine: Engine) throws(DocumentError)
+        -> (next: [UInt8]?, lsn: LSN)
+    {
+        let snapshot: Snapshot = engine.makeSnapshot(atLeast: try engine.settledLSN())
+        defer { snapshot.release() }
+        func copy(from lower: [UInt8], to upper: [UInt8], isWhole: Bool) throws(StorageError) -> [UInt8]? {
+            let entries = engine.makeReader().makeIterator(
+                lowerBound: lower, upperBound: upper, at: snapshot.lsn, fillCache: false)
+            try entries.seekToFirst()
+            while entries.isValid {
+                add(entries.key, entries.value, place: place)
+                if isFull, !isWhole { return Array(DocumentWorker.documentKey(entries.key)) }
+                try entries.next()
+            }
+            return nil
+        }
+        return try DocumentError.mapping { () throws(StorageError) in
+            if key.isEmpty, case let prefix = ChannelRecord.key(collection.id) {
+                _ = try copy(from: prefix, to: KeySpace.upperBound(ofPrefix: prefix), isWhole: true)
+            }
+            let lower: [UInt8] = collection.keySpace.lower + key + [0]
+            return (try copy(from: lower, to: collection.keySpace.upper, isWhole: false), snapshot.lsn)
+        }
+    }
+}
+
+/// Collects the final versions that a run of WAL records leaves in one database.
+///
+/// Applied as a whole, they lead from one state of the source to another, so they satisfy its unique
+/// indexes. A record that is larger than a chunk is sent in parts: first the deletes of all documents
+/// that it replaces, then the new versions. Every state in between is a subset of one of the source's.
+package struct MoveChanges {
+    private struct Entry {
+        let key: [UInt8]
+        let place: UInt32
+        /// Empty: deleted.
+        var value: [UInt8]
+        /// The document existed before the first of the records.
+        let replaces: Bool
+    }
+
+    /// By collection id.
+    private let places: [UInt32: UInt32]
+    private var entries: [Entry] = []
+    private var positions: [[UInt8]: Int] = [:]
+    package private(set) var byteCount: Int = 0
+
+    /// `collections` are in the order of the schema.
+    package init(_ collections: [Collection]) {
+        places = Dictionary(uniqueKeysWithValues: collections.enumerated().map { ($1.id, UInt32($0 + 1)) })
+    }
+
+    package var isEmpty: Bool { entries.isEmpty }
+
+    /// Returns false if the payload is no batch.
+    package mutating func add(_ payload: UnsafeRawBufferPointer) -> Bool {
+        var cursor = BatchCursor(payload)
+        while !cursor.isAtEnd {
+            guard let operation = try? cursor.next() else { return false }
+            // A range delete belongs to a drop, which the schema shows.
+            guard operation.kind != .rangeDelete, let place = MoveChunk.collectionID(ofKey: operation.key).flatMap({ places[$0] })
+            else { continue }
+            let (key, value): ([UInt8], [UInt8]) = (Array(operation.key), operation.kind == .put ? Array(operation.value) : [])
+            byteCount += key.count + value.count
+            if let position = positions[key] {
+                entries[position].value = value
+                continue
+            }
+            let isDocument: Bool = KeySpace.id(of: operation.key) != KeySpace.catalogID
+            let replaces: Bool = isDocument && value.first.map { DocumentFlags(rawValue: $0).contains(.replaced) } ?? true
+            positions[key] = entries.count
+            entries.append(Entry(key: key, place: place, value: value, replaces: replaces))
+        }
+        return true
+    }
+
+    /// Fills `chunk` from the entry `offset` on. Returns the next offset, or 0 after the last entry.
+    package func write(to chunk: MoveChunk, from offset: Int) -> Int {
+        func add(_ entry: Entry, _ value: [UInt8]) {
+            entry.key.withUnsafeBytes { key in value.withUnsafeBytes { chunk.add(key, $0, place: entry.place) } }
+        }
+        guard byteCount > 2 * MoveChunk.byteCountMax else {
+            for entry in entries { add(entry, entry.value) }
+            return 0
+        }
+        let count: Int = entries.count
+        for next in min(offset, 2 * count)..<2 * count {
+            if chunk.isFull || (next == count && chunk.batch.count > 0) { return next }
+            let entry: Entry = entries[next % count]
+            if next >= count { add(entry, entry.value) } else if entry.replaces { add(entry, []) }
+        }
+        return 0
+    }
+}

@@ -1,0 +1,126 @@
+import NexaDocumentModel
+import NexaSystem
+import NexaWire
+
+/// What a cluster's log says about the ownership of a database that has taken part in a move. A
+/// database without one is owned by the cluster that has it. `Cutover.swift` has the transitions.
+package struct Placement: Equatable, Sendable {
+    package enum Phase: String, Sendable {
+        case owner
+        /// The source of a move: it takes writes, it holds them back, or it has given the database up.
+        case moving, fenced, released
+        /// The target of a move: it is being filled, or it has everything up to `fence`.
+        case importing, ready
+    }
+
+    package var phase: Phase
+    /// Chosen at the first move. Tells the database from others of the same name.
+    package var lineage: String
+    /// The addresses of the former owners, oldest first.
+    package var formerOwners: [[String]] = []
+    /// The fencing token of movers. It grows with each begin and abort, and moves with the database.
+    package var ticket: UInt64 = 0
+    /// The first ticket of the current move.
+    package var move: UInt64 = 0
+    /// The addresses of the other cluster of the last move.
+    package var peer: [String] = []
+    /// The source's LSN up to which a `ready` target has the database, or at which it was released.
+    package var fence: LSN = 0
+    /// Of a released database: where its change streams continue on `peer`.
+    package var continuation: StreamPosition?
+    /// The generations that this cluster has owned, each with the LSN after which its changes follow.
+    package var owned: [UInt64: LSN] = [:]
+    /// Of its catalog entry.
+    package internal(set) var lsn: LSN = 0
+
+    package init(_ phase: Phase, lineage: String) { (self.phase, self.lineage) = (phase, lineage) }
+
+    /// The number of completed moves. Positions in the WAL have a meaning only within one generation.
+    package var generation: UInt64 { UInt64(formerOwners.count) }
+    package var takesWrites: Bool { phase == .owner || phase == .moving }
+    package var servesReads: Bool { takesWrites || phase == .fenced }
+    package var isImport: Bool { phase == .importing || phase == .ready }
+
+    /// Whether no release of `generation` can be in the WAL yet.
+    package func isCurrent(_ generation: UInt64) -> Bool { takesWrites && generation == self.generation }
+
+    /// The first record here that a stream needs; nil if none. One that is still on another cluster
+    /// needs those since the database has arrived.
+    package func neededLSN(from position: StreamPosition) -> LSN? {
+        if owned[position.generation] != nil { return position.neededLSN }
+        let arrival: LSN? = owned.filter { $0.key > position.generation }.min { $0.key < $1.key }?.value
+        return (arrival ?? (phase == .ready ? lsn : nil)).map { $0 + 1 }
+    }
+
+    /// Returns if this cluster's WAL has the changes of `generation`; else throws MOVED or TOKEN_LOST.
+    package static func checkHistory(_ placement: Placement?, of database: String, generation: UInt64) throws(DocumentError) {
+        guard let placement else {
+            if generation == 0 { return }
+            throw unknownGeneration
+        }
+        // Only a release reveals the token of the next generation.
+        if placement.owned[generation] != nil || (placement.phase == .ready && generation == placement.generation + 1) { return }
+        if generation < placement.generation { throw placement.redirect(database, forGeneration: generation) }
+        throw placement.servesReads ? unknownGeneration : placement.redirect(database)
+    }
+
+    private static var unknownGeneration: DocumentError {
+        DocumentError(.tokenLost, "The token is from a cluster to which this one has not moved the database: read the data again")
+    }
+
+    /// Sends a client to `peer`.
+    package func redirect(_ database: String) -> DocumentError {
+        let position: [MessagePackValue.Entry] =
+            continuation.map(\.log.record).map {
+                [.init("epoch", .uint($0.epoch)), .init("lsn", .uint($0.lsn))]
+            } ?? []
+        return Self.moved(database, isImport ? "is still on" : "has moved to", peer, generation, position)
+    }
+
+    /// Sends a change stream of an earlier generation to the cluster whose WAL has its next events.
+    private func redirect(_ database: String, forGeneration earlier: UInt64) -> DocumentError {
+        Self.moved(database, "has the changes after this token on", formerOwners[Int(earlier)], earlier, [.init("history", true)])
+    }
+
+    private static func moved(
+        _ database: String, _ verb: String, _ cluster: [String], _ generation: UInt64, _ details: [MessagePackValue.Entry]
+    ) -> DocumentError {
+        DocumentError(
+            .moved, "Database '\(database)' \(verb) the cluster \(cluster.joined(separator: ","))",
+            details: [
+                .init("database", .string(database)), .init("cluster", .array(cluster.map { .string($0) })),
+                .init("generation", .uint(generation)),
+            ] + details)
+    }
+}
+
+// MARK: - As it is stored and sent
+
+extension Placement {
+    package var value: MessagePackValue {
+        func texts(_ all: [String]) -> MessagePackValue { .array(all.map { .string($0) }) }
+        return [
+            "phase": .string(phase.rawValue), "lineage": .string(lineage),
+            "former_owners": .array(formerOwners.map { ["cluster": texts($0)] }), "ticket": .uint(ticket), "move": .uint(move),
+            "peer": texts(peer), "fence": .uint(fence), "continuation": continuation?.token ?? .null,
+            "owned": .array(owned.sorted { $0.key < $1.key }.map { ["generation": .uint($0.key), "lsn": .uint($0.value)] }),
+        ]
+    }
+
+    package init(_ fields: MoveFields) throws(DocumentError) {
+        self.init(try fields.read("phase") { $0.stringValue.flatMap(Phase.init) }, lineage: try fields.text("lineage"))
+        for owner in try fields.array("former_owners") { formerOwners.append(try MoveFields(owner).texts("cluster")) }
+        (ticket, move, fence) = (try fields.number("ticket"), try fields.number("move"), try fields.number("fence"))
+        peer = try fields.texts("peer")
+        if fields.has("continuation") { continuation = try fields.token("continuation") }
+        for each in try fields.array("owned").map(MoveFields.init) {
+            owned[try each.number("generation")] = try each.number("lsn")
+        }
+    }
+
+    package init?(stored value: UnsafeRawBufferPointer, at lsn: LSN) {
+        guard let map = try? MessagePackValue(decoding: value), let decoded = try? Placement(MoveFields(map)) else { return nil }
+        self = decoded
+        self.lsn = lsn
+    }
+}

@@ -1,0 +1,74 @@
+// Redirects the requests for a database that another cluster owns, and parks them during a cutover.
+// This is for the client's sake: the fence in the engine is what keeps a write from being lost.
+
+import NexaAccess
+import NexaCluster
+import NexaDocumentModel
+import NexaDocuments
+import NexaSystem
+import NexaWire
+
+extension Executor {
+    private static let pollNanoseconds: UInt64 = 4_000_000
+    /// Beyond the deadline of a fence and a failover.
+    private static let fencedNanosecondsMax: UInt64 = 15_000_000_000
+    /// After this a target sends the client back, since the source may have lifted its fence.
+    private static let readyNanosecondsMax: UInt64 = 500_000_000
+
+    @inline(never)
+    func checkPlacement(_ call: inout Call, _ session: Session) throws(DocumentError) {
+        switch call.type {
+        // A subscription is checked with its position.
+        case .moveOut, .moveIn, .bind, .subscribeChanges: return
+        case .listChannels where fields.has(.collection): try check(fields.requestedNames(session).database, &call)
+        default:
+            let (first, second): (Scope, Scope?) = try access.scopes(of: call.type, session)
+            if let database = first.database { try check(database, &call) }
+            if let database = second?.database, database != first.database { try check(database, &call) }
+        }
+    }
+
+    private func check(_ database: String, _ call: inout Call) throws(DocumentError) {
+        guard let placement = catalog.view.placement(of: database), !placement.takesWrites else { return }
+        let isWrite: Bool = messages.isWrite(call.type)
+        // NOT_LEADER follows: the leader may know more.
+        if isWrite, placement.phase != .released, !replicationState.leads { return }
+        if placement.phase == .fenced {
+            if isWrite { throw waitAtFence(&call) }
+            return
+        }
+        // The retry of a write that was committed here gets its result. The owner would execute it again.
+        if isWrite, let operation = try fields.idempotencyKey(),
+            try IdempotentWriter(worker).hasRecord(of: operation, mayBlock: mayBlock)
+        {
+            return
+        }
+        if placement.phase == .ready, let wait = try park(&call, forAtMost: Self.readyNanosecondsMax) { throw wait }
+        throw placement.redirect(database)
+    }
+
+    /// Returns the error that executes a write again after it has met a fence.
+    @inline(never)
+    func waitAtFence(_ call: inout Call) -> DocumentError {
+        do throws(DocumentError) {
+            return try park(&call, forAtMost: Self.fencedNanosecondsMax)
+                ?? DocumentError(.overloaded, "The database is being moved to another cluster, and the cutover has not ended")
+        } catch {
+            return error
+        }
+    }
+
+    /// As `waitAtFence` for a step of a long write, which is not admitted again.
+    func waitAtFence(_ call: inout Call, in database: String) -> DocumentError {
+        if let placement = catalog.view.placement(of: database), !placement.servesReads { return placement.redirect(database) }
+        return call.waiting(for: .time, until: MonotonicClock.nanoseconds() + Self.pollNanoseconds)
+    }
+
+    /// Nil if the request has no time left.
+    private func park(_ call: inout Call, forAtMost nanoseconds: UInt64) throws(DocumentError) -> DocumentError? {
+        let now: UInt64 = MonotonicClock.nanoseconds()
+        let end: UInt64 = min(
+            (call.wait.since == 0 ? now : call.wait.since) + nanoseconds, try fields.deadline(of: call, node) ?? .max)
+        return now + Self.pollNanoseconds < end ? call.waiting(for: .time, until: now + Self.pollNanoseconds) : nil
+    }
+}
