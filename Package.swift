@@ -236,7 +236,7 @@ let server = folder(
     module("NexaTransactions", ["NexaSettings"]),
     module("NexaResources", ["NexaSystem", logging, nio("NIOCore"), .product(name: "HeapModule", package: "swift-collections")]),
     module(
-        "NexaCommands", ["NexaAccess", "NexaAggregation", "NexaIndexes", "NexaResources", "NexaTelemetry", "NexaTransactions"]),
+        "NexaCommands", ["NexaAccess", "NexaAggregation", "NexaBlockingClient", "NexaIndexes", "NexaResources", "NexaTelemetry", "NexaTransactions"]),
     module("NexaServer", ["NexaCommands", .product(name: "UnixSignals", package: "swift-service-lifecycle")]),
     module(
         "NexaGateway",
@@ -274,7 +274,7 @@ let nodeTests: [Target] = [
     tests("NexaDocumentsTests", ["NexaAggregation", "NexaTestKit", "NexaTextIndex", "NexaVectorIndex"]),
     tests("NexaReplicationTests", ["NexaTestKit"]),
     tests("CrashTests", ["NexaTestKit"]),
-    tests("SimulationTests", ["NexaTestKit"]),
+    tests("SimulationTests", ["NexaDocuments", "NexaTestKit"]),
     tests("NexaServerTests", ["NexaServer", "NexaTestKit", "NexaWitness"]),
     tests("NexaGatewayTests", ["NexaGateway", "NexaTestKit"]),
     tests("NexaToolsTests", ["NexaBackup", "NexaDoctor", "NexaShell", "NexaTestKit", "NexaTransfer"]),

@@ -8,8 +8,8 @@
  *     target   Absent <-> Importing -> Owner
  *
  * The source's log decides the outcome of a move. The target follows only on evidence of a committed
- * outcome, which anyone may carry: a mover, or a client that the source has redirected. So the
- * clusters need no connection to each other, and no mover has to survive.
+ * outcome. A mover carries it, and the source's leader also carries a release, so no mover has to
+ * survive. Sources/Documents/NexaDocuments/Placement/Cutover.swift implements the transitions.
  *
  * Checked: never two owners; the new owner has every committed write; and when nothing more can
  * happen, there is an owner. -DBUG=NAME plants one of the bugs below.
@@ -23,7 +23,7 @@
 #define UNFENCE_COMMITTED 5       /* the deadline looks at the committed state, not at the tail */
 #define TARGET_GIVES_UP 6         /* the target discards its copy without the source's abort */
 #define NO_DEADLINE 7             /* only a mover unfences */
-#define ONLY_MOVER_FINISHES 8     /* a redirected client cannot make the target the owner */
+#define ONLY_MOVER_FINISHES 8     /* the source does not deliver its release */
 #ifndef BUG
 #define BUG NONE
 #endif
@@ -121,7 +121,8 @@ end:
 
 #define released (BUG == TRUST_UNCOMMITTED -> tip(source).phase == Released : committed(source).phase == Released)
 
-proctype redirectedClient() {
+/* On the source's leader. */
+proctype courier() {
 end:
     do
     :: d_step {
@@ -188,7 +189,7 @@ init {
     atomic {
         committed(source).phase = Owner;
         committed(target).phase = Absent;
-        run replication(); run writer(); run deadline(); run redirectedClient(); run mover(); run mover()
+        run replication(); run writer(); run deadline(); run courier(); run mover(); run mover()
     };
     timeout;
     assert(takesWrites(committed(source)) != (committed(target).phase == Owner))

@@ -77,6 +77,7 @@ def test_a_database_arrives_whole_and_the_source_redirects(pair, rng):
         node.stop()
         tool_ok("check", str(node.data))
     named = address(target)
+    source.options = ["--http-port", "0"]
     for node in pair:
         node.start()
     with target.wire() as link:
@@ -158,12 +159,27 @@ def test_a_superseded_mover_changes_nothing(pair):
     assert ask(target, wire.COUNT).value["count"] == 10
 
 
-def test_the_target_adopts_only_a_release_and_any_mover_finishes_one(pair):
+def test_the_source_delivers_a_release_whose_mover_is_gone_and_nobody_else_can(pair):
     source, target = pair
     steps = Steps(source, target).copy().fence().ready()
-    assert steps.ask(wire.MOVE_IN, "adopt", source=steps.fenced["placement"]).code == "CONFLICT"
+    target.options = ["--port", str(target.port)]
+    secure(target).close()
+    with target.wire() as stranger:
+        for database, secret in (("shop", "0" * 32), ("shop", ""), ("other", "")):
+            assert stranger.ask(wire.ADOPT_DATABASE, {"database": database, "secret": secret}).code == "FORBIDDEN"
+    target.kill()
     steps.release()
-    assert [insert(node, "x").code for node in pair] == ["MOVED", "MOVED"]
+    assert steps.ask(wire.MOVE_OUT, "drop").code == "CONFLICT"
+    source.kill()
+    source.start().wait_until(lambda: "has not confirmed" in source.output(), "a warning")
+    with log_in(target.start(), "root") as link:
+        wait_until(lambda: link.ask(wire.CREATE, ORDERS | {"data": {}}).type == wire.SUCCESS)
+    wait_until(lambda: steps.ask(wire.MOVE_OUT, "drop").type == wire.SUCCESS)
+
+
+def test_an_abort_after_the_release_completes_the_move(pair):
+    source, target = pair
+    Steps(source, target).copy().fence().ready().release()
     late = run_move(source, "--abort")
     assert late.returncode == 4 and "too late" in late.stderr
     assert insert(target, "x").type == wire.SUCCESS
@@ -296,13 +312,13 @@ def test_the_target_expires_nothing_until_it_owns_the_database(pair):
     steps = Steps(source, target).copy()
     wait_until(lambda: steps.into("schema", schema=steps.schema, progress=steps.progress)["pending"] == 0)
     ask(source, wire.CREATE, data={"_id": "soon", "ends": msgpack.Timestamp.from_unix(time.time() + 0.5)})
-    steps.fence().ready().release()
+    steps.fence().ready()
 
     def stored(node):
         with node.wire() as link:
             return link.ok(wire.MOVE_OUT, database="shop", step="status")["documents"]
-    holds(lambda: stored(source) == stored(target) == 11, "both copies are frozen", 1.5)
-    steps.adopt()
+    holds(lambda: stored(source) == stored(target) == 11, "both copies are frozen", 1.2)
+    move(source, target)
     wait_until(lambda: stored(target) == 10)
 
 
@@ -353,9 +369,8 @@ def test_the_source_keeps_its_copy_and_its_redirect_until_it_is_told(pair):
     assert run_move(source, "--drop-copy").returncode == 4
     move(source, target)
     assert json.loads(run_move(source, "--json").stdout)["has_data"]
-    target.kill()
-    assert run_move(source, "--drop-copy", "--retry-for", "0").returncode == 5
-    assert not json.loads(run_move(source, "--drop-copy", "--json", "--to", address(target.start())).stdout)["has_data"]
+    assert "give that cluster as --host" in run_move(source, "--to", "127.0.0.1:1").stderr
+    assert not json.loads(run_move(source, "--drop-copy", "--json").stdout)["has_data"]
     assert insert(source, "x").code == "MOVED"
     assert run_move(source, "--forget").returncode == 0
     assert insert(source, "x").type == wire.SUCCESS and ask(source, wire.COUNT).value["count"] == 1

@@ -124,6 +124,8 @@ const (
 	CommandMoveOut Command = 0x58
 	// CommandMoveIn runs a step of a move on its target, for nexadb move.
 	CommandMoveIn Command = 0x59
+	// CommandAdoptDatabase makes the target of a move the owner of the database.
+	CommandAdoptDatabase Command = 0x5A
 	// commandConnect logs in and negotiates the dialect and features.
 	commandConnect Command = 0x01
 	// commandDisconnect closes the connection after all earlier responses are sent.
@@ -432,6 +434,10 @@ var specs = [256]*spec{
 	CommandMoveIn: {"MOVE_IN", true, false, []string{
 		"database", "step", "arguments", "entries", "durability", "w", "wtimeout_ms",
 		"timeout_ms",
+	}},
+
+	CommandAdoptDatabase: {"ADOPT_DATABASE", false, false, []string{
+		"database", "secret",
 	}},
 
 	commandConnect: {"CONNECT", false, true, []string{

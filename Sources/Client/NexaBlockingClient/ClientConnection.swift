@@ -90,6 +90,11 @@ package final class ClientConnection {
         set { socket.shouldStopWaiting = newValue }
     }
 
+    /// For a request that needs no CONNECT.
+    package static func openWithoutLogin(_ endpoint: Endpoint, _ options: Options) throws(ClientError) -> ClientConnection {
+        ClientConnection(socket: try options.connect(to: endpoint, timeout: options.timeout), timeout: options.timeout)
+    }
+
     /// Connects and sends CONNECT.
     package static func open(_ endpoint: Endpoint, _ options: Options = Options()) throws(ClientError) -> ClientConnection {
         let connectTimeout: Duration = min(options.timeout, options.connectTimeout ?? options.timeout)

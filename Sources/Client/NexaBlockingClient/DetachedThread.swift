@@ -8,7 +8,7 @@ private final class ThreadBody {
 /// Returns false if no thread can be started. The thread blocks all signals: the tools receive them
 /// through a signalfd.
 @discardableResult
-func detachThread(_ body: @escaping @Sendable () -> Void) -> Bool {
+package func detachThread(_ body: @escaping @Sendable () -> Void) -> Bool {
     let argument = Unmanaged.passRetained(ThreadBody(body))
     var (all, previous) = (sigset_t(), sigset_t())
     sigfillset(&all)

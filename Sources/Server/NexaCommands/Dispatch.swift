@@ -104,6 +104,7 @@ extension Executor {
             return respond(try AlterCommands(executor: self).alterDatabase(&call, payload), call, session, output)
         case .moveOut: return respond(try MoveOutCommand(executor: self).run(&call, payload), call, session, output)
         case .moveIn: return respond(try MoveInCommand(executor: self).run(&call, payload), call, session, output)
+        case .adoptDatabase: return respond(try AdoptCommand(executor: self).run(&call, payload), call, session, output)
         case .describeCollection:
             return respond(try AlterCommands(executor: self).describeCollection(&call, session), call, session, output)
         case .dropCollection: return try CatalogCommands(executor: self).dropCollection(&call, session, output)

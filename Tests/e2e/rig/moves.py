@@ -105,5 +105,7 @@ class Steps:
         return self
 
     def adopt(self) -> "Steps":
-        self.into("adopt", source=self.released)
+        with self.target.wire() as link:
+            link.ok(wire.ADOPT_DATABASE, database=self.database, secret=self.released["peer_secret"])
+        self.out("confirm")
         return self

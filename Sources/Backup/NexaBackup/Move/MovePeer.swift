@@ -65,6 +65,12 @@ package final class MovePeer {
             "database": .string(database), "step": .string(step), "arguments": arguments, "w": "majority",
             "entries": entries.map { .binary(Array($0)) } ?? .null,
         ]
+        return try send(type, request)
+    }
+
+    func adopt(secret: String) throws(MoveError) { _ = try send(.adoptDatabase, ["database": .string(database), "secret": .string(secret)]) }
+
+    private func send(_ type: MessageType, _ request: MessagePackValue) throws(MoveError) -> MoveFields {
         do throws(ClientError) {
             let leader: ClientConnection = try connect()
             connection = leader

@@ -48,7 +48,12 @@ package struct Mover {
         -> Outcome
     {
         let known: Placement? = try status().placement
-        if known?.phase != .released { try target.run("check", ["lineage": known.map { .string($0.lineage) } ?? .null]) }
+        if let known, known.phase == .released {
+            guard known.peerSecret.isEmpty == false || target.addresses.arrayValue?.contains(where: { known.peer.contains($0.stringValue ?? "") }) == true
+            else { throw .refused("the database has moved to \(known.peer.joined(separator: ",")): give that cluster as --host") }
+        } else {
+            try target.run("check", ["lineage": known.map { .string($0.lineage) } ?? .null])
+        }
         var (copyCount, restarts, hasAdvanced) = (1, false, false)
         var (released, fencedAt): (Placement?, ContinuousClock.Instant?)
         try retrying(hasAdvanced: { exchange(&hasAdvanced, with: false) }) { () throws(MoveError) -> Bool in
@@ -84,8 +89,8 @@ package struct Mover {
             }
         }
         guard let released else { throw .refused("the source has no release") }
-        try adopt(released, on: target)
-        return Outcome(released: released, pause: fencedAt.map { .now - $0 })
+        let adoptedAt: ContinuousClock.Instant = try adopt(released, on: target)
+        return Outcome(released: released, pause: fencedAt.map { adoptedAt - $0 })
     }
 
     /// Returns the source's state. If that is a release, the move has been completed instead.
@@ -107,13 +112,22 @@ package struct Mover {
 
     /// Drops the source's copy, once the target is known to own the database.
     /// - Parameter forgets: the source stops redirecting, too.
-    package func dropCopy(_ released: Placement, target: MovePeer?, forgets: Bool) throws(MoveError) {
-        if let target { try adopt(released, on: target) }
+    package func dropCopy(_ released: Placement, target: MovePeer, forgets: Bool) throws(MoveError) {
+        try adopt(released, on: target)
         try source.run("drop", ["ticket": .uint(released.ticket), "forgets": .bool(forgets)])
     }
 
-    private func adopt(_ released: Placement, on target: MovePeer) throws(MoveError) {
-        try retrying { () throws(MoveError) -> Bool in try target.run("adopt", ["source": released.value]).has("placement") }
+    /// Returns when the target became the owner.
+    @discardableResult
+    private func adopt(_ released: Placement, on target: MovePeer) throws(MoveError) -> ContinuousClock.Instant {
+        guard !released.peerSecret.isEmpty else { return .now }
+        try retrying { () throws(MoveError) -> Bool in
+            try target.adopt(secret: released.peerSecret)
+            return true
+        }
+        let adoptedAt: ContinuousClock.Instant = .now
+        try retrying { () throws(MoveError) -> Bool in try source.run("confirm", ["ticket": .uint(released.ticket)]).has("lsn") }
+        return adoptedAt
     }
 
     /// Repeats `body` until it returns true, or has failed for `patience` without advancing.

@@ -659,6 +659,13 @@ extension Request {
         return request
     }
 
+    /// Makes the target of a move the owner of the database.
+    static func adoptDatabase(database: String, secret: String) -> Request {
+        var request = Request(.adoptDatabase, database: database)
+        request.add("secret", scalar: secret)
+        return request
+    }
+
     /// Logs in and negotiates the dialect and features.
     static func connect(
         database: String? = nil, client: String? = nil, version: String? = nil, dialect: String? = nil,

@@ -19,6 +19,8 @@ struct CollectionTable: Sendable {
     private(set) var placements: HashTrie<String, Placement> = HashTrie()
     /// The databases whose placement takes no writes.
     private(set) var closed: HashTrie<String, Bool> = HashTrie()
+    /// See `CatalogView.unsettledDatabases`.
+    private(set) var unsettled: HashTrie<String, Bool> = HashTrie()
     /// Grows with each change of `limits` or `closed`.
     private(set) var limitsVersion: UInt64 = 0
     /// Those with jobs that were put or removed since the table was last published.
@@ -46,6 +48,7 @@ struct CollectionTable: Sendable {
     /// Wakes the jobs of a database that opens or closes.
     mutating func setPlacement(_ placement: Placement?, of database: String) {
         placements[database] = placement
+        unsettled[database] = placement?.phase == .fenced || placement?.peerSecret.isEmpty == false ? true : nil
         let isClosed: Bool = placement?.takesWrites == false
         guard isClosed != (closed[database] != nil) else { return }
         closed[database] = isClosed ? true : nil

@@ -121,8 +121,8 @@ extension CollectionTable {
 extension CatalogView {
     package func placement(of database: String) -> Placement? { table.placements[database] }
 
-    /// The databases that take no writes because of a move.
-    package var closedDatabases: [String] { table.closed.keys }
+    /// Those that are fenced, or whose release the target has not acknowledged.
+    package var unsettledDatabases: [String] { table.unsettled.keys }
     package func takesWrites(_ database: String) -> Bool { table.closed[database] == nil }
 
     /// Throws MOVED unless the database takes writes. While it is fenced, the error names no cluster.

@@ -5,7 +5,7 @@
 //     target   importing ◄─► ready ─► owner                  an abort discards the copy
 //
 // The source's log decides the outcome. The target follows only a state of the source that a majority
-// has, which the mover carries, so the clusters need no connection to each other. A mover that is in
+// has. The mover carries it; if that dies after the release, the source's leader does. A mover that is in
 // doubt about a request begins again: its new ticket lifts the fence, and makes both clusters refuse
 // whatever is still on its way.
 
@@ -57,7 +57,15 @@ extension Placement {
         }
         var next: Placement = with(.released)
         next.formerOwners.append(target.peer)
+        next.peerSecret = target.secret
         (next.fence, next.continuation) = (lsn, StreamPosition(start, generation: next.generation))
+        return next
+    }
+
+    /// The target has acknowledged the release of `ticket`.
+    package func confirming(ticket: UInt64) -> Placement {
+        var next: Placement = self
+        if phase == .released, ticket == self.ticket { next.peerSecret = "" }
         return next
     }
 
@@ -90,25 +98,35 @@ extension Placement {
         }
         var next: Placement = source.with(.importing)
         (next.peer, next.owned, next.fence, next.continuation) = (cluster, current?.owned ?? [:], 0, nil)
+        (next.secret, next.peerSecret) = ("", "")
         return next
     }
 
-    package func readying(ticket: UInt64, fence: LSN) throws(DocumentError) -> Placement {
+    package func readying(ticket: UInt64, fence: LSN, secret: String) throws(DocumentError) -> Placement {
         try check(ticket: ticket, in: .importing, .ready)
         var next: Placement = with(.ready)
-        next.fence = fence
+        (next.fence, next.secret) = (fence, secret)
         return next
     }
 
-    /// - Parameter source: a committed state of the source.
-    package func adopting(from source: Placement) throws(DocumentError) -> Placement {
-        if source.lineage == lineage, source.phase == .released, owned[source.generation] != nil { return self }
-        guard source.lineage == lineage, source.phase == .released, phase == .ready, source.ticket == ticket,
-            source.fence == fence, let start = source.continuation
-        else { throw Self.conflict("The target does not have the copy to which the database was released", "lost") }
-        var next: Placement = with(.owner)
-        next.formerOwners = source.formerOwners
-        next.owned[next.generation] = start.log.record.lsn
+    /// The copy is about to change.
+    package func reopening(ticket: UInt64) throws(DocumentError) -> Placement {
+        try check(ticket: ticket, in: .importing, .ready)
+        var next: Placement = with(.importing)
+        next.secret = ""
+        return next
+    }
+
+    /// Whoever sends `secret` has seen the source's committed release. A repeat changes nothing.
+    package static func adopting(_ current: Placement?, secret: String) throws(DocumentError) -> Placement {
+        // In constant time.
+        guard let current, !secret.isEmpty, secret.utf8.count == current.secret.utf8.count,
+            zip(secret.utf8, current.secret.utf8).reduce(0, { $0 | ($1.0 ^ $1.1) }) == 0
+        else { throw DocumentError(.forbidden, "This cluster has no copy of the database that was released with this secret") }
+        guard current.phase == .ready else { return current }
+        var next: Placement = current.with(.owner)
+        next.formerOwners.append(current.peer)
+        next.owned[next.generation] = current.lsn
         return next
     }
 
@@ -117,11 +135,11 @@ extension Placement {
     package func discarding(after source: Placement) -> Placement? {
         guard isImport, source.lineage == lineage, source.phase == .owner, source.ticket > ticket else { return self }
         var next: Placement = with(.released)
-        next.ticket = source.ticket
+        (next.ticket, next.secret) = (source.ticket, "")
         return owned.isEmpty ? nil : next
     }
 
-    package func with(_ phase: Phase) -> Placement {
+    private func with(_ phase: Phase) -> Placement {
         var next: Placement = self
         next.phase = phase
         return next

@@ -26,14 +26,21 @@ package struct Placement: Equatable, Sendable {
     package var peer: [String] = []
     /// The source's LSN up to which a `ready` target has the database, or at which it was released.
     package var fence: LSN = 0
+    /// What ADOPT_DATABASE has to present here. A target makes a new one whenever it becomes ready.
+    package var secret: String = ""
+    /// That of the target, from the release until the target is known to be the owner.
+    package var peerSecret: String = ""
     /// Of a released database: where its change streams continue on `peer`.
     package var continuation: StreamPosition?
     /// The generations that this cluster has owned, each with the LSN after which its changes follow.
     package var owned: [UInt64: LSN] = [:]
     /// Of its catalog entry.
-    package internal(set) var lsn: LSN = 0
+    package var lsn: LSN = 0
 
     package init(_ phase: Phase, lineage: String) { (self.phase, self.lineage) = (phase, lineage) }
+
+    /// 128 bits from the system's secure generator.
+    package static func randomText() -> String { (0..<2).map { _ in Hex.string(.random(in: .min ... .max)) }.joined() }
 
     /// The number of completed moves. Positions in the WAL have a meaning only within one generation.
     package var generation: UInt64 { UInt64(formerOwners.count) }
@@ -102,7 +109,7 @@ extension Placement {
         return [
             "phase": .string(phase.rawValue), "lineage": .string(lineage),
             "former_owners": .array(formerOwners.map { ["cluster": texts($0)] }), "ticket": .uint(ticket), "move": .uint(move),
-            "peer": texts(peer), "fence": .uint(fence), "continuation": continuation?.token ?? .null,
+            "peer": texts(peer), "secret": .string(secret), "peer_secret": .string(peerSecret), "fence": .uint(fence), "continuation": continuation?.token ?? .null,
             "owned": .array(owned.sorted { $0.key < $1.key }.map { ["generation": .uint($0.key), "lsn": .uint($0.value)] }),
         ]
     }
@@ -111,7 +118,7 @@ extension Placement {
         self.init(try fields.read("phase") { $0.stringValue.flatMap(Phase.init) }, lineage: try fields.text("lineage"))
         for owner in try fields.array("former_owners") { formerOwners.append(try MoveFields(owner).texts("cluster")) }
         (ticket, move, fence) = (try fields.number("ticket"), try fields.number("move"), try fields.number("fence"))
-        peer = try fields.texts("peer")
+        (peer, secret, peerSecret) = (try fields.texts("peer"), try fields.text("secret"), try fields.text("peer_secret"))
         if fields.has("continuation") { continuation = try fields.token("continuation") }
         for each in try fields.array("owned").map(MoveFields.init) {
             owned[try each.number("generation")] = try each.number("lsn")

@@ -76,6 +76,7 @@ public enum MessageType: UInt8, Sendable, CaseIterable {
     case renameDatabase = 0x57
     case moveOut = 0x58
     case moveIn = 0x59
+    case adoptDatabase = 0x5A
     case replHello = 0x60
     case snapshotBegin = 0x61
     case snapshotGet = 0x62

@@ -269,6 +269,10 @@ extension MessageType {
             MessageRow("MOVE_IN", .admin, .pool, isWrite: true, fields: [
                 .database, .durability, .writeConcern, .writeTimeoutMilliseconds, .timeoutMilliseconds
             ], others: "step arguments entries", leniency: .strict)
+        case .adoptDatabase:
+            MessageRow("ADOPT_DATABASE", .nothing, .loop, fields: [
+                .database
+            ], others: "secret", leniency: .strict)
         case .connect:
             MessageRow("CONNECT", .nothing, .connection, fields: [
                 .client, .version, .dialect, .features, .database, .username, .password, .apiKey, .purpose

@@ -23,7 +23,7 @@ private enum AuditRule {
         case .createUser, .alterUser, .changePassword, .deleteUser, .createDatabase, .dropDatabase, .createCollection,
             .alterCollection, .renameCollection, .dropCollection, .createIndex, .alterIndex, .dropIndex, .buildHNSWIndex,
             .materialize, .compact, .killOperation, .snapshotBegin, .snapshotDone, .createConsumer, .dropConsumer,
-            .dropChannel, .alterDatabase, .renameDatabase, .moveOut, .moveIn:
+            .dropChannel, .alterDatabase, .renameDatabase, .moveOut, .moveIn, .adoptDatabase:
             self = .always
         case .commit, .abort: self = .outcome
         case .connect, .disconnect, .ping, .bind, .cancel, .cursorCredit, .unsubscribeChanges, .begin, .status, .listOperations,

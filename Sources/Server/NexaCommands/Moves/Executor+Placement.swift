@@ -19,7 +19,7 @@ extension Executor {
     func checkPlacement(_ call: inout Call, _ session: Session) throws(DocumentError) {
         switch call.type {
         // A subscription is checked with its position.
-        case .moveOut, .moveIn, .bind, .subscribeChanges: return
+        case .moveOut, .moveIn, .adoptDatabase, .bind, .subscribeChanges: return
         case .listChannels where fields.has(.collection): try check(fields.requestedNames(session).database, &call)
         default:
             let (first, second): (Scope, Scope?) = try access.scopes(of: call.type, session)

@@ -31,7 +31,6 @@ struct MoveInCommand: RequestHandler {
             case "write": try write(entries, step)
             case "hash": try hash(step)
             case "ready": try ready(step)
-            case "adopt": try adopt(step)
             case "discard": try discard(step)
             default: throw step.unknown
             }
@@ -52,7 +51,7 @@ struct MoveInCommand: RequestHandler {
             return try Placement.importing(
                 current, hasDatabase: catalog.view.hasDatabase(step.database), from: source, at: cluster)
         }
-        node.logMove(step, placement)
+        node.logMove(of: step.database, step: step.name, placement)
         return step.reply(
             placement, at: lsn, [.init("progress", try MoveProgress.load(of: step.database, engine)?.value ?? .null)])
     }
@@ -60,9 +59,7 @@ struct MoveInCommand: RequestHandler {
     /// Checks the ticket. A copy that is about to change is no longer ready.
     private func reopen(_ step: MoveStep) throws(DocumentError) {
         try catalog.changePlacement(of: step.database) { current, _ throws(DocumentError) in
-            let current: Placement = try step.existing(current)
-            try current.check(ticket: try step.arguments.number("ticket"), in: .importing, .ready)
-            return current.with(.importing)
+            try step.existing(current).reopening(ticket: try step.arguments.number("ticket"))
         }
     }
 
@@ -170,20 +167,9 @@ struct MoveInCommand: RequestHandler {
         let (placement, lsn) = try catalog.changePlacement(of: database) { current, batch throws(DocumentError) in
             try catalog.importUsers(of: schema, in: database, merges: arguments.flag("merges_users"), to: batch)
             ConsumerTable.replace(in: database, by: consumers, after: engine.newestLSN, in: batch)
-            return try step.existing(current).readying(ticket: try arguments.number("ticket"), fence: fence)
+            return try step.existing(current).readying(ticket: try arguments.number("ticket"), fence: fence, secret: Placement.randomText())
         }
         return step.reply(placement, at: lsn, [.init("position", StreamPosition(node.changes.log.position(at: lsn)).token)])
-    }
-
-    private func adopt(_ step: MoveStep) throws(DocumentError) -> Reply {
-        let source: Placement = try Placement(try step.arguments.fields("source"))
-        let (placement, lsn) = try catalog.changePlacement(of: step.database) { current, batch throws(DocumentError) in
-            let next: Placement = try (current ?? Placement(.owner, lineage: "")).adopting(from: source)
-            if next != current { MoveProgress.store(nil, of: step.database, in: batch) }
-            return next
-        }
-        node.logMove(step, placement)
-        return step.reply(placement, at: lsn)
     }
 
     private func discard(_ step: MoveStep) throws(DocumentError) -> Reply {
@@ -193,13 +179,13 @@ struct MoveInCommand: RequestHandler {
             return step.reply(current, at: max(catalog.view.lsn, engine.visibleLSN))
         }
         node.moves.staged.withLock { $0[step.database] = nil }
-        try catalog.changePlacement(of: step.database) { _, batch in
+        try catalog.changePlacement(of: step.database) { _, batch throws(DocumentError) in
             MoveProgress.store(nil, of: step.database, in: batch)
-            return current.with(.importing)
+            return try current.reopening(ticket: current.ticket)
         }
         try catalog.dropCopy(of: step.database)
         let (placement, lsn) = try catalog.changePlacement(of: step.database) { current, _ in current?.discarding(after: source) }
-        node.logMove(step, placement)
+        node.logMove(of: step.database, step: step.name, placement)
         return step.reply(placement, at: lsn)
     }
 }

@@ -30,6 +30,8 @@ struct MoveOutCommand: RequestHandler {
         case "release": return try release(step)
         case "abort":
             return try change(step) { current, batch throws(DocumentError) in endRetention(step, batch, try current?.aborting()) }
+        case "confirm":
+            return try change(step) { current, _ throws(DocumentError) in current?.confirming(ticket: try step.arguments.number("ticket")) }
         case "drop": return try drop(step)
         default: throw step.unknown
         }
@@ -40,7 +42,7 @@ struct MoveOutCommand: RequestHandler {
     {
         let (placement, lsn) = try catalog.changePlacement(of: step.database, body)
         try node.consumers.refresh(at: lsn)
-        node.logMove(step, placement)
+        node.logMove(of: step.database, step: step.name, placement)
         return step.reply(placement, at: lsn, [.init("position", StreamPosition(log.position(at: lsn)).token)])
     }
 
@@ -66,7 +68,7 @@ struct MoveOutCommand: RequestHandler {
             guard catalog.view.hasDatabase(step.database) || current?.servesReads == false else {
                 throw Catalog.noSuchDatabase(step.database)
             }
-            var first = Placement(.owner, lineage: (0..<2).map { _ in Hex.string(.random(in: .min ... .max)) }.joined())
+            var first = Placement(.owner, lineage: Placement.randomText())
             first.owned = [0: 0]
             let next: Placement = try (current ?? first).beginning(to: target)
             if next.phase == .moving, next.move == next.ticket {
@@ -200,8 +202,9 @@ struct MoveOutCommand: RequestHandler {
     /// Drops the copy of a released database. `forgets` also ends its redirects.
     private func drop(_ step: MoveStep) throws(DocumentError) -> Reply {
         try node.moves.withLock(of: step.database) { () throws(DocumentError) in
-            try step.existing(catalog.view.placement(of: step.database)).check(
-                ticket: try step.arguments.number("ticket"), in: .released)
+            let released: Placement = try step.existing(catalog.view.placement(of: step.database))
+            try released.check(ticket: try step.arguments.number("ticket"), in: .released)
+            guard released.peerSecret.isEmpty else { throw DocumentError(.conflict, "The target is not known to own the database") }
             try catalog.dropCopy(of: step.database)
             return try change(step) { current, _ in step.arguments.flag("forgets") ? nil : current }
         }
@@ -209,11 +212,11 @@ struct MoveOutCommand: RequestHandler {
 }
 
 extension NodeContext {
-    func logMove(_ step: MoveStep, _ placement: Placement?) {
+    func logMove(of database: String, step: String, _ placement: Placement?) {
         logger.notice(
             "step of a move",
             metadata: [
-                "database": "\(step.database)", "step": "\(step.name)", "phase": "\(placement?.phase.rawValue ?? "none")",
+                "database": "\(database)", "step": "\(step)", "phase": "\(placement?.phase.rawValue ?? "none")",
                 "peer": "\(placement?.peer.joined(separator: ",") ?? "")",
             ])
     }

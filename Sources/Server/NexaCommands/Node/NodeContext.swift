@@ -126,7 +126,6 @@ package final class NodeContext: Sendable {
         jobs = JobScheduler(store.memory, running: running, logger: logger)
         let parallelism = HelperPool.parallelism(workerCount: configuration.workerCount)
         indexes = IndexLauncher(JobHost(store, logger: logger, parallelism: parallelism) { replicationState.leads }, jobs)
-        moves = MoveKeeper(indexes.host)
         storage = StorageMeters(store, jobs)
         indexAdvisor = IndexAdvisor(logger: logger)
         transactions = TransactionManager(configuration)
@@ -141,6 +140,7 @@ package final class NodeContext: Sendable {
         changes = ChangeFeed(
             store, replicationState: replicationState, isClustered: replication != nil,
             memoryByteCount: configuration.memory.value, logger: logger)
+        moves = MoveKeeper(indexes.host, changes.log, ReleaseCourier(configuration, logger: logger))
         consumers = ConsumerRetention(store, byteCountMax: configuration.consumerLogByteCountMax.value)
         startedAt = .now()
         startedNanoseconds = MonotonicClock.nanoseconds()

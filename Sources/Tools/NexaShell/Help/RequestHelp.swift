@@ -1192,6 +1192,19 @@ enum RequestHelp {
             Also: durability, w, wtimeout_ms, timeout_ms.
             Permission: admin.
             """#
+        case "ADOPT_DATABASE":
+            #"""
+            ADOPT_DATABASE {"database": "shop", "secret":
+            "6f1d0c9e4b7a48d2a3c5e8f09b1d2c47"}
+                Makes the target of a move the owner of the database. The secret takes the
+                place of a login, so that the source can send this if the mover is gone.
+                FORBIDDEN if it is wrong. The response waits for a majority.
+            database: string
+                The database.
+            secret: string
+                The one that the target has made for this cutover.
+            Permission: none.
+            """#
         case "CONNECT":
             #"""
             CONNECT {"dialect": "plain", "features": ["request_id", "op_id"], "username":

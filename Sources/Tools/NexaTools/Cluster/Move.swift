@@ -95,7 +95,7 @@ struct Move: ParsableCommand {
             guard let released = status.placement, released.phase == .released else {
                 throw refuse("the database '\(database)' has not moved away from this cluster")
             }
-            try mover.dropCopy(released, target: status.exists ? target : nil, forgets: forget)
+            try mover.dropCopy(released, target: target, forgets: forget)
             if forget, !json { return Console.say("this cluster has forgotten the database '\(database)'") }
             show(forget ? nil : released, hasCopy: false, isAbsent: forget)
         } else {

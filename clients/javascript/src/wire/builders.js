@@ -419,6 +419,11 @@ class MoveInBuilder extends Builder {
   entries(value) { this.writer.value('entries', value); return this; }
 }
 
+/** Makes the target of a move the owner of the database. */
+class AdoptDatabaseBuilder extends Builder {
+  secret(value) { this.writer.text('secret', value); return this; }
+}
+
 /** Logs in and negotiates the dialect and features. */
 class ConnectBuilder extends Builder {
   client(value) { this.writer.value('client', value); return this; }
@@ -539,6 +544,7 @@ const BUILDERS = {
   [Type.COMPACT]: CompactBuilder,
   [Type.MOVE_OUT]: MoveOutBuilder,
   [Type.MOVE_IN]: MoveInBuilder,
+  [Type.ADOPT_DATABASE]: AdoptDatabaseBuilder,
   [Type.CONNECT]: ConnectBuilder,
   [Type.DISCONNECT]: Builder,
   [Type.BIND]: Builder,

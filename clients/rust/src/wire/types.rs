@@ -267,6 +267,10 @@ request_types! {
     MoveIn = 0x59, Write, [
         "database" "step" "arguments" "entries" "durability" "w" "wtimeout_ms" "timeout_ms"
     ];
+    /// Makes the target of a move the owner of the database.
+    AdoptDatabase = 0x5A, Other, [
+        "database" "secret"
+    ];
     /// Logs in and negotiates the dialect and features.
     Connect = 0x01, Other, [
         "client" "version" "dialect" "features" "database" "username" "password" "api_key" "purpose"

@@ -74,6 +74,7 @@ class Request(IntEnum):
     RENAME_DATABASE = 0x57
     MOVE_OUT = 0x58
     MOVE_IN = 0x59
+    ADOPT_DATABASE = 0x5A
 
 
 SUCCESS = 0x81
@@ -113,7 +114,7 @@ UNRETRYABLE_WRITES = frozenset({
 #: Requests in which the server rejects unknown fields.
 STRICT = frozenset({
     Request.COMPACT, Request.BEGIN, Request.RENAME_COLLECTION, Request.ALTER_COLLECTION, Request.ALTER_DATABASE,
-    Request.RENAME_DATABASE, Request.MOVE_OUT, Request.MOVE_IN
+    Request.RENAME_DATABASE, Request.MOVE_OUT, Request.MOVE_IN, Request.ADOPT_DATABASE
 })
 
 #: The fields of the compact form, after the collection.

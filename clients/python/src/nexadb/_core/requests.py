@@ -546,6 +546,10 @@ if TYPE_CHECKING:
         "wtimeout_ms": int | None,
     }, total=False)
 
+    AdoptDatabaseOptions = TypedDict("AdoptDatabaseOptions", {
+        "secret": Required[str],
+    }, total=False)
+
     ConnectOptions = TypedDict("ConnectOptions", {
         "client": str | None,
         "version": str | None,
@@ -932,6 +936,11 @@ def move_out(options: MoveOutOptions) -> Message:
 def move_in(options: MoveInOptions) -> Message:
     """Runs a step of a move on its target, for `nexadb move`."""
     return Request.MOVE_IN, (), options, ()
+
+
+def adopt_database(options: AdoptDatabaseOptions) -> Message:
+    """Makes the target of a move the owner of the database."""
+    return Request.ADOPT_DATABASE, (), options, ()
 
 
 def connect(options: ConnectOptions | None = None) -> Message:

@@ -192,6 +192,9 @@ public enum RequestType {
     /** Runs a step of a move on its target, for {@code nexadb move}. */
     MOVE_IN(0x59, Access.WRITE, "database step",
             "arguments entries"),
+    /** Makes the target of a move the owner of the database. */
+    ADOPT_DATABASE(0x5A, Access.NONE, "database secret",
+            ""),
     /** Logs in and negotiates the dialect and features. */
     CONNECT(0x01, Access.NONE, "",
             "client version dialect features database username password api_key purpose"),
