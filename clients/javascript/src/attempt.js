@@ -23,6 +23,7 @@ const RETRIED = new Set([
   'OVERLOADED',
   'SHUTTING_DOWN',
   'CONNECTION',
+  'MOVED',
 ]);
 const BACKOFF_MS = { first: 1, most: 50 };
 const RESOLVE_MS = { first: 10, most: 250 };
@@ -40,7 +41,11 @@ class Attempt {
   handle = null;
   /** The first error after which this attempt must not commit. */
   failure = null;
+  /** The two databases, if a statement was not sent because their clusters seem to differ. */
+  apart = null;
   #shared;
+  /** That of the first statement. It decides the cluster. */
+  #database = null;
   #running = new Set();
   #cursors = [];
   #followsRead = false;
@@ -66,9 +71,11 @@ class Attempt {
       if (this.#hasEnded) throw ended();
       this.#check();
       this.#limit(operation);
+      if (operation.database !== this.#database) this.#enter(operation.database);
     } catch (error) {
       return reject(error);
     }
+    operation.moveCount = this.#shared.moveCount;
     // For the dispatcher only COMMIT is a write: a lost statement changes nothing.
     this.#hasWrites ||= operation.isWrite;
     operation.isWrite = operation.takesID = false;
@@ -78,14 +85,34 @@ class Attempt {
     operation.after = this.#after;
     // A cursor counts as running only while it is read.
     if (operation.stream === null) this.#running.add(operation);
-    this.#shared.dispatcher.begin(operation, (value) => {
+    this.#shared.dispatcher.beginHere(operation, (value) => {
       this.#running.delete(operation);
       resolve(value);
     }, (error) => {
       this.#running.delete(operation);
+      if (error.code === 'MOVED' && error.details.database !== this.#database) {
+        error = spanning(this.#database, error.details.database, error);
+        this.failure ??= error;
+      }
       if (error === this.beginError || this.isRetried(error)) this.failure ??= error;
       reject(error);
     });
+  }
+
+  /** Chooses the cluster with the first database, and checks that of a further one. */
+  #enter(database) {
+    const shared = this.#shared;
+    const owner = shared.dispatcher.ownerOf(database);
+    if (this.#database !== null) {
+      // Only the configured cluster redirects every name. Another would create the database.
+      if (owner === shared.dispatcher || shared.dispatcher === owner.home) return;
+      this.apart = [this.#database, database];
+      throw this.failure = spanning(this.#database, database);
+    }
+    // The token of a conflict is valid only on its cluster.
+    if (owner !== shared.dispatcher) shared.retry = undefined;
+    shared.dispatcher = owner;
+    this.#database = database;
   }
 
   /** Makes the failure of a write fatal. */
@@ -185,7 +212,7 @@ class Attempt {
     const { dispatcher, commit, signal } = this.#shared;
     // A node that has forgotten the `op_id` would report a loss.
     const deadline = Math.min(this.#shared.deadline, lost.sentAt + this.connection.repetitionMS);
-    for (let failures = 1; performance.now() < deadline && !dispatcher.isClosed && !signal?.aborted; failures++) {
+    for (let failures = 1; performance.now() < deadline && !dispatcher.home.isClosed && !signal?.aborted; failures++) {
       const operation = Object.assign(commit(undefined, true), {
         counter: lost.counter,
         sentAt: lost.sentAt,
@@ -227,15 +254,25 @@ class Attempt {
 /**
  * @param {(number: number | undefined, isWrite: boolean) => object} commit builds COMMIT
  * @param {(attempt: Attempt) => unknown} run runs the application's function
+ * @param {(databases: string[], options: object) => Promise<boolean>} areTogether asks the clusters
  */
-async function runTransaction(dispatcher, options, commit, run) {
+async function runTransaction(dispatcher, options, commit, run, areTogether) {
   const { signal, maxAttempts = Infinity } = options;
   if (!(maxAttempts >= 1)) {
     throw new errors.ValidationError('maxAttempts must be at least 1', { details: { field: 'maxAttempts' } });
   }
   const deadline = performance.now() + (checkTimeout(options.timeoutMS ?? dispatcher.settings.timeoutMS) || Infinity);
   const readPreference = preferenceOf(options, dispatcher.settings);
-  const shared = { dispatcher, commit, signal, deadline, readPreference, readOnly: options.readOnly, retry: undefined };
+  const shared = {
+    dispatcher,
+    commit,
+    signal,
+    deadline,
+    readPreference,
+    readOnly: options.readOnly,
+    retry: undefined,
+    moveCount: 0,
+  };
   for (let count = 1;; count++) {
     if (signal?.aborted) throw cancelled(signal);
     const attempt = new Attempt(shared);
@@ -244,6 +281,12 @@ async function runTransaction(dispatcher, options, commit, run) {
       await attempt.commit();
       return result;
     } catch (error) {
+      // Both databases may have moved, and the client has heard of one.
+      const timeoutMS = Math.max(1, deadline - performance.now());
+      if (attempt.apart !== null && await areTogether(attempt.apart, { signal, timeoutMS })) {
+        shared.moveCount++;
+        continue;
+      }
       // The function may have replaced a retryable error with one of its own.
       if (signal?.aborted || attempt.failure === null || !attempt.isRetried(attempt.failure)) throw error;
     } finally {
@@ -253,7 +296,9 @@ async function runTransaction(dispatcher, options, commit, run) {
     shared.retry = details?.retry ?? shared.retry;
     if (code === 'STALE_READ' && readPreference !== 'secondary') shared.readPreference = 'primary';
     const pauseMS = backoff(count, BACKOFF_MS) + (Number(details?.retry_after_ms) || 0);
-    if (count >= maxAttempts || performance.now() + pauseMS + ATTEMPT_MS >= deadline) throw attempt.failure;
+    // A redirect is no failure of the transaction.
+    if (code === 'MOVED') shared.moveCount++;
+    if (count - shared.moveCount >= maxAttempts || performance.now() + pauseMS + ATTEMPT_MS >= deadline) throw attempt.failure;
     await sleep(pauseMS);
   }
 }
@@ -288,6 +333,11 @@ function unlessAborted(signal, body) {
 /** Exponential pauses, of which the second half is random. */
 function backoff(count, { first, most }) {
   return Math.min(most, first * 2 ** (count - 1)) * (1 + Math.random()) / 2;
+}
+
+function spanning(database, other, cause) {
+  const message = `A transaction cannot span clusters: '${database}' and '${other}' are on different ones`;
+  return new errors.ServerError(message, { code: 'UNSUPPORTED', cause });
 }
 
 const ended = () => new errors.ClosedError('The transaction has ended');

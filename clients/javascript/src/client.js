@@ -14,6 +14,7 @@ const { targetsOf, greetingOf, tlsSettings, warnUnused } = require('./settings')
 const { limitArguments, warnIgnored, warnOptions, warnSurplus, warnUnlessObject } = require('./ignored');
 const { toSort } = require('./sort');
 const { Dispatcher } = require('./dispatcher');
+const { WITHOUT_DATABASE } = require('./router');
 const { Operation } = require('./operation');
 const { RequestWriter, none, noOptions, readOptions, writeOptions, checkOptions, checkTimeout, checkRevision } = require(
   './request',
@@ -36,21 +37,12 @@ const { ChannelWriter, CHANNEL_OPTIONS, channelSettings } = require('./channel')
 const { traceparentOf } = require('./traceparent');
 const { Attempt, runTransaction, checkStatement, TRANSACTION_OPTIONS } = require('./attempt');
 const { Transaction, TransactionCollection, refuseOthers } = require('./transaction');
-const { ValidationError } = require('./errors');
+const { MovedError, ValidationError } = require('./errors');
 
+/** How often a request that names two databases follows the first. */
+const MOVES_MAX = 8;
 const nodeOptions = new Set(['signal', 'timeoutMS', 'traceparent']);
 const writerOptions = new Set([...writeOptions].filter((name) => name !== 'signal'));
-/** Requests that concern no single database. */
-const WITHOUT_DATABASE = new Set([
-  Type.PING,
-  Type.STATUS,
-  Type.LIST_DATABASES,
-  Type.CREATE_USER,
-  Type.ALTER_USER,
-  Type.DELETE_USER,
-  Type.LIST_USERS,
-  Type.CHANGE_PASSWORD,
-]);
 
 class NexaClient extends EventEmitter {
   #targets;
@@ -116,9 +108,11 @@ class NexaClient extends EventEmitter {
    */
   async connect(options = none) {
     if (this.#dispatcher?.isClosed) {
-      const { position } = this;
+      const { session, router } = this.#dispatcher;
       this.#dispatcher = null;
-      this.position = position;
+      const home = this.#open();
+      home.advance(session.epoch, session.lsn, null);
+      home.router = router?.copyFor(home) ?? null;
     }
     await this.ping(options);
     return this;
@@ -147,7 +141,8 @@ class NexaClient extends EventEmitter {
   }
 
   get isConnected() {
-    return this.#dispatcher !== null && this.#dispatcher.topology.describe().some(({ role }) => role !== 'unknown');
+    return this.#dispatcher !== null &&
+      this.#dispatcher.all.some(({ topology }) => topology.describe().some(({ role }) => role !== 'unknown'));
   }
 
   /** The known nodes with address, role and last error. */
@@ -156,9 +151,12 @@ class NexaClient extends EventEmitter {
       this.#targets.map((target) => ({ address: formatHost(target), role: 'unknown', features: [], error: null }));
   }
 
-  /** The position `[epoch, lsn]` of the latest write that this client's reads have to include, or null. */
+  /**
+   * The position `[epoch, lsn]` of the latest write that this client's reads have to include, or
+   * null. It belongs to the cluster of the default database.
+   */
   get position() {
-    const { epoch, lsn } = this.#dispatcher?.session ?? none;
+    const { epoch, lsn } = this.#dispatcher?.ownerOf(this.database).session ?? none;
     return lsn > 0 ? [epoch, lsn] : null;
   }
 
@@ -170,7 +168,7 @@ class NexaClient extends EventEmitter {
     ) {
       throw new ValidationError('A position must be [epoch, lsn]');
     }
-    this.#open().advance(position[0], position[1], null);
+    this.#open().ownerOf(this.database).advance(position[0], position[1], null);
   }
 
   #open() {
@@ -340,6 +338,11 @@ class NexaClient extends EventEmitter {
     return this.#read('ping', Type.PING, undefined, options, [], () => {});
   }
 
+  /** A ping that stays on the cluster on which it is started. */
+  #pingOperation(options) {
+    return Object.assign(this.#readOperation('ping', Type.PING, undefined, options, () => {}), { database: null });
+  }
+
   // Transactions
 
   /**
@@ -361,7 +364,7 @@ class NexaClient extends EventEmitter {
       }
     };
     const run = (attempt) => body(new Transaction(new NexaClient(attempt, this), attempt));
-    return await runTransaction(this.#open(), options, commit, run);
+    return await runTransaction(this.#open(), options, commit, run, (...request) => this.#areTogether(...request));
   }
 
   // The catalog
@@ -400,10 +403,55 @@ class NexaClient extends EventEmitter {
 
   /** Renames a collection atomically. `dropTarget` replaces a collection of that name; `toDatabase` moves it. */
   renameCollection(collection, to, options = none) {
-    return this.#write('renameCollection', Type.RENAME_COLLECTION, collection, options, ['dropTarget', 'toDatabase'], (writer) => {
-      checkName(to, 'collection');
-      writer.to(to).toDatabase(options.toDatabase).dropTarget(options.dropTarget);
-    });
+    const { database = this.database, toDatabase = database } = options ?? none;
+    const send = () =>
+      this.#write(
+        'renameCollection',
+        Type.RENAME_COLLECTION,
+        collection,
+        options,
+        ['dropTarget', 'toDatabase'],
+        (writer, operation) => {
+          checkName(to, 'collection');
+          writer.to(to).toDatabase(options.toDatabase).dropTarget(options.dropTarget);
+          operation.followsMoves = toDatabase === database;
+        },
+      );
+    return toDatabase === database ? send() : this.#sendIfTogether(database, toDatabase, options, send);
+  }
+
+  /**
+   * Sends a request that names two databases. Only the configured cluster redirects every name;
+   * another would create the second database.
+   */
+  async #sendIfTogether(database, other, { signal, timeoutMS }, send) {
+    const home = this.#open();
+    for (let count = 1;; count++) {
+      if (home.ownerOf(database) !== home && !await this.#areTogether([database, other], { signal, timeoutMS })) {
+        throw new MovedError(`The databases '${database}' and '${other}' are on different clusters`, { details: { database } });
+      }
+      try {
+        return await send();
+      } catch (error) {
+        if (error.code !== 'MOVED' || error.details.database !== database || count >= MOVES_MAX) throw error;
+      }
+    }
+  }
+
+  /** Asks whether one cluster has both databases. A refusal also comes from the owner. */
+  async #areTogether([first, second], options) {
+    const home = this.#open();
+    const locate = async (database) => {
+      await this.listCollections({ ...options, database, readPreference: 'primaryPreferred' }).catch((error) => {
+        if (error.code !== 'NO_SUCH_DATABASE' && error.code !== 'FORBIDDEN') throw error;
+      });
+      return home.ownerOf(database);
+    };
+    const [one, other] = await Promise.all([locate(first), locate(second)]);
+    if (one === other || other !== home) return one === other;
+    // A redirect may have named the configured cluster by other addresses.
+    one.forget(first);
+    return await locate(first) === home;
   }
 
   dropCollection(collection, options = none) {
@@ -666,6 +714,7 @@ class NexaClient extends EventEmitter {
       options,
       (ended) => this.#streams.delete(ended),
       (...request) => this.#advanceConsumer(...request),
+      (dispatcher, more) => dispatcher.run(this.#pingOperation(more)),
     );
     if (!stream.isClosed) this.#streams.add(stream);
     return stream;
@@ -755,6 +804,7 @@ class NexaClient extends EventEmitter {
       this.#writeNames(writer, type, collection, options);
       fill(writer.builder(type));
       const operation = new Operation(type, name, collection, false);
+      operation.database = options.database ?? this.database;
       if (this.#attempt !== null) return this.#statement(writer, operation, options);
       const concern = options.readConcern ?? this.options.readConcern;
       if (concern !== undefined && !STRICT.has(type)) writer.text('read_concern', concern);
@@ -784,6 +834,7 @@ class NexaClient extends EventEmitter {
   #nodeOperation(name, type, node, options, fill, collection) {
     const operation = this.#readOperation(name, type, collection, options, fill);
     operation.readPreference = 'primary';
+    if (collection === undefined && options.database === undefined) operation.database = null;
     if (node !== undefined) operation.node = formatHost(readHost(checkText(node, 'node')));
     return operation;
   }
@@ -794,6 +845,7 @@ class NexaClient extends EventEmitter {
     try {
       checkOptions(options, writeOptions, more);
       this.#writeNames(writer, type, collection, options);
+      operation.database = options.database ?? this.database;
       fill(writer.builder(type), operation);
       if (this.#attempt !== null) this.#statement(writer, operation, options);
       else this.#finishWrite(writer, operation, options);

@@ -9,10 +9,15 @@
  *
  * `retry.js` determines which operations can be sent again. Each operation settles once, and its time limit includes all
  * retries.
+ *
+ * A dispatcher serves one cluster. After MOVED it hands the operation to that of another, with
+ * which it shares the limits and the operation ids of the client.
  */
 
 const { randomBytes } = require('node:crypto');
 const { Topology } = require('./topology/topology');
+const { backOff } = require('./topology/selection');
+const { Router } = require('./router');
 const { Deadlines } = require('./deadlines');
 const { Aborts } = require('./aborts');
 const { copyBytes } = require('./request');
@@ -28,12 +33,21 @@ const SLOW_FOR_MS = 100;
 const SLOW_BY_MS = 20;
 /** The part of the time limit that is reserved for the response, if the node works until its own time limit. */
 const ANSWER_MS_MAX = 1_000;
+/** The same after MOVED: a target holds a request until its limit, and then refuses it. */
+const MOVED_ANSWER_MS = 50;
+const MOVED_PAUSE_MS_MAX = 250;
 
 class Dispatcher {
-  /** @param {{host: string, port: number}[]} targets @param {object} settings */
-  constructor(targets, settings) {
+  /**
+   * @param {{host: string, port: number}[]} targets @param {object} settings
+   * @param {Dispatcher} [home] the dispatcher of the configured cluster, if this is another
+   */
+  constructor(targets, settings, home) {
     this.settings = settings;
-    this.clientID = randomBytes(16);
+    this.home = home ?? this;
+    /** Only `home` has one, from the first MOVED on. */
+    this.router = null;
+    this.clientID = home?.clientID ?? randomBytes(16);
     this.counter = 0;
     this.session = { epoch: 0, lsn: 0, host: null };
     /**
@@ -41,8 +55,8 @@ class Dispatcher {
      * failover rolls that back, reads continue from here.
      */
     this.required = this.session;
-    this.deadlines = new Deadlines((operation) => this.expired(operation));
-    this.aborts = new Aborts((operation) => this.giveUp(operation, cancelled(operation, operation.signal.reason)));
+    this.deadlines = home?.deadlines ?? new Deadlines((operation) => operation.dispatcher.expired(operation));
+    this.aborts = home?.aborts ?? new Aborts((operation) => this.giveUp(operation, cancelled(operation, operation.signal.reason)));
     this.waiting = new Set();
     this.isClosed = false;
     this.listeners = new Set();
@@ -58,6 +72,10 @@ class Dispatcher {
 
   /** Starts an operation without a promise, for cursors. */
   begin(operation, resolve, reject) {
+    (this.router === null ? this : this.router.dispatcherOf(operation)).beginHere(operation, resolve, reject);
+  }
+
+  beginHere(operation, resolve, reject) {
     operation.dispatcher = this;
     operation.resolve = resolve;
     operation.reject = reject;
@@ -72,7 +90,7 @@ class Dispatcher {
       return;
     }
     if (operation.timeoutMS > 0) operation.deadline = performance.now() + operation.timeoutMS;
-    if (operation.takesID && operation.counter === 0) operation.counter = ++this.counter;
+    if (operation.takesID && operation.counter === 0) operation.counter = ++this.home.counter;
     if (operation.signal !== undefined) this.aborts.add(operation);
     this.deadlines.add(operation);
     this.topology.start();
@@ -80,7 +98,7 @@ class Dispatcher {
   }
 
   refusalOf(operation) {
-    if (this.isClosed) return new errors.ClosedError('The client is closed');
+    if (this.home.isClosed) return new errors.ClosedError('The client is closed');
     if (operation.signal?.aborted) return cancelled(operation, operation.signal.reason);
     if (this.deadlines.count >= this.settings.maxQueue) {
       return new errors.QueueFullError(`${this.deadlines.count} operations are already waiting for a response (maxQueue)`);
@@ -266,9 +284,75 @@ class Dispatcher {
   /** Fails all waiting operations if no node will accept them. */
   giveUpHope() {
     if (this.waiting.size === 0) return;
+    if (this.home !== this) this.returnHome();
     const error = this.topology.hopeless;
     if (error === null) return;
-    for (const operation of [...this.waiting]) this.fail(operation, error);
+    for (const operation of [...this.waiting]) {
+      this.forget(operation.database);
+      this.fail(operation, error);
+    }
+  }
+
+  // Moved databases
+
+  sibling(targets) {
+    return new Dispatcher(targets, this.settings, this);
+  }
+
+  /** The dispatcher of the cluster that is believed to have a database. */
+  ownerOf(database) {
+    return this.home.router?.ownerOf(database) ?? this.home;
+  }
+
+  /** See `Router.follow`. */
+  follow(error, from) {
+    return (this.home.router ??= new Router(this.home)).follow(error.details, from);
+  }
+
+  forget(database) {
+    if (this.home !== this) this.home.router.forget(database, this);
+  }
+
+  moved(operation, error) {
+    const owner = this.follow(error, this);
+    const follows = operation.followsMoves && error.details.database === operation.database && operation.node === null;
+    if (owner === null || !follows || !this.startsOver(operation)) return this.fail(operation, error);
+    // This cluster would have recognized an earlier attempt, so none was executed.
+    operation.wasSent = operation.wasSentBare = false;
+    operation.lossCount = 0;
+    operation.moved = error;
+    const pauseMS = operation.moveCount === 0 ? 0 : backOff(operation.moveCount - 1, MOVED_PAUSE_MS_MAX);
+    operation.moveCount++;
+    // An attempt without time for its response would leave a write in doubt.
+    const isLate = operation.deadline !== 0 && performance.now() + pauseMS + MOVED_ANSWER_MS >= operation.deadline;
+    if (isLate && pauseMS > 0) return this.fail(operation, error);
+    this.handOver(operation, owner, pauseMS);
+  }
+
+  handOver(operation, dispatcher, pauseMS = 0) {
+    this.stopWaiting(operation);
+    this.leaveStreamQueue(operation);
+    operation.dispatcher = dispatcher;
+    operation.connection = null;
+    operation.needsPrimary = operation.isClustered = operation.followsRead = false;
+    operation.refusalCount = 0;
+    dispatcher.topology.start();
+    if (pauseMS > 0) dispatcher.later(operation, pauseMS);
+    else dispatcher.route(operation);
+  }
+
+  /**
+   * If this cluster is unreachable and the configured one is not, asks that one again. A write in
+   * doubt stays, and so does an operation that was just sent here.
+   */
+  returnHome() {
+    if (this.home.topology.primary === null || !this.topology.isUnreachable) return;
+    for (const operation of [...this.waiting]) {
+      if (operation.database === null || operation.moveCount > 0 || (operation.isWrite && operation.wasSent)) continue;
+      this.forget(operation.database);
+      if (operation.attempt === null) this.handOver(operation, this.home);
+      else this.fail(operation, new errors.ConnectionError(`The cluster of database '${operation.database}' cannot be reached`));
+    }
   }
 
   // Responses
@@ -353,6 +437,7 @@ class Dispatcher {
     error = operation.attempt?.beginError ?? error;
     // The node has not executed this request. Only an earlier attempt without a response may have been executed.
     operation.wasSent = operation.lossCount > 0;
+    if (error.code === 'MOVED') return this.moved(operation, error);
     if (error.code === 'NOT_LEADER' || isDeposed(error)) {
       operation.host.deposed(typeof error.details.leader === 'string' ? error.details.leader : null);
       this.topology.ask();
@@ -424,6 +509,7 @@ class Dispatcher {
     if (operation.isSettled) return;
     const now = performance.now();
     const isOver = operation.deadline !== 0 && now >= operation.deadline;
+    if (operation.isWaiting && !this.topology.isOpen) this.forget(operation.database);
     if (!isOver || (operation.isWaiting && !operation.wasSent)) return this.fail(operation, this.selectionError(operation, isOver));
     const what = `${operation.name} timed out`;
     if (operation.isWrite && operation.wasSent) {
@@ -431,6 +517,9 @@ class Dispatcher {
         operation,
         new errors.UnknownOutcomeError(`${what}; the write may or may not have been applied`, { timeout: true }),
       );
+    }
+    if (operation.moved !== null && (operation.moveCount > 1 || !operation.wasSent) && !operation.hasBegun) {
+      return this.giveUp(operation, operation.moved);
     }
     if (operation.refusal === null) return this.giveUp(operation, new errors.TimeoutError(what));
     const cause = operation.refusal;
@@ -472,19 +561,21 @@ class Dispatcher {
 
   retire(operation) {
     operation.isSettled = true;
-    this.stopWaiting(operation);
+    operation.dispatcher.stopWaiting(operation);
     this.deadlines.remove(operation);
     if (operation.pause !== null) clearTimeout(operation.pause);
     if (operation.signal !== undefined) this.aborts.remove(operation);
     this.leaveStreamQueue(operation);
     if (operation.hasBegun) operation.host.streamQueue.admit();
-    if (this.isClosed && this.deadlines.count === 0) this.onDrained?.();
+    if (this.home.isClosed && this.deadlines.count === 0) this.home.onDrained?.();
   }
 
   /** Accepts no more operations, waits up to `graceMS` for those in flight, and closes all connections. */
   async close(graceMS) {
     this.isClosed = true;
-    for (const operation of [...this.waiting]) this.fail(operation, new errors.ClosedError('The client was closed'));
+    for (const operation of this.all.flatMap(({ waiting }) => [...waiting])) {
+      this.fail(operation, new errors.ClosedError('The client was closed'));
+    }
     if (this.deadlines.count > 0 && graceMS > 0) {
       await new Promise((resolve) => {
         const timer = setTimeout(resolve, graceMS);
@@ -495,7 +586,12 @@ class Dispatcher {
       });
     }
     this.deadlines.forEach((operation) => this.giveUp(operation, closedWhile(operation)));
-    this.topology.stop();
+    for (const { topology } of this.all) topology.stop();
+  }
+
+  /** The dispatchers of all clusters of the client. */
+  get all() {
+    return [this.home, ...this.home.router?.others ?? []];
   }
 }
 
@@ -504,7 +600,9 @@ function isAfter(epoch, lsn, position) {
 }
 
 function timeLeft(operation) {
-  return operation.hasWaited ? Math.max(1, Math.ceil(operation.deadline - performance.now())) : operation.timeoutMS;
+  if (!operation.hasWaited) return operation.timeoutMS;
+  const left = Math.max(1, Math.ceil(operation.deadline - performance.now()));
+  return operation.moved === null ? left : left - Math.min(left >> 2, MOVED_ANSWER_MS);
 }
 
 /** The time limit for a node that returns how far it came. Part of the remaining time is reserved for its response. */

@@ -112,6 +112,9 @@ class ConflictError extends ServerError {
 class NotLeaderError extends ServerError {
   static code = 'NOT_LEADER';
 }
+class MovedError extends ServerError {
+  static code = 'MOVED';
+}
 class StaleReadError extends ServerError {
   static code = 'STALE_READ';
 }
@@ -205,6 +208,7 @@ const classes = {
   DUPLICATE: DuplicateKeyError,
   CONFLICT: ConflictError,
   NOT_LEADER: NotLeaderError,
+  MOVED: MovedError,
   STALE_READ: StaleReadError,
   TOKEN_LOST: StaleReadError,
   OVERLOADED: OverloadedError,
@@ -258,6 +262,7 @@ module.exports = {
   PermissionError,
   ConflictError,
   NotLeaderError,
+  MovedError,
   StaleReadError,
   OverloadedError,
   ReadOnlyError,

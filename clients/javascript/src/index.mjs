@@ -35,6 +35,7 @@ export const {
   PermissionError,
   ConflictError,
   NotLeaderError,
+  MovedError,
   StaleReadError,
   OverloadedError,
   ReadOnlyError,

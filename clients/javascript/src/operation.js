@@ -26,6 +26,10 @@ class Operation {
     this.name = name;
     this.collection = collection;
     this.isWrite = isWrite;
+    /** The database that decides its cluster. With null, it stays where it is started. */
+    this.database = null;
+    /** False if the caller handles MOVED. */
+    this.followsMoves = true;
     /**
      * Whether the write has an `op_id`. A node that supports it executes the write only once, even if it is sent several times.
      */
@@ -84,6 +88,9 @@ class Operation {
     this.refusalCount = 0;
     /** The refusals that sent it to another node or connection. They do not count against other limits. */
     this.redirectCount = 0;
+    /** The last MOVED that it has followed, and the number of those. */
+    this.moved = null;
+    this.moveCount = 0;
     /** Whether an attempt failed on a member of a cluster, so that another member may serve the next one. */
     this.isClustered = false;
     /** Whether the last attempt required a position that only a read had returned. */

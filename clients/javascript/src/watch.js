@@ -66,7 +66,12 @@ const final = new Set([
 class ChangeStream {
   #client;
   #settings;
-  #dispatcher;
+  #home;
+  #ping;
+  #database;
+  /** The dispatcher of the cluster that has the next events, and of the one of `startAfter`. */
+  #cluster = null;
+  #startCluster;
   #collection;
   #options;
   /** Encoded once, so that a later change of the arguments does not affect a resumption. */
@@ -101,8 +106,9 @@ class ChangeStream {
    * @param {string | undefined} collection @param {object} options
    * @param {(stream: ChangeStream) => void} onEnd called once, when the stream has released its connection
    * @param {(name: string, token: Uint8Array, options: object) => Promise<unknown>} advanceConsumer
+   * @param {(dispatcher: object, options: object) => Promise<unknown>} ping
    */
-  constructor(client, settings, dispatcher, collection, options, onEnd, advanceConsumer) {
+  constructor(client, settings, dispatcher, collection, options, onEnd, advanceConsumer, ping) {
     checkOptions(options, known, []);
     checkReadPreference(options.readPreference);
     if (options.resumeAfter !== undefined) warnOptions('watch', options, ['startAfter'], 'resumeAfter replaces it');
@@ -117,7 +123,10 @@ class ChangeStream {
     }
     this.#client = client;
     this.#settings = settings;
-    this.#dispatcher = dispatcher;
+    this.#home = dispatcher;
+    this.#ping = ping;
+    this.#database = database ?? client.database;
+    this.#startCluster = dispatcher().ownerOf(client.database);
     this.#collection = collection;
     this.#options = { resumeTimeoutMS: 60_000, readPreference: 'primary', ...options };
     this.#token = this.#sentToken = options.resumeAfter;
@@ -210,6 +219,25 @@ class ChangeStream {
 
   // One subscription
 
+  #dispatcher() {
+    if (this.#cluster === null || this.#cluster.topology.isStopped) this.#cluster = this.#home().ownerOf(this.#database);
+    return this.#cluster;
+  }
+
+  /** Waits for a suitable node. If the cluster has none that responds, it is forgotten. */
+  async #reach(readPreference) {
+    const dispatcher = this.#dispatcher();
+    try {
+      await this.#ping(dispatcher, { readPreference });
+    } catch (error) {
+      if (!dispatcher.topology.isOpen) {
+        dispatcher.forget(this.#database);
+        this.#cluster = null;
+      }
+      throw error;
+    }
+  }
+
   /** Subscribes after the last received event, on `target` or a suitable node. Never rejects. */
   async #connect(target = null) {
     let connection = null;
@@ -219,7 +247,11 @@ class ChangeStream {
         this.#token = this.#sentToken = await this.#client.createConsumer(consumer, { database, live });
       }
       const readPreference = this.#wasStale ? 'primaryPreferred' : this.#options.readPreference;
-      if (target === null) await this.#client.ping({ readPreference });
+      if (this.#sentToken === undefined && this.#options.startAfter !== undefined && this.#dispatcher() !== this.#startCluster) {
+        const message = `Database '${this.#database}' is not on the cluster of the position startAfter: use resumeAfter`;
+        return this.#fail(new errors.MovedError(message, { details: { database: this.#database } }));
+      }
+      if (target === null) await this.#reach(readPreference);
       if (this.isClosed) return;
       target ??= this.#dispatcher().topology.choose({ isWrite: false, needsPrimary: false, readPreference })?.target;
       if (target === undefined) throw new errors.ConnectionError('The node was lost');
@@ -313,7 +345,7 @@ class ChangeStream {
       return;
     }
     // The node sends `ready` without `ns`, which the type of an event promises.
-    if (event.operationType === 'ready') event.ns = { db: this.#options.database ?? this.#client.database, coll: this.#collection };
+    if (event.operationType === 'ready') event.ns = { db: this.#database, coll: this.#collection };
     this.#events.push({ ...event, position: [epoch, lsn], resumeToken });
     if (this.#waiters.length > 0) this.#waiters.shift().resolve(this.#take());
     if (this.#events.length >= BUFFER_HIGH && !this.#isPaused) {
@@ -327,6 +359,7 @@ class ChangeStream {
   /** Continues on another connection after the last received event. Buffered events are kept. */
   #lost(connection, error) {
     if (this.isClosed || connection !== this.#connection) return;
+    if (error.code === 'MOVED' && connection !== null && !this.#follow(error)) return this.#fail(error);
     if (error.code === 'HISTORY_LOST') this.#historyLost = error;
     if (this.#historyLost !== null && connection !== null && !(error instanceof errors.ClosedError)) {
       const target = this.#dispatcher().topology.otherThan(this.#asked.add(connection.address));
@@ -340,6 +373,19 @@ class ChangeStream {
     if (performance.now() - this.#lostAt > this.#options.resumeTimeoutMS) return this.#fail(error);
     this.#release(error);
     this.#retryTimer = setTimeout(() => this.#connect(), backOff(this.#attempt++, 1_000));
+  }
+
+  /** Directs the next subscription to the cluster that MOVED names. Returns whether it can. */
+  #follow(error) {
+    this.#cluster = this.#home().follow(error, null);
+    this.#historyLost = null;
+    this.#asked.clear();
+    const { resume_token: token } = error.details;
+    if (token instanceof Uint8Array) {
+      this.#sentToken = token;
+      if (this.#events.length === 0) this.#token = token;
+    }
+    return this.#cluster !== null;
   }
 
   #end(error) {

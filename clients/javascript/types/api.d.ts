@@ -642,7 +642,10 @@ export class NexaClient {
   readonly warnings: string[];
   readonly isConnected: boolean;
   readonly hosts: HostDescription[];
-  /** The position of the latest write that this client's reads have to include. It can be passed to another client. */
+  /**
+   * The position of the latest write that this client's reads have to include. It can be passed to
+   * another client. It belongs to the cluster of the client's default database.
+   */
   position: Position | null;
 
   /** Connects now instead of with the first operation. */
@@ -1032,7 +1035,7 @@ export interface WatchOptions<T = any> {
   includeVector?: boolean;
   /** The token of an earlier event or stream; the stream continues after it. */
   resumeAfter?: Uint8Array;
-  /** Starts with the changes after this position. */
+  /** Starts with the changes after this position, on the cluster of the default database. */
   startAfter?: Position;
   readPreference?: ReadPreference;
   database?: string;
@@ -1104,6 +1107,7 @@ export interface ChangeEvent<T extends object = AnyDocument> {
   fullDocumentBeforeChange?: WithId<T>;
   /** In a live query: a current match, or an update by which a document entered or left the result. */
   cause?: 'initial' | 'update';
+  /** In the log of the cluster that sent the event. */
   position: Position;
   resumeToken: Uint8Array;
 }
@@ -1221,6 +1225,8 @@ export class AuthenticationError extends ServerError {}
 export class PermissionError extends ServerError {}
 export class ConflictError extends ServerError {}
 export class NotLeaderError extends ServerError {}
+/** Another cluster has the database, and the call could not follow it there. */
+export class MovedError extends ServerError {}
 export class StaleReadError extends ServerError {}
 export class OverloadedError extends ServerError {}
 export class ReadOnlyError extends ServerError {}

@@ -109,6 +109,7 @@ declare namespace NexaClient {
   export import PermissionError = api.PermissionError;
   export import ConflictError = api.ConflictError;
   export import NotLeaderError = api.NotLeaderError;
+  export import MovedError = api.MovedError;
   export import StaleReadError = api.StaleReadError;
   export import OverloadedError = api.OverloadedError;
   export import ReadOnlyError = api.ReadOnlyError;

@@ -219,6 +219,15 @@ class Topology {
     return hosts.every((host) => host.isRefused) ? hosts[0].lastError : null;
   }
 
+  get isOpen() {
+    return [...this.hosts.values()].some((host) => host.isOpen);
+  }
+
+  /** Whether no node accepts connections. The first failure may be only the loss of one. */
+  get isUnreachable() {
+    return [...this.hosts.values()].every((host) => !host.isOpen && host.failures > 1);
+  }
+
   describe() {
     return [...this.hosts.values()].map((host) => host.describe());
   }
