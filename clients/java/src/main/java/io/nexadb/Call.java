@@ -5,6 +5,7 @@ import io.nexadb.errors.ConnectionException;
 import io.nexadb.errors.NexaException;
 import io.nexadb.errors.NexaTimeoutException;
 import io.nexadb.errors.QueueFullException;
+import io.nexadb.errors.ServerSelectionException;
 import io.nexadb.errors.UnknownOutcomeException;
 import io.nexadb.options.ReadPreference;
 import java.util.List;
@@ -23,6 +24,8 @@ import java.util.concurrent.atomic.AtomicReference;
 final class Call<R> extends CompletableFuture<R> {
     /** With less time left there is no retry, because its timeout would hide the real error. */
     private static final long ATTEMPT_MILLIS_MIN = 20;
+    /** Reserved for the response after MOVED: a target holds a request until its timeout. */
+    private static final long MOVED_RESPONSE_MILLIS = 50;
     /** The writes that can be repeated without an {@code op_id}. */
     private static final Set<RequestType> IDEMPOTENT = Set.of(
             RequestType.CREATE_CONSUMER, RequestType.ADVANCE_CONSUMER, RequestType.DROP_CONSUMER,
@@ -44,6 +47,14 @@ final class Call<R> extends CompletableFuture<R> {
     /** The number of the transaction of which this is a statement, or 0. */
     long transaction;
 
+    /** The database that decides the cluster. With null, the call stays on its session. */
+    String database;
+    /** A second database of the request, or null. With one, the caller handles MOVED. */
+    String otherDatabase;
+    /** The number of times that MOVED has sent it, or its transaction, to another cluster. */
+    volatile int moves;
+    /** The cluster of the latest attempt. */
+    volatile Session session;
     /** The connection that several calls share while it is usable, or null. */
     AtomicReference<Connection> affinity;
     volatile ReadPreference preference;
@@ -52,11 +63,11 @@ final class Call<R> extends CompletableFuture<R> {
     /** Whether the latest attempt required a position that only a read had returned. */
     volatile boolean followsRead;
 
-    private final Session session;
     private final Settings settings;
     private final Request request;
     private final Sender<R> sender;
     private volatile Future<?> selection;
+    private volatile NexaException lastMoved;
     /** Set once the node has refused it for lack of a stream. */
     private volatile StreamQueue.Place place;
     // The rest is guarded by this.
@@ -82,8 +93,19 @@ final class Call<R> extends CompletableFuture<R> {
         this.opId = needsOpId && session.options.flag(Setting.RETRY_WRITES) ? session.newOpId() : null;
     }
 
+    /** Returns a call of the same request, with the same deadline and {@code op_id}. */
+    Call<R> duplicate() {
+        Call<R> copy = new Call<>(session, settings, request, sender);
+        copy.deadline = deadline;
+        copy.opId = opId;
+        copy.database = database;
+        copy.otherDatabase = otherDatabase;
+        return copy;
+    }
+
     /** Makes this call the retry of a write with an unknown outcome. */
     synchronized void resume(Call<?> earlier) {
+        session = earlier.session;
         opId = earlier.opId;
         sentAt = earlier.sentAt;
         sentAtWallClock = earlier.sentAtWallClock;
@@ -95,6 +117,9 @@ final class Call<R> extends CompletableFuture<R> {
         if (session.inFlight.incrementAndGet() > session.maxQueue) {
             session.inFlight.decrementAndGet();
             return Futures.failed(new QueueFullException(session.maxQueue + " operations are in flight (maxQueue)"));
+        }
+        if (session.router.hasMoves() && database != null && transaction == 0) {
+            session = session.router.ownerOf(database);
         }
         Future<?> timer = deadline >= Scheduler.NEVER
                 ? null : Scheduler.after(deadline - Scheduler.now(), this::expire);
@@ -116,23 +141,76 @@ final class Call<R> extends CompletableFuture<R> {
         if (pause > 0) {
             Scheduler.after(pause, () -> schedule(0));
         } else if (session.topology.isClosed()) {
-            finish(new ClosedException("the client is closed"));
+            unreachable(new ClosedException("the client is closed"));
         } else if (!isDone()) {
             Connection chosen = !retries && connection != null ? connection : session.topology.ready(preference);
             if (chosen != null) {
                 send(chosen);
                 return;
             }
-            CompletableFuture<Connection> selected = session.topology.select(preference);
+            boolean yields = mayReturnHome() && session.router.home.topology.isReachable();
+            CompletableFuture<Connection> selected = session.topology.select(preference, yields);
             selection = selected;
             selected.whenComplete((found, error) -> {
                 if (error == null) {
                     send(found);
                 } else if (error instanceof NexaException failure) {
-                    finish(failure);
+                    unreachable(failure);
                 }
             });
         }
+    }
+
+    /** A write in doubt stays with its cluster, and so does a call that was just sent there. */
+    private boolean mayReturnHome() {
+        return session != session.router.home && database != null && transaction == 0 && moves == 0
+                && !isInDoubt();
+    }
+
+    /** Called if no node was found. The configured cluster may know a later owner. */
+    private void unreachable(NexaException error) {
+        boolean isAbsent = error instanceof ServerSelectionException || error instanceof ClosedException;
+        if (forgetIfGone() && isAbsent && mayReturnHome()) {
+            handOver(session.router.home, 0);
+        } else {
+            finish(error);
+        }
+    }
+
+    private boolean forgetIfGone() {
+        boolean isGone = session != session.router.home && !session.topology.isReachable();
+        if (isGone) {
+            session.router.forget(database, session);
+        }
+        return isGone;
+    }
+
+    private void moved(NexaException error) {
+        Session owner = session.router.follow(error, session);
+        boolean isOwn = Router.isMoved(error, database);
+        synchronized (this) {
+            exchange = null;
+            // This cluster would have recognized an earlier attempt, so none was executed.
+            isInDoubt &= !isOwn;
+        }
+        lastMoved = error;
+        long pause = moves == 0 ? 0 : Retry.backoff(moves, 20, 250);
+        boolean isLate = pause > 0 && Scheduler.now() + pause + MOVED_RESPONSE_MILLIS >= deadline;
+        if (owner == null || !isOwn || !retries || otherDatabase != null || isLate) {
+            finish(error);
+        } else {
+            moves++;
+            handOver(owner, pause);
+        }
+    }
+
+    private void handOver(Session owner, long pause) {
+        synchronized (this) {
+            session = owner;
+            tries = 0;
+            redirects = 0;
+        }
+        schedule(pause);
     }
 
     private void send(Connection selected) {
@@ -177,7 +255,9 @@ final class Call<R> extends CompletableFuture<R> {
         boolean isBegin = request.type == RequestType.BEGIN;
         long timeout = Scheduler.remaining(deadline);
         if (timeout > 0 && !request.isStream && (request.type.access != RequestType.Access.NONE || isBegin)) {
-            extra.put("timeout_ms", timeout - (request.reportsProgress ? responseMillis(timeout) : 0));
+            long reserved = request.reportsProgress ? responseMillis(timeout)
+                    : lastMoved == null ? 0 : Math.min(timeout / 4, MOVED_RESPONSE_MILLIS);
+            extra.put("timeout_ms", timeout - reserved);
         }
         if (settings.traceparent() != null && chosen.info.features().contains("traceparent")) {
             extra.put("traceparent", settings.traceparent());
@@ -234,6 +314,10 @@ final class Call<R> extends CompletableFuture<R> {
             complete(value);
             return;
         }
+        if (Router.isMoved(error)) {
+            moved(error);
+            return;
+        }
         if (StreamQueue.isRefusal(error)) {
             Runnable overflow = () -> session.topology.overflow(attempt.connection.node);
             if (retries) {
@@ -280,7 +364,11 @@ final class Call<R> extends CompletableFuture<R> {
             isSent = exchange != null;
             isInDoubt |= isWrite && isSent;
         }
-        finish(timeout(isSent ? "no response from " + connection.node.address : session.topology.toString()));
+        if (!isSent) {
+            forgetIfGone();
+        }
+        finish(moves > 1 && !isInDoubt() && lastMoved != null ? lastMoved
+                : timeout(isSent ? "no response from " + connection.node.address : session.topology.toString()));
     }
 
     private NexaException timeout(String reason) {

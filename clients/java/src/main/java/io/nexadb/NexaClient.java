@@ -55,7 +55,7 @@ public final class NexaClient implements AutoCloseable {
      */
     @Override
     public void close() {
-        session.topology.close();
+        session.router.close();
     }
 
     @Override

@@ -1,8 +1,12 @@
 package io.nexadb;
 
+import io.nexadb.errors.NexaException;
 import io.nexadb.errors.ServerException;
 import io.nexadb.errors.ValidationException;
+import io.nexadb.options.ReadPreference;
+import java.util.EnumSet;
 import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Function;
@@ -15,6 +19,14 @@ import java.util.function.UnaryOperator;
  * @param transaction the attempt of a transaction, or null
  */
 record Scope(Session session, String database, Settings settings, Transaction.Attempt transaction) {
+    /** Requests that concern the configured cluster, whatever the database of their handle. */
+    private static final Set<RequestType> CLUSTER_WIDE = EnumSet.of(
+            RequestType.LIST_DATABASES, RequestType.CREATE_USER, RequestType.ALTER_USER, RequestType.DELETE_USER,
+            RequestType.CHANGE_PASSWORD, RequestType.MOVE_OUT, RequestType.MOVE_IN);
+    private static final Set<String> LOCATING = Set.of("NO_SUCH_DATABASE", "FORBIDDEN");
+    /** How often a request that names two databases follows the first. */
+    private static final int MOVES_MAX = 8;
+
     Scope withDatabase(String name) {
         return new Scope(session, Arguments.name("database", name), settings, transaction);
     }
@@ -60,8 +72,58 @@ record Scope(Session session, String database, Settings settings, Transaction.At
             }
             Call<R> built = new Call<>(session, settings, new Request(type, all), sender);
             built.affinity = affinity;
+            if (!CLUSTER_WIDE.contains(type)) {
+                built.database = all.get("database") instanceof String named ? named : isScoped ? database : null;
+            }
+            if (type == RequestType.RENAME_COLLECTION || type == RequestType.RENAME_DATABASE) {
+                Object to = all.get(type == RequestType.RENAME_DATABASE ? "to" : "to_database");
+                built.otherDatabase = to instanceof String name && !name.equals(built.database) ? name : null;
+            }
             return built;
         };
-        return Futures.call(() -> transaction == null ? call.get().start() : transaction.run(type, call));
+        return Futures.call(() -> transaction == null ? start(call.get()) : transaction.run(type, call));
+    }
+
+    private <R> CompletableFuture<R> start(Call<R> call) {
+        return call.otherDatabase == null ? call.start() : startIfTogether(call, MOVES_MAX);
+    }
+
+    /**
+     * Starts a request that names two databases. Only the configured cluster redirects every name;
+     * another would create the second database.
+     */
+    private <R> CompletableFuture<R> startIfTogether(Call<R> call, int movesLeft) {
+        boolean isHome = session.router.ownerOf(call.database) == session;
+        return Futures.compose(isHome ? Futures.done(true) : areTogether(call.database, call.otherDatabase), yes -> {
+            if (!yes) {
+                throw new ServerException("MOVED", "the databases '" + call.database + "' and '" + call.otherDatabase
+                        + "' are on different clusters", Map.of("database", call.database));
+            }
+            CompletableFuture<R> sent = call.duplicate().start();
+            return Futures.handle(sent, (value, error) -> movesLeft > 0 && Router.isMoved(error, call.database)
+                    ? startIfTogether(call, movesLeft - 1) : sent);
+        });
+    }
+
+    /** Asks whether one cluster has both databases. */
+    CompletableFuture<Boolean> areTogether(String first, String second) {
+        return Futures.compose(locate(first), one -> Futures.compose(locate(second), other -> {
+            if (one == other || other != session) {
+                return Futures.done(one == other);
+            }
+            // A redirect may have named the configured cluster by other addresses.
+            session.router.forget(first, one);
+            return Futures.map(locate(first), again -> again == session);
+        }));
+    }
+
+    /** Returns the owner of a database. A refusal also comes from the owner. */
+    private CompletableFuture<Session> locate(String name) {
+        Call<Frame> call = new Call<>(session, settings.with(ReadPreference.PRIMARY_PREFERRED),
+                new Request(RequestType.LIST_COLLECTIONS, Map.of("database", name)), Call.Sender.SINGLE);
+        call.database = name;
+        return Futures.handle(call.start(), (frame, error) ->
+                error == null || error instanceof NexaException known && LOCATING.contains(known.code())
+                        ? Futures.done(call.session) : Futures.failed(error));
     }
 }

@@ -42,6 +42,8 @@ final class Subscription<T> {
     private final Function<Object, T> convert;
     /** Whether the request has options that release 1.0 ignores. */
     private final boolean needsApplied;
+    /** The session of the cluster that has the next events; null for that of the owner. */
+    private volatile Session cluster;
     private volatile byte[] receivedToken;
     private volatile Connection connection;
     private volatile boolean isClosed;
@@ -102,14 +104,24 @@ final class Subscription<T> {
         // The read preference might select a node again that has stopped receiving changes.
         boolean wasStale = lastError != null && "stale".equals(lastError.details().get("reason"));
         Settings settings = wasStale ? scope.settings().with(ReadPreference.PRIMARY_PREFERRED) : scope.settings();
-        Call<Frame> ping = new Call<>(
-                scope.session(), settings, new Request(RequestType.PING, Map.of()), Call.Sender.SINGLE);
-        subscribeOn(Futures.compose(ping.start(), pong -> Futures.done(ping.connection.node)));
+        Session known = cluster;
+        boolean isKnown = known != null && !known.topology.isClosed();
+        Call<Frame> ping = new Call<>(isKnown ? known : scope.session(), settings,
+                new Request(RequestType.PING, Map.of()), Call.Sender.SINGLE);
+        ping.database = isKnown ? null : scope.database();
+        subscribeOn(Futures.handle(ping.start(), (pong, error) -> {
+            boolean isGone = error != null && !ping.session.topology.isReachable();
+            if (isGone) {
+                scope.session().router.forget(scope.database(), ping.session);
+            }
+            cluster = isGone ? null : ping.session;
+            return error == null ? Futures.done(ping.connection.node) : Futures.failed(error);
+        }));
     }
 
     private void subscribeOn(CompletableFuture<Node> selected) {
         CompletableFuture<Connection> connected = Futures.compose(selected,
-                node -> scope.session().topology.connect(node, made -> connection = made).ready);
+                node -> cluster.topology.connect(node, made -> connection = made).ready);
         Futures.compose(connected, this::listen).whenComplete((ignored, error) -> resume(error));
     }
 
@@ -118,7 +130,7 @@ final class Subscription<T> {
         if (isClosed) {
             throw new ClosedException("the change stream is closed");
         }
-        NexaException mismatch = scope.session().topology.mismatch(own);
+        NexaException mismatch = cluster.topology.mismatch(own);
         if (mismatch != null) {
             throw mismatch;
         }
@@ -203,9 +215,11 @@ final class Subscription<T> {
             ClosedException closed = new ClosedException("the client is closed");
             events.fail(closed, true);
             opened.completeExceptionally(closed);
-        } else if (lost != null && old != null && !isClosed) {
+        } else if (Router.isMoved(error) && old != null) {
+            follow(error, old);
+        } else if (lost != null && old != null && cluster != null && !isClosed) {
             asked.add(old.node.address);
-            Node other = scope.session().topology.otherThan(asked);
+            Node other = cluster.topology.otherThan(asked);
             if (other == null) {
                 end(lost);
             } else {
@@ -218,6 +232,24 @@ final class Subscription<T> {
         } else {
             end(error);
         }
+    }
+
+    /** Continues on the cluster that MOVED names, once the old reader has ended. */
+    private void follow(NexaException moved, Connection old) {
+        cluster = scope.session().router.follow(moved, null);
+        if (cluster == null) {
+            end(moved);
+            return;
+        }
+        historyLost = null;
+        asked.clear();
+        long pause = failures++ == 0 ? 0 : Retry.backoff(failures, 20, 250);
+        old.drained.thenRun(() -> {
+            if (moved.details().get("resume_token") instanceof byte[] token) {
+                receivedToken = token;
+            }
+            Scheduler.after(pause, this::subscribe);
+        });
     }
 
     private void end(NexaException error) {

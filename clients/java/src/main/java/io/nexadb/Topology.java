@@ -78,7 +78,7 @@ final class Topology {
     private volatile Node leader;
     private volatile boolean isClosed;
 
-    private record Waiter(ReadPreference preference, long since, CompletableFuture<Connection> result) {
+    private record Waiter(ReadPreference preference, boolean yields, long since, CompletableFuture<Connection> result) {
     }
 
     Topology(ClientOptions options) {
@@ -93,6 +93,32 @@ final class Topology {
         options.warnings().forEach(warning -> LOG.log(System.Logger.Level.WARNING, warning));
         options.hosts.forEach(address -> nodes.put(address, new Node(address, true)));
         this.ticker = Scheduler.every(TICK_MILLIS, this::tick);
+    }
+
+    /** Creates the topology of another cluster, which is reached like the configured one. */
+    Topology(Topology home, List<Address> seeds) {
+        this.options = home.options;
+        this.poolSize = home.poolSize;
+        this.tls = home.tls;
+        this.lz4 = home.lz4;
+        seeds.forEach(address -> nodes.put(address, new Node(address, true)));
+        this.ticker = Scheduler.every(TICK_MILLIS, this::tick);
+    }
+
+    synchronized boolean knowsAny(List<Address> addresses) {
+        return addresses.stream().anyMatch(address -> nodes.containsKey(address) || replicas.contains(address));
+    }
+
+    synchronized void addAll(List<Address> addresses) {
+        addresses.forEach(this::discovered);
+    }
+
+    synchronized boolean isReachable() {
+        return nodes.values().stream().anyMatch(Node::isReady);
+    }
+
+    synchronized boolean isIdle() {
+        return waiters.isEmpty() && open.stream().allMatch(connection -> connection.load() == 0);
     }
 
     /** Returns a connection that is usable now, or null. */
@@ -142,9 +168,13 @@ final class Topology {
         return identity.mismatch(connection.node.address, connection.info);
     }
 
-    /** Waits for a usable connection, for up to {@code serverSelectionTimeoutMS}. */
-    CompletableFuture<Connection> select(ReadPreference preference) {
-        Waiter waiter = new Waiter(preference, Scheduler.now(), new CompletableFuture<>());
+    /**
+     * Waits for a usable connection, for up to {@code serverSelectionTimeoutMS}.
+     *
+     * @param yields whether to fail as soon as no node accepts a connection
+     */
+    CompletableFuture<Connection> select(ReadPreference preference, boolean yields) {
+        Waiter waiter = new Waiter(preference, yields, Scheduler.now(), new CompletableFuture<>());
         boolean isFirst;
         synchronized (this) {
             isFirst = waiters.isEmpty();
@@ -187,6 +217,10 @@ final class Topology {
                     && nodes.values().stream().noneMatch(Node::isReady)) {
                 return new AuthenticationException(refusal.code(), refusal.getMessage(), refusal.details());
             }
+        }
+        if (waiter.yields() && nodes.values().stream().allMatch(
+                node -> node.leastLoaded(1) == null && node.failures > 0 && node.checkedAt >= waiter.since())) {
+            return new ServerSelectionException("no node accepts a connection: " + this);
         }
         int timeout = options.number(Setting.SERVER_SELECTION_TIMEOUT_MS);
         return now - waiter.since() <= timeout ? null : new ServerSelectionException(

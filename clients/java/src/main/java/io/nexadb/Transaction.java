@@ -4,17 +4,20 @@ import io.nexadb.errors.ClosedException;
 import io.nexadb.errors.ConnectionException;
 import io.nexadb.errors.NexaException;
 import io.nexadb.errors.NexaTimeoutException;
+import io.nexadb.errors.ServerException;
 import io.nexadb.errors.TransactionAbortedException;
 import io.nexadb.errors.TransactionLostException;
 import io.nexadb.errors.UnknownOutcomeException;
 import io.nexadb.errors.ValidationException;
 import io.nexadb.options.ReadConcern;
 import io.nexadb.options.ReadPreference;
+import java.util.ArrayDeque;
 import java.util.Collections;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Queue;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
@@ -24,6 +27,9 @@ import java.util.function.Supplier;
 /**
  * Runs a function in a transaction until it commits. Each {@link Attempt} has its own number,
  * connection and {@code op_id}; its statements are never retried on their own.
+ *
+ * <p>It runs on the cluster of its first statement's database. So once the client knows of a move,
+ * BEGIN waits for that statement.
  */
 final class Transaction {
     private static final long ATTEMPT_MILLIS_MIN = 20;
@@ -35,7 +41,10 @@ final class Transaction {
     // The attempts run one after another, which orders the accesses to these fields.
     private ReadPreference preference;
     private byte[] retryToken;
+    /** The cluster on which {@link #retryToken} is valid. */
+    private Session retrySession;
     private int attempts;
+    private int moves;
 
     Transaction(Scope scope, boolean isReadOnly) {
         scope.requireNoTransaction("another transaction");
@@ -51,7 +60,7 @@ final class Transaction {
     <R> R run(Function<Scope, R> function) {
         while (true) {
             Attempt attempt = new Attempt();
-            long pause;
+            RuntimeException thrown;
             try {
                 R result = function.apply(Futures.await(attempt::begin));
                 if (result instanceof CompletionStage<?>) {
@@ -60,12 +69,17 @@ final class Transaction {
                 Futures.await(attempt::commit);
                 return result;
             } catch (RuntimeException e) {
-                pause = pauseAfter(attempt, e);
+                thrown = e;
             } finally {
                 attempt.release();
             }
-            long millis = pause;
-            Futures.await(() -> Scheduler.sleep(millis));
+            RuntimeException error = thrown;
+            if (attempt.apart == null) {
+                long pause = pauseAfter(attempt, error);
+                Futures.await(() -> Scheduler.sleep(pause));
+            } else {
+                Futures.await(() -> requireTogether(attempt, error));
+            }
         }
     }
 
@@ -77,8 +91,12 @@ final class Transaction {
                     Futures.compose(body, result -> Futures.map(attempt.commit(), ignored -> result));
             return Futures.handle(committed, (result, error) -> {
                 attempt.release();
-                return error == null ? Futures.done(Optional.of(Collections.singletonList(result)))
-                        : Futures.map(Scheduler.sleep(pauseAfter(attempt, error)), ignored -> Optional.empty());
+                if (error == null) {
+                    return Futures.done(Optional.of(Collections.singletonList(result)));
+                }
+                CompletableFuture<Void> ready = attempt.apart == null
+                        ? Scheduler.sleep(pauseAfter(attempt, error)) : requireTogether(attempt, error);
+                return Futures.map(ready, ignored -> Optional.empty());
             });
         });
         return Futures.map(boxed, list -> list.get(0));
@@ -105,7 +123,9 @@ final class Transaction {
         }
         if (error.details().get("retry") instanceof byte[] token) {
             retryToken = token;
+            retrySession = attempt.opening.session;
         }
+        moves += Router.isMoved(error) ? 1 : 0;
         preference = attempt.opening.preference;
         long pause = Retry.backoff(++attempts, 1, 50) + Retry.requestedPause(error);
         if (Scheduler.now() + pause + ATTEMPT_MILLIS_MIN >= deadline) {
@@ -114,8 +134,19 @@ final class Transaction {
         return pause;
     }
 
+    /** Both databases of an attempt may have moved, while the client has heard of only one. */
+    private CompletableFuture<Void> requireTogether(Attempt attempt, Throwable thrown) {
+        Scope limited = scope.withTimeout(Scheduler.remaining(deadline));
+        return Futures.compose(limited.areTogether(attempt.database, attempt.apart),
+                areTogether -> areTogether ? Futures.done(null) : Futures.failed(thrown));
+    }
+
     private Call<Frame> call(RequestType type, Document fields) {
-        Call<Frame> call = new Call<>(session, scope.settings(), new Request(type, fields), Call.Sender.SINGLE);
+        return call(type, fields, Call.Sender.SINGLE);
+    }
+
+    private Call<Frame> call(RequestType type, Document fields, Call.Sender<Frame> sender) {
+        Call<Frame> call = new Call<>(session, scope.settings(), new Request(type, fields), sender);
         call.deadline = deadline;
         return call;
     }
@@ -124,12 +155,19 @@ final class Transaction {
     final class Attempt {
         private final long number = session.counter.incrementAndGet();
         private final Call<Frame> opening;
+        /** The database of the first statement. */
+        private volatile String database;
+        /** The database of a statement that was not sent because it seems to be elsewhere. */
+        private volatile String apart;
         // Guarded by this.
+        /** The statements that wait for a deferred BEGIN, in order; null if none has to. */
+        private Queue<CompletableFuture<Void>> queued;
         private final Set<CursorExchange> cursors = new HashSet<>();
         private Throwable failure;
         private int running;
         private boolean hasWrites;
         private boolean hasEnded;
+        private boolean isCommitting;
         private boolean isCommitted;
 
         Attempt() {
@@ -138,14 +176,94 @@ final class Transaction {
                 // A former leader would otherwise serve a stale snapshot.
                 fields.append("read_only", true).append("require_leader", preference == ReadPreference.PRIMARY);
             }
-            opening = call(RequestType.BEGIN, retryToken == null ? fields : fields.append("retry", retryToken));
+            opening = call(RequestType.BEGIN, fields, this::prepareBegin);
             opening.retries = false;
+            opening.moves = moves;
             opening.preference = preference;
         }
 
+        private Exchange<Frame> prepareBegin(Request request, ServerInfo node, Map<String, Object> extra, int flags) {
+            if (retrySession == opening.session) {
+                extra.put("retry", retryToken);
+            }
+            return Call.Sender.SINGLE.prepare(request, node, extra, flags);
+        }
+
         CompletableFuture<Scope> begin() {
-            return Futures.map(
-                    fatal(opening.start()), ignored -> new Scope(session, scope.database(), scope.settings(), this));
+            Scope inner = new Scope(session, scope.database(), scope.settings(), this);
+            if (!session.router.hasMoves()) {
+                return Futures.map(fatal(opening.start()), ignored -> inner);
+            }
+            synchronized (this) {
+                queued = new ArrayDeque<>();
+            }
+            return Futures.done(inner);
+        }
+
+        /** Sends a statement, after BEGIN if that was deferred. */
+        private <R> CompletableFuture<R> enter(Call<R> call) {
+            CompletableFuture<Void> turn = null;
+            boolean isFirst;
+            synchronized (this) {
+                checkHealthy();
+                isFirst = database == null;
+                database = !isFirst ? database : call.database == null ? scope.database() : call.database;
+                if (queued != null) {
+                    turn = new CompletableFuture<>();
+                    queued.add(turn);
+                }
+            }
+            if (turn == null) {
+                return send(call);
+            }
+            CompletableFuture<R> statement = Futures.compose(turn, ignored -> send(call));
+            if (isFirst) {
+                opening.database = database;
+                fatal(opening.start()).whenComplete((frame, error) -> admit(error));
+            }
+            return statement;
+        }
+
+        private void admit(Throwable error) {
+            while (true) {
+                CompletableFuture<Void> turn;
+                boolean isOver;
+                synchronized (this) {
+                    isOver = hasEnded;
+                    turn = queued.poll();
+                    if (turn == null) {
+                        queued = null;
+                        // The ABORT of an earlier release may have preceded BEGIN.
+                        if (isOver && !isCommitting) {
+                            abort();
+                        }
+                        return;
+                    }
+                }
+                Futures.settle(turn, null, isOver ? new ClosedException("the transaction has ended") : error);
+            }
+        }
+
+        private <R> CompletableFuture<R> send(Call<R> call) {
+            Session cluster = opening.session;
+            // Only the configured cluster redirects every name. Another would create the database.
+            if (cluster != session && call.database != null && !call.database.equals(database)
+                    && session.router.ownerOf(call.database) != cluster) {
+                NexaException error = spanning(call.database);
+                synchronized (this) {
+                    apart = failure == null ? call.database : apart;
+                    report(error, true);
+                }
+                throw error;
+            }
+            call.session = cluster;
+            call.connection = opening.connection;
+            return call.start();
+        }
+
+        private NexaException spanning(Object other) {
+            return new ServerException("UNSUPPORTED", "a transaction cannot span clusters: '" + database + "' and '"
+                    + other + "' are on different ones", Map.of());
         }
 
         private <R> CompletableFuture<R> fatal(CompletableFuture<R> step) {
@@ -169,19 +287,20 @@ final class Transaction {
                 Call<R> call = builder.get();
                 call.transaction = number;
                 call.retries = false;
-                call.connection = opening.connection;
                 call.deadline = Math.min(call.deadline, deadline);
-                return call.start();
+                return enter(call);
             });
             return Futures.handle(statement, (value, error) -> {
+                NexaException spans = Router.isMoved(error) && !Router.isMoved(error, database)
+                        ? spanning(((NexaException) error).details().get("database")) : null;
                 synchronized (this) {
-                    report(error, type.isWrite());
+                    report(spans == null ? error : spans, type.isWrite() || spans != null);
                     running--;
                     if (value instanceof CursorExchange cursor) {
                         cursors.add(cursor);
                     }
                 }
-                return statement;
+                return spans == null ? statement : Futures.failed(spans);
             });
         }
 
@@ -201,7 +320,7 @@ final class Transaction {
 
         boolean isRetryable(NexaException error) {
             return switch (error.code()) {
-                case "TRANSACTION_CONFLICT", "TRANSACTION_LOST", "STALE_READ", "OVERLOADED" -> true;
+                case "TRANSACTION_CONFLICT", "TRANSACTION_LOST", "STALE_READ", "OVERLOADED", "MOVED" -> true;
                 case "TOKEN_LOST" -> opening.followsRead;
                 default -> error instanceof ConnectionException
                         || opening.connection != null && Retry.isRedirect(error, session.options.hasCredentials());
@@ -230,11 +349,15 @@ final class Transaction {
                     throw aborted("its function returned while statements were running");
                 } else if (Scheduler.now() >= deadline) {
                     throw timeout();
+                } else if (opening.connection == null) {
+                    return Futures.done(null);
                 }
+                isCommitting = true;
                 commit.isWrite = hasWrites;
             }
             commit.opId = commit.isWrite ? session.newOpId() : null;
             commit.retries = false;
+            commit.session = opening.session;
             commit.connection = opening.connection;
             // The token of a follower's snapshot keeps later reads from going back in time.
             commit.preference = commit.isWrite ? ReadPreference.PRIMARY : opening.preference;
@@ -274,11 +397,15 @@ final class Transaction {
             synchronized (this) {
                 hasEnded = true;
                 open = List.copyOf(cursors);
-                if (!isCommitted && opening.connection != null) {
-                    opening.connection.post(RequestType.ABORT, Map.of("txn", number));
-                }
+                abort();
             }
             open.forEach(cursor -> cursor.close("the transaction of this cursor has ended"));
+        }
+
+        private void abort() {
+            if (!isCommitted && opening.connection != null) {
+                opening.connection.post(RequestType.ABORT, Map.of("txn", number));
+            }
         }
     }
 }

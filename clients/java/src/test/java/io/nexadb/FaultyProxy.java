@@ -36,6 +36,7 @@ final class FaultyProxy implements AutoCloseable {
     private final AtomicReference<RequestType> trigger = new AtomicReference<>();
     private final CompletableFuture<Void> resumed = new CompletableFuture<>();
     private final List<Socket> clients = new CopyOnWriteArrayList<>();
+    private final Map<Integer, String> redirected = new ConcurrentHashMap<>();
     private volatile Fault fault;
 
     FaultyProxy(TestNode target) throws IOException {
@@ -60,6 +61,11 @@ final class FaultyProxy implements AutoCloseable {
     void inject(Fault kind, RequestType type) {
         fault = kind;
         trigger.set(type);
+    }
+
+    /** Answers all requests of a type with a MOVED that names this proxy. */
+    void redirect(RequestType type, String database) {
+        redirected.put(type.code, database);
     }
 
     void resume() {
@@ -107,6 +113,12 @@ final class FaultyProxy implements AutoCloseable {
                 } else if (isRequest) {
                     requests.computeIfAbsent((int) header[5], type -> new CopyOnWriteArrayList<>()).add(body);
                 }
+                if (isRequest && redirected.containsKey((int) header[5])) {
+                    from.getOutputStream().write(response(0x82, header, body, Map.of("code", "MOVED", "error", "moved",
+                            "database", redirected.get((int) header[5]),
+                            "cluster", List.of("127.0.0.1:" + listener.getLocalPort()))));
+                    continue;
+                }
                 if (active.get() == (isRequest ? Fault.DELAY_REQUEST : Fault.DELAY_RESPONSE)) {
                     resumed.join();
                 }
@@ -117,10 +129,14 @@ final class FaultyProxy implements AutoCloseable {
     }
 
     private static byte[] success(byte[] header, byte[] body, Map<String, ?> fields) {
+        return response(0x81, header, body, fields);
+    }
+
+    private static byte[] response(int type, byte[] header, byte[] body, Map<String, ?> fields) {
         byte[] payload = Encoder.encode(fields, 0);
         int length = Integer.BYTES + payload.length;
-        // SUCCESS with the flag REQUEST_ID.
-        return ByteBuffer.allocate(header.length + length).put(header, 0, 5).put((byte) 0x81).putShort((short) 1)
+        // It has the flag REQUEST_ID.
+        return ByteBuffer.allocate(header.length + length).put(header, 0, 5).put((byte) type).putShort((short) 1)
                 .putInt(length).put(body, 0, Integer.BYTES).put(payload).array();
     }
 
