@@ -236,7 +236,11 @@ let server = folder(
     module("NexaTransactions", ["NexaSettings"]),
     module("NexaResources", ["NexaSystem", logging, nio("NIOCore"), .product(name: "HeapModule", package: "swift-collections")]),
     module(
-        "NexaCommands", ["NexaAccess", "NexaAggregation", "NexaBlockingClient", "NexaIndexes", "NexaResources", "NexaTelemetry", "NexaTransactions"]),
+        "NexaCommands",
+        [
+            "NexaAccess", "NexaAggregation", "NexaBlockingClient", "NexaIndexes", "NexaResources", "NexaTelemetry",
+            "NexaTransactions",
+        ]),
     module("NexaServer", ["NexaCommands", .product(name: "UnixSignals", package: "swift-service-lifecycle")]),
     module(
         "NexaGateway",

@@ -30,6 +30,7 @@ BENCHMARKS = {
     "import": ("import_export", "Import and export beside Redis and PostgreSQL"),
     "indexes": ("indexes", "Indexes beside PostgreSQL"),
     "mixed": ("mixed", "Point requests under background load, beside MongoDB"),
+    "moves": ("moves", "The pause of a move between clusters"),
     "page": ("page", "The runs of docs/reference/benchmarks.md, whose figures it rewrites"),
     "replicas": ("replicas", "Reads of one and six replicas, and the leader's cost"),
     "replication": ("replication", "Replication beside Redis, PostgreSQL and MongoDB"),

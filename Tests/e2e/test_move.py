@@ -12,7 +12,7 @@ from rig import wire
 from rig.changes import Watcher
 from rig.gateway import Http
 from rig.moves import Steps, address, image, move, phase, run_move
-from rig.node import tool_ok
+from rig.node import tool, tool_ok
 from rig.tenants import PASSWORD, add_user, limit, log_in, secure
 from rig.transaction_link import FEATURES
 from rig.waiting import holds, wait_until
@@ -376,6 +376,30 @@ def test_the_source_keeps_its_copy_and_its_redirect_until_it_is_told(pair):
     assert insert(source, "x").type == wire.SUCCESS and ask(source, wire.COUNT).value["count"] == 1
 
 
+def test_a_backup_of_one_database_is_refused_where_it_would_be_partial_or_stale(pair, tmp_path):
+    source, target = pair
+
+    def back_up(node, *more):
+        return tool("backup", "create", str(tmp_path / f"of{node.port}"), "--port", str(node.port), *more)
+    Steps(source, target).copy()
+    assert "is still on the cluster" in back_up(target, "--database", "shop").stderr
+    move(source, target)
+    assert "has moved to the cluster" in back_up(source, "--database", "shop").stderr
+    # The kept copy is the last resort if the target is lost.
+    name = json.loads(back_up(source, "--json").stdout)["name"]
+    tool_ok("backup", "restore", str(tmp_path / f"of{source.port}"), name, "--database", "shop", "--into", "rescued", "--port", str(source.port))
+    assert ask(source, wire.COUNT, database="rescued").value["count"] == 10
+
+
+def test_pages_continue_on_the_target(pair):
+    source, target = pair
+    with target.wire() as link:
+        link.ok(wire.CREATE, collection="takes_the_first_id", data={})
+    first = ask(source, wire.QUERY, page=True, limit=4, sort={"n": -1}).value
+    move(source, target)
+    assert [each["n"] for each in ask(target, wire.QUERY, page=first["next"], limit=4, sort={"n": -1}).value["documents"]] == [5, 4, 3, 2]
+
+
 def test_mistakes_are_refused_before_anything_changes(pair, make_node):
     source, target = pair
     third = make_node("third").start()
@@ -402,8 +426,10 @@ def test_users_move_with_their_grants_in_the_database_and_no_others(pair):
         add_user(old, "anywhere")
         add_user(new, "clerk", databases={"depot": "read"})
         refused = run_move(source, "--to", address(target), **ROOT)
+        assert refused.returncode == 4 and "lacks accounts that may use the database: anywhere" in refused.stderr
+        refused = run_move(source, "--to", address(target), "--skip-user-check", **ROOT)
         assert refused.returncode == 4 and "'clerk': --merge-users" in refused.stderr
-        move(source, target, "--merge-users", **ROOT)
+        move(source, target, "--merge-users", "--skip-user-check", **ROOT)
 
         def grants(link):
             return {name: user.get("database_permissions") or None for name, user in link.ok(wire.LIST_USERS)["users"].items()}

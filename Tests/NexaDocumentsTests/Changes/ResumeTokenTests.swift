@@ -4,6 +4,13 @@ import NexaTestKit
 import Testing
 
 struct ResumeTokenTests {
+    @Test(arguments: [nil, [], [7, 8]] as [[UInt8]?]) func keepsTheGenerationOfAMovedDatabase(_ scanKey: [UInt8]?) {
+        let log = ChangePosition(LogPosition(epoch: 2, lsn: 5))
+        let moved = StreamPosition(log, scanKey: scanKey, generation: 3)
+        #expect(withBytes(ResumeToken.encode(moved)) { ResumeToken.decode($0) } == moved)
+        #expect(StreamPosition(ChangePosition(LogPosition(epoch: 9, lsn: 900)), generation: 2).precedes(moved))
+    }
+
     static let positions = [
         ChangePosition(LogPosition(epoch: 0, lsn: 0)),
         ChangePosition(LogPosition(epoch: 1, lsn: 1), index: 0),

@@ -6,7 +6,7 @@ import Testing
 
 /// The permissions of docs/reference/requests.md, walked whole: every message type with every role.
 @Suite struct AuthorizationTests {
-    private static let open: Set<MessageType> = [.connect, .ping, .disconnect]
+    private static let open: Set<MessageType> = [.connect, .ping, .disconnect, .adoptDatabase]
     private static let anyUser: Set<MessageType> = [
         .status, .cancel, .cursorCredit, .unsubscribeChanges, .changePassword, .listOperations, .killOperation,
         .slowQueries, .collectionLoad, .commit, .abort,
@@ -25,7 +25,8 @@ import Testing
         .alterCollection, .alterIndex, .dropConsumer, .dropChannel,
     ])
     private static let administering: Set<MessageType> = [
-        .dropDatabase, .createUser, .deleteUser, .listUsers, .alterUser, .compact, .alterDatabase, .renameDatabase,
+        .dropDatabase, .createUser, .deleteUser, .listUsers, .alterUser, .compact, .alterDatabase, .renameDatabase, .moveOut,
+        .moveIn,
     ]
     private static let replicating = Set(MessageType.allCases.filter { (0x60...0x7F).contains($0.rawValue) })
 

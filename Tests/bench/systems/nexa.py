@@ -118,10 +118,10 @@ class Nexa(DocumentServer):
     # Replication
 
     @classmethod
-    def member(cls, bench: Bench, number: int, leader_port: int, *flags: object, **settings: Any) -> Self:
-        """Member 1 leads."""
+    def member(cls, bench: Bench, number: int, leader_port: int, *flags: object, prefix: str = "", **settings: Any) -> Self:
+        """Member 1 leads. `prefix` tells the files of several clusters apart."""
         follow = ["--follow", f"127.0.0.1:{leader_port}"] if number > 1 else []
-        return cls(bench, "--node-name", f"n{number}", *follow, *flags, name=f"n{number}", **settings)
+        return cls(bench, "--node-name", f"n{number}", *follow, *flags, name=f"{prefix}n{number}", **settings)
 
     @classmethod
     def cluster(cls, bench: Bench, count: int, *flags: object, route: Route = list, **settings: Any) -> list[Self]:

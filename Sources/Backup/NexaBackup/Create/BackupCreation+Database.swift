@@ -24,7 +24,7 @@ extension BackupCreation {
             let view = StoreView(snapshot.checkpoint.files, locate: { "\($0.name) of the node" }, open: node.open)
             let extraction = Extraction(
                 selection: Selection(database: database, collection: nil), content: .withIndexes, source: view,
-                checkpoint: snapshot.checkpoint)
+                checkpoint: snapshot.checkpoint, refusesReleased: true)
             var progress: BackupProgress = progress
             let (report, isInterrupted, before) = (report, isInterrupted, progress.fetchedByteCount)
             defer { self.progress.fetchedByteCount = before + view.readByteCount }

@@ -1,3 +1,4 @@
+import NexaDocumentModel
 import NexaDocuments
 import NexaIndexes
 import NexaReplication
@@ -26,6 +27,7 @@ struct Extraction {
     /// Describes `source`.
     let checkpoint: CheckpointManifest
     var plan: RecoveryPlan?
+    var refusesReleased: Bool = false
 
     /// Returns the new checkpoint, and the time of the last replayed write if it is known.
     /// - Parameters:
@@ -86,6 +88,12 @@ struct Extraction {
         if let backup = plan?.backup, let only = backup.database, !catalog.databaseNames.contains(selection.database) {
             throw .missing(
                 "backup \(backup.name) has only the database \(only), and the WAL leads to no database \(selection.database)")
+        }
+        // A released copy can be restored, as the last resort. A backup of it would pass for a current one.
+        if let placement = catalog.placement(of: selection.database), !placement.servesReads,
+            placement.isImport || refusesReleased
+        {
+            throw .missing(placement.redirect(selection.database).message)
         }
         let collections: [String: UInt32] = try selection.collections(in: catalog)
         // Only the backup of a database lacks collections that existed then.

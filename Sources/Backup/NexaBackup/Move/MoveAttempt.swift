@@ -7,8 +7,11 @@ import NexaWire
 /// A move under one ticket: it copies, follows the WAL, builds the indexes, verifies and cuts over.
 /// It keeps nothing that the two clusters do not have, so any failure simply ends it.
 struct MoveAttempt {
-    /// The source is fenced only once catching up takes no longer than this.
-    private static let catchUpMax: Duration = .milliseconds(100)
+    /// The source is fenced only once catching up takes no longer than this, since what it writes
+    /// meanwhile has to be applied during the pause. The bound grows from the first to the last within
+    /// `patience`.
+    private static let catchUpMax: ClosedRange<Duration> = .milliseconds(100)...(.milliseconds(400))
+    private static let patience: Duration = .seconds(10)
     /// Between two chunks of the copy. A source that writes faster is caught up with afterwards.
     private static let logChunkCountMax: Int = 4
 
@@ -52,6 +55,8 @@ struct MoveAttempt {
         let described: MoveFields = try source.run("schema", ["ticket": .uint(ticket)])
         (schema, digest) = (described["schema"], described["digest"])
         progress.consistentLSN = max(progress.consistentLSN, try described.count("lsn"))
+        // The entries of a record depend on the schema.
+        progress.offset = 0
         try synchronize()
         while !progress.uncopied.names.isEmpty {
             try report(.copying, progress)
@@ -68,10 +73,12 @@ struct MoveAttempt {
             } while progress.offset > 0 || .now < end
         }
         while !progress.unverified.names.isEmpty { try verifyChunk() }
+        let (first, least, most) = (ContinuousClock.now, Self.catchUpMax.lowerBound, Self.catchUpMax.upperBound)
         while true {
             let start: ContinuousClock.Instant = .now
-            try report(.following, progress)
-            if try follow(), .now - start <= Self.catchUpMax { return }
+            let share: Double = min(1, (start - first) / Self.patience)
+            try report(share < 1 ? .following : .lagging, progress)
+            if try follow(), .now - start <= least + (most - least) * share { return }
         }
     }
 

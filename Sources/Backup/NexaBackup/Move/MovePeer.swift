@@ -68,7 +68,9 @@ package final class MovePeer {
         return try send(type, request)
     }
 
-    func adopt(secret: String) throws(MoveError) { _ = try send(.adoptDatabase, ["database": .string(database), "secret": .string(secret)]) }
+    func adopt(secret: String) throws(MoveError) {
+        _ = try send(.adoptDatabase, ["database": .string(database), "secret": .string(secret)])
+    }
 
     private func send(_ type: MessageType, _ request: MessagePackValue) throws(MoveError) -> MoveFields {
         do throws(ClientError) {

@@ -9,6 +9,8 @@ import NexaWire
 package struct Mover {
     package enum Stage: String {
         case copying, following, indexing, verifying
+        /// The source has written faster than the target for a while.
+        case lagging = "waiting for the source to write less"
         case cuttingOver = "cutting over"
     }
 
@@ -44,15 +46,19 @@ package struct Mover {
             placement: try response.placement(), exists: response.flag("exists"), documentCount: try response.count("documents"))
     }
 
-    package func move(to target: MovePeer, mergesUsers: Bool, report: @escaping (Stage, MoveProgress) -> Void) throws(MoveError)
+    package func move(
+        to target: MovePeer, mergesUsers: Bool, skipsUserCheck: Bool, report: @escaping (Stage, MoveProgress) -> Void
+    ) throws(MoveError)
         -> Outcome
     {
-        let known: Placement? = try status().placement
-        if let known, known.phase == .released {
-            guard known.peerSecret.isEmpty == false || target.addresses.arrayValue?.contains(where: { known.peer.contains($0.stringValue ?? "") }) == true
+        let status: MoveFields = try source.run("status")
+        if let known = try status.placement(), known.phase == .released {
+            guard
+                known.peerSecret.isEmpty == false
+                    || target.addresses.arrayValue?.contains(where: { known.peer.contains($0.stringValue ?? "") }) == true
             else { throw .refused("the database has moved to \(known.peer.joined(separator: ",")): give that cluster as --host") }
         } else {
-            try target.run("check", ["lineage": known.map { .string($0.lineage) } ?? .null])
+            try target.run("check", ["source": status.map, "skips_users": .bool(skipsUserCheck)])
         }
         var (copyCount, restarts, hasAdvanced) = (1, false, false)
         var (released, fencedAt): (Placement?, ContinuousClock.Instant?)

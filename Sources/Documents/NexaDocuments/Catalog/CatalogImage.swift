@@ -34,6 +34,10 @@ package struct CatalogImage {
         entries[CatalogRecord.key(.collection, CatalogRecord.bytes(of: id))] != nil
     }
 
+    package func placement(of database: String) -> Placement? {
+        entries[CatalogRecord.key(.placement, database.utf8)]?.value.withUnsafeBytes { Placement(stored: $0, at: 0) }
+    }
+
     package var databaseNames: [String] {
         let stored: [String] = entries.keys.compactMap { key in
             key.withUnsafeBytes { CatalogRecord.kind(of: $0) == .database ? CatalogRecord.rest(of: $0).text : nil }

@@ -109,7 +109,8 @@ extension Placement {
         return [
             "phase": .string(phase.rawValue), "lineage": .string(lineage),
             "former_owners": .array(formerOwners.map { ["cluster": texts($0)] }), "ticket": .uint(ticket), "move": .uint(move),
-            "peer": texts(peer), "secret": .string(secret), "peer_secret": .string(peerSecret), "fence": .uint(fence), "continuation": continuation?.token ?? .null,
+            "peer": texts(peer), "secret": .string(secret), "peer_secret": .string(peerSecret), "fence": .uint(fence),
+            "continuation": continuation?.token ?? .null,
             "owned": .array(owned.sorted { $0.key < $1.key }.map { ["generation": .uint($0.key), "lsn": .uint($0.value)] }),
         ]
     }

@@ -37,11 +37,33 @@ struct MoveInCommand: RequestHandler {
         }
     }
 
+    /// Refuses a move that would fill the disk or lock applications out. The argument is the source's `status`.
     private func check(_ step: MoveStep) throws(DocumentError) -> Reply {
-        let view: CatalogView = catalog.view
-        let (current, lineage) = (view.placement(of: step.database), step.arguments.map["lineage"]?.stringValue)
+        let (view, source): (CatalogView, MoveFields) = (catalog.view, try step.arguments.fields("source"))
+        let (current, lineage) = (view.placement(of: step.database), source.map["placement"]?["lineage"]?.stringValue)
         try Placement.checkTarget(current, hasDatabase: view.hasDatabase(step.database), lineage: lineage)
+        // A copy that is here already is resumed or dropped.
+        let byteCount: UInt64 = view.hasDatabase(step.database) ? 0 : try source.number("bytes")
+        do throws(StorageError) { try engine.admitSnapshot(byteCount: byteCount) } catch {
+            throw DocumentError(.conflict, "The database of \(byteCount >> 20) MiB does not fit: \(error)")
+        }
+        if !step.arguments.flag("skips_users"), let problem = try loginProblem(source, view.users) {
+            throw DocumentError(
+                .conflict, problem + ": change that, or pass --skip-user-check", details: [.init("reason", "users")])
+        }
         return step.reply(current, at: max(view.lsn, engine.visibleLSN))
+    }
+
+    /// An account without grants does not move, since it would get access to all databases of the target.
+    private func loginProblem(_ source: MoveFields, _ users: UserTable) throws(DocumentError) -> String? {
+        let isRequired: Bool = node.authenticator.isRequired
+        guard isRequired == source.flag("requires_login") else {
+            return "Only the \(isRequired ? "target" : "source") requires a login"
+        }
+        let missing: [String] = try source.texts("users").filter { users[$0] == nil }
+        guard isRequired, !missing.isEmpty else { return nil }
+        return
+            "The target lacks accounts that may use the database: \(printable(missing.joined(separator: ", "), characterCountMax: 300))"
     }
 
     private func begin(_ step: MoveStep) throws(DocumentError) -> Reply {
@@ -167,7 +189,8 @@ struct MoveInCommand: RequestHandler {
         let (placement, lsn) = try catalog.changePlacement(of: database) { current, batch throws(DocumentError) in
             try catalog.importUsers(of: schema, in: database, merges: arguments.flag("merges_users"), to: batch)
             ConsumerTable.replace(in: database, by: consumers, after: engine.newestLSN, in: batch)
-            return try step.existing(current).readying(ticket: try arguments.number("ticket"), fence: fence, secret: Placement.randomText())
+            return try step.existing(current).readying(
+                ticket: try arguments.number("ticket"), fence: fence, secret: Placement.randomText())
         }
         return step.reply(placement, at: lsn, [.init("position", StreamPosition(node.changes.log.position(at: lsn)).token)])
     }

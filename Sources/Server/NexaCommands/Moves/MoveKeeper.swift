@@ -23,7 +23,9 @@ package final class MoveKeeper: Job, Sendable {
     /// The first parts of a chunk that exceeds `max-frame`.
     let staged = Mutex<[String: (ticket: UInt64, bytes: [UInt8])]>([:])
 
-    init(_ host: JobHost, _ log: ChangeLog, _ courier: ReleaseCourier) { (self.host, self.log, self.courier) = (host, log, courier) }
+    init(_ host: JobHost, _ log: ChangeLog, _ courier: ReleaseCourier) {
+        (self.host, self.log, self.courier) = (host, log, courier)
+    }
 
     func withLock<Result>(of database: String, _ body: () throws(DocumentError) -> Result) throws(DocumentError) -> Result {
         let lock: NexaLock = stripes[Int(database.hashValue.magnitude % UInt(stripes.count))]

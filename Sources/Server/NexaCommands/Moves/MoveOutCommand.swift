@@ -21,7 +21,7 @@ struct MoveOutCommand: RequestHandler {
     func run(_ call: inout Call, _ payload: Bytes) throws(DocumentError) -> Reply {
         let step: MoveStep = try MoveStep(&call, payload, executor)
         switch step.name {
-        case "status": return status(step)
+        case "status": return try status(step)
         case "begin": return try begin(step)
         case "schema": return try schema(step)
         case "scan": return try scan(step)
@@ -31,7 +31,9 @@ struct MoveOutCommand: RequestHandler {
         case "abort":
             return try change(step) { current, batch throws(DocumentError) in endRetention(step, batch, try current?.aborting()) }
         case "confirm":
-            return try change(step) { current, _ throws(DocumentError) in current?.confirming(ticket: try step.arguments.number("ticket")) }
+            return try change(step) { current, _ throws(DocumentError) in
+                current?.confirming(ticket: try step.arguments.number("ticket"))
+            }
         case "drop": return try drop(step)
         default: throw step.unknown
         }
@@ -46,15 +48,24 @@ struct MoveOutCommand: RequestHandler {
         return step.reply(placement, at: lsn, [.init("position", StreamPosition(log.position(at: lsn)).token)])
     }
 
-    private func status(_ step: MoveStep) -> Reply {
-        let view: CatalogView = catalog.view
-        let lsn: LSN = engine.visibleLSN
-        let count: Int = (view.unsortedCollections(of: step.database) ?? []).reduce(0) {
-            $0 + Int(engine.entryCount(under: $1.id, at: lsn)?.count ?? 0)
+    private func status(_ step: MoveStep) throws(DocumentError) -> Reply {
+        let (view, lsn, sizes): (CatalogView, LSN, TableSizes) = (catalog.view, engine.visibleLSN, engine.tableSizes)
+        var (documentCount, byteCount): (Int, UInt64) = (0, 0)
+        try DocumentError.mapping { () throws(StorageError) in
+            for collection in view.unsortedCollections(of: step.database) ?? [] {
+                documentCount += Int(engine.entryCount(under: collection.id, at: lsn)?.count ?? 0)
+                byteCount += try sizes.byteCount(under: collection.id)
+                for index in collection.indexes { byteCount += try index.byteCount(in: sizes) }
+            }
         }
+        let unconfined: [User] = view.users.all.filter { $0.databases.isEmpty && $0.role.isForTenants }
         return step.reply(
             view.placement(of: step.database), at: max(view.lsn, lsn),
-            [.init("exists", .bool(view.hasDatabase(step.database))), .init("documents", .int(Int64(count)))])
+            [
+                .init("exists", .bool(view.hasDatabase(step.database))), .init("documents", .int(Int64(documentCount))),
+                .init("bytes", .uint(byteCount)), .init("requires_login", .bool(node.authenticator.isRequired)),
+                .init("users", .array(unconfined.map { .string($0.name) })),
+            ])
     }
 
     private func begin(_ step: MoveStep) throws(DocumentError) -> Reply {
@@ -204,7 +215,9 @@ struct MoveOutCommand: RequestHandler {
         try node.moves.withLock(of: step.database) { () throws(DocumentError) in
             let released: Placement = try step.existing(catalog.view.placement(of: step.database))
             try released.check(ticket: try step.arguments.number("ticket"), in: .released)
-            guard released.peerSecret.isEmpty else { throw DocumentError(.conflict, "The target is not known to own the database") }
+            guard released.peerSecret.isEmpty else {
+                throw DocumentError(.conflict, "The target is not known to own the database")
+            }
             try catalog.dropCopy(of: step.database)
             return try change(step) { current, _ in step.arguments.flag("forgets") ? nil : current }
         }

@@ -1,6 +1,7 @@
 import NexaCluster
 import NexaDocumentModel
 import NexaDocuments
+import NexaStorage
 import NexaSystem
 import NexaWire
 
@@ -28,6 +29,9 @@ struct MoveStep {
         guard database != CatalogView.defaultDatabase else {
             throw DocumentError(
                 .badRequest, "Every cluster has the database 'default', so it cannot move: swap it with another one")
+        }
+        guard try fields.durability(default: .disk) == .disk else {
+            throw DocumentError.badField(.durability, "A move is always synced: 'durability' must be \"disk\"")
         }
         try executor.replicationState.requireFormatsOf11(for: "A move")
         try call.applyWriteConcern(fields, executor.node)

@@ -38,7 +38,9 @@ final class ReleaseCourier: Sendable {
         var failures: [String] = []
         for endpoint in release.placement.peer.compactMap({ Endpoint(parsing: $0) }) {
             do {
-                let request: MessagePackValue = ["database": .string(release.database), "secret": .string(release.placement.peerSecret)]
+                let request: MessagePackValue = [
+                    "database": .string(release.database), "secret": .string(release.placement.peerSecret),
+                ]
                 _ = try ClientConnection.openWithoutLogin(endpoint, try options()).request(.adoptDatabase, request)
                 return state.withLock { $0.delivered.append(release) }
             } catch {

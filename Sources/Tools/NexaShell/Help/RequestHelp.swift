@@ -1179,7 +1179,8 @@ enum RequestHelp {
             """#
         case "MOVE_IN":
             #"""
-            MOVE_IN {"database": "archive", "step": "check"}
+            MOVE_IN {"database": "archive", "step": "write", "arguments": {"ticket": 1,
+            "staged": 0}}
                 Runs a step of a move on its target, for nexadb move.
             database: string
                 The database.

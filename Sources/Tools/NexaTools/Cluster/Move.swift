@@ -28,6 +28,7 @@ struct Move: ParsableCommand {
     @Flag(help: "After a move: drop the copy that the source has kept.") var dropCopy: Bool = false
     @Flag(help: "As --drop-copy, and the source stops redirecting, so that the name can be used again.") var forget: Bool = false
     @Flag(help: "Give the database's grants to the target's accounts of the same names.") var mergeUsers: Bool = false
+    @Flag(help: "Move even if the target lacks accounts, or only one cluster requires a login.") var skipUserCheck: Bool = false
     @Option(help: ArgumentHelp("User on the target. (default: --user)", valueName: "name")) var toUser: String?
     @Option(help: ArgumentHelp("File with its password. (default: the source's)", valueName: "file")) var toPasswordFile: String?
     @Option(help: ArgumentHelp("For how long failures are retried.", valueName: "seconds")) var retryFor: Double = 60
@@ -37,8 +38,8 @@ struct Move: ParsableCommand {
 
     func validate() throws {
         if abort, dropCopy || forget { throw ValidationError("--abort cannot be combined with --drop-copy or --forget") }
-        if mergeUsers, to == nil || abort || dropCopy || forget {
-            throw ValidationError("--merge-users is only for a move with --to")
+        if mergeUsers || skipUserCheck, to == nil || abort || dropCopy || forget {
+            throw ValidationError("--merge-users and --skip-user-check are only for a move with --to")
         }
         try validateSeconds(retryFor, of: "--retry-for")
         _ = try to.map { try Self.endpoints($0.split(separator: ",", omittingEmptySubsequences: false).map(String.init)) }
@@ -100,7 +101,13 @@ struct Move: ParsableCommand {
             show(forget ? nil : released, hasCopy: false, isAbsent: forget)
         } else {
             let start: ContinuousClock.Instant = .now
-            let outcome: Mover.Outcome = try mover.move(to: target, mergesUsers: mergeUsers) { stage, progress in
+            var hasLagged: Bool = false
+            let outcome: Mover.Outcome = try mover.move(to: target, mergesUsers: mergeUsers, skipsUserCheck: skipUserCheck) {
+                stage, progress in
+                if stage == .lagging, !exchange(&hasLagged, with: true) {
+                    line.clear()
+                    Console.note("the source writes faster than the target follows; the cutover waits until it writes less")
+                }
                 let share: Double? =
                     stage == .copying ? min(1, Double(progress.copiedCount) / Double(max(1, status.documentCount))) : nil
                 line.show(

@@ -181,6 +181,11 @@ struct SubscriptionCommands {
         } else if let placement, let database {
             guard placement.servesReads else { throw placement.redirect(database) }
             if placement.phase == .fenced { first = min(first, placement.lsn) }
+            if placement.phase != .owner, let after, after.lsn > first {
+                throw DocumentError(
+                    .staleRead, "The database is being moved, and may have been released before the position 'after'",
+                    details: [.init("retryable", .bool(true))])
+            }
         }
         func position(_ log: ChangePosition) -> StreamPosition {
             StreamPosition(log, scanKey: isLive ? [] : nil, generation: placement?.generation ?? 0)

@@ -1,0 +1,174 @@
+"""A database moves back and forth between two clusters under load, with a fault at a step of each move.
+
+`make test-all` makes one move for each kind of fault. `make soak` makes 200: every fault before and
+after every step.
+"""
+import collections
+import itertools
+import os
+import signal
+import subprocess
+import time
+from pathlib import Path
+
+import pytest
+
+from rig import append_workload, move_workload, pagecache, wire
+from rig.append_workload import INDEX_KEYS, INDEXED, Attempt
+from rig.list_append import COMMITTED, Transaction, check
+from rig.move_workload import ACCOUNTS, BALANCE, COUNTERS, ROLES, Step
+from rig.moves import image
+from rig.node import BINARY, environment
+from rig.scale import scaled
+from rig.scene import default_cluster
+from rig.workload import Workload
+
+STEPS = [(wire.MOVE_OUT, step) for step in ("begin", "schema", "scan", "log", "fence", "release", "confirm")] + [
+    (wire.MOVE_IN, step) for step in ("begin", "schema", "write", "hash", "ready")] + [(wire.ADOPT_DATABASE, "secret")]
+FAULTS = ["kill the mover", "kill the mover and abort", "outrun the mover", "partition the mover",
+          "kill the source", "kill the target", "partition the source", "partition the target"]
+CUTOVER = ("fence", "ready", "release", "secret")
+
+
+class Appends(Workload):
+    program, event = append_workload.__file__, Attempt
+
+
+class Others(Workload):
+    program, event = move_workload.__file__, Step
+
+    def has_progressed(self, since):
+        assert self.process.poll() is None, "the workload has ended"
+        recent = list(itertools.takewhile(lambda step: step.ended > since, reversed(self.events())))
+        assert not [step for step in recent if step.error]
+        return len({step.role for step in recent if step.began > since}) == len(ROLES)
+
+
+class Scene:
+    def __init__(self, directory, network, clusters, workload):
+        self.network, self.workload, self.host = network, workload, network.add_host()
+        self.source, self.target = clusters
+        self.library, self.movers = directory / "stepstop.so", []
+        subprocess.run([pagecache.COMPILER, "-shared", "-fPIC", "-Wall", "-Werror", "-o", self.library,
+                        Path(pagecache.__file__).with_name("stepstop.c")], check=True)
+
+    def start(self, *arguments, **env):
+        source, target = self.source.wait_leader(), ",".join(node.address for node in self.target.nodes)
+        self.movers.append(subprocess.Popen(
+            [*self.host.prefix, BINARY, "move", "shop", "--host", source.address, "--to", target, "--timeout", "5", *arguments],
+            env=environment(env), stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True))
+        return self.movers[-1]
+
+    def finish(self, mover, *codes):
+        output = mover.communicate(timeout=120)[0]
+        print(output, end="")
+        assert mover.returncode in (codes or (0,)), output
+        return mover.returncode
+
+    def wait_progress(self):
+        since = time.monotonic()
+        self.source.wait(lambda: self.workload.has_progressed(since), "progress of the workload")
+
+    def move(self, fault, kind, step, is_after):
+        mover = self.start(LD_PRELOAD=str(self.library), STOP_TYPE=str(kind), STOP_TEXT=step, **({"STOP_AFTER": "1"} if is_after else {}))
+        assert os.waitid(os.P_PID, mover.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT).si_code == os.CLD_STOPPED, mover.communicate()[0]
+        if "mover" in fault:
+            self.disturb_mover(fault, mover)
+        else:
+            self.disturb_leader(fault, mover)
+        for cluster in (self.source, self.target):
+            cluster.wait(lambda: (leader := cluster.leader()) and all(node is leader or node.votes() for node in cluster.nodes), "a whole cluster")
+            cluster.settle(cluster.wait_leader())
+        self.source, self.target = self.target, self.source
+        self.wait_progress()
+
+    def disturb_mover(self, fault, mover):
+        """The database must get an owner without it."""
+        if fault == "partition the mover":
+            self.network.split([self.host], [node.host for node in self.source.nodes + self.target.nodes])
+            mover.send_signal(signal.SIGCONT)
+            self.wait_progress()
+            self.network.heal()
+            self.finish(mover)
+        elif fault == "outrun the mover":
+            self.finish(self.start())
+            mover.send_signal(signal.SIGCONT)
+            self.finish(mover, 0, 4)
+        else:
+            mover.kill()
+            mover.communicate()
+            self.wait_progress()
+            if "abort" in fault:
+                self.finish(self.start("--abort"), 0, 4)
+            self.finish(self.start())
+
+    def disturb_leader(self, fault, mover):
+        """The same mover must complete the move."""
+        cluster = self.source if "source" in fault else self.target
+        leader = cluster.wait_leader()
+        if "kill" in fault:
+            leader.kill()
+        else:
+            self.network.split([leader.host], [self.host, *(node.host for node in self.source.nodes + self.target.nodes if node is not leader)])
+        mover.send_signal(signal.SIGCONT)
+        self.finish(mover)
+        self.network.heal()
+        if not leader.alive():
+            leader.start()
+
+
+def populate(link):
+    link.connect(database="shop", dialect="plain")
+    link.insert("accounts", [{"_id": number, "balance": BALANCE} for number in range(ACCOUNTS)])
+    link.insert("counters", [{"_id": number, "n": 0, "pad": os.urandom(1_000)} for number in range(COUNTERS)])
+    link.ok(wire.CREATE_INDEX, collection=INDEXED, keys=INDEX_KEYS, name=INDEXED)
+    link.ok(wire.CREATE_INDEX, collection="feed", keys={"n": 1}, unique=True)
+    link.ok(wire.CREATE_CONSUMER, name="reader")
+
+
+def plan(rng):
+    cases = list(itertools.product(FAULTS, STEPS, (False, True)))
+    rng.shuffle(cases)
+    few = [next(case for case in cases if case[0] == fault and case[1][1] in CUTOVER) for fault in FAULTS]
+    return list(itertools.islice(itertools.cycle(few + [case for case in cases if case not in few]), scaled(len(few), len(cases), "NEXA_MOVES")))
+
+
+@pytest.mark.timeout(scaled(600, 7200))
+def test_nothing_is_lost_or_applied_twice_and_no_error_reaches_the_program(tmp_path, network, rng, report):
+    for name in "ab":
+        (tmp_path / name).mkdir()
+    clusters, scene = [default_cluster(tmp_path / name, network) for name in "ab"], None
+    try:
+        with clusters[0].start()[0].wire() as link:
+            populate(link)
+        clusters[1].start()
+        addresses = [node.address for node in clusters[0].nodes]
+        addresses[-1] += "/shop"
+        with (Appends(addresses, tmp_path / "history", arguments=(str(rng.random()), "concurrent")) as appends,
+              Others(addresses, tmp_path / "steps") as others):
+            scene, cases = Scene(tmp_path, network, clusters, others), plan(rng)
+            for fault, (kind, step), is_after in cases:
+                print(f"{time.monotonic():.3f} {fault} {'after' if is_after else 'before'} {kind:#x} {step}")
+                scene.move(fault, kind, step, is_after)
+            attempts, steps = appends.finish(), others.finish()
+        with scene.source.leader_wire() as link:
+            final = {name: collection["documents"] for name, collection in image(link).items()}
+    finally:
+        for mover in scene.movers if scene else ():
+            mover.kill()
+            mover.wait()
+        for cluster in clusters:
+            cluster.kill()
+    lists = {document["_id"]: document["values"] for documents in final.values() for document in documents if "values" in document}
+    anomalies = check([Transaction(each.operations, each.began, each.ended, each.outcome, each.role != "follower read") for each in attempts], lists)
+    values = collections.defaultdict(list)
+    for step in steps:
+        values[step.role].append(step.value)
+    report(f"{len(cases)} moves: {sum(each.outcome == COMMITTED for each in attempts)} list-append transactions, {len(anomalies)} anomalies, "
+           + ", ".join(f"{len(values[role])} rounds of {role}" for role in ROLES))
+    assert not anomalies, "\n".join(f"{kind}: {evidence}" for kind, evidence in anomalies[:10])
+    assert [each for each in (*attempts, *steps) if each.error][:10] == []
+    assert {*values["transfer"], sum(account["balance"] for account in final["accounts"])} == {ACCOUNTS * BALANCE}
+    assert final["totals"][0]["n"] == len(values["transfer"])
+    assert values["consumer"] == values["channel"] == sorted(each["n"] for each in final["feed"] if each["n"] != "end")
+    assert (set(values["by filter"]), {each["n"] for each in final["counters"]}) == ({COUNTERS}, {len(values["by filter"])})
