@@ -391,6 +391,19 @@ def test_a_backup_of_one_database_is_refused_where_it_would_be_partial_or_stale(
     assert ask(source, wire.COUNT, database="rescued").value["count"] == 10
 
 
+def test_the_fence_waits_for_a_running_merge_unless_it_is_told_otherwise(pair):
+    source, target = pair
+    steps = Steps(source, target).copy()
+    slow = {"$reduce": {"input": {"$range": [0, 1_000]}, "initialValue": 0, "in": 1}}
+    for _ in range(2):
+        slow = {"$reduce": {"input": {"$range": [0, 1_000]}, "initialValue": 0, "in": slow}}
+    with source.wire() as link, source.wire() as observer:
+        link.send(wire.MATERIALIZE, ORDERS | {"pipeline": [{"$set": {"n": slow}}, {"$merge": "orders"}]})
+        wait_until(lambda: any(each.get("database") == "shop" for each in observer.ok(wire.LIST_OPERATIONS)["operations"]))
+        assert steps.ask(wire.MOVE_OUT, "fence").value["reason"] == "busy"
+        assert steps.out("fence", interrupts=True)["placement"]["phase"] == "fenced"
+
+
 def test_pages_continue_on_the_target(pair):
     source, target = pair
     with target.wire() as link:

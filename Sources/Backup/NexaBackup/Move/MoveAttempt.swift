@@ -12,6 +12,8 @@ struct MoveAttempt {
     /// `patience`.
     private static let catchUpMax: ClosedRange<Duration> = .milliseconds(100)...(.milliseconds(400))
     private static let patience: Duration = .seconds(10)
+    /// For how long the cutover waits for a moment without a `$merge` or `$out`.
+    private static let busyMax: Duration = .seconds(60)
     /// Between two chunks of the copy. A source that writes faster is caught up with afterwards.
     private static let logChunkCountMax: Int = 4
 
@@ -38,16 +40,24 @@ struct MoveAttempt {
 
     /// Returns the source's committed release, and when its writes began to wait.
     mutating func run() throws(MoveError) -> (released: Placement, fencedAt: ContinuousClock.Instant) {
+        var busySince: ContinuousClock.Instant?
         while true {
+            let (fenced, fencedAt): (MoveFields, ContinuousClock.Instant)
             do throws(MoveError) {
                 try prepare()
-                break
+                let interrupts: Bool = busySince.map { .now - $0 > Self.busyMax } ?? false
+                fencedAt = .now
+                fenced = try source.run("fence", ["ticket": .uint(ticket), "digest": digest, "interrupts": .bool(interrupts)])
             } catch {
-                guard error.cause == "schema" else { throw error }
+                guard error.cause == "schema" || error.cause == "busy" else { throw error }
+                if error.cause == "busy" {
+                    busySince = busySince ?? .now
+                    usleep(10_000)
+                }
+                continue
             }
+            return (try cutOver(fenced), fencedAt)
         }
-        let fencedAt: ContinuousClock.Instant = .now
-        return (try cutOver(), fencedAt)
     }
 
     /// Brings the target close to the source, for one schema.
@@ -82,9 +92,7 @@ struct MoveAttempt {
         }
     }
 
-    private mutating func cutOver() throws(MoveError) -> Placement {
-        try report(.cuttingOver, progress)
-        let fenced: MoveFields = try source.run("fence", ["ticket": .uint(ticket), "digest": digest])
+    private mutating func cutOver(_ fenced: MoveFields) throws(MoveError) -> Placement {
         let fence: LSN = try fenced.count("lsn")
         try follow(through: fence, .cuttingOver)
         let ready: MoveFields = try target.run(

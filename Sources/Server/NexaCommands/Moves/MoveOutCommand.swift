@@ -192,6 +192,12 @@ struct MoveOutCommand: RequestHandler {
     }
 
     private func fence(_ step: MoveStep) throws(DocumentError) -> Reply {
+        // Unlike other writes, it cannot continue on the target.
+        if !step.arguments.flag("interrupts"),
+            node.running.all.contains(where: { $0.kind == MessageType.materialize.name && $0.status.database == step.database })
+        {
+            throw DocumentError(.conflict, "A $merge or $out is running", details: [.init("reason", "busy")])
+        }
         let (placement, lsn) = try catalog.changePlacement(of: step.database) { current, _ throws(DocumentError) in
             _ = try currentView(step)
             return try step.existing(current).fencing(ticket: try step.arguments.number("ticket"))
