@@ -13,7 +13,7 @@
             ValidationError            the request is invalid (the client may detect this before sending)
             AuthenticationError, PermissionError, NotFoundError, DuplicateKeyError, ConflictError, TooLargeError,
             NotLeaderError, StaleReadError, OverloadedError, WriteConcernError, ReadOnlyError, CancelledError, HistoryLostError,
-            SnapshotLostError, ChannelFencedError, ChannelGapError
+            SnapshotLostError, ChannelFencedError, ChannelGapError, MovedError
             TransactionError           a transaction was not committed
                 TransactionConflictError, TransactionLostError, TransactionAbortedError, TransactionTimeoutError,
                 TransactionTooLargeError
@@ -173,6 +173,31 @@ class NotLeaderError(ServerError):
         return self._text("leader")
 
 
+class MovedError(ServerError):
+    """A database is on another cluster, and the client could not continue there."""
+
+    @property
+    def database(self) -> str | None:
+        return self._text("database")
+
+    @property
+    def cluster(self) -> list[str]:
+        """The `host:port` of the other cluster's nodes."""
+        value = self.details.get("cluster")
+        return [each for each in cast("list[object]", value) if isinstance(each, str)] if isinstance(value, list) else []
+
+    @property
+    def generation(self) -> int:
+        """The number of moves of the database, as far as the responding cluster knows."""
+        return self._int("generation") or 0
+
+    @property
+    def position(self) -> tuple[int, int] | None:
+        """A position of the other cluster at which it has all earlier writes of the database."""
+        epoch, lsn = self._int("epoch"), self._int("lsn")
+        return None if epoch is None or lsn is None or min(epoch, lsn) < 0 else (epoch, lsn)
+
+
 class StaleReadError(ServerError):
     """No node has reached the position that the read requires. `TOKEN_LOST`: a failover rolled back a write of this client."""
 
@@ -302,6 +327,7 @@ _BY_CODE: dict[str, type[ServerError]] = {
     "READ_ONLY": ReadOnlyError,
     "STORAGE_FAILED": ReadOnlyError,
     "NOT_LEADER": NotLeaderError,
+    "MOVED": MovedError,
     "STALE_READ": StaleReadError,
     "TOKEN_LOST": StaleReadError,
     "WRITE_CONCERN_TIMEOUT": WriteConcernError,

@@ -6,11 +6,22 @@ import os
 from contextlib import ExitStack
 
 import pytest
-from driver import restarts_nodes, shipped, source, stream, struct
+from driver import read, restarts_nodes, shipped, source, stream, struct
 from pyspark.sql import types as T
 from pyspark.sql.streaming.datasource import ReadAllAvailable
+from rig.moves import address, move
 
-from nexadb import ConfigurationError, HistoryLostError, NexaClient, NotFoundError, SchemaError, ServerError, TimeoutError, ValidationError
+from nexadb import (
+    ConfigurationError,
+    HistoryLostError,
+    MovedError,
+    NexaClient,
+    NotFoundError,
+    SchemaError,
+    ServerError,
+    TimeoutError,
+    ValidationError,
+)
 from nexadb.spark import changes, stream_reader
 
 EVENTS = struct(_operation=T.StringType(), _id=T.StringType(), n=T.LongType())
@@ -22,7 +33,10 @@ class Run:
 
     def __init__(self, schema, offset, options):
         self.schema, self.options, self.reader = schema, options, stream(schema, **options)
-        self.offset = offset or json.loads(json.dumps(self.reader.initialOffset()))
+        with ExitStack() as on_failure:
+            on_failure.callback(self.reader.stop)
+            self.offset = offset or json.loads(json.dumps(self.reader.initialOffset()))
+            on_failure.pop_all()
 
     def plan(self, limit=None):
         start = self.offset
@@ -254,3 +268,21 @@ def test_bad_options_fail_before_any_task(target, schema, options, message):
 def test_a_schema_is_not_inferred(target):
     with pytest.raises(ConfigurationError, match="needs a schema"):
         source(target | {"consumer": "c"}).schema()
+
+
+def test_new_reads_follow_a_move_and_an_earlier_checkpoint_is_refused(make_node, run) -> None:
+    old, new = make_node("old").start(), make_node("new").start()
+    options = {"url": f"nexadb://{address(old)}/shop", "collection": "orders"}
+    with NexaClient(options["url"]) as db:
+        db.create("orders", {"n": 0})
+        running = run(**options)
+        db.create("orders", {"n": 1})
+        assert values(running.next()) == [1]
+        move(old, new)
+        later = run(**options)
+        db.create("orders", {"n": 2})
+    assert values(later.next()) == [2]
+    assert sorted(read(struct(n=T.LongType()), **options)["n"].to_pylist()) == [0, 1, 2]
+    for query in (running, run(offset=running.offset, **options)):
+        with pytest.raises(MovedError, match="new checkpoint"):
+            query.next()

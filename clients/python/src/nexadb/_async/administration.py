@@ -64,7 +64,9 @@ class AsyncAdministration:
         """
         if database is not None:
             named("database", database)
-        address = await self._runner.leader() if node is None else _node_address(node)
+        is_of_database = node is None and (collection is not None or database is not None)
+        owner = await self._runner.locate(database) if is_of_database else self._runner
+        address = await owner.leader() if node is None else _node_address(node)
         call = self._engine.call(requests.compact({"operation": operation}), collection, database=database, preference=address)
         return {**document_of(self._engine.result(await self._runner.run(call))), "node": address}
 
@@ -79,7 +81,8 @@ class AsyncAdministration:
 
     async def rename_database(self, name: str, to: str, *, swap: bool = False, move_grants: bool = False) -> None:
         """Renames a database atomically; `swap` exchanges the collections of two that exist."""
-        await self._map(requests.rename_database({"to": to, "swap": swap, "move_grants": move_grants}), database=named("database", name))
+        await self._runner.check_rename(named("database", name), to, None)
+        await self._map(requests.rename_database({"to": to, "swap": swap, "move_grants": move_grants}), database=name)
 
     async def database_stats(self, name: str | None = None) -> Document:
         return await self._map(requests.get_database_stats(), database=name)

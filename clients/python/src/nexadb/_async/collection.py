@@ -295,7 +295,10 @@ class AsyncCollection(AsyncText[T], AsyncChannels[T]):
         if self.database is not None:
             named("database", self.database)
         fields: requests.RenameCollectionOptions = {"to": to, "to_database": to_database, "drop_target": drop_target}
-        await self._result(self._call(requests.rename_collection(fields)))
+        call = self._call(requests.rename_collection(fields))
+        if to_database:
+            await self._runner.check_rename(self.database, to_database, self._timeout_ms)
+        await self._result(call)
 
     async def drop(self) -> None:
         if self.database is not None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import AsyncGenerator, Callable
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
 
 from .._core import requests
 from .._core.arguments import documents_of
@@ -13,11 +13,21 @@ from .._core.codec import decode
 from .._core.engine import Engine, clock
 from .._core.link import FLOOD_CHUNK_COUNT, Reply
 from .._core.messages import ERROR, SUCCESS
-from .._core.retry import NotSent, Sent, closed
+from .._core.retry import NotSent, Sent, closed, refused
+from .._core.routing import Router, is_same_cluster, spans_clusters
 from .._core.stream import StreamState
 from .._core.stream_queue import Place, is_stream_limit
 from .._core.topology import Server
-from ..errors import AuthenticationError, NexaError, TimeoutError
+from ..errors import (
+    AuthenticationError,
+    MovedError,
+    NexaError,
+    NotFoundError,
+    PermissionError,
+    ServerSelectionError,
+    TimeoutError,
+    UnknownOutcomeError,
+)
 from ..options import text_of
 from ..types import Document
 from .connection import Connection, Expired, Sink
@@ -26,11 +36,24 @@ from .runner_base import RunnerBase
 
 
 class Runner(RunnerBase):
+    """Has the connections to one cluster. A client's calls start at the runner of the configured
+    cluster, which uses the connections of the others for databases that have moved.
+    """
+
+    router: Router[Runner]
+
     def __init__(self, engine: Engine):
         self.engine = engine
         self._pool: Pool | None = None
         self._is_closed = False
+        self.router = Router(self, self._for_cluster)
+        self._others = self.router.others
         engine.on_fork = self._forget
+
+    def _for_cluster(self, engine: Engine) -> Runner:
+        other = Runner(engine)
+        other._is_closed = self._is_closed
+        return other
 
     def call(
         self, message: requests.Message, collection: str | None = None, *, database: str | None = None, preference: str | None = None
@@ -69,6 +92,20 @@ class Runner(RunnerBase):
             connection = await self.pool.select(call, now)
         return text_of(connection.server.address)
 
+    async def locate(self, database: str | None, timeout_ms: int | None = None) -> Runner:
+        """The runner of the cluster that has a database, confirmed by a request."""
+        with suppress(NotFoundError, PermissionError):
+            await self.run(self.engine.call(requests.list_collections(), database=database, preference="primary"), timeout_ms)
+        return self.router.owner(database)
+
+    async def check_rename(self, database: str | None, to: str, timeout_ms: int | None) -> None:
+        """Refuses a rename into a database of another cluster, which the node would create anew."""
+        first = self.router.name(database)
+        if to != first and (owner := await self.locate(database, timeout_ms)) is not self:
+            other = await self.locate(to, timeout_ms)
+            if not is_same_cluster(owner.engine, other.engine):
+                raise spans_clusters("a rename", first, to)
+
     async def _read_again(self, call: Call, connection: Connection, error: NexaError, started: float, deadline: float) -> Reply:
         """Handles an error on the fast path, and repeats the call if possible."""
         call.attempts, call.first_sent_at, call.deadline = 1, started, deadline
@@ -81,16 +118,17 @@ class Runner(RunnerBase):
 
     async def run(self, call: Call, timeout_ms: int | None = None) -> Reply:
         """Returns the response to a call. ERROR responses are raised."""
-        engine = self.engine
+        owner = self.router.route(call) if self._others else self
+        engine = owner.engine
         started = 0.0
         server: Server | None = None
         failure: BaseException | None = None
         try:
             started = engine.begin(call, timeout_ms)
             while True:
-                pool = self._pool
+                pool = owner._pool
                 connection = None
-                if pool is not None and pool.runs_here() and call.preference == "primary" and not engine.pace.pause:
+                if pool is not None and pool.runs_here() and call.preference == "primary" and not owner.engine.pace.pause:
                     connection = pool.current
                 if connection is None or not connection.is_usable:
                     connection = await self._connection(call, started)
@@ -100,7 +138,7 @@ class Runner(RunnerBase):
                 try:
                     reply = await future
                     if call.wants_position:
-                        engine.answered(call, reply, connection.link.is_slowed)
+                        connection.engine.answered(call, reply, connection.link.is_slowed)
                     if reply[0] != ERROR:
                         return reply
                     raise engine.refusal(reply)
@@ -115,6 +153,7 @@ class Runner(RunnerBase):
                     server.in_flight -= 1
                 if pause:
                     await asyncio.sleep(pause)
+                owner = self.router.route(call)
         except BaseException as error:
             failure = error
             raise
@@ -127,7 +166,7 @@ class Runner(RunnerBase):
 
     async def open_stream(self, call: Call, timeout_ms: int | None, excess_max: int = FLOOD_CHUNK_COUNT) -> tuple[Sink, Reply]:
         """Starts a call whose result may be a stream, and waits for the first frame. `excess_max`: see StreamState."""
-        engine = self.engine
+        engine = self.router.route(call).engine if self._others else self.engine
         started = 0.0
         server: Server | None = None
         failure: BaseException | None = None
@@ -137,6 +176,9 @@ class Runner(RunnerBase):
             started = engine.begin(call, timeout_ms)
             while True:
                 connection = await self._connection(call, started)
+                if pool is not None and place is not None and pool.engine is not connection.engine:
+                    pool.stream_queue.leave(place)
+                    pool = place = None
                 if pool is not None:
                     connection = pool.least_loaded(connection)
                 server = connection.server
@@ -144,7 +186,7 @@ class Runner(RunnerBase):
                     sink = connection.open_stream(call, clock(), StreamState(excess_max))
                     try:
                         reply = await sink.next(call.deadline)
-                        engine.answered(call, reply)
+                        connection.engine.answered(call, reply)
                         if reply[0] == ERROR:
                             raise engine.refusal(reply)
                         return sink, reply
@@ -156,7 +198,8 @@ class Runner(RunnerBase):
                 except NexaError as error:
                     # A transaction has no pool, and is retried as a whole.
                     if self._pool is not None and is_stream_limit(error):
-                        pool, place, pause = pool or self._pool, place or Place(error, asyncio.Event()), None
+                        pool = pool or self.router.of(connection.engine).pool
+                        place, pause = place or Place(error, asyncio.Event()), None
                     else:
                         pause = self._after(call, connection, error)
                 if pause is not None:
@@ -186,22 +229,40 @@ class Runner(RunnerBase):
         """The seconds until the next attempt. Raises the error if there is none."""
         if self._is_closed and isinstance(error, (Sent, NotSent)):
             raise closed(call) from error
+        engine = connection.engine
+        pool = self.router.of(engine).pool
         if isinstance(error, AuthenticationError):
-            self.pool.log_in_again(connection, error)
-        return self.pool.changed(lambda: self.engine.failed(call, connection.server, error, connection.link.has_op_ids, clock()))
+            pool.log_in_again(connection, error)
+        elif isinstance(error, MovedError) and not self.router.follow(call, engine, error):
+            raise refused(call, error)
+        return pool.changed(lambda: engine.failed(call, connection.server, error, connection.link.has_op_ids, clock()))
 
     async def _connection(self, call: Call, started: float) -> Connection:
         if self._is_closed:
             raise closed(call)
-        pool = self.pool
-        if call.is_write and self.engine.pace.pause:
-            await asyncio.sleep(self.engine.pace.pause)
+        owner = self.router.route(call) if self._others else self
+        pool = owner.pool
+        if call.is_write and owner.engine.pace.pause:
+            await asyncio.sleep(owner.engine.pace.pause)
         if call.preference == "primary" and (connection := pool.ready("primary")) is not None:
             return connection
         try:
-            return await pool.select(call, started)
+            return await self._select(pool, call, started)
         except Expired:
             raise self.engine.timed_out(call) from None
+
+    async def _select(self, pool: Pool, call: Call, started: float) -> Connection:
+        """Like `pool.select`, but forgets a remembered cluster that cannot be used."""
+        try:
+            return await pool.select(call, started)
+        except (ServerSelectionError, AuthenticationError, UnknownOutcomeError) as error:
+            if pool.engine is self.engine or ":" in call.preference:
+                raise
+            self.router.forget(self.router.of(pool.engine))
+            # The configured cluster can help only a call that it has not redirected itself.
+            if call.moves or call.cluster is not None or isinstance(error, UnknownOutcomeError) or clock() >= call.deadline:
+                raise
+        return await self.pool.select(call, clock())
 
     async def documents(self, call: Call, timeout_ms: int | None) -> list[Document]:
         """The whole result as a list, even if it is sent as a stream."""
@@ -235,12 +296,13 @@ class Runner(RunnerBase):
         """Opens a separate connection for a change stream, and returns the response to the subscription."""
         started = clock()
         call.deadline = self.engine.deadline(None, started)
-        chosen = await self.pool.select(call, started)
+        chosen = await self._select(self.router.route(call).pool, call, started)
+        call.cluster, owner = chosen.engine, self.router.of(chosen.engine)
         if not chosen.link.is_alone:
             # Connecting to a frozen leader would take `connectTimeoutMS`. A PING finds its successor.
-            await self.run(self.engine.call(requests.ping(), preference=call.preference))
-            chosen = await self.pool.select(call, started)
-        async with self.subscription_at(chosen.server, call) as subscribed:
+            await owner.run(self.engine.call(requests.ping(), preference=call.preference))
+            chosen = await owner.pool.select(call, started)
+        async with owner.subscription_at(chosen.server, call) as subscribed:
             yield subscribed
 
     @asynccontextmanager

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import asyncio
 from abc import ABC, abstractmethod
+from collections.abc import Mapping
+from typing import Any
 
 from .._core import requests
 from .._core.calls import Call
@@ -11,6 +13,7 @@ from .._core.engine import Engine, clock
 from .._core.link import Reply
 from .._core.messages import ERROR
 from .._core.process import detect_fork
+from .._core.routing import Router
 from .._core.tracing import current_traceparent
 from ..errors import ClosedError, ConfigurationError, NexaError
 from .connection import Connection
@@ -22,6 +25,9 @@ class RunnerBase(ABC):
     engine: Engine
     _pool: Pool | None
     _is_closed: bool
+    router: Router[Any]
+    #: `router.others`, one attribute closer to each call.
+    _others: Mapping[Engine, RunnerBase]
 
     @abstractmethod
     async def run(self, call: Call, timeout_ms: int | None = None) -> Reply: ...
@@ -53,8 +59,13 @@ class RunnerBase(ABC):
         if self._pool is not None and not self._pool.is_here:
             self._leave(self._pool)
         self._is_closed = True
-        if self._pool is not None:
-            await self._pool.close()
+        # All at once, so that a cancellation leaves no cluster open.
+        others = [each.close() for each in self._others.values()]
+        own = [] if self._pool is None else [self._pool.close()]
+        if others:
+            await asyncio.gather(*own, *others)
+        elif own:
+            await own[0]
 
     async def read(
         self,
@@ -67,10 +78,11 @@ class RunnerBase(ABC):
     ) -> Reply:
         """The response to READ for an encoded key. Reads without options use the fast path."""
         detect_fork()
-        engine, pool = self.engine, self._pool
+        owner: RunnerBase = self.router.owner(None) if self._others else self
+        engine, pool = owner.engine, owner._pool
         connection = None if pool is None else pool.current
         is_plain = not (options or database or preference or timeout_ms is not None or engine.listeners or current_traceparent())
-        if pool is not None and connection is not None and is_plain and (engine.position is None or connection.link.is_alone):
+        if pool is not None and connection is not None and is_plain and (engine.position is engine.implied or connection.link.is_alone):
             started = clock()
             deadline = started + engine.plain_seconds
             engine.topology.is_in_use = True
@@ -94,5 +106,5 @@ class RunnerBase(ABC):
                     server.in_flight -= 1
                     engine.in_flight -= 1
                 return await self._read_again(engine.call(requests.read(key), collection), connection, error, started, deadline)
-        call = engine.call(requests.read(key, options), collection, database=database, preference=preference)
+        call = self.engine.call(requests.read(key, options), collection, database=database, preference=preference)
         return await self.run(call, timeout_ms)

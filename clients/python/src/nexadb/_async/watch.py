@@ -12,14 +12,15 @@ from typing import Any, Generic, TypeVar
 from .._core import requests
 from .._core.arguments import named
 from .._core.changes import backoff, check_applied, consumer_token, event_of, is_resumable, is_stale, subscription_token
-from .._core.engine import clock
+from .._core.engine import Engine, clock
 from .._core.identity import reports_mismatch
 from .._core.messages import CHANGE_EVENT, ERROR, Request
-from .._core.retry import Sent, midway
+from .._core.retry import Sent, after_move, midway
+from .._core.routing import is_same_cluster
 from .._core.topology import Server
 from .._core.typed import Shape
 from .._core.values import text_of
-from ..errors import ClosedError, HistoryLostError, NexaError, ServerError, ServerSelectionError, invalid
+from ..errors import ClosedError, HistoryLostError, MovedError, NexaError, ServerError, ServerSelectionError, invalid
 from ..options import Address, ReadPreference
 from ..types import ChangeEvent
 from .connection import Expired, Sink
@@ -73,6 +74,12 @@ class AsyncChangeStream(Generic[T]):
         self._asked: set[Address] = set()
         self._candidate: Server | None = None
         self._has_begun = self._is_closed = False
+        #: The cluster with the next events, which may be a former owner. None: ask the owner.
+        self._cluster: Engine | None = None
+        #: The cluster to which `after` belongs.
+        self._origin = runner.router.owner(None).engine
+        #: The redirects since the last subscription, and when those before the first one end.
+        self._moves, self._moves_deadline = 0, 0.0
         token = fields.get("resume_after")
         self.resume_token: bytes | None = token if isinstance(token, bytes) else None
 
@@ -130,8 +137,11 @@ class AsyncChangeStream(Generic[T]):
             return await self._take(self._sink, until)
         except NexaError as error:
             await self._drop()
+            if isinstance(error, MovedError):
+                await asyncio.sleep(self._follow(error))
+                return None
             if self._history_lost is not None and not isinstance(error, ClosedError):
-                self._candidate = self._runner.engine.topology.other_than(self._asked)
+                self._candidate = (self._cluster or self._runner.engine).topology.other_than(self._asked)
                 if self._candidate is None:
                     self._is_closed = True
                     raise self._history_lost from None
@@ -140,6 +150,8 @@ class AsyncChangeStream(Generic[T]):
             if not is_resumable(error) or (isinstance(error, ServerSelectionError) and (not self._has_begun or reports_mismatch(error))):
                 self._is_closed = True
                 raise midway(error) if isinstance(error, Sent) else error from error.__cause__
+            if isinstance(error, ServerSelectionError):
+                self._cluster = None
             self._failures += 1
             self._was_stale = is_stale(error)
             await asyncio.sleep(backoff(self._failures, self._runner.engine.rng))
@@ -148,8 +160,38 @@ class AsyncChangeStream(Generic[T]):
             await self._drop()
             raise
 
+    def _follow(self, error: MovedError) -> float:
+        """Turns to the cluster that a redirect names. Returns the pause before it is asked."""
+        engine = self._runner.engine
+        # A stream that has ended may lag by several moves.
+        is_current = (self._preference or engine.options.read_preference) == "primary" and "resume_token" not in error.details
+        target = self._runner.router.learn(self._cluster or engine, error, is_current=is_current)
+        if isinstance(token := error.details.get("resume_token"), bytes):
+            self.resume_token = token
+        if not self._moves:
+            self._moves_deadline = engine.deadline(None, clock())
+        self._moves += 1
+        pause = after_move(self._moves, engine.rng)
+        if target is None or self._starts_at_position or (not self._has_begun and clock() + pause >= self._moves_deadline):
+            self._is_closed = True
+            raise error
+        self._cluster = target.engine
+        self._history_lost = self._candidate = None
+        self._asked.clear()
+        return pause
+
+    @property
+    def _starts_at_position(self) -> bool:
+        """Unlike a token, a position does not tell its cluster, so it must not go to another."""
+        return self.resume_token is None and self._fields.get("after") is not None
+
     async def _subscribe(self) -> None:
         fields: Any = dict(self._fields)
+        router = self._runner.router
+        if self._starts_at_position:
+            self._cluster, owner = self._origin, router.owner(self._database)
+            if owner.engine is not self._origin and not is_same_cluster((await self._runner.locate(self._database)).engine, self._origin):
+                raise invalid(f"after is a position of another cluster than that of {router.name(self._database)!r}: use resume_after", "after")
         if self._consumer is not None and self.resume_token is None:
             message = requests.create_consumer(self._consumer | {"live": fields.get("live")})
             self.resume_token = consumer_token(await self._write(message, None))
@@ -160,8 +202,10 @@ class AsyncChangeStream(Generic[T]):
         message = Request.SUBSCRIBE_CHANGES, tuple(self._selection.values()), fields, tuple(self._selection)
         call = self._runner.engine.call(message, database=self._database, preference=preference)
         resources = self._resources
-        opening = self._runner.subscription(call) if self._candidate is None else self._runner.subscription_at(self._candidate, call)
+        call.cluster = self._cluster
+        opening = self._runner.subscription(call) if self._candidate is None else router.route(call).subscription_at(self._candidate, call)
         sink, reply = await resources.enter_async_context(opening)
+        self._cluster = call.cluster
         if self._is_closed:
             await resources.aclose()
             raise ClosedError("this change stream was closed")
@@ -176,7 +220,7 @@ class AsyncChangeStream(Generic[T]):
         token = subscription_token(answer)
         if token is not None:
             self.resume_token = token
-        self._sink, self._has_begun = sink, True
+        self._sink, self._has_begun, self._moves = sink, True, 0
         self._history_lost = self._candidate = None
         self._asked.clear()
 

@@ -9,15 +9,18 @@ from __future__ import annotations
 
 import struct
 from collections.abc import Mapping
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from ..errors import NexaError, invalid
 from .codec import encode
 from .conditions import check_options
 from .messages import NAMES, READS, Request
 
+if TYPE_CHECKING:
+    from .engine import Engine
+
 #: Requests whose database must be sent even if it is the database of the connection.
-EXPLICIT_DATABASE = frozenset({Request.CREATE_DATABASE, Request.DROP_DATABASE, Request.COMPACT})
+EXPLICIT_DATABASE = frozenset({Request.CREATE_DATABASE, Request.DROP_DATABASE, Request.RENAME_DATABASE, Request.COMPACT})
 #: Reads that are sent with a minimum position: all but those of names and sizes.
 POSITIONED_READS = READS - {Request.LIST_DATABASES, Request.LIST_COLLECTIONS, Request.COLLECTION_STATS, Request.GET_DATABASE_STATS}
 #: Writes that can be repeated without an `op_id`.
@@ -69,6 +72,12 @@ class Call:
     attempts = 0
     #: The attempts that went to the wrong node or connection. They do not count against other limits.
     redirects = 0
+    #: Those of them that went to the wrong cluster.
+    moves = 0
+    #: The only cluster that may get the next attempt; None: the owner of the database.
+    cluster: Engine | None = None
+    #: The database into which it renames something.
+    destination: str | None = None
     #: An attempt failed on a member of a cluster, so another member may serve the next one.
     is_clustered = False
     #: The position that the last attempt required.

@@ -26,11 +26,11 @@ from ..errors import (
     server_error,
 )
 from ..events import CommandEvent, ConnectionEvent, Listener
-from ..options import ClientOptions
+from ..options import Address, ClientOptions
 from ..telemetry import OpenTelemetryListener
 from ..uri import parse_address
 from . import retry
-from .calls import EXPLICIT_DATABASE, POSITIONED_READS, Call, Position, timeout_field
+from .calls import EXPLICIT_DATABASE, IDEMPOTENT_WRITES, POSITIONED_READS, Call, Position, timeout_field
 from .codec import decode
 from .link import Link, Reply
 from .messages import DUPLICATE, ERROR, NOT_FOUND, PONG, STRICT, SUCCESS, UNRETRYABLE_WRITES, WRITES, Request
@@ -61,6 +61,7 @@ _ATTEMPT_SECONDS = 0.02
 
 #: Shorter time limits need a more precise timer than the fast path for reads has.
 _PLAIN_MS_MIN = 1000
+_DESTINATION_FIELDS: dict[int, str] = {Request.RENAME_COLLECTION: "to_database", Request.RENAME_DATABASE: "to"}
 
 #: Longer time limits count as none, because they overflow the timeout of a lock.
 _TIMEOUT_MS_MAX = threading.TIMEOUT_MAX * 1000
@@ -100,6 +101,8 @@ class Engine:
         #: The latest position of a write. A read may see a record that is not committed yet; if a
         #: failover rolls that back, reads continue from here.
         self.required: Position | None = None
+        #: A value of `position` that plain reads from the leader need not require.
+        self.implied: Position | None = None
         self.topology = Topology(options)
         self._begin_anew()
         _engines.add(self)
@@ -113,6 +116,12 @@ class Engine:
         self.plain_seconds = options.timeout_ms / 1000
         is_plain = options.read_preference == "primary" and not self._read_options
         self.plain_options = b"\x81" + timeout_field(options.timeout_ms) if is_plain and options.timeout_ms > _PLAIN_MS_MIN else b""
+
+    def for_cluster(self, hosts: tuple[Address, ...]) -> Engine:
+        """The engine of the same client for another cluster."""
+        other = Engine(self.options.with_(hosts=hosts, telemetry=False))
+        other.tls, other.listeners = self.tls, self.listeners
+        return other
 
     def _begin_anew(self) -> None:
         """Resets the state that belongs to one process, above all the client id in the `op_id` of writes."""
@@ -157,6 +166,8 @@ class Engine:
             defaults = self._write_options
             if self.options.retry_writes and kind in WRITES:
                 call.op_id = self.new_op_id()
+            if kind in _DESTINATION_FIELDS and options and isinstance(to := options.get(_DESTINATION_FIELDS[kind]), str):
+                call.destination = to
         else:
             defaults = {} if self._read_options and kind in STRICT else self._read_options
             chosen = preference or self.options.read_preference
@@ -233,6 +244,15 @@ class Engine:
         if call.is_write and (is_slowed or self.pace.pause):
             self.pace.observe(is_slowed, clock())
 
+    def arrived(self, position: Position) -> None:
+        """Records the position at which this cluster has all earlier writes of a moved database."""
+        with self.lock:
+            if self.position is None or position > self.position:
+                # A leader serves the database only after that position.
+                if self.position is self.implied:
+                    self.implied = position
+                self.position = position
+
     def result(self, reply: Reply) -> Any:
         """The payload of SUCCESS, or None for NOT_FOUND. All other responses are raised as errors."""
         kind = reply[0]
@@ -265,6 +285,9 @@ class Engine:
         needs_failover = isinstance(error, ServerError) and retry.needs_failover(call, error)
         if call.is_write and (needs_failover or isinstance(error, retry.Sent)):
             call.is_in_doubt = True
+            if call.type not in IDEMPOTENT_WRITES:
+                # No other cluster remembers its `op_id`.
+                call.cluster = self
         if isinstance(error, ServerError) and retry.was_not_executed(error) and not call.is_in_doubt:
             # The write was not executed, so its outcome is known.
             call.first_sent_at = 0.0

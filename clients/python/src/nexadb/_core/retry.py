@@ -58,9 +58,13 @@ def after_failure(
     if not isinstance(error, ServerError):
         raise error
     tries = call.attempts - call.redirects
-    if call.attempts <= _REDIRECTS_MAX.get(error.code, 0) and (error.code != "UNAUTHENTICATED" or options.has_credentials):
+    if error.code == "MOVED":
         call.redirects += 1
-        return backoff(call.attempts, _LEADERLESS_BASE, _LEADERLESS_MAX, rng)
+        return after_move(call.moves, rng)
+    attempts = call.attempts - call.moves
+    if attempts <= _REDIRECTS_MAX.get(error.code, 0) and (error.code != "UNAUTHENTICATED" or options.has_credentials):
+        call.redirects += 1
+        return backoff(attempts, _LEADERLESS_BASE, _LEADERLESS_MAX, rng)
     if isinstance(error, OverloadedError) and tries <= _OVERLOAD_RETRIES_MAX:
         base = error.retry_after_seconds or _OVERLOAD_BASE
         return backoff(tries, base, max(_OVERLOAD_MAX, base), rng)
@@ -70,6 +74,11 @@ def after_failure(
         # After a change of leadership, server selection does the waiting.
         return 0.0 if is_deposed(error) else backoff(tries, _FAILOVER_BASE, _FAILOVER_MAX, rng)
     raise refused(call, error)
+
+
+def after_move(moves: int, rng: random.Random) -> float:
+    """The pause after a redirect. A second one may mean that no cluster owns the database yet."""
+    return backoff(moves - 1, _LEADERLESS_BASE, _LEADERLESS_MAX, rng) if moves > 1 else 0.0
 
 
 def is_deposed(error: ServerError) -> bool:
@@ -83,7 +92,7 @@ def needs_failover(call: Call, error: ServerError) -> bool:
 
 
 def was_not_executed(error: ServerError) -> bool:
-    return error.is_retryable or error.code == "UNAUTHENTICATED"
+    return error.is_retryable or error.code in ("UNAUTHENTICATED", "MOVED")
 
 
 def _may_resend(call: Call, options: ClientOptions, has_op_id: bool, window: float, now: float) -> bool:

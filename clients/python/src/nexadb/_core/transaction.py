@@ -102,6 +102,8 @@ class TransactionState:
         self.retry_token: bytes | None = None
         #: A new connection could not log in, so another attempt cannot either.
         self.is_login_refused = False
+        #: The router has refused a redirect, so another attempt would get the same one.
+        self.is_stranded = False
         self._attempts, self._max_attempts = 0, max_attempts or math.inf
 
     def remaining_ms(self) -> int:
@@ -122,6 +124,8 @@ class TransactionState:
             return error.details.get("cause") == "BAD_PAYLOAD"
         if error.code == "UNAUTHENTICATED":
             return self.engine.options.has_credentials and not self.is_login_refused
+        if error.code == "MOVED":
+            return not self.is_stranded
         return error.code in _RETRIED
 
     def pause_after(self, error: NexaError) -> float:
@@ -162,11 +166,11 @@ class Attempt:
         call.names, call.begin = names, self.begin
         return call
 
-    def prepare(self, info: ServerInfo | None) -> None:
-        """Builds BEGIN for the selected node."""
+    def prepare(self, info: ServerInfo | None, cluster: Engine | None = None) -> None:
+        """Builds BEGIN for the selected node, by default one of the configured cluster."""
         if info is None or "transactions" not in info.features:
             raise ServerError("UNSUPPORTED", "the node is too old for transactions")
-        state, engine = self.state, self.state.engine
+        state, engine = self.state, cluster or self.state.engine
         # A leased snapshot has its position already, however far the node lags by now.
         is_current = state.snapshot is None
         after = engine.position if is_current and info.role != "single" else None

@@ -65,7 +65,9 @@ class Administration:
         """
         if database is not None:
             named("database", database)
-        address = self._runner.leader() if node is None else _node_address(node)
+        is_of_database = node is None and (collection is not None or database is not None)
+        owner = self._runner.locate(database) if is_of_database else self._runner
+        address = owner.leader() if node is None else _node_address(node)
         call = self._engine.call(requests.compact({"operation": operation}), collection, database=database, preference=address)
         return {**document_of(self._engine.result(self._runner.run(call))), "node": address}
 
@@ -80,7 +82,8 @@ class Administration:
 
     def rename_database(self, name: str, to: str, *, swap: bool = False, move_grants: bool = False) -> None:
         """Renames a database atomically; `swap` exchanges the collections of two that exist."""
-        self._map(requests.rename_database({"to": to, "swap": swap, "move_grants": move_grants}), database=named("database", name))
+        self._runner.check_rename(named("database", name), to, None)
+        self._map(requests.rename_database({"to": to, "swap": swap, "move_grants": move_grants}), database=name)
 
     def database_stats(self, name: str | None = None) -> Document:
         return self._map(requests.get_database_stats(), database=name)

@@ -60,7 +60,8 @@ class Pipeline:
         while len(self._pending) >= self._count_max or (self._pending and self._shared_connection() is None):
             self._acknowledge_oldest()
         self._sequence += 1
-        engine, call = self._runner.engine, self._build(self._sequence, batch)
+        call = self._build(self._sequence, batch)
+        engine = self._runner.router.owner(call.database).engine
         try:
             pending = _Pending(call, engine.begin(call, self._timeout_ms), is_early=bool(self._pending))
         finally:
@@ -127,7 +128,7 @@ class Pipeline:
 
     def _first_reply(self, oldest: _Pending, sink: Sink) -> Reply | None:
         """The response to the pipelined attempt, or None if the batch has to be repeated now."""
-        engine, call, connection = self._runner.engine, oldest.call, sink.connection
+        engine, call, connection = sink.connection.engine, oldest.call, sink.connection
         try:
             reply = sink.next(max(call.deadline, clock() + _LATE_READ_SECONDS))
             engine.answered(call, reply, connection.link.is_slowed)

@@ -73,12 +73,15 @@ class NexaClient(Documents, Administration):
 
     @property
     def position(self) -> Position | None:
-        """The latest position in any response. Set it on another client to make its reads include this client's writes."""
-        return self._engine.position
+        """The latest position in any response from the cluster of the default database.
+
+        Set it on another client to make its reads include this client's writes.
+        """
+        return self._runner.router.owner(None).engine.position
 
     @position.setter
     def position(self, value: Position | None) -> None:
-        self._engine.position = self._engine.required = None if value is None else checked_position(value)
+        self._runner.router.set_position(None if value is None else checked_position(value))
 
     # Transactions
 

@@ -292,7 +292,10 @@ class Collection(Text[T], Channels[T]):
         if self.database is not None:
             named("database", self.database)
         fields: requests.RenameCollectionOptions = {"to": to, "to_database": to_database, "drop_target": drop_target}
-        self._result(self._call(requests.rename_collection(fields)))
+        call = self._call(requests.rename_collection(fields))
+        if to_database:
+            self._runner.check_rename(self.database, to_database, self._timeout_ms)
+        self._result(call)
 
     def drop(self) -> None:
         if self.database is not None:

@@ -6,7 +6,7 @@ from __future__ import annotations
 import threading
 import time
 from collections.abc import Callable, Generator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 
 from .._core import requests
 from .._core.arguments import documents_of
@@ -15,11 +15,21 @@ from .._core.codec import decode
 from .._core.engine import Engine, clock
 from .._core.link import FLOOD_CHUNK_COUNT, Reply
 from .._core.messages import ERROR, SUCCESS
-from .._core.retry import NotSent, Sent, closed
+from .._core.retry import NotSent, Sent, closed, refused
+from .._core.routing import Router, is_same_cluster, spans_clusters
 from .._core.stream import StreamState
 from .._core.stream_queue import Place, is_stream_limit
 from .._core.topology import Server
-from ..errors import AuthenticationError, NexaError, TimeoutError
+from ..errors import (
+    AuthenticationError,
+    MovedError,
+    NexaError,
+    NotFoundError,
+    PermissionError,
+    ServerSelectionError,
+    TimeoutError,
+    UnknownOutcomeError,
+)
 from ..options import text_of
 from ..types import Document
 from .connection import Connection, Expired, Sink
@@ -28,11 +38,24 @@ from .runner_base import RunnerBase, forget_frames
 
 
 class Runner(RunnerBase):
+    """Has the connections to one cluster. A client's calls start at the runner of the configured
+    cluster, which uses the connections of the others for databases that have moved.
+    """
+
+    router: Router[Runner]
+
     def __init__(self, engine: Engine):
         self.engine = engine
         self._pool: Pool | None = None
         self._is_closed = False
+        self.router = Router(self, self._for_cluster)
+        self._others = self.router.others
         engine.on_fork = self._forget
+
+    def _for_cluster(self, engine: Engine) -> Runner:
+        other = Runner(engine)
+        other._is_closed = self._is_closed
+        return other
 
     def call(
         self, message: requests.Message, collection: str | None = None, *, database: str | None = None, preference: str | None = None
@@ -71,6 +94,20 @@ class Runner(RunnerBase):
             connection = self.pool.select(call, now)
         return text_of(connection.server.address)
 
+    def locate(self, database: str | None, timeout_ms: int | None = None) -> Runner:
+        """The runner of the cluster that has a database, confirmed by a request."""
+        with suppress(NotFoundError, PermissionError):
+            self.run(self.engine.call(requests.list_collections(), database=database, preference="primary"), timeout_ms)
+        return self.router.owner(database)
+
+    def check_rename(self, database: str | None, to: str, timeout_ms: int | None) -> None:
+        """Refuses a rename into a database of another cluster, which the node would create anew."""
+        first = self.router.name(database)
+        if to != first and (owner := self.locate(database, timeout_ms)) is not self:
+            other = self.locate(to, timeout_ms)
+            if not is_same_cluster(owner.engine, other.engine):
+                raise spans_clusters("a rename", first, to)
+
     def _read_again(self, call: Call, connection: Connection, error: NexaError, started: float, deadline: float) -> Reply:
         """Handles an error on the fast path, and repeats the call if possible."""
         call.attempts, call.first_sent_at, call.deadline = 1, started, deadline
@@ -83,16 +120,17 @@ class Runner(RunnerBase):
 
     def run(self, call: Call, timeout_ms: int | None = None) -> Reply:
         """Returns the response to a call. ERROR responses are raised."""
-        engine = self.engine
+        owner = self.router.route(call) if self._others else self
+        engine = owner.engine
         started = 0.0
         server: Server | None = None
         failure: BaseException | None = None
         try:
             started = engine.begin(call, timeout_ms)
             while True:
-                pool = self._pool
+                pool = owner._pool
                 connection = None
-                if pool is not None and call.preference == "primary" and not engine.pace.pause:
+                if pool is not None and call.preference == "primary" and not owner.engine.pace.pause:
                     connection = pool.current
                 if connection is None or not connection.is_usable:
                     connection = self._connection(call, started)
@@ -101,7 +139,7 @@ class Runner(RunnerBase):
                 try:
                     reply = connection.exchange(call, clock() if call.attempts else started)
                     if call.wants_position:
-                        engine.answered(call, reply, connection.link.is_slowed)
+                        connection.engine.answered(call, reply, connection.link.is_slowed)
                     if reply[0] != ERROR:
                         return reply
                     raise engine.refusal(reply)
@@ -114,6 +152,7 @@ class Runner(RunnerBase):
                     server.in_flight -= 1
                 if pause:
                     time.sleep(pause)
+                owner = self.router.route(call)
         except BaseException as error:
             failure = error
             raise
@@ -126,7 +165,7 @@ class Runner(RunnerBase):
 
     def open_stream(self, call: Call, timeout_ms: int | None, excess_max: int = FLOOD_CHUNK_COUNT) -> tuple[Sink, Reply]:
         """Starts a call whose result may be a stream, and waits for the first frame. `excess_max`: see StreamState."""
-        engine = self.engine
+        engine = self.router.route(call).engine if self._others else self.engine
         started = 0.0
         server: Server | None = None
         failure: BaseException | None = None
@@ -136,6 +175,9 @@ class Runner(RunnerBase):
             started = engine.begin(call, timeout_ms)
             while True:
                 connection = self._connection(call, started)
+                if pool is not None and place is not None and pool.engine is not connection.engine:
+                    pool.stream_queue.leave(place)
+                    pool = place = None
                 if pool is not None:
                     connection = pool.least_loaded(connection)
                 server = connection.server
@@ -143,7 +185,7 @@ class Runner(RunnerBase):
                     sink = connection.open_stream(call, clock(), StreamState(excess_max))
                     try:
                         reply = sink.next(call.deadline)
-                        engine.answered(call, reply)
+                        connection.engine.answered(call, reply)
                         if reply[0] == ERROR:
                             raise engine.refusal(reply)
                         return sink, reply
@@ -155,7 +197,8 @@ class Runner(RunnerBase):
                 except NexaError as error:
                     # A transaction has no pool, and is retried as a whole.
                     if self._pool is not None and is_stream_limit(error):
-                        pool, place, pause = pool or self._pool, place or Place(error, threading.Event()), None
+                        pool = pool or self.router.of(connection.engine).pool
+                        place, pause = place or Place(error, threading.Event()), None
                     else:
                         pause = self._after(call, connection, error)
                     forget_frames(error)
@@ -186,22 +229,40 @@ class Runner(RunnerBase):
         """The seconds until the next attempt. Raises the error if there is none."""
         if self._is_closed and isinstance(error, (Sent, NotSent)):
             raise closed(call) from error
+        engine = connection.engine
+        pool = self.router.of(engine).pool
         if isinstance(error, AuthenticationError):
-            self.pool.log_in_again(connection, error)
-        return self.pool.changed(lambda: self.engine.failed(call, connection.server, error, connection.link.has_op_ids, clock()))
+            pool.log_in_again(connection, error)
+        elif isinstance(error, MovedError) and not self.router.follow(call, engine, error):
+            raise refused(call, error)
+        return pool.changed(lambda: engine.failed(call, connection.server, error, connection.link.has_op_ids, clock()))
 
     def _connection(self, call: Call, started: float) -> Connection:
         if self._is_closed:
             raise closed(call)
-        pool = self.pool
-        if call.is_write and self.engine.pace.pause:
-            time.sleep(self.engine.pace.pause)
+        owner = self.router.route(call) if self._others else self
+        pool = owner.pool
+        if call.is_write and owner.engine.pace.pause:
+            time.sleep(owner.engine.pace.pause)
         if call.preference == "primary" and (connection := pool.ready("primary")) is not None:
             return connection
         try:
-            return pool.select(call, started)
+            return self._select(pool, call, started)
         except Expired:
             raise self.engine.timed_out(call) from None
+
+    def _select(self, pool: Pool, call: Call, started: float) -> Connection:
+        """Like `pool.select`, but forgets a remembered cluster that cannot be used."""
+        try:
+            return pool.select(call, started)
+        except (ServerSelectionError, AuthenticationError, UnknownOutcomeError) as error:
+            if pool.engine is self.engine or ":" in call.preference:
+                raise
+            self.router.forget(self.router.of(pool.engine))
+            # The configured cluster can help only a call that it has not redirected itself.
+            if call.moves or call.cluster is not None or isinstance(error, UnknownOutcomeError) or clock() >= call.deadline:
+                raise
+        return self.pool.select(call, clock())
 
     def documents(self, call: Call, timeout_ms: int | None) -> list[Document]:
         """The whole result as a list, even if it is sent as a stream."""
@@ -235,12 +296,13 @@ class Runner(RunnerBase):
         """Opens a separate connection for a change stream, and returns the response to the subscription."""
         started = clock()
         call.deadline = self.engine.deadline(None, started)
-        chosen = self.pool.select(call, started)
+        chosen = self._select(self.router.route(call).pool, call, started)
+        call.cluster, owner = chosen.engine, self.router.of(chosen.engine)
         if not chosen.link.is_alone:
             # Connecting to a frozen leader would take `connectTimeoutMS`. A PING finds its successor.
-            self.run(self.engine.call(requests.ping(), preference=call.preference))
-            chosen = self.pool.select(call, started)
-        with self.subscription_at(chosen.server, call) as subscribed:
+            owner.run(self.engine.call(requests.ping(), preference=call.preference))
+            chosen = owner.pool.select(call, started)
+        with owner.subscription_at(chosen.server, call) as subscribed:
             yield subscribed
 
     @contextmanager

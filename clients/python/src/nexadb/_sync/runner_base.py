@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
+from collections.abc import Mapping
+from typing import Any
 
 from .._core import requests
 from .._core.calls import Call
@@ -10,6 +12,7 @@ from .._core.engine import Engine, clock
 from .._core.link import Reply
 from .._core.messages import ERROR
 from .._core.process import detect_fork
+from .._core.routing import Router
 from .._core.tracing import current_traceparent
 from ..errors import ClosedError, NexaError
 from .alone import read_alone
@@ -32,6 +35,9 @@ class RunnerBase(ABC):
     engine: Engine
     _pool: Pool | None
     _is_closed: bool
+    router: Router[Any]
+    #: `router.others`, one attribute closer to each call.
+    _others: Mapping[Engine, RunnerBase]
 
     @abstractmethod
     def run(self, call: Call, timeout_ms: int | None = None) -> Reply: ...
@@ -59,6 +65,8 @@ class RunnerBase(ABC):
             self._is_closed = True
         if self._pool is not None:
             self._pool.close()
+        for other in list(self._others.values()):
+            other.close()
 
     def read(
         self,
@@ -71,12 +79,13 @@ class RunnerBase(ABC):
     ) -> Reply:
         """The response to READ for an encoded key. Uses the fast path if there are no options and no other threads."""
         detect_fork()
-        engine, pool = self.engine, self._pool
+        owner: RunnerBase = self.router.owner(None) if self._others else self
+        engine, pool = owner.engine, owner._pool
         connection = None if pool is None else pool.current
         is_plain = not (
             options or database or preference or timeout_ms is not None or engine.in_flight or engine.listeners or current_traceparent()
         )
-        if connection is not None and is_plain and engine.plain_options and (engine.position is None or connection.link.is_alone):
+        if connection is not None and is_plain and engine.plain_options and (engine.position is engine.implied or connection.link.is_alone):
             started, error = clock(), None
             deadline = started + engine.plain_seconds
             engine.topology.is_in_use = True
@@ -93,5 +102,5 @@ class RunnerBase(ABC):
                 engine.in_flight -= 1
             if error is not None:
                 return self._read_again(engine.call(requests.read(key), collection), connection, error, started, deadline)
-        call = engine.call(requests.read(key, options), collection, database=database, preference=preference)
+        call = self.engine.call(requests.read(key, options), collection, database=database, preference=preference)
         return self.run(call, timeout_ms)

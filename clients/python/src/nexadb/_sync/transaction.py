@@ -16,9 +16,18 @@ from .._core.link import FLOOD_CHUNK_COUNT, Reply
 from .._core.messages import WRITES, Request
 from .._core.process import detect_fork
 from .._core.retry import NotSent, backoff
+from .._core.routing import is_same_cluster, spans_clusters
 from .._core.stream_queue import is_stream_limit
 from .._core.transaction import Attempt, TransactionState, aborted, is_unknown, public, reject_coroutine, unsupported
-from ..errors import AuthenticationError, ClosedError, NexaError, TransactionConflictError, TransactionLostError, UnknownOutcomeError
+from ..errors import (
+    AuthenticationError,
+    ClosedError,
+    MovedError,
+    NexaError,
+    TransactionConflictError,
+    TransactionLostError,
+    UnknownOutcomeError,
+)
 from ..types import Document
 from .collection import Collection
 from .connection import Connection, Sink
@@ -85,7 +94,10 @@ class AttemptRunner(Runner):
 
     def __init__(self, client: Runner, state: TransactionState):
         self.engine, self._pool = client.engine, None
+        self.router, self._others = client.router, {}
         self.attempt = Attempt(state)
+        #: The first one chooses the cluster. The others are known to be on it.
+        self._databases: list[str] = []
         self._client, self._state = client, state
         self._pinned: list[Connection] = []
         self._running: list[Call] = []
@@ -164,10 +176,16 @@ class AttemptRunner(Runner):
         self._state.remaining_ms()
         call.deadline = min(call.deadline, self._state.deadline)
         if not self._pinned:
+            if not self._databases:
+                self._databases.append(self.router.name(call.database))
+            self._state.route.database = self._databases[0]
+            if not self._state.read_only and (pause := self.router.owner(self._databases[0]).engine.pace.pause):
+                time.sleep(pause)
             try:
                 connection = self._client._connection(self._state.route, started)
-                connection = self._client.pool.least_loaded(connection)
-                self.attempt.prepare(connection.link.info)
+                connection = self.router.of(connection.engine).pool.least_loaded(connection)
+                if not self._pinned:
+                    self.attempt.prepare(connection.link.info, connection.engine)
             except NexaError as error:
                 self.attempt.failure = self.attempt.failure or error
                 self._state.is_login_refused = isinstance(error, AuthenticationError)
@@ -175,20 +193,44 @@ class AttemptRunner(Runner):
             # Of concurrent first statements, the earliest decides.
             self._pinned.append(connection)
             self._check_open()
+        if self._client._others and call.begin is not None and (database := self.router.name(call.database)) not in self._databases:
+            self._admit(database)
         if not self._pinned[0].is_usable:
             raise NotSent("its connection was closed")
         return self._pinned[0]
+
+    def _admit(self, database: str) -> None:
+        """Refuses a database of another cluster. A node that has never had it would create it."""
+        here, first = self._pinned[0].engine, self._databases[0]
+        if not is_same_cluster(self.router.owner(database).engine, here):
+            there = (self._client.locate(database, self._state.remaining_ms())).engine
+            if not is_same_cluster(there, here):
+                if is_same_cluster(there, (self._client.locate(first, self._state.remaining_ms())).engine):
+                    raise NotSent("its databases have moved")
+                raise self._spanning(database)
+            self._check_open()
+        self._databases.append(database)
+
+    def _spanning(self, database: str) -> NexaError:
+        error = spans_clusters("a transaction", self._databases[0], database)
+        self.attempt.fail(error, is_write=True)
+        return error
 
     def _after(self, call: Call, connection: Connection, error: NexaError) -> float:
         # If BEGIN failed, the statements behind it report only that the transaction is not open.
         error = self.attempt.begin.error or error
         if not self._client._is_closed:
-            pool = self._client.pool
+            pool = self.router.of(connection.engine).pool
             if isinstance(error, AuthenticationError):
                 pool.log_in_again(connection, error)
             elif is_stream_limit(error):
                 pool.overflow(connection.server)
-            pool.changed(lambda: self.engine.observe(self._state.route, connection.server, error, clock()))
+            elif isinstance(error, MovedError):
+                goes_on = self.router.follow(self._state.route, connection.engine, error)
+                if error.database is not None and error.database != self._databases[0]:
+                    raise self._spanning(error.database) from error
+                self._state.is_stranded = not goes_on
+            pool.changed(lambda: connection.engine.observe(self._state.route, connection.server, error, clock()))
         raise error
 
     # The end
@@ -230,7 +272,7 @@ class AttemptRunner(Runner):
         while clock() < deadline and not self._client._is_closed:
             call = self.attempt.commit(commit.op_id)
             call.is_in_doubt, call.first_sent_at, call.slept = True, commit.first_sent_at, commit.slept
-            call.attempts, call.deadline = 1, deadline
+            call.attempts, call.deadline, call.cluster = 1, deadline, self._pinned[0].engine
             try:
                 self.engine.result(self._client.run(call))
                 return
@@ -256,8 +298,6 @@ class AttemptRunner(Runner):
 
 def run_transaction(client: Runner, state: TransactionState, function: Callable[[Runner], T]) -> T:
     while True:
-        if not state.read_only and state.engine.pace.pause:
-            time.sleep(state.engine.pace.pause)
         runner = AttemptRunner(client, state)
         try:
             result = function(runner)

@@ -11,7 +11,7 @@ from .._core.typed import Shape
 from .._core.values import map_of
 from .._sync.client import NexaClient
 from .._sync.watch import ChangeStream
-from ..errors import ServerError, TimeoutError
+from ..errors import MovedError, ServerError, TimeoutError
 from ..types import ChangeEvent, Document
 from .options import StreamReadOptions
 
@@ -24,6 +24,7 @@ _ADVICE = {
         "no node's log reaches back to the position of the query. Copy the collection again and start with a new checkpoint. "
         "The option 'consumer' retains the log for a query"
     ),
+    "MOVED": "the database has moved since the position of the query. Copy the collection again and start with a new checkpoint",
     "TOKEN_LOST": "the position of the query is from another cluster, or from before a restore. Start with a new checkpoint",
 }
 
@@ -63,6 +64,17 @@ class Changes(ChangeStream[Document]):
             elif at <= lsn:
                 before, self._next, self.token = self.token, None, token
                 yield before, event
+
+    def check_cluster(self) -> None:
+        """Raises if the client's positions now come from another cluster than the events."""
+        if self._cluster not in (None, self._runner.router.owner(None).engine):
+            raise MovedError("MOVED", _ADVICE["MOVED"])
+
+    def _follow(self, error: MovedError) -> float:
+        """Offsets compare LSNs, so all events of a query must come from one cluster's log."""
+        if "resume_token" in error.details or error.details.get("history"):
+            raise error
+        return super()._follow(error)
 
     def _receive(self) -> Document:
         deadline = clock() + OUTAGE_SECONDS

@@ -186,12 +186,14 @@ def _type_rank(key: Key) -> int:
 
 
 def _nodes(client: NexaClient) -> tuple[Address, ...]:
-    """Those that a task may read from, now or after a failover."""
-    replication = map_of(client.status().get("replication"))
+    """Those that a task may read from, now or after a failover, in the database's cluster."""
+    owner = client._runner.router.owner(None)
+    status = owner.engine.result(owner.run(owner.engine.call(requests.status())))
+    replication = map_of(map_of(status).get("replication"))
     replicas = [] if client.options.read_preference == "primary" else list_of(replication.get("replicas"))
     listed = [*list_of(replication.get("members")), *replicas]
     addresses = [address for each in listed if (address := parse_address(str(map_of(each).get("address", ""))))]
-    return tuple(dict.fromkeys([*client.options.hosts, *addresses]))
+    return tuple(dict.fromkeys([*owner.engine.options.hosts, *addresses]))
 
 
 def _current(collection: Collection[Document]) -> _Opener:

@@ -100,6 +100,7 @@ class StreamReader(datasource.DataSourceStreamReader, streaming.SupportsTriggerA
     def latestOffset(self, start: Document, limit: Any) -> Document:
         lsn = retried(self._last_lsn) if self._final_lsn is None else self._final_lsn
         changes = self._follow(start)
+        changes.check_cluster()
         span_max = -(-self._options.events_max // self._options.partitions)
         spans: list[list[Any]] = []
         for index, (token, event) in enumerate(itertools.islice(changes.until(lsn), getattr(limit, "max_rows", None))):

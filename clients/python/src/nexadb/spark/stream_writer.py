@@ -174,8 +174,9 @@ class StreamWriter(datasource.DataSourceStreamArrowWriter):  # type: ignore[misc
 
 
 def _max_frame(client: NexaClient) -> int:
-    client.connect()
-    return client._runner._connection(client._engine.call(requests.ping()), clock()).link.request_max
+    owner = client._runner.locate(None)
+    owner.connect()
+    return owner._connection(owner.engine.call(requests.ping()), clock()).link.request_max
 
 
 def _offsets(collection: Collection[Document]) -> dict[str, Offset | None]:

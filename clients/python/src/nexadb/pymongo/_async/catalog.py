@@ -126,6 +126,7 @@ async def modify(context: Context) -> Document:
 async def rename(context: Context) -> Document:
     context.database, _, context.collection = (context.collection or "").partition(".")
     database, _, name = str(context.command.get("to")).partition(".")
+    await context.backend.runner.check_rename(context.database, database, context.timeout_ms)
     try:
         await context.ask(Request.RENAME_COLLECTION, to=name, to_database=database, drop_target=context.command.get("dropTarget"))
     except ConflictError as error:

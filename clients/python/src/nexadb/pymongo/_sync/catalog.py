@@ -127,6 +127,7 @@ def modify(context: Context) -> Document:
 def rename(context: Context) -> Document:
     context.database, _, context.collection = (context.collection or "").partition(".")
     database, _, name = str(context.command.get("to")).partition(".")
+    context.backend.runner.check_rename(context.database, database, context.timeout_ms)
     try:
         context.ask(Request.RENAME_COLLECTION, to=name, to_database=database, drop_target=context.command.get("dropTarget"))
     except ConflictError as error:
