@@ -128,7 +128,7 @@ func (w *channelWindow) attempt(ctx context.Context, batch *request, onSent func
 		r.deadline = time.Now().Add(w.timeout)
 	}
 	err = r.run(ctx, func(c *conn) error {
-		c = r.client.topology.prefer(w.conn.Load(), c)
+		c = r.topology.prefer(w.conn.Load(), c)
 		w.conn.Store(c)
 		waiter := newWaiter()
 		if err := r.submit(ctx, c, waiter); err != nil {

@@ -49,8 +49,9 @@ const Version = "1.0.0"
 type Client struct {
 	config       *Config
 	defaults     []Option
-	topology     *topology
-	session      session
+	topology     *topology // of the configured cluster
+	router       router
+	opIDs        opIDs
 	inFlight     atomic.Int64
 	transactions atomic.Uint64
 	warned       sync.Map // the ignored options that were logged
@@ -83,7 +84,7 @@ func NewClient(config *Config) (*Client, error) {
 		return nil, err
 	}
 	c := &Client{config: config}
-	if _, err := rand.Read(c.session.id[:]); err != nil {
+	if _, err := rand.Read(c.opIDs.id[:]); err != nil {
 		return nil, newError(ErrConfig, "no source of randomness").because(err)
 	}
 	use := func(isSet bool, o Option) {
@@ -97,7 +98,8 @@ func NewClient(config *Config) (*Client, error) {
 	use(config.WriteConcern != 0, WithWriteConcern(config.WriteConcern))
 	use(config.WriteConcernTimeout != 0, WithWriteConcernTimeout(config.WriteConcernTimeout))
 	use(config.Durability != "", WithDurability(config.Durability))
-	c.topology = newTopology(config)
+	c.topology = newTopology(config, config.Hosts)
+	c.router.home, c.router.clusters = c.topology, []*topology{c.topology}
 	return c, nil
 }
 
@@ -105,7 +107,7 @@ func NewClient(config *Config) (*Client, error) {
 // later ones fail with ErrClosed, and writes that were sent with ErrUnknownOutcome. It always
 // returns nil, and may be called more than once.
 func (c *Client) Close() error {
-	c.topology.close()
+	c.router.close()
 	return nil
 }
 
@@ -148,7 +150,7 @@ func (c *Client) Do(ctx context.Context, command Command, fields M, result any, 
 }
 
 func (c *Client) request(command Command) *request {
-	return &request{client: c, command: command, spec: specs[command]}
+	return &request{client: c, topology: c.topology, command: command, spec: specs[command]}
 }
 
 // deadline returns when an operation that starts now must end; zero if never.

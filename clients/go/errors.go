@@ -44,6 +44,7 @@ var (
 	ErrDuplicateKey        = errors.New("duplicate key")         // DUPLICATE
 	ErrConflict            = errors.New("conflict")              // CONFLICT
 	ErrNotLeader           = errors.New("not the leader")        // NOT_LEADER
+	ErrMoved               = errors.New("database moved")        // MOVED
 	ErrStaleRead           = errors.New("stale read")            // STALE_READ, TOKEN_LOST
 	ErrOverloaded          = errors.New("overloaded")            // OVERLOADED
 	ErrTooLarge            = errors.New("too large")             // TOO_LARGE, RESULT_TOO_LARGE
@@ -71,7 +72,7 @@ var kindByCode = map[string]error{
 	"CHANNEL_FENCED": ErrChannelFenced, "CHANNEL_GAP": ErrChannelGap,
 	"TRANSACTION_CONFLICT": ErrTransactionConflict, "TRANSACTION_LOST": ErrTransactionLost,
 	"TRANSACTION_ABORTED": ErrTransactionAborted, "TRANSACTION_TIMEOUT": ErrTransactionTimeout,
-	"TRANSACTION_TOO_LARGE": ErrTransactionTooLarge,
+	"TRANSACTION_TOO_LARGE": ErrTransactionTooLarge, "MOVED": ErrMoved,
 }
 
 // Error is the type of all errors of this package. Use errors.As to get the code and details.

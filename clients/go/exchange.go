@@ -56,8 +56,8 @@ func (r *request) await(ctx context.Context, c *conn, w *waiter) (frame, error) 
 		c.abandon(w, err)
 		return f, err
 	}
-	if r.client != nil {
-		r.client.session.observe(&f, r.spec.isWrite)
+	if r.topology != nil {
+		r.topology.session.observe(&f, r.spec.isWrite)
 	}
 	return f, f.err()
 }

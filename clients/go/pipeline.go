@@ -117,7 +117,7 @@ func (p *Pipeline[T]) attempt(ctx context.Context, c *conn, r *request, keys []p
 			}
 		}
 	}
-	r.client.session.observe(&latest, false)
+	r.topology.session.observe(&latest, false)
 	return nil
 }
 

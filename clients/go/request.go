@@ -36,11 +36,15 @@ const depthMax = 100
 // that every attempt is the same write. The first mistake in building it is kept in err.
 type request struct {
 	client   *Client
+	topology *topology // the cluster of the current attempt
 	tx       *Tx
 	command  Command
 	spec     *spec
 	defaults []Option // of its collection
 	depth    int      // the levels that enclose its object in the payload
+
+	// database repeats that field, and toDatabase the destination of a rename. Both may be empty.
+	database, toDatabase string
 
 	names      []string
 	body       []byte
@@ -117,9 +121,15 @@ func (r *request) add(name string, value any) *request {
 		text, _ := value.(string)
 		if text == "" || !utf8.ValidString(text) {
 			return r.reject("the %s must be a non-empty UTF-8 string", name)
+		} else if name == "database" {
+			r.database = text
 		}
 		r.body = codec.AppendString(r.body, text)
 		return r
+	case "to", "to_database":
+		if name == "to_database" || r.command == CommandRenameDatabase {
+			r.toDatabase, _ = value.(string)
+		}
 	case "w":
 		if w, _ := value.(WriteConcern); w < 0 {
 			return r.reject("the write concern must be a number of nodes or Majority, not %d", w)
@@ -264,7 +274,7 @@ func (r *request) appendObject(b []byte, info *nodeInfo, traceParent string) []b
 	if r.tx != nil {
 		b = codec.AppendUint(field("txn"), r.tx.number)
 	} else if !info.isSingle() && r.command != commandSubscribeChanges && r.spec.has("after") {
-		if r.after = r.client.session.readPosition(); r.after != (position{}) {
+		if r.after = r.topology.session.readPosition(); r.after != (position{}) {
 			b = codec.AppendUint(codec.AppendUint(append(field("after"), 0x92), r.after.epoch), r.after.lsn)
 		}
 	}

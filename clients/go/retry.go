@@ -23,6 +23,8 @@ type progress struct {
 	after     position  // that the latest attempt required
 	// isLossHarmless is set if that position was rolled back, and there is no write to report.
 	isLossHarmless bool
+	moves          int    // the redirects to another cluster
+	moved          *Error // the latest of them
 }
 
 // run calls attempt with a connection to a suitable node until it succeeds or may not be retried.
@@ -32,7 +34,12 @@ func (r *request) run(ctx context.Context, attempt func(*conn) error) error {
 	} else if r.err != nil {
 		return r.err
 	}
-	return r.leaveStreamQueue(r.retry(ctx, attempt))
+	err := r.leaveStreamQueue(r.retry(ctx, attempt))
+	if e := asError(err); r.moves > 1 && e.Kind == ErrTimeout && e.Details == nil {
+		// The redirects went in a circle. The error matches ErrTimeout too.
+		return r.moved.because(err)
+	}
+	return err
 }
 
 func (r *request) retry(ctx context.Context, attempt func(*conn) error) error {
@@ -45,22 +52,31 @@ func (r *request) retry(ctx context.Context, attempt func(*conn) error) error {
 		r.deadline = client.deadline(ctx)
 	}
 	if r.opID == nil && r.spec.isWrite && client.config.RetryWrites && r.spec.has("op_id") {
-		r.opID = client.session.newOpID()
+		r.opID = client.opIDs.next()
+	}
+	// Later attempts leave this cluster only if it says so: no other knows the op_id.
+	if client.router.hasRoutes.Load() && r.moves == 0 && r.isRouted() {
+		r.topology = client.router.ownerOf(r.databaseName())
 	}
 	for {
+		if err := r.checkDestination(ctx); err != nil {
+			return err
+		}
 		if r.spec.isWrite {
-			if err := client.session.throttle(ctx, r.deadline); err != nil {
+			if err := r.topology.session.throttle(ctx, r.deadline); err != nil {
 				return r.outcome(err)
 			}
 		}
-		c, err := client.topology.acquire(ctx, r.deadline, r.preference)
-		if err != nil {
+		c, err := r.topology.acquire(ctx, r.deadline, r.preference)
+		if err != nil && r.unreachable(asError(err)) {
+			continue
+		} else if err != nil {
 			return r.outcome(err)
 		} else if r.isInDoubt && !r.command.isIdempotent() && !r.isDeduplicated(c.info) {
 			return r.outcome(newError(ErrConnection, "the node would not recognize a retry"))
 		}
 		if r.place != nil || r.command == commandBegin {
-			c = client.topology.leastLoadedBeside(c)
+			c = r.topology.leastLoadedBeside(c)
 		}
 		r.attempts++
 		r.isSent, r.after = false, position{}
@@ -72,7 +88,16 @@ func (r *request) retry(ctx context.Context, attempt func(*conn) error) error {
 			if r.place == nil {
 				r.place = c.streamQueue.join(e)
 			}
-			if err := r.place.wait(ctx, r.deadline, func() { client.topology.overflow(c.node) }); err != nil {
+			if err := r.place.wait(ctx, r.deadline, func() { r.topology.overflow(c.node) }); err != nil {
+				return r.outcome(err)
+			}
+			continue
+		} else if e.Kind == ErrMoved {
+			delay, err := r.redirect(e)
+			if err == nil {
+				err = pause(ctx, r.deadline, delay, client.topology.ctx.Done())
+			}
+			if err != nil {
 				return r.outcome(err)
 			}
 			continue
@@ -100,11 +125,11 @@ func (r *request) observe(c *conn, e *Error) {
 		return
 	}
 	if e.Code == "TOKEN_LOST" {
-		r.isLossHarmless = r.after != (position{}) && !r.client.session.forget(r.after)
+		r.isLossHarmless = r.after != (position{}) && !r.topology.session.forget(r.after)
 	} else if e.Code == "STALE_READ" || needsFailover(e, c.info) {
 		r.preference = Primary
 	}
-	r.client.topology.observe(c, e)
+	r.topology.observe(c, e)
 }
 
 // retryDelay decides whether a failed attempt is retried, and after which pause. The rules are
@@ -154,7 +179,7 @@ func (r *request) outcome(err error) error {
 	}
 	switch e.Code {
 	case "NOT_LEADER", "SHUTTING_DOWN", "OVERLOADED", "UNAUTHENTICATED", "FORBIDDEN", "READ_ONLY",
-		"TIMEOUT", "CANCELLED", "CORRUPTION":
+		"TIMEOUT", "CANCELLED", "CORRUPTION", "MOVED":
 	default:
 		if e.Details != nil {
 			return err

@@ -13,11 +13,19 @@ const (
 	throttleMax = 250 * time.Millisecond
 )
 
-// A session is the state that connects the requests of one client.
-type session struct {
+// opIDs issues the idempotency keys of a client, which are valid on every cluster.
+type opIDs struct {
 	id      [16]byte
 	counter atomic.Uint64
-	delay   atomic.Int64 // the time.Duration that each write waits while a node asks to slow down
+}
+
+func (s *opIDs) next() []byte {
+	return binary.BigEndian.AppendUint64(append(make([]byte, 0, 24), s.id[:]...), s.counter.Add(1))
+}
+
+// A session is the state that connects the requests of one client to one cluster.
+type session struct {
+	delay atomic.Int64 // the time.Duration that each write waits while a node asks to slow down
 
 	mu        sync.Mutex
 	seen      position // the latest in any response; reads must observe it
@@ -25,8 +33,16 @@ type session struct {
 	delayedAt time.Time
 }
 
-func (s *session) newOpID() []byte {
-	return binary.BigEndian.AppendUint64(append(make([]byte, 0, 24), s.id[:]...), s.counter.Add(1))
+// require makes reads observe a position that stands for writes on another cluster.
+func (s *session) require(p position) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.seen.before(p) {
+		s.seen = p
+	}
+	if s.written.before(p) {
+		s.written = p
+	}
 }
 
 // readPosition returns the position that a read must observe.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -38,13 +39,15 @@ const (
 	lostTicks     = 32
 )
 
-// A topology owns the connections of a client, discovers the nodes and selects among them.
+// A topology owns the connections to one cluster, discovers the nodes and selects among them.
 // A conn must not be closed while mu is held, because that calls forget.
 type topology struct {
 	config  *Config
 	ctx     context.Context // done when the client is closed
 	cancel  context.CancelFunc
 	workers sync.WaitGroup
+	session session
+	outages atomic.Uint32 // counts the requests that found no node; each invalidates the routes here
 
 	mu      sync.Mutex
 	nodes   []*node
@@ -58,10 +61,10 @@ type topology struct {
 	usesReplicas bool     // they are in nodes only once a read may use them
 }
 
-func newTopology(config *Config) *topology {
+func newTopology(config *Config, seeds []string) *topology {
 	t := &topology{config: config, conns: map[*conn]bool{}, changed: make(chan struct{})}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
-	for _, address := range config.Hosts {
+	for _, address := range seeds {
 		t.nodes = append(t.nodes, &node{address: address, isSeed: true})
 	}
 	t.spawn(t.monitor)

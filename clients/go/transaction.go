@@ -15,7 +15,15 @@ type Tx struct {
 	client   *Client
 	number   uint64
 	deadline time.Time
-	conn     *conn // set by BEGIN
+
+	beginOpts  []Option
+	retryToken []byte
+
+	// binding orders BEGIN before the statements and ABORT, and guards these until they are set.
+	binding  sync.Mutex
+	conn     *conn // nil before BEGIN
+	topology *topology
+	database string // of the first statement
 
 	mu        sync.Mutex
 	running   int
@@ -29,10 +37,11 @@ type Tx struct {
 
 // Transact runs fn in a serializable transaction, and commits if it returns nil.
 //
-// After a conflict or a failover it runs fn again, until the deadline of ctx or Config.Timeout, so
-// fn must have no effects outside the transaction. A write that fails aborts the transaction, even
-// if fn ignores the error. The transaction commits at most once; if that cannot be determined, the
-// error is ErrUnknownOutcome. Options: WithWriteConcern, WithWriteConcernTimeout, WithDurability.
+// After a conflict, a failover or a move it runs fn again, until the deadline of ctx or
+// Config.Timeout, so fn must have no effects outside the transaction. A write that fails aborts the
+// transaction, even if fn ignores the error. The transaction commits at most once; if that cannot
+// be determined, the error is ErrUnknownOutcome. Options: WithWriteConcern,
+// WithWriteConcernTimeout, WithDurability.
 func (c *Client) Transact(ctx context.Context, fn func(tx *Tx) error, opts ...Option) error {
 	return c.transact(ctx, fn, nil, opts)
 }
@@ -50,9 +59,17 @@ func (c *Client) transact(ctx context.Context, fn func(*Tx) error, beginOpts, co
 	deadline := c.deadline(ctx)
 	var retryToken []byte
 	for attempts := 1; ; attempts++ {
-		tx := &Tx{client: c, deadline: deadline}
-		if err := tx.begin(ctx, beginOpts, retryToken); err != nil {
+		tx := &Tx{client: c, deadline: deadline, beginOpts: beginOpts, retryToken: retryToken}
+		tx.number = c.transactions.Add(1)
+		// Once a database has moved, only the first statement tells where to begin.
+		if !c.router.hasRoutes.Load() {
+			if err := tx.begin(ctx); err != nil {
+				return err
+			}
+		} else if err := c.request(commandBegin).with(beginOpts).err; err != nil {
 			return err
+		} else if c.topology.ctx.Err() != nil {
+			return errClientClosed
 		}
 		err, failure := tx.attempt(ctx, fn, commitOpts)
 		if err == nil || !c.isTransient(failure) {
@@ -73,7 +90,8 @@ func (c *Client) transact(ctx context.Context, fn func(*Tx) error, beginOpts, co
 // isTransient reports whether another attempt may succeed, and this one has not committed.
 func (c *Client) isTransient(err error) bool {
 	switch e := asError(err); e.Code {
-	case "TRANSACTION_CONFLICT", "TRANSACTION_LOST", "NOT_LEADER", "STALE_READ", "OVERLOADED", "SHUTTING_DOWN":
+	case "TRANSACTION_CONFLICT", "TRANSACTION_LOST", "NOT_LEADER", "STALE_READ", "OVERLOADED", "SHUTTING_DOWN",
+		"MOVED":
 		return true
 	case "UNAUTHENTICATED":
 		return c.config.hasCredentials()
@@ -83,12 +101,11 @@ func (c *Client) isTransient(err error) bool {
 }
 
 // begin pins the attempt to a connection. BEGIN is retried like a read.
-func (tx *Tx) begin(ctx context.Context, opts []Option, retryToken []byte) error {
-	client := tx.client
-	tx.number = client.transactions.Add(1)
+func (tx *Tx) begin(ctx context.Context) error {
+	client, opts := tx.client, tx.beginOpts
 	r := client.request(commandBegin).set("txn", tx.number)
-	if retryToken != nil {
-		r.set("retry", retryToken)
+	if r.database = tx.database; tx.retryToken != nil {
+		r.set("retry", tx.retryToken)
 	}
 	r.with(opts).deadline = tx.deadline
 	if find(opts, "read_only") == nil {
@@ -101,16 +118,62 @@ func (tx *Tx) begin(ctx context.Context, opts []Option, retryToken []byte) error
 		if !c.info.has("transactions") {
 			return codeError("UNSUPPORTED", "the node is too old for transactions")
 		}
-		tx.conn = c
 		_, err := r.roundTrip(ctx, c)
 		if err != nil {
-			tx.abort()
+			tx.abortOn(c)
+		} else {
+			tx.conn, tx.topology = c, r.topology
 		}
 		return err
 	})
 }
 
-func (tx *Tx) abort() { tx.conn.notify(commandAbort, map[string]uint64{"txn": tx.number}) }
+// bind makes sure that the attempt has begun, on the cluster of a statement's database.
+func (tx *Tx) bind(ctx context.Context, database string) error {
+	tx.binding.Lock()
+	defer tx.binding.Unlock()
+	if tx.database == "" {
+		tx.database = database
+	}
+	if tx.conn == nil {
+		tx.mu.Lock()
+		hasEnded := tx.hasEnded
+		tx.mu.Unlock()
+		if hasEnded {
+			return errTransactionEnded
+		} else if err := tx.begin(ctx); err != nil {
+			return err
+		}
+	}
+	if database == tx.database || tx.client.router.ownerOf(database).isSame(tx.topology) {
+		return nil
+	}
+	owner, err := tx.client.locate(ctx, tx.deadline, database)
+	if err == nil && !owner.isSame(tx.topology) {
+		err = spansClusters("a transaction", tx.database, database)
+	}
+	return err
+}
+
+// moved returns the error for a MOVED. It is transient only for the first statement's database.
+func (tx *Tx) moved(e *Error) error {
+	if _, _, err := tx.client.router.follow(e, tx.topology); err != nil {
+		return err
+	} else if database, _ := e.Details["database"].(string); database != tx.database {
+		return spansClusters("a transaction", tx.database, database)
+	}
+	return e
+}
+
+func (tx *Tx) abort() {
+	tx.binding.Lock()
+	defer tx.binding.Unlock()
+	if tx.conn != nil {
+		tx.abortOn(tx.conn)
+	}
+}
+
+func (tx *Tx) abortOn(c *conn) { c.notify(commandAbort, map[string]uint64{"txn": tx.number}) }
 
 // attempt returns the error for the application, and the one that decides about a retry.
 func (tx *Tx) attempt(ctx context.Context, fn func(*Tx) error, opts []Option) (err, failure error) {
@@ -179,9 +242,10 @@ func (tx *Tx) run(ctx context.Context, r *request, attempt func(*conn) error) (e
 	tx.running++
 	tx.hasWrites = tx.hasWrites || r.spec.isWrite
 	tx.mu.Unlock()
+	isFatal := r.spec.isWrite
 	defer func() {
 		if err != nil {
-			tx.fail(err, r.spec.isWrite)
+			tx.fail(err, isFatal)
 		}
 		tx.mu.Lock()
 		defer tx.mu.Unlock()
@@ -189,25 +253,34 @@ func (tx *Tx) run(ctx context.Context, r *request, attempt func(*conn) error) (e
 	}()
 	if r.err != nil {
 		return r.err
+	} else if err := tx.bind(ctx, r.databaseName()); err != nil {
+		isFatal = true
+		return err
 	} else if err := tx.client.enter(); err != nil {
 		return err
 	}
 	defer tx.client.leave()
-	r.deadline = tx.deadline
+	r.topology, r.deadline = tx.topology, tx.deadline
 	if err = attempt(tx.conn); err != nil {
 		r.observe(tx.conn, asError(err))
 		if isStreamLimit(asError(err)) {
-			tx.client.topology.overflow(tx.conn.node)
+			tx.topology.overflow(tx.conn.node)
+		} else if e := asError(err); e.Kind == ErrMoved {
+			err, isFatal = tx.moved(e), true
 		}
 	}
 	return err
 }
 
 func (tx *Tx) commit(ctx context.Context, opts []Option) error {
+	if tx.conn == nil {
+		// It had no statement.
+		return nil
+	}
 	r := tx.client.request(commandCommit).set("txn", tx.number).with(opts)
-	if r.deadline = tx.deadline; tx.hasWrites {
-		r.opID = tx.client.session.newOpID()
-		if err := tx.client.session.throttle(ctx, tx.deadline); err != nil {
+	if r.topology, r.deadline = tx.topology, tx.deadline; tx.hasWrites {
+		r.opID = tx.client.opIDs.next()
+		if err := tx.topology.session.throttle(ctx, tx.deadline); err != nil {
 			return err
 		}
 	} else {
@@ -224,6 +297,8 @@ func (tx *Tx) commit(ctx context.Context, opts []Option) error {
 	isUnknown := errors.Is(e, ErrUnknownOutcome) || e.Code == "STORAGE_FAILED" || e.Code == "TIMEOUT"
 	if tx.hasWrites && (r.isInDoubt || isUnknown) {
 		return tx.resolve(ctx, r, opts, err)
+	} else if e.Kind == ErrMoved {
+		return tx.moved(e)
 	}
 	return err
 }
@@ -233,6 +308,7 @@ func (tx *Tx) commit(ctx context.Context, opts []Option) error {
 func (tx *Tx) resolve(ctx context.Context, commit *request, opts []Option, err error) error {
 	for failures := 1; commit.isDeduplicated(tx.conn.info); failures++ {
 		r := tx.client.request(commandCommit).with(opts)
+		r.topology = tx.topology
 		r.opID, r.deadline, r.sentAt, r.isInDoubt = commit.opID, tx.deadline, commit.sentAt, true
 		_, problem := r.do(ctx)
 		if problem == nil || asError(problem).Kind == ErrTransactionLost {

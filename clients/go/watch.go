@@ -87,9 +87,10 @@ type changeEvent struct {
 	Applied   []string `nexadb:"applied"` // only in the response to the subscription
 }
 
-// A ChangeStream delivers committed writes in order. If its node fails, it resumes on another
-// without missing or repeating one. It has its own connection, so a slow reader delays nothing
-// else, and it must be closed. It is not safe for concurrent use: interrupt Next by its context.
+// A ChangeStream delivers committed writes in order. If its node fails or its database moves, it
+// resumes on another without missing or repeating one. It has its own connection, so a slow reader
+// delays nothing else, and it must be closed. It is not safe for concurrent use: interrupt Next by
+// its context.
 type ChangeStream[T any] struct {
 	// template is encoded once, so that a later change of the filter does not affect a resumption.
 	template *request
@@ -103,14 +104,16 @@ type ChangeStream[T any] struct {
 	failures int
 	wasStale bool // the last node had stopped receiving changes, and might be selected again
 	search   *historySearch
+	movedTo  *topology // the cluster that continues the stream, until it has been asked
 	err      error
 }
 
 // A historySearch lasts from HISTORY_LOST to the next subscription, across calls of Next.
 type historySearch struct {
-	lost   error
-	asked  map[string]bool
-	waited time.Duration // for the current node, in attempts that their context interrupted
+	topology *topology
+	lost     error
+	asked    map[string]bool
+	waited   time.Duration // for the current node, in attempts that their context interrupted
 }
 
 // Watch subscribes to the changes of the collection from now on.
@@ -167,12 +170,14 @@ func (s *ChangeStream[T]) subscribe(ctx context.Context) error {
 	}
 	if s.search != nil {
 		return s.askOthers(ctx, r)
+	} else if s.movedTo != nil {
+		r.topology, r.moves, s.movedTo = s.movedTo, 1, nil
 	}
 	var last *node
 	err := r.run(ctx, func(shared *conn) error {
 		// Dialing a frozen leader would take ConnectTimeout to fail. A PING detects it sooner.
 		ping := r.client.request(CommandPing).with(nil)
-		ping.deadline = r.deadline
+		ping.topology, ping.deadline = r.topology, r.deadline
 		if _, err := ping.roundTrip(ctx, shared); err != nil {
 			return err
 		}
@@ -189,7 +194,7 @@ func (s *ChangeStream[T]) subscribe(ctx context.Context) error {
 		return s.subscribeOn(ctx, r, c)
 	})
 	if asError(err).Kind == ErrHistoryLost && last != nil {
-		s.search = &historySearch{lost: err, asked: map[string]bool{last.address: true}}
+		s.search = &historySearch{topology: r.topology, lost: err, asked: map[string]bool{last.address: true}}
 		return s.askOthers(ctx, r)
 	}
 	return err
@@ -197,8 +202,9 @@ func (s *ChangeStream[T]) subscribe(ctx context.Context) error {
 
 // askOthers subscribes on the first node that still has the position.
 func (s *ChangeStream[T]) askOthers(ctx context.Context, r *request) error {
+	r.topology = s.search.topology
 	for search := s.search; ; {
-		n := r.client.topology.otherThan(search.asked)
+		n := r.topology.otherThan(search.asked)
 		if n == nil {
 			return search.lost
 		}
@@ -229,7 +235,7 @@ func (r *request) dial(ctx context.Context, n *node) (*conn, error) {
 		ctx, cancel = context.WithDeadline(ctx, r.deadline)
 		defer cancel()
 	}
-	return r.client.topology.open(ctx, n)
+	return r.topology.open(ctx, n)
 }
 
 // subscribeOn makes c the connection of the stream, or closes it.
@@ -285,6 +291,11 @@ func (s *ChangeStream[T]) Next(ctx context.Context) (Change[T], error) {
 		e := asError(err)
 		if token, ok := e.Details["resume_token"].([]byte); ok && e.Code == "SUBSCRIPTION_LOST" {
 			s.token = token
+		} else if ok && e.Kind == ErrMoved {
+			if s.movedTo, _, s.err = s.template.client.router.follow(e, nil); s.err == nil {
+				s.token = token
+			}
+			continue
 		}
 		if s.disconnect(); !isResumable(e) || reportsMismatch(e) {
 			s.err = err
@@ -321,7 +332,8 @@ func (s *ChangeStream[T]) read(ctx context.Context, event *changeEvent) error {
 
 func isResumable(e *Error) bool {
 	switch e.Kind {
-	case ErrConnection, ErrServerSelection, ErrTimeout, ErrQueueFull, ErrOverloaded, ErrNotLeader:
+	case ErrConnection, ErrServerSelection, ErrTimeout, ErrQueueFull, ErrOverloaded, ErrNotLeader,
+		ErrMoved:
 		return true
 	}
 	return e.Code == "SUBSCRIPTION_LOST" || e.Code == "SHUTTING_DOWN" || e.Code == "STALE_READ"
