@@ -72,6 +72,8 @@ pub enum ErrorKind {
     ChannelFenced,
     /// A failover rolled back acknowledged batches of a channel, which must be opened again.
     ChannelGap,
+    /// The database is on another cluster, and none accepted the request in time.
+    Moved,
 }
 
 impl ErrorKind {
@@ -84,6 +86,7 @@ impl ErrorKind {
             "DUPLICATE" => Self::DuplicateKey,
             "CONFLICT" => Self::Conflict,
             "NOT_LEADER" => Self::NotLeader,
+            "MOVED" => Self::Moved,
             "STALE_READ" | "TOKEN_LOST" => Self::StaleRead,
             "OVERLOADED" => Self::Overloaded,
             "TOO_LARGE" | "RESULT_TOO_LARGE" => Self::TooLarge,

@@ -60,11 +60,9 @@ impl Window {
         let Channel { owner, source_offset, written, rejected, .. } = call.send().await?;
         common.set("owner", &owner.ok_or_else(|| Error::protocol("a response lacks owner"))?);
         common.set_some("dead_letters", dead_letters);
-        let route = scope
-            .executor
-            .cluster
-            .select(ReadPreference::Primary, Deadline::after(timeout))
-            .await?;
+        let router = &scope.executor.router;
+        let cluster = &router.site(router.owner(router.database_of(&common))).cluster;
+        let route = cluster.select(ReadPreference::Primary, Deadline::after(timeout)).await?;
         let committed = Mutex::new(State { sequence: 0, source_offset, written, rejected });
         let (failure, has_gap, affinity, pending) = Default::default();
         let shared = Arc::new(Shared { scope, committed, failure, has_gap });

@@ -25,7 +25,7 @@ impl Client {
     /// Creates a client from a connection string, and waits until a node can serve its reads.
     pub async fn connect(uri: &str) -> Result<Self> {
         let client = Self::new(uri.parse()?)?;
-        let (cluster, options) = (&client.0.executor.cluster, client.options());
+        let (cluster, options) = (&client.0.executor.router.home.cluster, client.options());
         cluster.select(options.read_preference, Deadline::after(options.timeout)).await?;
         Ok(client)
     }
@@ -56,7 +56,7 @@ impl Client {
 
     /// Returns the database of the connection string, or `default`.
     pub fn default_database(&self) -> Database {
-        self.database(self.options().database.as_deref().unwrap_or("default"))
+        self.database(self.0.executor.router.default_database())
     }
 
     /// Lists the names of the databases.
@@ -89,22 +89,25 @@ impl Client {
     }
 
     /// Returns the position that this client's reads observe at least: its latest write, or a
-    /// later read from a follower.
+    /// later read from a follower. It belongs to the cluster that has the default database.
     pub fn position(&self) -> Option<Position> {
-        lock(&self.0.executor.session).seen
+        let router = &self.0.executor.router;
+        lock(&router.site(router.default_site()).session).seen
     }
 
     /// Makes later reads observe `position`, so that they include the writes of another client.
+    /// It applies to the cluster that has the default database.
     pub fn advance_to(&self, position: Position) {
-        let mut session = lock(&self.0.executor.session);
-        session.seen = session.seen.max(Some(position));
-        session.written = session.written.max(Some(position));
+        let router = &self.0.executor.router;
+        let mut session = lock(&router.site(router.default_site()).session);
+        session.require(position);
+        session.has_given = true;
     }
 
     /// Closes the connections of this client and all its clones. Waiting and later operations fail
     /// with [`Closed`](crate::ErrorKind::Closed), or with an unknown outcome if a write was sent.
     pub fn close(&self) {
-        self.0.executor.cluster.close();
+        self.0.executor.router.close();
     }
 }
 

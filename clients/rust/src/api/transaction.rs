@@ -72,10 +72,10 @@ impl TransactionBuilder {
 
     /// Runs `function` in a serializable transaction, and commits if it returns `Ok`.
     ///
-    /// After a conflict or a failover the function runs again, so it must have no other effects.
-    /// The transaction commits at most once. It is aborted if the function returns `Err`, if one
-    /// of its writes fails, even if the function handles that error, or if this future is dropped
-    /// before the commit is sent.
+    /// After a conflict, a failover or a move the function runs again, so it must have no other
+    /// effects. The transaction commits at most once. It is aborted if the function returns `Err`,
+    /// if one of its writes fails, even if the function handles that error, or if this future is
+    /// dropped before the commit is sent.
     ///
     /// ```no_run
     /// # use nexadb::{doc, Document, Error};

@@ -19,7 +19,9 @@ use super::consumer::NamedConsumer;
 use super::scope::Scope;
 use crate::exec::command::Command;
 use crate::exec::executor::Executor;
+use crate::exec::router::{Moves, Refuser, SiteId, HOME};
 use crate::model::ChangeType;
+use crate::net::cluster::Cluster;
 use crate::net::identity::reports_mismatch;
 use crate::net::socket::Socket;
 use crate::net::time::{backoff, Deadline};
@@ -95,7 +97,7 @@ pub struct ChangeEvent<T> {
     pub update: Option<UpdateDescription>,
     /// The time of the write, in Unix seconds.
     pub timestamp: f64,
-    /// The position of the write.
+    /// The position of the write, on the cluster that had the database then.
     pub position: Position,
     /// Resumes a stream after this event, on any node.
     pub resume_token: Binary,
@@ -177,6 +179,7 @@ impl<T> Watch<T> {
             after: None,
             failures: 0,
             was_stale: false,
+            moved_to: None,
         };
         Self { subscription, scope: scope.clone(), consumer: None, document: PhantomData }
     }
@@ -231,9 +234,11 @@ impl<T> Watch<T> {
         self
     }
 
-    /// Starts after the write at this position, unless there is a resume token.
+    /// Starts after the write at this position, unless there is a resume token. A position belongs
+    /// to the cluster of the default database, so the code is `UNSUPPORTED` if the stream's
+    /// database is on another. Only a resume token continues across a move.
     pub fn after(mut self, position: Position) -> Self {
-        self.subscription.after = Some(position);
+        self.subscription.after = Some((self.scope.executor.router.default_site(), position));
         self
     }
 
@@ -287,11 +292,13 @@ struct Subscription {
     preference: ReadPreference,
     socket: Option<Socket>,
     token: Option<Binary>,
-    after: Option<Position>,
+    after: Option<(SiteId, Position)>,
     /// The failures since the last event or heartbeat.
     failures: u32,
     /// The last node had stopped receiving changes. `preference` might select it again.
     was_stale: bool,
+    /// The cluster that continues the stream, until it has been asked.
+    moved_to: Option<SiteId>,
 }
 
 /// Whether another connection or another node can continue the stream.
@@ -299,7 +306,7 @@ fn is_resumable(error: &Error) -> bool {
     use ErrorKind::*;
     matches!(
         error.kind(),
-        Connection | Timeout | ServerSelection | Overloaded | NotLeader | QueueFull
+        Connection | Timeout | ServerSelection | Overloaded | NotLeader | QueueFull | Moved
     ) || matches!(error.code(), Some("SUBSCRIPTION_LOST" | "SHUTTING_DOWN" | "STALE_READ"))
 }
 
@@ -340,36 +347,81 @@ impl Subscription {
         }
     }
 
+    /// Subscribes on the cluster that has the next event.
     async fn subscribe(&mut self, deadline: Deadline) -> Result<Binary> {
+        let (executor, mut moves) = (self.executor.clone(), Moves::default());
+        let (router, database) =
+            (&executor.router, executor.router.database_of(&self.fields).to_owned());
+        let (mut is_remembered, mut sent_by) = (self.moved_to.is_none(), None);
+        let mut site = self.moved_to.take().unwrap_or_else(|| router.owner(&database));
+        loop {
+            let origin = self.after.filter(|_| self.token.is_none()).map(|(origin, _)| origin);
+            if origin.is_some_and(|origin| origin != site) {
+                site = executor.locate(&database, deadline).await?;
+            }
+            if origin.is_some_and(|origin| origin != site) {
+                let message =
+                    format!("the position is not one of the cluster that has {database:?}");
+                return Err(Error::with_code("UNSUPPORTED", message));
+            }
+            site = match self.subscribe_in(site, deadline).await {
+                Err(error) if error.kind() == ErrorKind::Moved => {
+                    let is_leader = self.was_stale || self.preference == ReadPreference::Primary;
+                    let redirect =
+                        router.follow(&error, is_leader.then_some(Refuser { site, sent_by }))?;
+                    sent_by = Some(site);
+                    self.was_stale |= redirect.is_outdated;
+                    tokio::time::sleep(moves.pause_after(error, deadline)?).await;
+                    redirect.site
+                }
+                Err(error)
+                    if error.kind() == ErrorKind::ServerSelection
+                        && is_remembered
+                        && site != HOME =>
+                {
+                    HOME
+                }
+                result => return result.map_err(|error| moves.conclude(error)),
+            };
+            is_remembered = false;
+        }
+    }
+
+    async fn subscribe_in(&mut self, site: SiteId, deadline: Deadline) -> Result<Binary> {
+        let cluster = &self.executor.router.site(site).cluster.clone();
         // Connecting to a frozen leader would take `connectTimeoutMS`. A PING finds its successor.
         let mut ping = Command::new(RequestType::Ping, Duration::ZERO);
         let preference =
             if self.was_stale { ReadPreference::PrimaryPreferred } else { self.preference };
-        ping.preference = Some(preference);
+        (ping.preference, ping.site) = (Some(preference), site);
         self.executor.execute(&ping, deadline).await?;
-        let address = self.executor.cluster.select(preference, deadline).await?.address;
-        let lost = match self.subscribe_on(&address, deadline).await {
+        let address = cluster.select(preference, deadline).await?.address;
+        let lost = match self.subscribe_on(cluster, &address, deadline).await {
             Err(error) if error.code() == Some("HISTORY_LOST") => error,
             result => return result,
         };
         let mut asked = vec![Address::clone(&address)];
-        while let Some(other) = self.executor.cluster.other_than(&asked) {
+        while let Some(other) = cluster.other_than(&asked) {
             // Each node has its own time limit, so that a silent one does not hide the next.
             let deadline = Deadline::after(self.executor.options().timeout);
-            if let Ok(token) = self.subscribe_on(&other, deadline).await {
+            if let Ok(token) = self.subscribe_on(cluster, &other, deadline).await {
                 return Ok(token);
             }
             asked.push(other);
         }
-        Err(if self.executor.cluster.is_closed() { Error::closed() } else { lost })
+        Err(if cluster.is_closed() { Error::closed() } else { lost })
     }
 
-    async fn subscribe_on(&mut self, address: &Address, deadline: Deadline) -> Result<Binary> {
-        let cluster = &self.executor.cluster;
+    async fn subscribe_on(
+        &mut self,
+        cluster: &Cluster,
+        address: &Address,
+        deadline: Deadline,
+    ) -> Result<Binary> {
         let mut fields = self.fields.clone();
         match &self.token {
             Some(token) => fields.set("resume_after", token),
-            None => fields.set_some("after", self.after.map(|after| [after.epoch, after.lsn])),
+            None => fields.set_some("after", self.after.map(|(_, at)| [at.epoch, at.lsn])),
         }
         let subscribing = async {
             let mut socket = cluster.connect(address).await?;
@@ -408,7 +460,7 @@ impl Subscription {
 
     /// Like `receive`, and resumes after failures for as long as the client is open.
     async fn step(mut self) -> Step {
-        let cluster = self.executor.cluster.clone();
+        let cluster = self.executor.router.home.cluster.clone();
         loop {
             let result = tokio::select! {
                 biased;
@@ -416,6 +468,11 @@ impl Subscription {
                 result = self.receive() => result,
             };
             match result {
+                Err(error) if error.kind() == ErrorKind::Moved && self.socket.is_some() => {
+                    self.moved_to = Some(self.executor.router.follow(&error, None)?.site);
+                    self.token =
+                        error.details()["resume_token"].as_binary().cloned().or(self.token);
+                }
                 Err(error) if is_resumable(&error) && !reports_mismatch(&error) => {
                     log::debug!("resuming a change stream: {error}");
                     self.was_stale = error.details().get("reason") == Some(&"stale".into());
@@ -436,9 +493,10 @@ fn resume_token(map: &[u8]) -> Result<Binary> {
 
 /// A [`Stream`] of committed writes, in commit order. Dropping it closes its connection.
 ///
-/// If its node fails, the stream continues on another without losing or repeating an event. A
-/// document that does not fit `T` yields an error and the stream continues. Any other error ends
-/// it, for example the code `HISTORY_LOST` if no reachable node has its position any more.
+/// If its node fails or its database moves, the stream continues on another without losing or
+/// repeating an event. A document that does not fit `T` yields an error and the stream continues.
+/// Any other error ends it, for example the code `HISTORY_LOST` if no reachable node has its
+/// position any more.
 #[must_use = "streams do nothing unless polled"]
 pub struct ChangeStream<T> {
     step: Option<BoxFuture<Step>>,

@@ -3,7 +3,7 @@
 //! An attempt has its own number, connection and `op_id`, and never retries a statement. Its first
 //! fatal error is kept, so the outcome does not depend on what the program does with that error.
 
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
 use tokio::time::sleep;
@@ -11,6 +11,7 @@ use tokio::time::sleep;
 use super::command::{Command, Envelope, OpId, Response};
 use super::executor::Executor;
 use super::retry::{is_redirect, retry_after, Failure, SentAt};
+use super::router::{spans_clusters, Refuser, Site, SiteId, HOME};
 use crate::net::cluster::Route;
 use crate::net::connection::Pending;
 use crate::net::stream_queue::is_stream_limit;
@@ -19,6 +20,7 @@ use crate::wire::fields::Fields;
 use crate::{doc, lock, Binary, Error, ErrorKind, Position, ReadPreference, RequestType, Result};
 
 /// What the attempts of a transaction share.
+#[derive(Clone)]
 pub struct Plan {
     pub deadline: Deadline,
     pub read_only: bool,
@@ -42,10 +44,18 @@ impl Plan {
 pub struct Attempt {
     pub number: u64,
     executor: Arc<Executor>,
-    route: Route,
-    deadline: Deadline,
-    after: Option<Position>,
+    plan: Plan,
+    begun: OnceLock<Begun>,
+    /// That of the first statement.
+    database: OnceLock<Box<str>>,
     state: Mutex<State>,
+}
+
+/// Where BEGIN was sent, and the position that it required.
+struct Begun {
+    site: SiteId,
+    route: Route,
+    after: Option<Position>,
 }
 
 #[derive(Default)]
@@ -67,55 +77,116 @@ fn aborted(reason: &str) -> Error {
 
 impl Attempt {
     pub async fn begin(executor: &Arc<Executor>, plan: &Plan) -> Result<Self> {
-        if !plan.read_only {
-            executor.pace(plan.deadline).await;
+        let (number, executor, plan) = (executor.next_number(), executor.clone(), plan.clone());
+        let (begun, database, state) = Default::default();
+        let attempt = Self { number, executor, plan, begun, database, state };
+        // Once a database has moved, only the first statement tells where to begin.
+        if !attempt.executor.router.has_moves() {
+            attempt.begin_at(HOME).await?;
+        } else if attempt.executor.router.home.cluster.is_closed() {
+            return Err(Error::closed());
         }
-        let mut route = executor.cluster.select(plan.preference, plan.deadline).await?;
-        executor.cluster.reroute_to_least_loaded(&mut route);
+        Ok(attempt)
+    }
+
+    /// Sends BEGIN, unless a concurrent statement has done that.
+    async fn begin_at(&self, mut site_id: SiteId) -> Result<&Begun> {
+        let (executor, plan) = (&self.executor, &self.plan);
+        let (site, preference, mut route) = loop {
+            let site = executor.router.site(site_id);
+            if !plan.read_only {
+                site.pace(plan.deadline).await;
+            }
+            let preference = match plan.read_only && !lock(&site.session).needs_leader {
+                true => plan.preference,
+                false => ReadPreference::Primary,
+            };
+            match site.cluster.select(preference, plan.deadline).await {
+                Ok(route) => break (site, preference, route),
+                Err(error) => {
+                    executor.router.forget(site_id);
+                    if site_id == HOME || !plan.deadline.allows(Duration::ZERO) {
+                        return Err(error);
+                    }
+                    site_id = HOME;
+                }
+            }
+        };
+        site.cluster.reroute_to_least_loaded(&mut route);
         if !route.connection.greeting.grants("transactions") {
             return Err(Error::with_code("UNSUPPORTED", "the node is too old for transactions"));
         }
-        let (number, after) = (executor.next_number(), executor.after(&route));
+        let after = site.after(&route);
         let staleness = Some(millis(executor.options().max_staleness)).filter(|ms| *ms > 0);
         let mut fields = Fields::default();
-        fields.set("txn", &number);
+        fields.set("txn", &self.number);
         if plan.read_only {
             fields.set("read_only", &true);
             fields.set_some(
                 "require_leader",
-                (plan.preference == ReadPreference::Primary).then_some(true),
+                (preference == ReadPreference::Primary).then_some(true),
             );
             fields.set_some("max_staleness_ms", staleness);
         }
         fields.set_some("retry", plan.retry_token.as_ref());
         fields.set_some("timeout_ms", plan.deadline.remaining().map(|left| millis(left).max(1)));
         fields.set_some("after", after.map(|after| [after.epoch, after.lsn]));
-        let state = match route.connection.request(RequestType::Begin, &fields) {
-            Ok(begin) => State { begin: Some(begin), ..State::default() },
-            Err(error) => State { failure: Some((error, true)), ..State::default() },
+        // Under the lock, so that `release` aborts every BEGIN that was sent.
+        let mut state = lock(&self.state);
+        state.check_open()?;
+        Ok(self.begun.get_or_init(|| {
+            match route.connection.request(RequestType::Begin, &fields) {
+                Ok(begin) => state.begin = Some(begin),
+                Err(error) => drop(state.failure.get_or_insert((error, true))),
+            }
+            Begun { site: site_id, route, after }
+        }))
+    }
+
+    /// Makes sure that the attempt has begun, on the cluster of a statement's database.
+    async fn bind(&self, command: &Command, deadline: Deadline) -> Result<&Begun> {
+        let router = &self.executor.router;
+        let database = router.database_of(&command.fields);
+        let first = &**self.database.get_or_init(|| database.into());
+        let begun = match self.begun.get() {
+            Some(begun) => begun,
+            None => Box::pin(self.begin_at(router.owner(first))).await?,
         };
-        let (executor, deadline) = (executor.clone(), plan.deadline);
-        Ok(Self { number, executor, route, deadline, after, state: Mutex::new(state) })
+        if database != first
+            && !router.is_same(router.owner(database), begun.site)
+            && !router.is_same(self.executor.locate(database, deadline).await?, begun.site)
+        {
+            return Err(spans_clusters("a transaction", first, database));
+        }
+        Ok(begun)
+    }
+
+    fn site(&self, begun: &Begun) -> &Site {
+        self.executor.router.site(begun.site)
     }
 
     pub async fn execute(&self, command: &Command, deadline: Deadline) -> Result<Response> {
         let mut statement = Statement::start(self, command.is_write())?;
-        let deadline = deadline.min(self.deadline);
-        let envelope = Envelope { deadline, op_id: None, after: None, wants_position: false };
-        let result = match check_statement(command, deadline).and_then(|()| self.executor.admit()) {
-            Ok(_permit) => self.executor.exchange(&self.route, command, envelope, &mut None).await,
-            Err(error) => Err(Failure::NotSent(error)),
-        };
-        let result = result.map_err(|failure| self.fail(failure.into_error(), command.is_write()));
+        let result = self.send(command, deadline.min(self.plan.deadline)).await;
         statement.is_unsettled_write = false;
         result
+    }
+
+    async fn send(&self, command: &Command, deadline: Deadline) -> Result<Response> {
+        let fail = |error| self.fail(error, command.is_write());
+        check_statement(command, deadline).map_err(fail)?;
+        let begun = self.bind(command, deadline).await.map_err(|error| self.fail(error, true))?;
+        let _permit = self.executor.admit().map_err(fail)?;
+        let envelope = Envelope { deadline, op_id: None, after: None, wants_position: false };
+        let result = self.site(begun).exchange(&begun.route, command, envelope, &mut None).await;
+        result.map_err(|failure| fail(failure.into_error()))
     }
 
     /// Records an error if it ends the attempt, and returns the error to report. A read may fail on
     /// its own; a write may not.
     pub fn fail(&self, error: Error, is_fatal: bool) -> Error {
-        if is_stream_limit(&error) {
-            self.executor.cluster.overflow(&self.route);
+        if let Some(begun) = self.begun.get().filter(|_| is_stream_limit(&error)) {
+            self.site(begun).cluster.overflow(&begun.route);
         }
         let (error, is_fatal, is_retried) = self.classify(error, is_fatal);
         let mut state = lock(&self.state);
@@ -132,22 +203,34 @@ impl Attempt {
         let begin = lock(&self.state).begin.as_mut().and_then(Pending::try_take);
         // After a failed BEGIN, statements report only that the transaction is not open.
         let refusal = begin.and_then(|frames| frames[0].error());
-        let (error, is_fatal, lost_read_position) = match refusal {
-            Some(refusal) => {
-                let failure = self.executor.refused(&self.route, refusal, self.after);
+        let (error, is_fatal, lost_read_position) = match refusal.zip(self.begun.get()) {
+            Some((refusal, begun)) => {
+                let failure = self.site(begun).refused(&begun.route, refusal, begun.after);
                 let lost_read_position = matches!(failure, Failure::ReadPositionLost(_));
                 (failure.into_error(), true, lost_read_position)
             }
+            None if error.kind() == ErrorKind::Moved => (self.moved(error), true, false),
             None => (error, is_fatal, false),
         };
         let is_retried = lost_read_position
-            || error.kind() == ErrorKind::Connection
+            || matches!(error.kind(), ErrorKind::Connection | ErrorKind::Moved)
             || is_redirect(&error, self.executor.options())
             || matches!(
                 error.code(),
                 Some("TRANSACTION_CONFLICT" | "TRANSACTION_LOST" | "STALE_READ" | "OVERLOADED")
             );
         (error, is_fatal, is_retried)
+    }
+
+    /// Learns from a MOVED, which allows another attempt only for the first statement's database.
+    fn moved(&self, error: Error) -> Error {
+        let first = self.database.get().map_or("", |first| first);
+        let from = self.begun.get().map(|begun| Refuser { site: begun.site, sent_by: None });
+        match (self.executor.router.follow(&error, from), error.details()["database"].as_str()) {
+            (Err(invalid), _) => invalid,
+            (_, Some(other)) if other != first => spans_clusters("a transaction", first, other),
+            _ => error,
+        }
     }
 
     /// The error that makes another attempt worthwhile.
@@ -173,15 +256,18 @@ impl Attempt {
             }
             state.has_writes
         };
-        if self.deadline.has_passed() {
+        if self.plan.deadline.has_passed() {
             return Err(timed_out());
         }
+        // It had no statement.
+        let Some(begun) = self.begun.get() else { return Ok(()) };
+        command.site = begun.site;
         let without_txn = command.fields.clone();
         command.fields.set("txn", &self.number);
         let (op_id, sent_at) = (has_writes.then(|| self.executor.next_op_id()), SentAt::now());
         let envelope =
-            Envelope { deadline: self.deadline, op_id, after: None, wants_position: true };
-        let result = self.executor.exchange(&self.route, &command, envelope, &mut None).await;
+            Envelope { deadline: self.plan.deadline, op_id, after: None, wants_position: true };
+        let result = self.site(begun).exchange(&begun.route, &command, envelope, &mut None).await;
         lock(&self.state).is_released = result.is_ok();
         let (error, is_unknown) =
             match result.and_then(|it| it.frames[0].body().map(drop).map_err(Failure::Lost)) {
@@ -196,7 +282,7 @@ impl Attempt {
             };
         command.fields = without_txn;
         let result = match op_id {
-            Some(op_id) if is_unknown => self.resolve(&command, op_id, sent_at, error).await,
+            Some(op_id) if is_unknown => self.resolve(begun, &command, op_id, sent_at, error).await,
             _ => Err(error),
         };
         result.map_err(|error| {
@@ -209,23 +295,24 @@ impl Attempt {
     /// Asks the leader whether a COMMIT has committed. TRANSACTION_LOST means that it never will.
     async fn resolve(
         &self,
+        begun: &Begun,
         command: &Command,
         op_id: OpId,
         sent_at: SentAt,
         mut error: Error,
     ) -> Result<()> {
-        let window = self.route.connection.greeting.op_id_window;
+        let window = begun.route.connection.greeting.op_id_window;
         for failures in 1.. {
             let pause = backoff(failures, 10, 250);
-            if !self.deadline.allows(pause)
+            if !self.plan.deadline.allows(pause)
                 || !sent_at.is_within(window)
-                || self.executor.cluster.is_closed()
+                || self.site(begun).cluster.is_closed()
             {
                 break;
             }
             sleep(pause).await;
             let result =
-                self.executor.resume(command, self.deadline, Some(op_id), Some(sent_at)).await;
+                self.executor.resume(command, self.plan.deadline, Some(op_id), Some(sent_at)).await;
             match result.and_then(|response| response.frames[0].body().map(drop)) {
                 Err(last) if last.kind() != ErrorKind::TransactionLost => error = last,
                 settled => return settled,
@@ -246,8 +333,8 @@ impl Attempt {
             // Taking the response keeps the drop from sending a CANCEL.
             begin.try_take();
         }
-        if !state.is_released {
-            self.route.connection.notify(RequestType::Abort, &[("txn", self.number)]);
+        if let Some(begun) = self.begun.get().filter(|_| !state.is_released) {
+            begun.route.connection.notify(RequestType::Abort, &[("txn", self.number)]);
         }
     }
 }

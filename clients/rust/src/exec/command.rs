@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use super::router::{SiteId, HOME};
 use crate::net::cluster::Affinity;
 use crate::net::connection::{Chunks, Connection, Pending, Requests};
 use crate::net::time::{millis, Deadline};
@@ -49,6 +50,8 @@ pub struct Command {
     /// Whether this is a change of many documents that is continued until it is done.
     pub is_resumable: bool,
     pub affinity: Option<Affinity>,
+    /// The cluster of a command that is not routed.
+    pub site: SiteId,
 }
 
 /// The responses to a command. There is at least one frame, and none is an error.
@@ -84,6 +87,7 @@ impl Command {
             feature: None,
             is_resumable: false,
             affinity: None,
+            site: HOME,
         }
     }
 
@@ -96,6 +100,17 @@ impl Command {
         use RequestType::*;
         matches!(self.kind, CreateConsumer | AdvanceConsumer | DropConsumer)
             || matches!(self.kind, OpenChannel | ChannelWrite | DropChannel)
+    }
+
+    /// Whether the command goes to the owner of a database.
+    pub fn is_routed(&self) -> bool {
+        use RequestType::*;
+        match self.kind {
+            Compact | ListChannels => self.fields.has("database") || self.fields.has("collection"),
+            Commit | ListDatabases | LeaseSnapshot | MoveOut | MoveIn => false,
+            CreateUser | AlterUser | ChangePassword | DeleteUser => false,
+            kind => kind.takes("database"),
+        }
     }
 
     /// The time by which the node must stop early, so that its report of progress arrives in time.

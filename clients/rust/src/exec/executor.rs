@@ -1,29 +1,28 @@
 //! The retry loop, and the exchange of one attempt, which transactions share.
 
-use std::future::poll_fn;
-use std::pin::pin;
+use std::future::{poll_fn, Future};
+use std::pin::{pin, Pin};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::sleep;
 
 use super::command::{Command, Envelope, Mode, OpId, Response, Submitted};
 use super::retry::{is_deposed, Context, Failure, Retry, SentAt};
-use super::session::Session;
-use crate::net::cluster::{Cluster, Route};
+use super::router::{spans_clusters, Refuser, Router, Site, SiteId, HOME};
+use crate::net::cluster::Route;
 use crate::net::socket::lost;
 use crate::net::stream_queue::{is_stream_limit, Place};
 use crate::net::time::Deadline;
 use crate::wire::frame::Frame;
 use crate::wire::table::Access;
 use crate::wire::types::response;
-use crate::{lock, Error, ErrorKind, Options, Position, ReadPreference, Result};
+use crate::{lock, Error, ErrorKind, Options, Position, ReadPreference, RequestType, Result};
 
 /// The state that all handles of a client share. Dropping it closes the connections.
 pub struct Executor {
-    pub cluster: Arc<Cluster>,
-    pub session: Mutex<Session>,
+    pub router: Router,
     queue: Semaphore,
     client_id: [u8; 16],
     counter: AtomicU64,
@@ -31,7 +30,7 @@ pub struct Executor {
 
 impl Drop for Executor {
     fn drop(&mut self) {
-        self.cluster.close();
+        self.router.close();
     }
 }
 
@@ -43,12 +42,11 @@ impl Executor {
         getrandom::getrandom(&mut client_id).map_err(Error::configuration)?;
         crate::typed::note_process();
         let queue = Semaphore::new(options.max_queue.min(Semaphore::MAX_PERMITS));
-        let (cluster, session) = (Cluster::start(options)?, Mutex::default());
-        Ok(Self { cluster, session, queue, client_id, counter: AtomicU64::new(1) })
+        Ok(Self { router: Router::new(options)?, queue, client_id, counter: AtomicU64::new(1) })
     }
 
     pub fn options(&self) -> &Options {
-        &self.cluster.options
+        &self.router.home.cluster.options
     }
 
     /// A number that this client has not used before.
@@ -70,16 +68,37 @@ impl Executor {
         })
     }
 
-    /// The position that a read on this route must observe.
-    pub fn after(&self, route: &Route) -> Option<Position> {
-        route.is_clustered.then(|| lock(&self.session).seen).flatten()
+    /// Returns the owner of a database, by a read that follows its redirects. It is for an
+    /// operation with two databases, because a cluster that never had the second would create it.
+    pub fn locate<'a>(
+        &'a self,
+        database: &'a str,
+        deadline: Deadline,
+    ) -> Pin<Box<dyn Future<Output = Result<SiteId>> + Send + 'a>> {
+        let mut command = Command::new(RequestType::ListCollections, Duration::ZERO);
+        command.fields.set("database", database);
+        command.preference = Some(ReadPreference::PrimaryPreferred);
+        Box::pin(async move {
+            match self.execute(&command, deadline).await {
+                // A refusal also comes from the owner.
+                Err(error) if !matches!(error.code(), Some("NO_SUCH_DATABASE" | "FORBIDDEN")) => {
+                    Err(error)
+                }
+                _ => Ok(self.router.owner(database)),
+            }
+        })
     }
 
-    /// Waits while nodes ask for slower writes.
-    pub async fn pace(&self, deadline: Deadline) {
-        let pause = lock(&self.session).write_pause;
-        if !pause.is_zero() && deadline.allows(pause) {
-            Box::pin(sleep(pause)).await;
+    /// Refuses a rename whose new name leads to another cluster, where no request would find the
+    /// documents.
+    async fn check_destination(&self, command: &Command, deadline: Deadline) -> Result<()> {
+        let field = if command.kind == RequestType::RenameDatabase { "to" } else { "to_database" };
+        let Some(to) = command.fields.text(field) else { return Ok(()) };
+        let from = self.router.database_of(&command.fields);
+        let owner = self.locate(from, deadline).await?;
+        match self.router.is_same(owner, self.locate(to, deadline).await?) {
+            true => Ok(()),
+            false => Err(spans_clusters("a rename", from, to)),
         }
     }
 
@@ -115,20 +134,54 @@ impl Executor {
         let wants_position = retry.is_write || preference != ReadPreference::Primary;
         let is_repeatable = command.is_idempotent() && options.retry_writes;
         let mut place: Option<Box<Place>> = None;
+        let (router, has_moves) = (&self.router, self.router.has_moves());
+        // Later attempts leave this cluster only if it says so: no other knows the `op_id`.
+        let mut site_id = match has_moves && command.is_routed() {
+            true => router.owner(router.database_of(&command.fields)),
+            false => command.site,
+        };
+        let mut sent_by = None;
         loop {
-            if retry.is_write {
-                self.pace(deadline).await;
+            let site = router.site(site_id);
+            if site_id != HOME
+                && matches!(
+                    command.kind,
+                    RequestType::RenameCollection | RequestType::RenameDatabase
+                )
+                && retry.in_doubt_since.is_none()
+            {
+                Box::pin(self.check_destination(command, deadline)).await?;
             }
-            let preference = if retry.is_write || retry.needs_leader {
+            if retry.is_write {
+                site.pace(deadline).await;
+            }
+            let lacks_position = (has_moves || retry.moves.count > 0)
+                && preference != ReadPreference::Primary
+                && command.kind.access() == Access::Read
+                && lock(&site.session).needs_leader;
+            let preference = if retry.is_write || retry.needs_leader || lacks_position {
                 ReadPreference::Primary
             } else {
                 preference
             };
-            let mut route = self.cluster.select(preference, deadline).await?;
+            let mut route = match site.cluster.select(preference, deadline).await {
+                Ok(route) => route,
+                Err(error) => {
+                    router.forget(site_id);
+                    let was_remembered =
+                        site_id != HOME && retry.moves.count == 0 && command.is_routed();
+                    let is_free = retry.in_doubt_since.is_none() && deadline.allows(Duration::ZERO);
+                    if !was_remembered || !is_free {
+                        return Err(error);
+                    }
+                    site_id = HOME;
+                    continue;
+                }
+            };
             if place.is_some() {
-                self.cluster.reroute_to_least_loaded(&mut route);
+                site.cluster.reroute_to_least_loaded(&mut route);
             } else if let Some(affinity) = &command.affinity {
-                self.cluster.reroute_by(affinity, &mut route);
+                site.cluster.reroute_by(affinity, &mut route);
             }
             let window = route.connection.greeting.op_id_window.filter(|_| op_id.is_some());
             if !is_repeatable && retry.in_doubt_since.is_some_and(|since| !since.is_within(window))
@@ -136,15 +189,38 @@ impl Executor {
                 return Err(lost("the node would not recognize a retry"));
             }
             let after =
-                (command.kind.access() == Access::Read).then(|| self.after(&route)).flatten();
+                (command.kind.access() == Access::Read).then(|| site.after(&route)).flatten();
             let sent_at = retry.is_write.then(SentAt::now);
             let envelope = Envelope { deadline, op_id, after, wants_position };
-            let failure = match self.exchange(&route, command, envelope, &mut place).await {
-                Ok(response) => return Ok(response),
+            let failure = match site.exchange(&route, command, envelope, &mut place).await {
+                Ok(response) => {
+                    if lacks_position && response.frames[0].position.is_some() {
+                        lock(&site.session).needs_leader = false;
+                    }
+                    return Ok(response);
+                }
+                Err(Failure::Refused(error)) if error.kind() == ErrorKind::Moved => {
+                    let is_leader = preference == ReadPreference::Primary;
+                    let from = is_leader.then_some(Refuser { site: site_id, sent_by });
+                    let redirect = router.follow(&error, from)?;
+                    let own = command.is_routed().then(|| router.database_of(&command.fields));
+                    if error.details()["database"].as_str() != own {
+                        return Err(error);
+                    }
+                    retry.change_cluster(op_id.is_some(), redirect.is_outdated);
+                    // Only its leader can tell that the supposed owner has an earlier generation.
+                    let is_owner = own.is_some_and(|database| router.owner(database) == site_id);
+                    if is_leader || !is_owner || !redirect.is_outdated {
+                        (sent_by, site_id) = (Some(site_id), redirect.site);
+                    }
+                    place = None;
+                    Box::pin(sleep(retry.moves.pause_after(error, deadline)?)).await;
+                    continue;
+                }
                 Err(Failure::Refused(error)) if is_stream_limit(&error) => {
                     let queue = &route.connection.stream_queue;
                     let place = place.get_or_insert_with(|| Box::new(queue.join(error)));
-                    Box::pin(place.wait(deadline, || self.cluster.overflow(&route))).await?;
+                    Box::pin(place.wait(deadline, || site.cluster.overflow(&route))).await?;
                     continue;
                 }
                 Err(failure) => failure,
@@ -159,6 +235,21 @@ impl Executor {
                 Some(pause) if deadline.allows(pause) => Box::pin(sleep(pause)).await,
                 _ => return Err(failure.into_error()),
             }
+        }
+    }
+}
+
+impl Site {
+    /// The position that a read on this route must observe.
+    pub fn after(&self, route: &Route) -> Option<Position> {
+        route.is_clustered.then(|| lock(&self.session).seen).flatten()
+    }
+
+    /// Waits while nodes ask for slower writes.
+    pub async fn pace(&self, deadline: Deadline) {
+        let pause = lock(&self.session).write_pause;
+        if !pause.is_zero() && deadline.allows(pause) {
+            Box::pin(sleep(pause)).await;
         }
     }
 

@@ -4,4 +4,5 @@ pub mod attempt;
 pub mod command;
 pub mod executor;
 mod retry;
+pub mod router;
 mod session;

@@ -6,6 +6,7 @@
 
 use std::time::{Duration, Instant, SystemTime};
 
+use super::router::Moves;
 use crate::net::time::backoff;
 use crate::{Error, ErrorKind, Options};
 
@@ -82,6 +83,7 @@ pub struct Retry {
     pub in_doubt_since: Option<SentAt>,
     /// Whether later attempts go to the leader, whatever the read preference.
     pub needs_leader: bool,
+    pub moves: Moves,
     /// Attempts that reached no suitable node. They do not count against other limits.
     redirects: u32,
     tries: u32,
@@ -100,6 +102,13 @@ pub struct Context<'a> {
 impl Retry {
     pub fn new(is_write: bool, in_doubt_since: Option<SentAt>) -> Self {
         Self { is_write, in_doubt_since, ..Self::default() }
+    }
+
+    /// Starts over on another cluster. The last one would have responded to a known `op_id` with
+    /// its result, so only a write without one stays in doubt.
+    pub fn change_cluster(&mut self, has_op_id: bool, needs_leader: bool) {
+        self.in_doubt_since = self.in_doubt_since.filter(|_| !has_op_id);
+        (self.needs_leader, self.redirects, self.tries) = (needs_leader, 0, 0);
     }
 
     /// The pause before the next attempt; `None` if there is none.
@@ -173,7 +182,7 @@ impl Retry {
             .is_some_and(|code| code.starts_with("NO_SUCH_") || code.starts_with("CHANNEL_"));
         match self.in_doubt_since {
             Some(_) if !is_settled => error.into_unknown_outcome(),
-            _ => error,
+            _ => self.moves.conclude(error),
         }
     }
 }

@@ -1,4 +1,4 @@
-//! What a client remembers between operations: its positions in the log, and the pace of writes.
+//! What a client remembers about one cluster: its positions in the log, and the pace of writes.
 
 use std::time::{Duration, Instant};
 
@@ -18,9 +18,27 @@ pub struct Session {
     /// How long each write waits while nodes respond with SLOW_DOWN.
     pub write_pause: Duration,
     pause_changed_at: Option<Instant>,
+    /// The program has given a position, which may be that of another cluster.
+    pub has_given: bool,
+    /// The position that reads must observe is unknown until the leader has served one.
+    pub needs_leader: bool,
 }
 
 impl Session {
+    /// Makes reads observe a position that stands for writes of which it has seen no response.
+    pub fn require(&mut self, position: Position) {
+        self.seen = self.seen.max(Some(position));
+        self.written = self.written.max(Some(position));
+    }
+
+    /// Drops the positions if the program has given one, and returns whether it has.
+    pub fn drop_given(&mut self) -> bool {
+        if self.has_given {
+            (self.seen, self.written, self.needs_leader) = (None, None, true);
+        }
+        std::mem::take(&mut self.has_given)
+    }
+
     pub fn observe(&mut self, frame: &Frame, is_write: bool) {
         self.seen = self.seen.max(frame.position);
         if !is_write {

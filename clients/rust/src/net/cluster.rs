@@ -45,7 +45,7 @@ pub type Affinity = Arc<Mutex<Weak<Connection>>>;
 
 pub struct Cluster {
     pub options: Options,
-    connector: Connector,
+    connector: Arc<Connector>,
     runtime: Handle,
     topology: Mutex<Topology>,
     changed: Notify,
@@ -54,13 +54,45 @@ pub struct Cluster {
 impl Cluster {
     pub fn start(options: Options) -> Result<Arc<Self>> {
         let runtime = Handle::try_current().map_err(Error::configuration)?;
-        let (connector, (topology, changed)) = (Connector::new(&options)?, Default::default());
+        let connector = Arc::new(Connector::new(&options)?);
+        Ok(Self::start_with(options, connector, runtime))
+    }
+
+    /// Starts another cluster with the same credentials, options and runtime.
+    pub fn start_another(&self, hosts: Vec<Address>) -> Arc<Self> {
+        let options = Options { hosts, ..self.options.clone() };
+        Self::start_with(options, self.connector.clone(), self.runtime.clone())
+    }
+
+    fn start_with(options: Options, connector: Arc<Connector>, runtime: Handle) -> Arc<Self> {
+        let (topology, changed) = Default::default();
         let cluster = Arc::new(Self { options, connector, runtime, topology, changed });
         for address in &cluster.options.hosts {
             cluster.discover(&mut lock(&cluster.topology), address, false);
         }
         cluster.runtime.spawn(cluster.clone().watch_silence());
-        Ok(cluster)
+        cluster
+    }
+
+    /// Returns whether one of the addresses is of this cluster, and then adds the others.
+    pub fn claim(self: &Arc<Self>, addresses: &[Address]) -> bool {
+        let mut topology = lock(&self.topology);
+        let is_own = addresses.iter().any(|address| topology.node(address).is_some());
+        if is_own {
+            addresses.iter().for_each(|address| self.discover(&mut topology, address, false));
+        }
+        is_own
+    }
+
+    /// The id of the cluster or of its only node, if a connection has reported it.
+    pub fn id(&self) -> Option<String> {
+        let topology = lock(&self.topology);
+        topology.nodes.iter().find_map(|node| match node.status.as_ref().ok()? {
+            status if status.role != Role::Single => status.cluster_id.clone(),
+            _ => {
+                node.least_loaded(usize::MAX)?.1.greeting.fields["node_id"].as_str().map(Into::into)
+            }
+        })
     }
 
     pub fn close(&self) {

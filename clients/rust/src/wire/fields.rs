@@ -120,6 +120,11 @@ impl Fields {
         self.iter().find_map(|(each, value)| (each == name).then_some(value))
     }
 
+    /// The value of a field that is a string.
+    pub fn text(&self, name: &str) -> Option<&str> {
+        rmp::decode::read_str_from_slice(self.get(name)?).ok().map(|(text, _)| text)
+    }
+
     pub fn has(&self, name: &str) -> bool {
         self.get(name).is_some()
     }

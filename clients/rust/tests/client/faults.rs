@@ -1,7 +1,7 @@
 //! Lost and delayed responses, through a proxy in front of the shared node.
 
 use std::future::IntoFuture;
-use std::sync::atomic::{AtomicU8, AtomicUsize, Ordering::SeqCst};
+use std::sync::atomic::{AtomicBool, AtomicU8, AtomicUsize, Ordering::SeqCst};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,15 +14,17 @@ use crate::transactions::{increment, run};
 
 /// What happens to the next request of a type. 0 is no type.
 #[derive(Default)]
-struct Faults {
+pub struct Faults {
     /// The connection is closed instead of forwarding it.
     lose_request: AtomicU8,
     /// The connection is closed when its response arrives.
-    lose_response: AtomicU8,
+    pub lose_response: AtomicU8,
     /// It is discarded, and so is every other of its type.
     swallow: AtomicU8,
     swallowed: AtomicUsize,
     connections: AtomicUsize,
+    /// New connections are closed at once.
+    pub refuses: AtomicBool,
 }
 
 pub async fn frame(from: &mut (impl AsyncReadExt + Unpin)) -> std::io::Result<Vec<u8>> {
@@ -32,8 +34,11 @@ pub async fn frame(from: &mut (impl AsyncReadExt + Unpin)) -> std::io::Result<Ve
     from.read_exact(&mut frame[12..]).await.map(|_| frame)
 }
 
-async fn relay(mut client: TcpStream, faults: &Faults) -> std::io::Result<()> {
-    let mut node = TcpStream::connect(&NODE.address).await?;
+async fn relay(mut client: TcpStream, address: &str, faults: &Faults) -> std::io::Result<()> {
+    if faults.refuses.load(SeqCst) {
+        return Ok(());
+    }
+    let mut node = TcpStream::connect(address).await?;
     client.set_nodelay(true).and(node.set_nodelay(true))?;
     let ((mut requests, mut to_client), (mut responses, mut to_node)) =
         (client.split(), node.split());
@@ -67,22 +72,28 @@ async fn relay(mut client: TcpStream, faults: &Faults) -> std::io::Result<()> {
     tokio::select! { result = up => result, result = down => result }
 }
 
-/// A client behind the proxy, its collection with a counter at 0, and the proxy's faults.
-async fn proxied(options: &str) -> (Client, Collection, Arc<Faults>) {
+/// Starts a proxy in front of a node, and returns its address and faults.
+pub async fn proxy(node: &'static str) -> (String, Arc<Faults>) {
     let (listener, faults) =
         (TcpListener::bind("127.0.0.1:0").await.unwrap(), Arc::<Faults>::default());
-    let client = client_of(&listener.local_addr().unwrap().to_string(), options);
-    let shared = faults.clone();
+    let (address, shared) = (listener.local_addr().unwrap().to_string(), faults.clone());
     tokio::spawn(async move {
         while let Ok((socket, _)) = listener.accept().await {
             let faults = shared.clone();
             faults.connections.fetch_add(1, SeqCst);
             tokio::spawn(async move {
-                let _ = relay(socket, &faults).await;
+                let _ = relay(socket, node, &faults).await;
                 faults.connections.fetch_sub(1, SeqCst);
             });
         }
     });
+    (address, faults)
+}
+
+/// A client behind the proxy, its collection with a counter at 0, and the proxy's faults.
+async fn proxied(options: &str) -> (Client, Collection, Arc<Faults>) {
+    let (address, faults) = proxy(&NODE.address).await;
+    let client = client_of(&address, options);
     let c = client.collection(&unique("c"));
     c.put("counter", &doc! {"n": 0}).await.unwrap();
     (client, c, faults)

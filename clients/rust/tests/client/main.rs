@@ -12,6 +12,7 @@ mod faults;
 mod hostile;
 mod isolation;
 mod keys;
+mod moves;
 mod options;
 mod round_trip;
 mod scripted;

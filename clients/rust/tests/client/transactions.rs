@@ -10,7 +10,7 @@ use nexadb::{doc, Client, Collection, Document, Error, Result, Transaction, Tran
 
 use crate::support::{client, fails, unique};
 
-type Body<'a> = Pin<Box<dyn Future<Output = Result<()>> + Send + 'a>>;
+pub type Body<'a> = Pin<Box<dyn Future<Output = Result<()>> + Send + 'a>>;
 
 /// Boxing compiles `run` once for all tests.
 pub async fn run<'a>(
