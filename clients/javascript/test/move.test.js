@@ -216,6 +216,33 @@ describe('a moved database', () => {
     assert.deepEqual([await db.count('c'), await db.count('d')], [3, 4]);
   });
 
+  it('is remembered after a redirect from a directory, which has no position', async () => {
+    const firsts = [
+      (db) => db.create('c', {}),
+      (db) => db.createDatabase(db.database),
+      (db) => db.transaction((tx) => tx.create('c', {})),
+      async (db) => {
+        await clientOf(target, BUDGET_MS).createDatabase(db.database);
+        await (await db.watch('c').ready()).close();
+      },
+    ];
+    for (const generation of [0, 3]) {
+      for (const [index, first] of firsts.entries()) {
+        const database = `listed${generation}${index}`;
+        let redirects = 0;
+        const directory = await scripted((request, node) => {
+          if ([Type.PING, Type.STATUS, Type.BEGIN, Type.ABORT].includes(request.type)) return node.success(request, {});
+          redirects++;
+          return node.error(request, 'MOVED', { database, cluster: [target.address], generation });
+        });
+        const db = clientOf(directory, BUDGET_MS, { database });
+        await first(db);
+        await db.create('c', { _id: 'later', n: 1 });
+        assert.deepEqual([(await db.get('c', 'later')).n, redirects], [1, 1], String(first));
+      }
+    }
+  });
+
   it('is asked for at the configured cluster when the remembered one is gone', async () => {
     const third = closing(await startNode());
     const db = client('returned');
