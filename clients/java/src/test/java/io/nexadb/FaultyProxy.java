@@ -36,7 +36,7 @@ final class FaultyProxy implements AutoCloseable {
     private final AtomicReference<RequestType> trigger = new AtomicReference<>();
     private final CompletableFuture<Void> resumed = new CompletableFuture<>();
     private final List<Socket> clients = new CopyOnWriteArrayList<>();
-    private final Map<Integer, String> redirected = new ConcurrentHashMap<>();
+    private final Map<Integer, Map<String, ?>> redirected = new ConcurrentHashMap<>();
     private volatile Fault fault;
 
     FaultyProxy(TestNode target) throws IOException {
@@ -65,7 +65,13 @@ final class FaultyProxy implements AutoCloseable {
 
     /** Answers all requests of a type with a MOVED that names this proxy. */
     void redirect(RequestType type, String database) {
-        redirected.put(type.code, database);
+        redirect(type, database, "127.0.0.1:" + listener.getLocalPort(), 0);
+    }
+
+    /** Answers them with a MOVED that has no position. */
+    void redirect(RequestType type, String database, String address, int generation) {
+        redirected.put(type.code, Map.of("code", "MOVED", "error", "moved", "database", database,
+                "cluster", List.of(address), "generation", generation));
     }
 
     void resume() {
@@ -114,9 +120,7 @@ final class FaultyProxy implements AutoCloseable {
                     requests.computeIfAbsent((int) header[5], type -> new CopyOnWriteArrayList<>()).add(body);
                 }
                 if (isRequest && redirected.containsKey((int) header[5])) {
-                    from.getOutputStream().write(response(0x82, header, body, Map.of("code", "MOVED", "error", "moved",
-                            "database", redirected.get((int) header[5]),
-                            "cluster", List.of("127.0.0.1:" + listener.getLocalPort()))));
+                    from.getOutputStream().write(response(0x82, header, body, redirected.get((int) header[5])));
                     continue;
                 }
                 if (active.get() == (isRequest ? Fault.DELAY_REQUEST : Fault.DELAY_RESPONSE)) {

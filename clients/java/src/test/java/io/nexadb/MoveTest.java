@@ -25,6 +25,7 @@ import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.function.LongConsumer;
 import java.util.stream.LongStream;
@@ -294,6 +295,33 @@ public class MoveTest {
             NexaCollection<Document> c = db.withTimeout(Duration.ofSeconds(1)).collection("c");
             assertEquals("MOVED", Support.fails(ServerException.class, "moved", () -> c.insert(new Document())).code());
             assertTrue(proxy.count(RequestType.CREATE) < 20);
+        }
+    }
+
+    @Test
+    public void aRedirectFromADirectoryIsRemembered() throws Exception {
+        for (int generation : List.of(0, 3)) {
+            assertRemembered(RequestType.CREATE, generation, db -> db.collection("c").insert(new Document()));
+            assertRemembered(RequestType.CREATE, generation, db -> insertInto(db, List.of(db.name())));
+            assertRemembered(RequestType.CREATE_DATABASE, generation,
+                    db -> db.command(RequestType.CREATE_DATABASE, Map.of("database", db.name())));
+            assertRemembered(RequestType.SUBSCRIBE_CHANGES, generation, db -> {
+                connect(target.uri(), db.name()).collection("c").insert(new Document());
+                db.watch(new SubscribeChangesOptions()).close();
+            });
+        }
+    }
+
+    /** Only the first call is redirected, by a cluster that has never had its database. */
+    private void assertRemembered(RequestType type, int generation, Consumer<NexaDatabase> first) throws Exception {
+        try (FaultyProxy directory = new FaultyProxy(source)) {
+            String database = Support.uniqueName();
+            directory.redirect(type, database, target.address(), generation);
+            NexaDatabase db = connect(directory.uri(), database);
+            first.accept(db);
+            db.collection("c").put("later", Document.of("n", 1));
+            assertEquals(1, counter(connect(target.uri(), database), "later"));
+            assertEquals(1, directory.count(type));
         }
     }
 
