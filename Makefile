@@ -12,7 +12,7 @@ TEST   := { python3 -c 'import tomllib' 2>/dev/null || $(SETUP) test; } && Tests
 only   := $(if $(value ONLY),'$(subst ','\'',$(value ONLY))')
 
 # `make bench-NAME` runs Tests/bench/run.py NAME.
-BENCHMARKS := backups deployed growth http import indexes mixed moves page replicas replication reports scaling shapes soak stages streams tenants text tracing transactions values vectors
+BENCHMARKS := backups clusters deployed growth http import indexes mixed moves page replicas replication reports scaling shapes soak stages streams tenants text tracing transactions values vectors
 PIP_text    := tantivy==0.27.0
 PIP_vectors := numpy faiss-cpu hnswlib
 PIP_page    := $(PIP_text) $(PIP_vectors)

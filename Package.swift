@@ -222,6 +222,7 @@ let replication = folder(
     "Replication",
     module("NexaReplication", ["NexaReplicationOptions", "NexaStorage", "NexaWire"]),
     module("NexaCluster", ["NexaReplication", "NexaSettings"], inlined),
+    module("NexaDirectory", ["NexaCluster"], unoptimised),
     module("NexaWitness", ["NexaReplication", "NexaSettings"], unoptimised))
 
 let backup = folder(
@@ -238,7 +239,8 @@ let server = folder(
     module(
         "NexaCommands",
         [
-            "NexaAccess", "NexaAggregation", "NexaBlockingClient", "NexaIndexes", "NexaResources", "NexaTelemetry",
+            "NexaAccess", "NexaAggregation", "NexaBlockingClient", "NexaDirectory", "NexaIndexes", "NexaResources",
+            "NexaTelemetry",
             "NexaTransactions",
         ]),
     module("NexaServer", ["NexaCommands", .product(name: "UnixSignals", package: "swift-service-lifecycle")]),
@@ -262,7 +264,8 @@ let tools = folder(
     module(
         "NexaTools",
         [
-            "CMachine", "CTerminal", "NexaAccess", "NexaBackup", "NexaBench", "NexaClientConfiguration", "NexaDoctor",
+            "CMachine", "CTerminal", "NexaAccess", "NexaBackup", "NexaBench", "NexaClientConfiguration", "NexaDirectory",
+            "NexaDoctor",
             "NexaShell", "NexaTransfer", "NexaWitness", .product(name: "ArgumentParser", package: "swift-argument-parser"),
         ], unoptimised))
 

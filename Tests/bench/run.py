@@ -24,6 +24,7 @@ from runner import Bench  # noqa: E402
 BENCHMARKS = {
     "compare": ("compare", "NexaDB beside MongoDB, Redis, Valkey and RocksDB"),
     "backups": ("backups", "WAL archiving and restores"),
+    "clusters": ("clusters", "Writes of one and four clusters in a directory"),
     "deployed": ("deployed", "A cluster with TLS, users and slow syncs, beside MongoDB"),
     "growth": ("growth", "A load of 20 million orders, a scan and a new follower"),
     "http": ("http_binary", "HTTP against the binary protocol"),

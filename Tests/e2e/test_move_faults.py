@@ -1,10 +1,13 @@
-"""A database moves back and forth between two clusters under load, with a fault at a step of each move.
+"""A database moves back and forth between two clusters of a directory under load, with a fault at a step of each move.
 
-`make test-all` makes one move for each kind of fault. `make soak` makes 200: every fault before and
+`make test-all` makes one move for each kind of fault. `make soak` makes 260: every fault before and
 after every step.
 """
+import base64
 import collections
+import contextlib
 import itertools
+import json
 import os
 import signal
 import subprocess
@@ -18,15 +21,16 @@ from rig.append_workload import INDEX_KEYS, INDEXED, Attempt
 from rig.list_append import COMMITTED, Transaction, check
 from rig.move_workload import ACCOUNTS, BALANCE, COUNTERS, ROLES, Step
 from rig.moves import image
-from rig.node import BINARY, environment
+from rig.node import BINARY, DIRECT, environment
 from rig.scale import scaled
 from rig.scene import default_cluster
+from rig.thirdparty import ETCD, EtcdMember
 from rig.workload import Workload
 
 STEPS = [(wire.MOVE_OUT, step) for step in ("begin", "schema", "scan", "log", "fence", "release", "confirm")] + [
     (wire.MOVE_IN, step) for step in ("begin", "schema", "write", "hash", "ready")] + [(wire.ADOPT_DATABASE, "secret")]
 FAULTS = ["kill the mover", "kill the mover and abort", "outrun the mover", "partition the mover",
-          "kill the source", "kill the target", "partition the source", "partition the target"]
+          "kill the source", "kill the target", "partition the source", "partition the target", "kill etcd", "partition etcd"]
 CUTOVER = ("fence", "ready", "release", "secret")
 
 
@@ -45,7 +49,8 @@ class Others(Workload):
 
 
 class Scene:
-    def __init__(self, directory, network, clusters, workload):
+    def __init__(self, directory, network, clusters, etcd, workload):
+        self.etcd = etcd
         self.network, self.workload, self.host = network, workload, network.add_host()
         self.source, self.target = clusters
         self.library, self.movers = directory / "stepstop.so", []
@@ -74,6 +79,8 @@ class Scene:
         assert os.waitid(os.P_PID, mover.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT).si_code == os.CLD_STOPPED, mover.communicate()[0]
         if "mover" in fault:
             self.disturb_mover(fault, mover)
+        elif "etcd" in fault:
+            self.disturb_etcd(fault, mover)
         else:
             self.disturb_leader(fault, mover)
         for cluster in (self.source, self.target):
@@ -81,6 +88,25 @@ class Scene:
             cluster.settle(cluster.wait_leader())
         self.source, self.target = self.target, self.source
         self.wait_progress()
+        self.source.wait(lambda: self.listed_cluster() == self.source.wait_leader().replication()["cluster_id"], "the owner's entry in etcd")
+
+    def listed_cluster(self):
+        body = json.dumps({"key": base64.b64encode(b"/nexadb/default/directory/databases/shop").decode()}).encode()
+        with contextlib.suppress(OSError), DIRECT.open(f"http://{self.etcd.ip}:2379/v3/kv/range", body, timeout=5) as response:
+            return json.loads(base64.b64decode(json.load(response)["kvs"][0]["value"]))["cluster"]
+
+    def disturb_etcd(self, fault, mover):
+        """The move completes without it, and the application continues."""
+        if "kill" in fault:
+            self.etcd.kill()
+        else:
+            self.network.split([self.etcd.host], [self.host, *(node.host for node in self.source.nodes + self.target.nodes)])
+        mover.send_signal(signal.SIGCONT)
+        self.finish(mover)
+        self.wait_progress()
+        self.network.heal()
+        if not self.etcd.alive():
+            self.etcd.spawn()
 
     def disturb_mover(self, fault, mover):
         """The database must get an owner without it."""
@@ -109,7 +135,7 @@ class Scene:
         if "kill" in fault:
             leader.kill()
         else:
-            self.network.split([leader.host], [self.host, *(node.host for node in self.source.nodes + self.target.nodes if node is not leader)])
+            self.network.split([leader.host], [self.host, self.etcd.host, *(node.host for node in self.source.nodes + self.target.nodes if node is not leader)])
         mover.send_signal(signal.SIGCONT)
         self.finish(mover)
         self.network.heal()
@@ -133,20 +159,27 @@ def plan(rng):
     return list(itertools.islice(itertools.cycle(few + [case for case in cases if case not in few]), scaled(len(few), len(cases), "NEXA_MOVES")))
 
 
+@pytest.mark.skipif(not ETCD, reason="no etcd: `Tests/scripts/setup.sh e2e` installs etcd-server")
 @pytest.mark.timeout(scaled(600, 7200))
 def test_nothing_is_lost_or_applied_twice_and_no_error_reaches_the_program(tmp_path, network, rng, report):
     for name in "ab":
         (tmp_path / name).mkdir()
     clusters, scene = [default_cluster(tmp_path / name, network) for name in "ab"], None
+    host = network.add_host()
+    etcd = EtcdMember(tmp_path / "etcd", host, [host])
+    for node in clusters[0].nodes + clusters[1].nodes:
+        node.options += ["--directory", f"etcd://{etcd.ip}:2379"]
     try:
-        with clusters[0].start()[0].wire() as link:
+        etcd.spawn()
+        clusters[0].start().wait(lambda: clusters[0][0].metric("nexadb_directory_leased"), "a lease in the directory")
+        with clusters[0][0].wire() as link:
             populate(link)
         clusters[1].start()
         addresses = [node.address for node in clusters[0].nodes]
         addresses[-1] += "/shop"
         with (Appends(addresses, tmp_path / "history", arguments=(str(rng.random()), "concurrent")) as appends,
               Others(addresses, tmp_path / "steps") as others):
-            scene, cases = Scene(tmp_path, network, clusters, others), plan(rng)
+            scene, cases = Scene(tmp_path, network, clusters, etcd, others), plan(rng)
             for fault, (kind, step), is_after in cases:
                 print(f"{time.monotonic():.3f} {fault} {'after' if is_after else 'before'} {kind:#x} {step}")
                 scene.move(fault, kind, step, is_after)
@@ -157,8 +190,8 @@ def test_nothing_is_lost_or_applied_twice_and_no_error_reaches_the_program(tmp_p
         for mover in scene.movers if scene else ():
             mover.kill()
             mover.wait()
-        for cluster in clusters:
-            cluster.kill()
+        for each in (*clusters, etcd):
+            each.kill()
     lists = {document["_id"]: document["values"] for documents in final.values() for document in documents if "values" in document}
     anomalies = check([Transaction(each.operations, each.began, each.ended, each.outcome, each.role != "follower read") for each in attempts], lists)
     values = collections.defaultdict(list)

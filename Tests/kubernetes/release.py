@@ -82,12 +82,14 @@ class Release:
     def tool(self, *arguments: object, member: int = 0) -> str:
         return self.kubectl("exec", f"{self.name}-{member}", "--", "nexadb", *arguments)
 
-    def users(self) -> dict[str, str]:
-        """The role of each user, as the generated admin lists them."""
+    def as_admin(self, *arguments: object) -> str:
         secret = self.secret("auth")
-        table = self.kubectl("exec", "-i", f"{self.name}-0", "--", "bash", "/scripts/login.sh", secret["admin-username"], "user", "list",
-                             stdin=secret["admin-password"])
-        return dict(row.split()[:2] for row in table.splitlines())
+        return self.kubectl("exec", "-i", f"{self.name}-0", "--", "bash", "/scripts/login.sh", secret["admin-username"], *arguments,
+                            stdin=secret["admin-password"])
+
+    def users(self) -> dict[str, str]:
+        """The role of each user."""
+        return dict(row.split()[:2] for row in self.as_admin("user", "list").splitlines())
 
     def leader(self) -> str:
         return re.search(r"^(\S+) +\S+ +leader ", self.tool("cluster", "status", "localhost"), re.M)[1]

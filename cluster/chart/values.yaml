@@ -40,6 +40,11 @@ memoryPercent: 60
 # Further settings of docs/reference/configuration.md. Quote "on" and "off".
 settings: {}
 
+# etcd://HOST:PORT,...[/NAME]: releases with the same directory share one connection string.
+directory: ""
+# A release in this namespace whose generated users and CA this one uses too.
+sharesSecretsWith: ""
+
 auth:
   # Raise it to create users with new passwords. The earlier ones stay valid.
   generation: 1

@@ -122,7 +122,11 @@ extension Executor {
         case .snapshotBegin, .snapshotGet, .snapshotDone:
             return try SnapshotCommands(node: node).run(call, payload, output) { respondNotFound(call, lsn: 0, output) }
         case .snapshotHash: return .continuing(SnapshotHash(node.store))
-        case .subscribeChanges: return try subscriptions.subscribe(payload, session)
+        case .subscribeChanges:
+            if node.directory != nil, let database = try subscriptions.changeFilter(session).database {
+                try checkDirectory(database, directoryNeed(of: call.type), &call)
+            }
+            return try subscriptions.subscribe(payload, session)
         case .unsubscribeChanges: return try subscriptions.unsubscribe()
         case .createConsumer, .advanceConsumer, .dropConsumer:
             return respond(try ConsumerCommands(executor: self).change(&call, payload, session), call, session, output)

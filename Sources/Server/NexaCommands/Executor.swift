@@ -186,7 +186,7 @@ package final class Executor {
     {
         if !session.isUnlimited { try access.authorize(call.type, session, payload) }
         if session.hasLimits {
-            if catalog.hasClosedDatabases { try checkPlacement(&call, session) }
+            if catalog.hasClosedDatabases || node.directory != nil { try checkPlacement(&call, session) }
             try checkLimits(call.type, session)
         }
         if let task { describe(to: task, session) }

@@ -120,6 +120,11 @@ final class Gateway: Sendable {
     }
 
     private func answer(to request: Request, _ problem: Problem, _ requestID: RequestID) -> Answer {
+        var problem: Problem = problem
+        if let origin = problem.owningGateway {
+            problem.status = 307
+            problem.fields[.location] = origin + request.path + (request.query.map { "?" + $0 } ?? "")
+        }
         let body = JSONBody(style: .compact)
         body.append(problem, instance: request.path, requestID: requestID.text)
         var answer = Answer(status: problem.status, json: body.output, type: MediaType.problem)

@@ -6,8 +6,18 @@
 {{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
 {{- end }}
 
+{{- /* The prefix of the Secrets of the release that `sharesSecretsWith` names, if any. */}}
+{{- define "nexadb.sibling" -}}
+{{ with .Values.sharesSecretsWith }}{{ include "nexadb.name" (dict "Release" (dict "Name" .)) }}{{ end }}
+{{- end }}
+
+{{- /* Empty if this release generates its users. */}}
+{{- define "nexadb.existingAuth" -}}
+{{ with include "nexadb.sibling" . }}{{ . }}-auth{{ else }}{{ .Values.auth.existingSecret }}{{ end }}
+{{- end }}
+
 {{- define "nexadb.authSecret" -}}
-{{ .Values.auth.existingSecret | default (print (include "nexadb.name" .) "-auth") }}
+{{ include "nexadb.existingAuth" . | default (print (include "nexadb.name" .) "-auth") }}
 {{- end }}
 
 {{- define "nexadb.tlsSecret" -}}
@@ -118,6 +128,7 @@ env:
   - {name: NEXADB_TLS_CLIENT_KEY, value: /tls/tls.key}
   {{- $_ := set $settings "tls-ca" $authority }}
   {{- end }}
+  {{- with $values.directory }}{{ $_ := set $settings "directory" . }}{{ end }}
   {{- if $values.tls.login }}{{ $_ := set $settings "tls-login" true }}{{ end }}
   {{- if ($values.audit).enabled }}{{ $_ := set $settings "audit-log" "stdout" }}{{ end }}
   {{- range $setting, $value := $settings }}

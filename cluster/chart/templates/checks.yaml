@@ -33,7 +33,13 @@
 {{- if and .Values.tls.existingSecret (ne (.Values.tls.authorities | default (list 1) | toJson) "[1]") }}
 {{- fail "tls.authorities has no effect with tls.existingSecret" }}
 {{- end }}
-{{- range $name, $managed := dict "tls-ca" .Values.tls.mutual "tls-login" .Values.tls.login "audit-log" (.Values.audit).enabled }}
+{{- if and .Values.sharesSecretsWith (or .Values.auth.existingSecret .Values.tls.existingSecret) }}
+{{- fail "sharesSecretsWith is for generated Secrets: give both releases your own instead" }}
+{{- end }}
+{{- if eq (include "nexadb.sibling" .) (include "nexadb.name" .) }}
+{{- fail "sharesSecretsWith must name another release" }}
+{{- end }}
+{{- range $name, $managed := dict "directory" .Values.directory "tls-ca" .Values.tls.mutual "tls-login" .Values.tls.login "audit-log" (.Values.audit).enabled }}
 {{- if and $managed (hasKey ($.Values.settings | default dict) $name) }}
 {{- fail (printf "settings.%s is managed by the chart with these values" $name) }}
 {{- end }}

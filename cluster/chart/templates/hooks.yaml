@@ -25,7 +25,7 @@ spec:
         {{- else }}
         - {name: MEMBERS, value: {{ quote $.Values.members.count }}}
         - {name: OLDEST_GENERATION, value: {{ int $.Values.auth.oldestGeneration | quote }}}
-        - {name: GENERATED_ADMIN, value: "{{ if not $.Values.auth.existingSecret }}chart-admin-{{ int $.Values.auth.generation }}{{ end }}"}
+        - {name: GENERATED_ADMIN, value: "{{ if not (include "nexadb.existingAuth" $) }}chart-admin-{{ int $.Values.auth.generation }}{{ end }}"}
         {{- end }}
         {{- if $early }}
         - {name: ROLLOUT, value: {{ include "nexadb.rollout" $ | quote }}}

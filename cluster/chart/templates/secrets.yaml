@@ -8,7 +8,7 @@ Secrets are immutable: Kubernetes then refuses a second rendering, which would l
 {{- $name := include "nexadb.name" . }}
 {{- $generates := not (and .Values.auth.existingSecret .Values.tls.existingSecret) }}
 {{- $immutable := and $generates (not (lookup "v1" "Secret" .Release.Namespace "")) | ternary "immutable: true" "" }}
-{{- if not .Values.auth.existingSecret }}
+{{- if not (include "nexadb.existingAuth" .) }}
 {{- $old := (lookup "v1" "Secret" .Release.Namespace (print $name "-auth")).data | default dict }}
 {{- $data := pick $old "previous-admin-username" "previous-admin-password" }}
 {{- range $role := list "admin" "app" "node" }}
@@ -44,14 +44,18 @@ data: {{ set $data "uri" (b64enc $uri) | toJson }}
 {{- $bundle := "" }}
 {{- range $number := $numbers }}
 {{- $suffix := eq $number "1" | ternary "-ca" (print "-ca-" $number) }}
-{{- $ca := (lookup "v1" "Secret" $.Release.Namespace (print $name $suffix)).data }}
+{{- $sibling := include "nexadb.sibling" $ }}
+{{- $ca := (lookup "v1" "Secret" $.Release.Namespace (print ($sibling | default $name) $suffix)).data }}
 {{- if $ca }}
 {{- $ca = buildCustomCert (get $ca "tls.crt") (get $ca "tls.key") }}
+{{- else if $sibling }}
+{{- fail (printf "sharesSecretsWith: this namespace has no Secret %s%s" $sibling $suffix) }}
 {{- else }}
 {{- $ca = genCAWithKey (print $name " CA" (eq $number "1" | ternary "" (print " " $number))) 7300 (genPrivateKey "ecdsa") }}
 {{- end }}
 {{- if not $bundle }}{{ $signer = $ca }}{{ end }}
 {{- $bundle = print $bundle $ca.Cert }}
+{{- if not $sibling }}
 ---
 apiVersion: v1
 kind: Secret
@@ -60,6 +64,7 @@ kind: Secret
 type: kubernetes.io/tls
 {{ $immutable }}
 data: {{ dict "tls.crt" (b64enc $ca.Cert) "tls.key" (b64enc $ca.Key) | toJson }}
+{{- end }}
 {{- end }}
 
 {{- /* Pods get a Secret at different times, so the old and the new one must trust each other. */}}
@@ -80,7 +85,7 @@ data: {{ dict "tls.crt" (b64enc $ca.Cert) "tls.key" (b64enc $ca.Key) | toJson }}
 {{- /* With tls.login, a certificate's common name is its user. */}}
 {{- $certificates := dict "-tls" (dict "user" $name "addresses" (list "127.0.0.1") "names" $names) }}
 {{- if .Values.tls.mutual }}
-{{- $user := .Values.auth.existingSecret | empty | ternary (printf "chart-app-%d" (int .Values.auth.generation)) (print $name "-client") }}
+{{- $user := include "nexadb.existingAuth" . | empty | ternary (printf "chart-app-%d" (int .Values.auth.generation)) (print $name "-client") }}
 {{- $_ := set $certificates "-client" (dict "user" $user "addresses" list "names" list) }}
 {{- end }}
 {{- range $suffix, $subject := $certificates }}

@@ -121,6 +121,15 @@ extension CollectionTable {
 extension CatalogView {
     package func placement(of database: String) -> Placement? { table.placements[database] }
 
+    /// The generation of each database that this cluster owns, but for the one that every cluster has.
+    package var ownedGenerations: [String: UInt64] {
+        var owned: [String: UInt64] = [:]
+        for name in table.databases.keys where name != Self.defaultDatabase && placement(of: name)?.servesReads ?? true {
+            owned[name] = placement(of: name)?.generation ?? 0
+        }
+        return owned
+    }
+
     /// Those that are fenced, or whose release the target has not acknowledged.
     package var unsettledDatabases: [String] { table.unsettled.keys }
     package func takesWrites(_ database: String) -> Bool { table.closed[database] == nil }

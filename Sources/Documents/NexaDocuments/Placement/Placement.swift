@@ -76,12 +76,12 @@ package struct Placement: Equatable, Sendable {
     }
 
     /// Sends a client to `peer`.
-    package func redirect(_ database: String) -> DocumentError {
+    package func redirect(_ database: String, _ details: [MessagePackValue.Entry] = []) -> DocumentError {
         let position: [MessagePackValue.Entry] =
             continuation.map(\.log.record).map {
                 [.init("epoch", .uint($0.epoch)), .init("lsn", .uint($0.lsn))]
             } ?? []
-        return Self.moved(database, isImport ? "is still on" : "has moved to", peer, generation, position)
+        return Self.moved(database, isImport ? "is still on" : "has moved to", peer, generation, position + details)
     }
 
     /// Sends a change stream of an earlier generation to the cluster whose WAL has its next events.
@@ -89,7 +89,7 @@ package struct Placement: Equatable, Sendable {
         Self.moved(database, "has the changes after this token on", formerOwners[Int(earlier)], earlier, [.init("history", true)])
     }
 
-    private static func moved(
+    package static func moved(
         _ database: String, _ verb: String, _ cluster: [String], _ generation: UInt64, _ details: [MessagePackValue.Entry]
     ) -> DocumentError {
         DocumentError(

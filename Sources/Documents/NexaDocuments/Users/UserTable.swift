@@ -16,6 +16,8 @@ package struct UserTable: Sendable {
 
     package func user(withKeyHash hash: [UInt8]) -> User? { owners[hash].flatMap { users[$0] } }
 
+    package func hasGrants(in database: String) -> Bool { users.values.contains { !$0.grants(in: database).isEmpty } }
+
     package func hasKey(expiringIn span: ClosedRange<Int64>) -> Bool { expiries.values.contains(where: span.contains) }
 
     /// Whether this user is the only admin: without one, the accounts could not be changed any more.

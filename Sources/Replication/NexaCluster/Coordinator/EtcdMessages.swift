@@ -13,6 +13,8 @@ package struct EtcdRequest: Sendable {
     package let path: String
     package let body: String
 
+    package init(path: String, body: String) { (self.path, self.body) = (path, body) }
+
     /// Without `serializable` a read is linearizable.
     package static func read(_ key: String) -> EtcdRequest {
         EtcdRequest(path: "/v3/kv/range", body: JSONText.write(.map([.init("key", text(key.utf8))])))
@@ -36,7 +38,7 @@ package struct EtcdRequest: Sendable {
             body: JSONText.write(.map([.init("name", .string(user)), .init("password", .string(password))])))
     }
 
-    private static func text(_ bytes: some Sequence<UInt8>) -> MessagePackValue {
+    package static func text(_ bytes: some Sequence<UInt8>) -> MessagePackValue {
         .string(Array(bytes).withUnsafeBytes { String(decoding: Base64.encode($0), as: UTF8.self) })
     }
 }

@@ -1,100 +1,22 @@
-// The leadership record in etcd, accessed through its JSON gateway. A write is a compare-and-swap on
-// the key's revision; there is no lease and no keep-alive.
-//
-// Endpoints are tried in turn, starting with the last that responded. A write may therefore be sent
-// twice. The second then finds a newer revision, and the caller reads the record again.
+// The leadership record in etcd. A write is a compare-and-swap on the key's revision; there is no
+// lease and no keep-alive.
 
 import NIOCore
-import NIOHTTP1
 import NexaReplication
-import NexaSettings
 
 package final class EtcdRecord: SharedRecord {
-    private struct State {
-        var first = 0
-        var token: String?
-    }
-
-    private let connection: CoordinatorConnection
-    private let endpoints: [String]
+    private let client: EtcdClient
     private let key: String
-    private let credentials: CoordinatorCredentials?
-    private let state: NIOLoopBoundBox<State>
 
-    init(connection: CoordinatorConnection, endpoints: [String], name: String, credentials: CoordinatorCredentials?) {
-        self.connection = connection
-        self.endpoints = endpoints
-        self.credentials = credentials
-        key = "/nexadb/\(name)/leadership"
-        state = .makeBoxSendingValue(State(), eventLoop: connection.eventLoop)
-    }
+    init(_ client: EtcdClient, name: String) { (self.client, key) = (client, "/nexadb/\(name)/leadership") }
 
     package func read(_ deliver: @escaping @Sendable (Result<SharedValue?, SharedRecordFailure>) -> Void) {
-        perform(.read(key)).flatMapThrowing { try $0.value() }.deliver(deliver)
+        client.perform(.read(key)).flatMapThrowing { try $0.value() }.deliver(deliver)
     }
 
     package func write(
         _ bytes: [UInt8], over version: UInt64, _ deliver: @escaping @Sendable (Result<Bool, SharedRecordFailure>) -> Void
     ) {
-        perform(.write(bytes, to: key, over: version)).map(\.isWritten).deliver(deliver)
-    }
-
-    private func perform(_ request: EtcdRequest) -> EventLoopFuture<EtcdResponse> {
-        connection.eventLoop.flatSubmit {
-            self.perform(request, triesLeft: self.endpoints.count, until: .now() + .seconds(1), mayAuthenticate: true)
-        }
-    }
-
-    /// Authenticates if necessary, and tries the next endpoint on failure.
-    private func perform(
-        _ request: EtcdRequest, triesLeft: Int, until deadline: NIODeadline, mayAuthenticate: Bool
-    ) -> EventLoopFuture<EtcdResponse> {
-        let endpoint = endpoints[state.value.first]
-        return token(endpoint).flatMap { token in self.send(request, to: endpoint, token) }
-            .flatMapThrowing { response in
-                if let refusal = response.refusal, !response.needsAuthentication {
-                    throw SharedRecordFailure("\(endpoint): \(refusal)")
-                }
-                return response
-            }
-            .flatMap { response in
-                guard response.needsAuthentication else { return self.connection.eventLoop.makeSucceededFuture(response) }
-                self.state.value.token = nil
-                guard mayAuthenticate, self.credentials != nil else {
-                    return self.connection.eventLoop.makeFailedFuture(
-                        SharedRecordFailure("\(endpoint): \(response.refusal ?? "")"))
-                }
-                return self.perform(request, triesLeft: triesLeft, until: deadline, mayAuthenticate: false)
-            }
-            .flatMapError { error in
-                self.state.value.first = (self.state.value.first + 1) % self.endpoints.count
-                guard triesLeft > 1, .now() < deadline else { return self.connection.eventLoop.makeFailedFuture(error) }
-                return self.perform(request, triesLeft: triesLeft - 1, until: deadline, mayAuthenticate: mayAuthenticate)
-            }
-    }
-
-    /// Nil where no user is configured.
-    private func token(_ endpoint: String) -> EventLoopFuture<String?> {
-        guard let credentials, let user = credentials.user, state.value.token == nil else {
-            return connection.eventLoop.makeSucceededFuture(state.value.token)
-        }
-        return send(.logIn(user, credentials.password), to: endpoint, nil).flatMapThrowing { response in
-            guard let token = response.token else {
-                throw SharedRecordFailure("\(endpoint): \(response.refusal ?? "it returned no token")")
-            }
-            self.state.value.token = token
-            return token
-        }
-    }
-
-    private func send(_ request: EtcdRequest, to endpoint: String, _ token: String?) -> EventLoopFuture<EtcdResponse> {
-        var headers: HTTPHeaders = ["Host": endpoint, "Content-Type": "application/json", "Connection": "close"]
-        if let token { headers.add(name: "Authorization", value: token) }
-        return connection.perform(endpoint) {
-            HTTPClient($0, bodyByteCountMax: 1 << 20).post(ByteBuffer(string: request.body), to: request.path, headers: headers)
-        }.flatMapThrowing { response in
-            guard !response.isTruncated else { throw SharedRecordFailure("not an etcd response") }
-            return EtcdResponse(status: Int(response.head.status.code), body: response.body)
-        }.flatMapErrorThrowing { throw SharedRecordFailure("\(endpoint): \(CoordinatorConnection.reason($0))") }
+        client.perform(.write(bytes, to: key, over: version)).map(\.isWritten).deliver(deliver)
     }
 }

@@ -11,6 +11,14 @@ struct CoordinatorCredentials: Sendable {
     /// A witness asks for the password alone.
     var user: String?
     var password: String
+
+    static func load(_ configuration: ServerConfiguration) throws(StartError) -> CoordinatorCredentials? {
+        try configuration.coordinationPasswordFile.map { path throws(StartError) in
+            CoordinatorCredentials(
+                user: configuration.coordinationUser,
+                password: try ProcessSetup.password(in: path, setting: "coordination-password-file"))
+        }
+    }
 }
 
 struct ExternalCoordinator: Sendable {
@@ -24,12 +32,8 @@ struct ExternalCoordinator: Sendable {
         guard let address = configuration.coordination else { return nil }
         self.address = address
         health = CoordinatorHealth(store: address.text, logger: logger)
-        credentials = try configuration.coordinationPasswordFile.map { path throws(StartError) in
-            CoordinatorCredentials(
-                user: configuration.coordinationUser,
-                password: try ProcessSetup.password(in: path, setting: "coordination-password-file"))
-        }
-        tls = try Self.tls(configuration)
+        credentials = try CoordinatorCredentials.load(configuration)
+        tls = try Self.tls(configuration, for: address.kind)
     }
 
     func makeClient(_ configuration: ClusterConfiguration, on eventLoop: any EventLoop) -> CoordinatorClient {
@@ -40,13 +44,15 @@ struct ExternalCoordinator: Sendable {
                 WitnessRecord(
                     connection: connection, endpoint: address.endpoints[0], name: address.name, credentials: credentials)
             case .etcd:
-                EtcdRecord(connection: connection, endpoints: address.endpoints, name: address.name, credentials: credentials)
+                EtcdRecord(
+                    EtcdClient(connection: connection, endpoints: address.endpoints, credentials: credentials), name: address.name
+                )
             }
         return CoordinatorClient(
             record, configuration: configuration, eventLoop: eventLoop, health: health, probeInterval: .seconds(5))
     }
 
-    private static func tls(_ configuration: ServerConfiguration) throws(StartError) -> ClientTLS? {
+    static func tls(_ configuration: ServerConfiguration, for kind: CoordinationAddress.Kind) throws(StartError) -> ClientTLS? {
         guard configuration.coordinationTLS else { return nil }
         var own = configuration.tlsFiles.map { (certificate: $0.certificate, key: $0.key) }
         if let certificate = configuration.coordinationTLSCertificate, let key = configuration.coordinationTLSKey {
@@ -56,7 +62,7 @@ struct ExternalCoordinator: Sendable {
             // etcd 3.5.0 to 3.5.7 support nothing above TLS 1.2.
             return try ClientTLS(
                 authority: configuration.coordinationTLSAuthority, identity: own,
-                allowsTLS12: configuration.coordination?.kind == .etcd)
+                allowsTLS12: kind == .etcd)
         } catch {
             throw StartError("coordination-tls: \(error)")
         }

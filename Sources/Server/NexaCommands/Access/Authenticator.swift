@@ -28,6 +28,7 @@ package final class Authenticator: Sendable {
     package let members = MemberRegistry()
     package let lastLogins: LastLogins
     private let catalog: Catalog
+    private let hasDirectory: Bool
     private let logger: Logger
     private let threads: WorkPool<Void>
     private let memoryKey = LoginMemory.Key()
@@ -54,7 +55,10 @@ package final class Authenticator: Sendable {
         let anonymous: Atomic<Int> = Atomic(0)
     }
 
-    package init(mode: AuthenticationMode, catalog: Catalog, lastLogins: LastLogins, logger: Logger, threadCount: Int) {
+    package init(
+        mode: AuthenticationMode, catalog: Catalog, hasDirectory: Bool, lastLogins: LastLogins, logger: Logger, threadCount: Int
+    ) {
+        self.hasDirectory = hasDirectory
         self.lastLogins = lastLogins
         self.mode = mode
         self.catalog = catalog
@@ -90,7 +94,7 @@ package final class Authenticator: Sendable {
         }
     }
 
-    var hasDatabaseLimits: Bool { catalog.view.hasDatabaseLimits || catalog.hasClosedDatabases }
+    var hasDatabaseLimits: Bool { catalog.view.hasDatabaseLimits || catalog.hasClosedDatabases || hasDirectory }
 
     /// Re-evaluates `principal` against the current users. The result is valid while the catalog
     /// has `usersVersion`.

@@ -26,6 +26,7 @@ extension NodeContext {
         writeDatabaseLoad(&text)
         writeIntegrity(&text)
         writeHealth(&text)
+        writeDirectory(&text)
         backups.withLock { $0 }?.write(&text, configuration)
         writeLimits(&text)
         writeOperations(&text)

@@ -29,7 +29,10 @@ extension Executor {
     }
 
     private func check(_ database: String, _ call: inout Call) throws(DocumentError) {
-        guard let placement = catalog.view.placement(of: database), !placement.takesWrites else { return }
+        guard let placement = catalog.view.placement(of: database) else {
+            return try checkDirectory(database, directoryNeed(of: call.type), &call)
+        }
+        if placement.takesWrites { return }
         let isWrite: Bool = messages.isWrite(call.type)
         // NOT_LEADER follows: the leader may know more.
         if isWrite, placement.phase != .released, !replicationState.leads { return }
@@ -44,7 +47,7 @@ extension Executor {
             return
         }
         if placement.phase == .ready, let wait = try park(&call, forAtMost: Self.readyNanosecondsMax) { throw wait }
-        throw placement.redirect(database)
+        throw redirect(database, placement)
     }
 
     /// Returns the error that executes a write again after it has met a fence.
@@ -65,7 +68,7 @@ extension Executor {
     }
 
     /// Nil if the request has no time left.
-    private func park(_ call: inout Call, forAtMost nanoseconds: UInt64) throws(DocumentError) -> DocumentError? {
+    func park(_ call: inout Call, forAtMost nanoseconds: UInt64) throws(DocumentError) -> DocumentError? {
         let now: UInt64 = MonotonicClock.nanoseconds()
         let end: UInt64 = min(
             (call.wait.since == 0 ? now : call.wait.since) + nanoseconds, try fields.deadline(of: call, node) ?? .max)

@@ -224,6 +224,9 @@ struct MoveOutCommand: RequestHandler {
             guard released.peerSecret.isEmpty else {
                 throw DocumentError(.conflict, "The target is not known to own the database")
             }
+            if step.arguments.flag("forgets"), node.directory != nil, executor.listedOwner(of: step.database) == nil {
+                throw DocumentError(.conflict, "The directory does not name the new owner, so this cluster must keep redirecting")
+            }
             try catalog.dropCopy(of: step.database)
             return try change(step) { current, _ in step.arguments.flag("forgets") ? nil : current }
         }

@@ -6,6 +6,7 @@ import Logging
 import NIOCore
 import NexaAccess
 import NexaCluster
+import NexaDirectory
 import NexaDocumentModel
 import NexaDocuments
 import NexaReplication
@@ -52,6 +53,8 @@ package final class NodeContext: Sendable {
     let compactor: Compactor
     package let indexes: IndexLauncher
     let moves: MoveKeeper
+    /// Nil without `directory`.
+    package let directory: DirectoryAgent?
     let usage = TenantUsage()
     let storage: StorageMeters
     let indexAdvisor: IndexAdvisor
@@ -87,8 +90,9 @@ package final class NodeContext: Sendable {
         configuration: ServerConfiguration, store: DocumentStore, logger: Logger, identity: NodeIdentity,
         replicationState: ReplicationState,
         replication: ReplicationService?, checkpoints: HeldCheckpoints, tls: ServerTLS?, tracer: Tracer?, audit: AuditLog?,
-        lastLogins: LastLogins
+        lastLogins: LastLogins, directory: DirectoryAgent?
     ) {
+        self.directory = directory
         self.configuration = configuration
         workerCount = configuration.workerCount
         durability = configuration.durability
@@ -114,7 +118,8 @@ package final class NodeContext: Sendable {
         self.tracer = tracer
         self.audit = audit
         authenticator = Authenticator(
-            mode: configuration.authentication, catalog: store.catalog, lastLogins: lastLogins, logger: logger,
+            mode: configuration.authentication, catalog: store.catalog, hasDirectory: directory != nil, lastLogins: lastLogins,
+            logger: logger,
             // Each hash takes 19 MiB.
             threadCount: max(1, min(UsableCores.count / 2, configuration.memory.value / (256 << 20))))
         self.replication = replication
@@ -156,6 +161,7 @@ package final class NodeContext: Sendable {
     }
 
     package func stopJobs() {
+        directory?.stop()
         jobs.stop()
         leases.expire(at: .max)
         indexes.stop()

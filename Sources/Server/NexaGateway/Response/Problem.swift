@@ -88,6 +88,15 @@ package struct Problem: Error {
         if code == ErrorCode.storageFailed.rawValue { details.append(.init("outcome", "unknown")) }
     }
 
+    /// Where the whole request can be repeated: nil unless its database is on another cluster, and
+    /// nothing of it was executed here.
+    var owningGateway: String? {
+        guard code == ErrorCode.moved.rawValue, !details.contains(where: { $0.key == "count" && $0.value != 0 }) else {
+            return nil
+        }
+        return details.first { $0.key == "http" }?.value.stringValue
+    }
+
     private mutating func noteRetry() {
         if status == 429 || status == 503 { fields[.retryAfter] = "1" }
     }

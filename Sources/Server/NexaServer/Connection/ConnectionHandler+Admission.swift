@@ -48,7 +48,9 @@ extension ConnectionHandler {
 
     /// Closes the connection if its descriptor is needed by the engine. Returns whether it did.
     func yieldDescriptor() -> Bool {
-        guard machine.phase == .open, tasks.isEmpty, logIn == nil, let limit = slot?.takeExcess() else { return false }
+        guard machine.phase == .open, tasks.isEmpty, logIn == nil, !isSubscribing, let limit = slot?.takeExcess() else {
+            return false
+        }
         evict(limit)
         return true
     }

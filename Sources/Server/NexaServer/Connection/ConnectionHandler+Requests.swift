@@ -214,6 +214,8 @@ extension ConnectionHandler {
         switch outcome {
         case .logIn(let credentials): return begin(credentials, frame, payload, wantsToken: wantsToken)
         case .offload: return offload(type, frame, payload, wantsToken: wantsToken, upcoming: upcomingKeys(in: frames))
+        case .wait(let wait) where type == .subscribeChanges:
+            return subscribe(after: wait, Array(payload), requestID: frame.requestID, wantsToken: wantsToken)
         case .wait(let wait):
             return offload(type, frame, payload, wantsToken: wantsToken, upcoming: upcomingKeys(in: frames), wait: wait)
         case .replicate(let principal): return handOver(payload, principal)

@@ -46,6 +46,8 @@ final class ConnectionHandler {
     var hasProbedEnd = false
     /// A CONNECT whose credentials are being checked.
     var logIn: LogInAttempt?
+    /// A subscription waits for the directory.
+    var isSubscribing: Bool = false
     /// The deadlines of the BEGINs that wait for a claim, by transaction number.
     var claimDeadlines: [UInt64: UInt64] = [:]
     /// Nil until its first subscription.
@@ -198,7 +200,8 @@ final class ConnectionHandler {
     /// Whether the connection has no work in flight and no timers, so that it can move to another
     /// loop.
     var isAtRest: Bool {
-        inbound == nil && machine.responses.byteCount == 0 && tasks.isEmpty && !hasSubscriptions && logIn == nil && !isWaiting
+        inbound == nil && machine.responses.byteCount == 0 && tasks.isEmpty && !hasSubscriptions && logIn == nil && !isSubscribing
+            && !isWaiting
             && !isResumeScheduled && pendingConcernCheckCount == 0 && machine.phase == .open && !machine.inputHasEnded
             && !isWatchingDisconnect && changes?.isBusy != true && largeFrame == nil && !isInOverflow
     }
@@ -326,7 +329,8 @@ final class ConnectionHandler {
         if hasSubscriptions { machine.clock.served(at: now) }
         machine.clock.received(inbound?.readableBytes ?? 0, at: now)
         changes?.tick(now)
-        let isBusy = !tasks.isEmpty || logIn != nil || machine.responses.byteCount > 0 || largeFrame?.hasRoom == false
+        let isBusy =
+            !tasks.isEmpty || logIn != nil || isSubscribing || machine.responses.byteCount > 0 || largeFrame?.hasRoom == false
         if outlet.isRemote, let limit = machine.clock.passed(machine.limits, isBusy: isBusy, at: now) {
             loop.metrics.add(to: .connectionsTimedOut)
             loop.node.logger.debug("connection closed", metadata: ["reason": "\(limit.text)"])

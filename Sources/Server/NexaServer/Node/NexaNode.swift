@@ -12,6 +12,7 @@ import NIOPosix
 import NexaAccess
 import NexaCluster
 import NexaCommands
+import NexaDirectory
 import NexaDocumentModel
 import NexaDocuments
 import NexaIndexes
@@ -232,7 +233,8 @@ package final class NexaNode: Sendable {
                 replicationState: replicationState,
                 replication: replication, checkpoints: checkpoints, tls: tls,
                 tracer: try Tracer(configuration, identity: identity, logger: logger), audit: audit,
-                lastLogins: LastLogins(directory: configuration.dataDirectory, fileSystem: fileSystem))
+                lastLogins: LastLogins(directory: configuration.dataDirectory, fileSystem: fileSystem),
+                directory: try configuration.directory.map { try DirectoryAgent($0, configuration, logger: logger) })
         } catch {
             IOErrorLog.attempt("closing the store", engine.close)
             throw error
@@ -254,7 +256,7 @@ package final class NexaNode: Sendable {
         context.audit?.reopen()
         guard let tls = context.tls else { return }
         do throws(TLSFailure) {
-            let outbound: [ClientTLS?] = [context.replication?.tls, context.replication?.coordinatorTLS]
+            let outbound: [ClientTLS?] = [context.replication?.tls, context.replication?.coordinatorTLS, context.directory?.tls]
             try ReloadableContext.reload(
                 [(tls.context, context.configuration.certificateUses)] + outbound.compactMap { $0.map { ($0.context, []) } })
             context.logger.notice("certificate reloaded")

@@ -94,7 +94,9 @@ package struct NodeService: Sendable {
         node.context.scrubber.start(on: node.context.jobs)
         do {
             try node.startBackups(startBackups)
-            return (node, try await openGateway(node))
+            let gateway: (any NodeGateway)? = try await openGateway(node)
+            node.context.joinDirectory(port: node.port, gatewayPort: gateway?.port)
+            return (node, gateway)
         } catch {
             do { try await node.stop() } catch { logger.error("the store was not closed", metadata: ["error": "\(error)"]) }
             throw error

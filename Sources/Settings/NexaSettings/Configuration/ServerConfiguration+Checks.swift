@@ -23,12 +23,6 @@ extension ServerConfiguration {
             throw ConfigurationError("audit-collections and audit-required need audit-log")
         }
         if ["on", "true", "yes", "stderr"].contains(auditLog) { throw ConfigurationError("audit-log must be a file or stdout") }
-        guard (coordinationTLSCertificate == nil) == (coordinationTLSKey == nil) else {
-            throw ConfigurationError("coordination-tls-cert and coordination-tls-key must be set together")
-        }
-        if coordinationTLSCertificate != nil && !coordinationTLS {
-            throw ConfigurationError("coordination-tls-cert needs coordination-tls")
-        }
         if replicationTLSAuthority != nil && !replicationTLS {
             throw ConfigurationError("replication-tls-ca needs replication-tls")
         }
@@ -70,7 +64,7 @@ extension ServerConfiguration {
                 + "or pass --insecure if the network is trusted")
     }
 
-    private var advertisedAddress: String? { advertise ?? members.first { $0.name == nodeName }?.address }
+    package var advertisedAddress: String? { advertise ?? members.first { $0.name == nodeName }?.address }
 
     /// What a renewed `tls-cert` must still permit. Open connections would hide its loss until the
     /// next failover.
@@ -112,6 +106,9 @@ extension ServerConfiguration {
                 "default-write-concern is \(defaultWriteConcern.text), but this node is not part of a cluster")
         }
         try validateCoordination()
+        if directory != nil, advertisedAddress == nil, ["0.0.0.0", "::"].contains(host) {
+            throw ConfigurationError("directory sends clients to this node, and host is \(host): set advertise to its address")
+        }
         guard !members.isEmpty else {
             if commitQuorum > 0 { throw ConfigurationError("commit-quorum needs members") }
             return
@@ -125,20 +122,26 @@ extension ServerConfiguration {
         }
     }
 
-    private func validateCoordination() throws(ConfigurationError) {
-        guard let coordination else {
+    package func validateCoordination() throws(ConfigurationError) {
+        guard (coordinationTLSCertificate == nil) == (coordinationTLSKey == nil) else {
+            throw ConfigurationError("coordination-tls-cert and coordination-tls-key must be set together")
+        }
+        if coordinationTLSCertificate != nil && !coordinationTLS {
+            throw ConfigurationError("coordination-tls-cert needs coordination-tls")
+        }
+        guard let kind = (directory ?? coordination)?.kind else {
             if coordinationUser != nil || coordinationPasswordFile != nil || coordinationTLS {
                 throw ConfigurationError("coordination-user, coordination-password-file and coordination-tls need coordination")
             }
             return
         }
-        guard members.count > 1 else {
+        guard coordination == nil || members.count > 1 else {
             throw ConfigurationError("coordination needs members, with the same list on every node")
         }
         if coordinationUser != nil && coordinationPasswordFile == nil {
             throw ConfigurationError("coordination-user needs coordination-password-file")
         }
-        if coordination.kind == .etcd && coordinationPasswordFile != nil && coordinationUser == nil {
+        if kind == .etcd && coordinationPasswordFile != nil && coordinationUser == nil {
             throw ConfigurationError("etcd requires a user with the password: set coordination-user")
         }
         if coordinationTLSAuthority != nil && !coordinationTLS {

@@ -221,13 +221,19 @@ package struct ServerConfiguration: Equatable, Sendable {
             "external coordinator for two-node failover: witness://HOST:PORT[/NAME] or etcd://HOST:PORT,...[/NAME], off: none",
             \.coordination, parse: { CoordinationAddress(parsing: $0) }, show: { $0.text }))
     package var coordination: CoordinationAddress? = nil
-    @Configured(.optionalText("coordination-user", "user name for the coordinator, off: none", \.coordinationUser))
+    @Configured(
+        .optional(
+            "directory", "directory that maps databases to clusters: etcd://HOST:PORT,...[/NAME], off: none", \.directory,
+            parse: { CoordinationAddress(parsing: $0).flatMap { $0.kind == .etcd ? $0 : nil } }, show: { $0.text }))
+    package var directory: CoordinationAddress? = nil
+    @Configured(
+        .optionalText("coordination-user", "user name for the coordinator and the directory, off: none", \.coordinationUser))
     package var coordinationUser: String? = nil
     @Configured(
         .optionalText(
             "coordination-password-file", "file whose first line is the coordinator password", \.coordinationPasswordFile))
     package var coordinationPasswordFile: String? = nil
-    @Configured(.flag("coordination-tls", "connect to the coordinator with TLS", \.coordinationTLS))
+    @Configured(.flag("coordination-tls", "connect to the coordinator and the directory with TLS", \.coordinationTLS))
     package var coordinationTLS: Bool = false
     @Configured(
         .optionalText(

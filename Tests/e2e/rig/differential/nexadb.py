@@ -1,12 +1,9 @@
 """Cases as requests to a node: without the indexes, with them, and with a hint for each."""
-import functools
-import importlib.util
 import shutil
-import sys
-from types import ModuleType
 
 from .. import typed, wire
-from ..node import ROOT, Node
+from ..node import Node
+from ..official import official_client
 from . import NEW_KEY, Case
 
 # Every dropped collection leaves range tombstones, which slow a node until they are compacted.
@@ -23,15 +20,6 @@ def cleaned(value, new_key: str | None = None):
     if type(value) is list:
         return [cleaned(each, new_key) for each in value]
     return NEW_KEY if new_key and value == new_key else value
-
-
-@functools.cache
-def official_client() -> ModuleType:
-    """The Python client, under another name: an older package of the tests is called `nexadb` too."""
-    spec = importlib.util.spec_from_file_location("official_client", ROOT / "clients/python/src/nexadb/__init__.py")
-    sys.modules[spec.name] = module = importlib.util.module_from_spec(spec)
-    spec.loader.exec_module(module)
-    return module
 
 
 def refusal(response: wire.Answer) -> dict:

@@ -2,6 +2,7 @@
 
 import NexaAccess
 import NexaCluster
+import NexaDirectory
 import NexaDocumentModel
 import NexaDocuments
 import NexaReplication
@@ -40,6 +41,7 @@ struct AlterCommands: RequestHandler {
                 try AccessCheck.authorize(
                     call.type, session.principal, needs: .write, in: .collection(target.database, target.collection))
             }
+            try executor.checkDirectory(target.database, .createHere, &call)
             if session.hasLimits, target.database != database,
                 let moved = catalog.view.collection(database: database, name: collection)
             {
@@ -89,6 +91,7 @@ struct AlterCommands: RequestHandler {
     func renameDatabase(_ call: inout Call, _ payload: Bytes) throws(DocumentError) -> Reply {
         let source: String = try fields.requiredDatabase()
         let (target, kind) = try CollectionOptions(fields, payload, known: ["to", "swap", "move_grants"]).databaseRename()
+        try executor.checkDirectory(target, .createHere, &call)
         try call.applyWriteConcern(fields, node)
         try replicationState.requireFormatsOf11(for: call.type.name)
         let durability: Durability = try fields.catalogDurability(node)

@@ -81,15 +81,6 @@ struct SessionCommands: RequestHandler {
         return features
     }
 
-    /// Clients pin this id for life, so it is nil while it is tentative: an empty node that does
-    /// not lead may still join another cluster.
-    private var settledClusterID: ClusterID? {
-        guard node.replication != nil, let status = node.replicationState.status, status.clusterID != .none,
-            status.end > 0 || status.role == NodeRole.leader.rawValue
-        else { return nil }
-        return status.clusterID
-    }
-
     private func respondToConnect(_ call: Call, _ session: Session, _ output: OutputBytes) {
         let lsn = engine.visibleLSN
         let mark = begin(.success, call, lsn: lsn, output)
@@ -111,7 +102,7 @@ struct SessionCommands: RequestHandler {
         output.writeString("role_in_cluster")
         output.writeString(node.roleInCluster)
         output.writeString("cluster_id")
-        if let id = settledClusterID { output.writeString(Hex.string(id.high) + Hex.string(id.low)) } else { output.writeNil() }
+        if let id = node.settledClusterID { output.writeString(id) } else { output.writeNil() }
         output.writeString("leader")
         if let leader = node.replication == nil ? nil : node.replicationState.leaderAddress {
             output.writeString(leader)

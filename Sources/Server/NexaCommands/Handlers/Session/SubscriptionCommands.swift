@@ -124,7 +124,7 @@ struct SubscriptionCommands {
         return .unsubscribe(.scope(database: database, collection: collection))
     }
 
-    private func changeFilter(_ session: Session) throws(DocumentError) -> ChangeFilter {
+    func changeFilter(_ session: Session) throws(DocumentError) -> ChangeFilter {
         var filter = ChangeFilter()
         if let name = try fields.text(.collection), !name.isEmpty {
             guard NameRules.isValidName(name) else { throw DocumentError.badName("collection") }

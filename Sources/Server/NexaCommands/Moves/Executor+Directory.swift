@@ -1,0 +1,79 @@
+// Asks the directory about the databases that this cluster does not own.
+
+import NexaAccess
+import NexaCluster
+import NexaDirectory
+import NexaDocumentModel
+import NexaDocuments
+import NexaSystem
+import NexaWire
+
+extension Executor {
+    /// Beyond the time in which a lookup has tried all endpoints.
+    private static let lookupNanosecondsMax: UInt64 = 8_000_000_000
+
+    /// Returns if a database without a placement may be served, and so created, here.
+    func checkDirectory(_ database: String, _ need: DirectoryCache.Need, _ call: inout Call) throws(DocumentError) {
+        guard let directory = node.directory, case let view = catalog.view, !view.hasDatabase(database),
+            view.placement(of: database) == nil, Array(database.utf8).withUnsafeBytes(NameRules.isValidName)
+        else { return }
+        var need: DirectoryCache.Need = need
+        // Its users exist on no other cluster.
+        if need == .createAnywhere, view.users.hasGrants(in: database) { need = .createHere }
+        let since: UInt64? = call.wait.since == 0 ? nil : call.wait.since
+        let reason: String
+        switch node.directoryID.map({ directory.locate(database, need, from: $0, since: since) }) {
+        case .here(let generation)?:
+            if generation == 0 || replicationState.leads { return }
+            throw DocumentError(
+                .staleRead, "Database '\(database)' has moved to this cluster, and this node has not received it yet",
+                details: [.init("retryable", .bool(true))])
+        case .elsewhere(let cluster, let generation)?:
+            throw Placement.moved(database, "is on", cluster.addresses, generation, Self.gateway(of: cluster))
+        case .unavailable(let cause)?: reason = cause
+        case .wait?, nil:
+            if let wait = try park(&call, forAtMost: Self.lookupNanosecondsMax) { throw wait }
+            reason = "the lookup has timed out"
+        }
+        throw DocumentError(
+            .overloaded, "Database '\(database)' is not on this cluster, and the directory is unavailable: \(reason)",
+            details: [.init("setting", "directory"), .init("retryable", .bool(true))])
+    }
+
+    /// What the request needs if its database does not exist. A subscription has to wait on the
+    /// cluster that will have it.
+    func directoryNeed(of type: MessageType) -> DirectoryCache.Need {
+        switch type {
+        case .delete, .deleteByFilter, .dropCollection, .dropDatabase, .dropIndex, .dropChannel, .renameCollection,
+            .renameDatabase,
+            .alterCollection, .alterIndex, .alterDatabase:
+            .read
+        case .subscribeChanges: .createAnywhere
+        default: messages.isWrite(type) ? .createAnywhere : .read
+        }
+    }
+
+    /// The redirect for a database that takes part in a move. The directory may know a later owner,
+    /// and the cluster in between may be gone.
+    func redirect(_ database: String, _ placement: Placement) -> DocumentError {
+        guard placement.phase == .released, let (cluster, generation) = listedOwner(of: database),
+            generation >= placement.generation
+        else { return placement.redirect(database) }
+        if cluster.addresses.contains(where: placement.peer.contains) {
+            return placement.redirect(database, Self.gateway(of: cluster))
+        }
+        return Placement.moved(database, "has moved to", cluster.addresses, generation, Self.gateway(of: cluster))
+    }
+
+    /// Nil unless the directory is known to name another cluster. Does not wait.
+    func listedOwner(of database: String) -> (DirectoryCluster, generation: UInt64)? {
+        guard let directory = node.directory, let own = node.directoryID,
+            case .elsewhere(let cluster, let generation) = directory.locate(database, .read, from: own, since: nil)
+        else { return nil }
+        return (cluster, generation)
+    }
+
+    private static func gateway(of cluster: DirectoryCluster) -> [MessagePackValue.Entry] {
+        cluster.gateway.map { [.init("http", .string($0))] } ?? []
+    }
+}

@@ -1,0 +1,322 @@
+"""Clusters that share a directory in etcd, and `nexadb directory`."""
+import base64
+import collections
+import json
+import sys
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+from rig import wire
+from rig.certificates import Authority
+from rig.cluster import Cluster
+from rig.gateway import Http
+from rig.moves import address, move, run_move
+from rig.node import ROOT, StartFailed, tool
+from rig.official import official_client
+from rig.ports import free_ports
+from rig.tenants import add_user, log_in, secure
+from rig.thirdparty import ETCD, PASSWORD, Etcd
+from rig.waiting import holds, wait_until
+
+sys.path.insert(0, str(ROOT / "Tests/scripts"))
+from requestgen.load import load  # noqa: E402
+
+#: They accept the field `database`, but concern the node or the connection.
+OF_THE_NODE = {""}
+
+
+class Directory:
+    def __init__(self, etcd: Etcd, authority: Authority, make_node):
+        self.etcd, self.make_node = etcd, make_node
+        self.flags = ("--directory", etcd.address, "--coordination-tls", "--coordination-tls-ca", str(authority.ca))
+
+    def keys(self, kind: str) -> dict:
+        prefix = f"/nexadb/pair/directory/{kind}"
+        found = self.etcd.call("kv/range", key=base64.b64encode(f"{prefix}/".encode()).decode(), range_end=base64.b64encode(f"{prefix}0".encode()).decode())
+        return {base64.b64decode(each["key"]).decode()[len(prefix) + 1:]: json.loads(base64.b64decode(each["value"])) for each in found.get("kvs", [])}
+
+    def wait_open(self, count: int):
+        wait_until(lambda: sum(key.endswith("/room") for key in self.keys("clusters")) == count, f"{count} clusters that report")
+
+    def join(self, names: str, *options: str) -> list:
+        count = sum(key.endswith("/room") for key in self.keys("clusters"))
+        nodes = [self.make_node(name, *self.flags, *options).start() for name in names]
+        self.wait_open(count + len(nodes))
+        return nodes
+
+    def listed(self, database: str) -> str | None:
+        """The first address of the cluster that its entry names."""
+        entry = self.keys("databases").get(database)
+        return entry and self.keys("clusters")[f"{entry['cluster']}/addresses"]["addresses"][0]
+
+    def run(self, *arguments: str, **options):
+        return tool("directory", *arguments, *self.flags, **options)
+
+    def json(self, *arguments: str) -> dict:
+        done = self.run(*arguments, "--json")
+        assert done.returncode == 0, done.stderr
+        return json.loads(done.stdout)
+
+    def holdings(self) -> dict[str, list[str]]:
+        return {each["addresses"][0]: [database["name"] for database in each["databases"]] for each in self.json("list", "--databases")["clusters"]}
+
+
+@pytest.fixture
+def directory(tmp_path, make_node):
+    if not ETCD:
+        pytest.skip("no etcd: `Tests/scripts/setup.sh e2e` installs etcd-server")
+    authority = Authority(tmp_path)
+    with Etcd(tmp_path / "etcd", free_ports(3), authority) as etcd:
+        yield Directory(etcd, authority, make_node)
+
+
+def ask(node, kind, database, **fields) -> wire.Answer:
+    with node.wire() as link:
+        return link.ask(kind, {"database": database, "collection": "c", **fields})
+
+
+def insert(node, database, key=1) -> wire.Answer:
+    return ask(node, wire.CREATE, database, data={"_id": key})
+
+
+def names(node) -> set[str]:
+    with node.wire() as link:
+        return set(link.ok(wire.LIST_DATABASES)["databases"]) - {"default"}
+
+
+def client(node):
+    return official_client().NexaClient(f"nexadb://{address(node)}")
+
+
+def create_at(node, database: str):
+    """A rename keeps the data on its cluster."""
+    assert insert(node, "default").type == wire.SUCCESS
+    response = ask(node, wire.RENAME_COLLECTION, "default", to="c", to_database=database)
+    assert response.type == wire.SUCCESS, response.value
+
+
+def test_new_databases_are_spread_and_one_connection_string_reaches_them_all(directory):
+    nodes, databases = directory.join("abc"), [f"tenant{number}" for number in range(9)]
+    with client(nodes[0]) as db:
+        for name in databases:
+            db.collection("c", database=name).insert_one({"_id": 1, "of": name})
+    assert [len(names(node)) for node in nodes] == [3, 3, 3]
+    assert {place: set(held) for place, held in directory.holdings().items()} == {address(node): names(node) for node in nodes}
+    with client(nodes[2]) as db:
+        assert [db.collection("c", database=name).get(1)["of"] for name in databases] == databases
+
+
+def test_a_name_that_all_clusters_create_at_once_exists_once(directory):
+    nodes, databases = directory.join("abc"), [f"tenant{number}" for number in range(30)]
+
+    def create(pair):
+        number, node = pair
+        with client(node) as db:
+            for name in databases:
+                db.collection("c", database=name).insert_one({"_id": number})
+    with ThreadPoolExecutor(6) as pool:
+        list(pool.map(create, enumerate(nodes * 2)))
+    assert collections.Counter(name for node in nodes for name in names(node)) == dict.fromkeys(databases, 1)
+    with client(nodes[1]) as db:
+        assert {db.collection("c", database=name).count() for name in databases} == {6}
+
+
+def test_reads_and_deletes_claim_no_name_and_see_a_database_as_soon_as_it_exists(directory):
+    a, b = directory.join("ab")
+    for kind, fields in [(wire.READ, {"key": 1}), (wire.QUERY, {}), (wire.AGGREGATE, {"pipeline": []}), (wire.DELETE, {"key": 1}),
+                         (wire.DELETE_BY_FILTER, {"filters": {"n": 1}}), (wire.DROP_COLLECTION, {}), (wire.LIST_COLLECTIONS, {})]:
+        assert ask(a, kind, "shop", **fields).code not in ("MOVED", "OVERLOADED")
+    assert directory.keys("databases") == {} and names(a) == set()
+    create_at(b, "shop")
+    response = ask(a, wire.READ, "shop", key=1)
+    assert (response.code, response.value["cluster"], response.value["generation"]) == ("MOVED", [address(b)], 0)
+    create_at(a, "blog")
+    assert ask(a, wire.RENAME_COLLECTION, "blog", to="d", to_database="shop").code == "MOVED"
+    with a.wire() as link:
+        assert link.ask(wire.RENAME_DATABASE, {"database": "blog", "to": "shop"}).code == "MOVED"
+        link.ok(wire.RENAME_DATABASE, database="blog", to="news")
+    assert names(a) == {"news"} and directory.listed("news") == address(a)
+
+
+def test_every_request_is_redirected_and_none_creates_a_database_without_its_entry(directory):
+    a, b = directory.join("ab")
+    create_at(b, "shop")
+    requests = [each for each in load(ROOT / "Sources/Protocol/NexaWire/Table").requests if each.field("database") and each.permission != "none"]
+    codes = {}
+    for entry in requests:
+        for database in ("shop", f"new{entry.byte}"):
+            with a.wire() as link:
+                link.connect(features=["compact", "transactions", "stream"], dialect="plain")
+                codes[entry.name, database] = link.ask(entry.byte, json.loads(entry.example) | {"database": database}).code
+    assert not {"INTERNAL", "OVERLOADED"} & set(codes.values())
+    print(sorted(name for (name, database), code in codes.items() if database == "shop" and code != "MOVED"))
+    assert {name for (name, database), code in codes.items() if database == "shop" and code != "MOVED"} == OF_THE_NODE
+    assert {directory.listed(name) for name in names(a)} == {address(a)}
+
+
+def test_a_change_stream_that_precedes_its_database_gets_its_events(directory):
+    a, b = directory.join("ab")
+    create_at(a, "other")
+    with client(a) as db, db.collection("c", database="shop").watch() as stream:
+        assert insert(b, "shop").type == wire.SUCCESS
+        assert next(stream).key == 1
+
+
+def test_known_databases_work_while_etcd_is_down_and_none_is_created(directory):
+    a, b = directory.join("ab")
+    create_at(b, "shop")
+    # `a` learns of it without a request for it, in at most two rounds.
+    create_at(a, "blog")
+    holds(lambda: a.metric("nexadb_directory_reachable") == 1, "a reachable directory", 2.5)
+    directory.etcd.kill()
+    wait_until(lambda: a.metric("nexadb_directory_reachable") == 0)
+    with client(a) as db:
+        for name in ("shop", "blog"):
+            db.collection("c", database=name).insert_one({"_id": 2})
+    for response in (insert(a, "new"), ask(a, wire.READ, "new", key=1)):
+        assert (response.code, response.value["setting"]) == ("OVERLOADED", "directory") and "127.0.0.1" in response.value["error"]
+    assert directory.run("list").returncode == 5
+    move(b, a)
+    assert a.stop() == 0
+    assert ask(a.start(), wire.COUNT, "shop").value["count"] == 2 and names(a) == {"shop", "blog"}
+    directory.etcd.start()
+    wait_until(lambda: directory.listed("shop") == address(a), "the entry of the move")
+
+
+def test_the_clusters_rebuild_a_directory_that_etcd_has_lost(directory):
+    a, b = directory.join("ab")
+    create_at(b, "shop")
+    move(b, a)
+    wait_until(lambda: directory.listed("shop") == address(a))
+    before = directory.keys("databases")
+    directory.etcd.call("kv/deleterange", key="AA==", range_end="AA==")
+    wait_until(lambda: directory.keys("databases") == before, "the same entries")
+    directory.wait_open(2)
+
+
+def test_an_idle_directory_is_not_written(directory):
+    directory.join("ab")
+    revision = directory.etcd.call("maintenance/status")["header"]["revision"]
+    holds(lambda: directory.etcd.call("maintenance/status")["header"]["revision"] == revision, "the same revision", 3, every=0.5)
+
+
+def test_joining_clusters_publish_their_databases_and_report_shared_names(directory, make_node):
+    nodes = [make_node(name).start() for name in "ab"]
+    for node, databases in zip(nodes, (["shop", *(f"tenant{number}" for number in range(600))], ["shop"]), strict=True):
+        with node.wire() as link:
+            for name in databases:
+                link.ok(wire.CREATE_DATABASE, database=name, durability="os")
+        assert node.stop() == 0
+        node.options += directory.flags
+        node.start()
+        directory.wait_open(nodes.index(node) + 1)
+    a, b = nodes
+    assert len(directory.keys("databases")) == 601 and directory.listed("shop") == address(a)
+    assert b.metric("nexadb_directory_conflicts") == 1 and "databases=shop" in b.output()
+    assert insert(b, "shop").type == wire.SUCCESS and insert(b, "tenant599").code == "MOVED"
+    done = directory.run("list")
+    assert done.returncode == 4 and "'shop' is on several clusters" in done.stderr
+    with b.wire() as link:
+        link.ok(wire.RENAME_DATABASE, database="shop", to="store")
+    wait_until(lambda: b.metric("nexadb_directory_conflicts") == 0)
+    assert directory.run("list").returncode == 0
+
+
+def test_clusters_are_balanced_drained_and_removed_under_one_connection_string(directory):
+    [a], databases = directory.join("a"), [f"tenant{number}" for number in range(6)]
+    with client(a) as db:
+        for name in databases:
+            db.collection("c", database=name).insert_one({"_id": 0})
+        b, c = directory.join("bc")
+        assert len(directory.json("balance")["moves"]) == 4 and len(names(a)) == 6
+        directory.json("balance", "--run")
+        assert [len(held) for held in directory.holdings().values()] == [2, 2, 2] and directory.json("balance") == {"moves": []}
+        for name in databases:
+            db.collection("c", database=name).insert_one({"_id": 1})
+        assert len(directory.json("drain", address(b), "--run", "--drop-copies")["moves"]) == 2 and names(b) == set()
+        db.collection("c", database="new").insert_one({"_id": 0})
+        assert names(b) == set() and directory.run("remove", address(b)).returncode == 4
+        assert b.stop() == 0
+        directory.wait_open(2)
+        assert directory.json("remove", address(b))["freed"] == 0
+        # This client, and `a`'s own log, still send two of them to `b`.
+        assert {db.collection("c", database=name).count() for name in databases} == {2}
+    assert sorted(directory.holdings()) == sorted(map(address, (a, c)))
+
+
+def test_the_names_of_a_lost_cluster_are_freed_only_by_force(directory):
+    a, b = directory.join("ab")
+    create_at(b, "shop")
+    b.kill()
+    assert directory.run("list").returncode == 5 and directory.run("balance").returncode == 5
+    directory.wait_open(1)
+    assert insert(a, "new").type == wire.SUCCESS and insert(a, "shop").code == "MOVED"
+    done = directory.run("remove", address(b))
+    assert done.returncode == 4 and "shop" in done.stderr
+    assert directory.json("remove", address(b), "--force")["freed"] == 1
+    wait_until(lambda: insert(a, "shop").type == wire.SUCCESS, "a free name")
+
+
+def test_a_redirect_is_forgotten_only_if_the_directory_has_the_new_owner(directory, make_node):
+    (a, b), outside = directory.join("ab"), make_node("outside").start()
+    for name, target in (("shop", b), ("blog", outside)):
+        create_at(a, name)
+        move(a, target, database=name)
+    wait_until(lambda: run_move(a, "--forget").returncode == 0, "the new entry")
+    assert insert(a, "shop").value["cluster"] == [address(b)]
+    assert "must keep redirecting" in run_move(a, "--forget", database="blog").stderr
+
+
+def test_a_database_is_created_where_its_users_are(directory):
+    a, b = directory.join("ab")
+    create_at(a, "other")
+    with secure(a) as admin:
+        add_user(admin, "tenant", databases={"shop": "write"})
+    with log_in(a, "tenant") as link:
+        link.ok(wire.CREATE, collection="c", data={})
+        assert link.ask(wire.CREATE, {"database": "blog", "collection": "c", "data": {}}).code == "FORBIDDEN"
+    assert set(directory.keys("databases")) == {"other", "shop"} and names(b) == set()
+
+
+def test_http_is_redirected_to_the_gateway_of_the_owner(directory):
+    a, b = directory.join("ab", "--http-port", "0")
+    create_at(b, "shop")
+    http, path = Http(a), "/collections/c/a%2Fb?database=shop"
+    assert http("PUT", path, {"n": 1})[0] == 307 and http.last.headers["Location"] == f"http://127.0.0.1:{b.http_port}{path}"
+    assert Http(b)("PUT", path, {"n": 1})[0] == 201
+    move(b, a)
+    http = Http(b)
+    wait_until(lambda: http("GET", path)[0] == 307, "a redirect after the move")
+
+
+def test_a_cluster_keeps_its_place_through_a_failover_with_a_login_in_etcd(directory, tmp_path):
+    [a], password = directory.join("a"), tmp_path / "password"
+    password.write_text(PASSWORD)
+    assert a.stop() == 0
+    directory.etcd.secure("nodes")
+    directory.flags += ("--coordination-user", "nodes", "--coordination-password-file", str(password))
+    a.options = list(directory.flags)
+    a.start()
+    c = Cluster(tmp_path, options=directory.flags)
+    try:
+        c.start()
+        wait_until(lambda: [each["state"] for each in directory.json("list")["clusters"]] == ["open"] * 2, "both clusters")
+        create_at(c[0], "shop")
+        c[0].kill()
+        with client(a) as db:
+            db.collection("c", database="shop").insert_one({"_id": 2})
+            for number in range(3):
+                db.collection("c", database=f"tenant{number}").insert_one({})
+        assert sorted(len(held) for held in directory.holdings().values()) == [2, 2]
+    finally:
+        c.kill()
+
+
+@pytest.mark.parametrize(("options", "cause"), [
+    (("--directory", "witness://127.0.0.1:1"), "etcd://"),
+    (("--directory", "etcd://127.0.0.1:1", "--host", "0.0.0.0", "--insecure"), "set advertise"),
+    (("--directory", "etcd://127.0.0.1:1", "--coordination-user", "me"), "coordination-password-file")])
+def test_wrong_settings_are_refused(make_node, options, cause):
+    with pytest.raises(StartFailed, match=cause):
+        make_node("node", *options).start()
