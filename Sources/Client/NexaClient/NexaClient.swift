@@ -33,8 +33,9 @@ public final class NexaClient: Service, Sendable {
     public let warnings: [String]
     /// What `warnOnce` has logged.
     private let warned: NIOLockedValueBox<Set<String>>
+    /// The cluster of the configuration.
     package let topology: Topology
-    let position: SessionPosition
+    let router: Router
     let operationIDs: OperationIDSource
     /// Set in the client behind a ``NexaTransaction``, which shares everything else with the application's client.
     let scope: TransactionScope?
@@ -96,13 +97,13 @@ public final class NexaClient: Service, Sendable {
         self.warnings = warnings
         warned = NIOLockedValueBox([])
         for warning in warnings { logger.warning("\(warning)") }
-        topology = Topology(configuration, group: eventLoopGroup, logger: logger)
+        topology = Topology(configuration, group: eventLoopGroup, home: eventLoopGroup.next(), logger: logger)
+        router = Router(topology)
         readFields = .reads(configuration)
         writeFields = .writes(configuration)
         timeoutNanoseconds = configuration.timeout.map { UInt64(max(0, $0.nanoseconds)) }
         taskExecutor = LoopExecutor(topology.home)
         telemetry = Telemetry()
-        position = SessionPosition()
         operationIDs = OperationIDSource()
         scope = nil
     }
@@ -119,7 +120,7 @@ public final class NexaClient: Service, Sendable {
         timeoutNanoseconds = client.timeoutNanoseconds
         taskExecutor = client.taskExecutor
         telemetry = client.telemetry
-        position = client.position
+        router = client.router
         operationIDs = client.operationIDs
     }
 
@@ -128,7 +129,7 @@ public final class NexaClient: Service, Sendable {
         try self.init(configuration: ClientConfiguration(hosts: [HostAddress(host: host, port: port)]))
     }
 
-    deinit { if scope == nil { topology.close() } }
+    deinit { if scope == nil { router.close() } }
 
     /// Connects before the first operation, waits until the service group shuts down or the task is cancelled, and closes the
     /// client. An application without a service group need not call it.
@@ -139,7 +140,7 @@ public final class NexaClient: Service, Sendable {
     }
 
     /// Closes all connections. Operations in progress and later ones fail.
-    public func close() { topology.close() }
+    public func close() { router.close() }
 
     /// Collection `name`, with untyped documents.
     public func collection(_ name: String) -> NexaCollection<Document> { NexaCollection(client: self, name: name) }

@@ -48,8 +48,9 @@ extension NexaCollection {
     /// Renames the collection atomically; `dropTarget` replaces a collection of that name. This value
     /// keeps the old name.
     public func rename(to newName: String, toDatabase: String? = nil, dropTarget: Bool = false) async throws(NexaError) {
-        _ = try await client.write(
-            .renameCollection(database: database, collection: name, to: newName, toDatabase: toDatabase, dropTarget: dropTarget))
+        try await client.rename(
+            .renameCollection(database: database, collection: name, to: newName, toDatabase: toDatabase, dropTarget: dropTarget),
+            into: client.router.name(of: toDatabase ?? database))
     }
 
     /// Sets the TTL of an index on one field, without rebuilding it.

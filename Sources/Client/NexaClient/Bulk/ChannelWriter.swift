@@ -54,7 +54,8 @@ public final class ChannelWriter<Element: Codable & Sendable> {
             throw NexaError(.protocolViolation, "A response to OPEN_CHANNEL without owner")
         }
         (self.collection, self.name, self.options, self.owner) = (collection, name, options, owner)
-        frameByteCountMax = collection.client.topology.choose(.write)?.hello.frameByteCountMax ?? 16 << 20
+        let cluster: Topology = collection.client.router.owner(of: collection.database)
+        frameByteCountMax = cluster.choose(.write)?.hello.frameByteCountMax ?? 16 << 20
         pipeline = ChannelPipeline(collection.client, opened: opened)
     }
 

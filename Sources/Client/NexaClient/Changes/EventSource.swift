@@ -18,6 +18,10 @@ final class EventSource: @unchecked Sendable {
     private let collection: String?
     private let options: WatchOptions
     private var resumeAfter: ResumeToken?
+    /// The cluster that has the next events, which may be a former owner of the database.
+    private var cluster: Topology
+    /// The redirects since the last subscription that was accepted, and their time limit.
+    private var redirects: (pace: Redirects, deadline: UInt64)?
     private var subscription: Subscription? {
         didSet {
             oldValue?.connection.subscriptionCount.subtract(1, ordering: .relaxed)
@@ -41,6 +45,7 @@ final class EventSource: @unchecked Sendable {
         self.collection = collection
         self.options = options
         resumeAfter = options.resumeAfter
+        cluster = client.router.owner(of: database)
     }
 
     deinit { leave() }
@@ -92,7 +97,7 @@ final class EventSource: @unchecked Sendable {
                     "code": "UNSUPPORTED", "error": "This node has no filters, projections or live queries in change streams",
                 ])
             }
-            (historyLost, asked) = (nil, [])
+            (historyLost, asked, redirects) = (nil, [], nil)
             return nil
         case .error:
             // ERROR is the last frame: the node has ended the subscription, so no UNSUBSCRIBE_CHANGES is sent.
@@ -101,22 +106,33 @@ final class EventSource: @unchecked Sendable {
             let refusal = NexaError(refusal: document)
             wasStale = document["reason"]?.stringValue == "stale"
             switch refusal.code {
+            case "MOVED":
+                // With a token it ends a stream, which may lag behind later moves.
+                guard let next = client.router.learn(refusal, from: document["resume_token"] == nil ? connection?.host : nil)
+                else {
+                    throw refusal
+                }
+                (cluster, historyLost, asked) = (next, nil, [])
+                var (pace, deadline): (Redirects, UInt64) = redirects.take() ?? (Redirects(), client.deadlineFromNow)
+                try await pace.wait(after: refusal, deadline: deadline)
+                redirects = (pace, deadline)
+                return nil
             case "HISTORY_LOST":
                 guard let connection else { throw refusal }
                 asked.insert(connection.host)
                 if exchange(&historyLost, with: refusal) == nil {
                     failureCount = 0
                     // A new client may not have heard of the other members yet.
-                    await client.topology.check(connection)
+                    await cluster.check(connection)
                 }
                 return nil
             case "SUBSCRIPTION_LOST", "OVERLOADED", "SHUTTING_DOWN", "STALE_READ", "NOT_LEADER":
                 if refusal.code == "NOT_LEADER", let connection {
-                    client.topology.isNotLeader(connection.host, leader: ServerHello.address(document["leader"]?.stringValue))
+                    cluster.isNotLeader(connection.host, leader: ServerHello.address(document["leader"]?.stringValue))
                 }
                 // The node has refused the subscription: its connection may have as many as one connection can have.
                 if refusal.code == "OVERLOADED", let connection {
-                    client.topology.widen(connection.host)
+                    cluster.widen(connection.host)
                     let mayBeFull = connection.subscriptionCount.load(ordering: .relaxed) > 0
                     if mayBeFull, failureCount < Self.fullFailuresMax { asked.remove(connection.host) }
                 }
@@ -124,7 +140,7 @@ final class EventSource: @unchecked Sendable {
                 return nil
             case "UNAUTHENTICATED" where client.configuration.hasCredentials:
                 // If the credentials are wrong, the next subscription finds no connection and throws.
-                if let connection { client.topology.logInAgain(connection) }
+                if let connection { cluster.logInAgain(connection) }
                 try await rest()
                 return nil
             case _ where historyLost != nil: return nil
@@ -141,15 +157,14 @@ final class EventSource: @unchecked Sendable {
             resumeAfter = try await client.createConsumer(name, database: database, isLive: options.isLive)
             consumer = ConsumerPosition(client, name, database: database)
         }
-        let deadline = client.configuration.timeout.map { NIODeadline.now().uptimeNanoseconds &+ UInt64($0.nanoseconds) } ?? .max
         let preference = exchange(&wasStale, with: false) ? .primaryPreferred : client.configuration.readPreference
         let connection: Connection
         if let historyLost {
-            guard let other = try await client.topology.acquire(otherThan: &asked) else { throw historyLost }
+            guard let other = try await cluster.acquire(otherThan: &asked) else { throw historyLost }
             asked.insert(other.host)
             connection = other
         } else {
-            connection = try await client.topology.acquire(.read(preference), deadline: deadline)
+            connection = try await client.router.acquire(.read(preference), on: cluster, deadline: client.deadlineFromNow)
         }
         guard connection.hello.hasRequestIDs else {
             throw NexaError(

@@ -59,6 +59,8 @@ final class ChunkSource: @unchecked Sendable {
     /// When all chunks have to be there; `.max`: each frame has a time limit of its own.
     private let deadline: UInt64
     private var phase = Phase.idle
+    private var cluster: Topology
+    private var redirects: Redirects = Redirects()
     private var retries: RetryState
     private var need: Need
     private var hasDelivered = false
@@ -71,6 +73,7 @@ final class ChunkSource: @unchecked Sendable {
         request.add("stream", true)
         request.add("batch_size", batchSize.map { .int(Int64($0)) })
         self.request = request
+        cluster = client.router.owner(of: request.database)
         let budget = isList ? client.configuration.timeout : nil
         deadline = budget.map { NIODeadline.now().uptimeNanoseconds &+ UInt64($0.nanoseconds) } ?? .max
         retries = RetryState(isWrite: false, client.configuration)
@@ -129,15 +132,23 @@ final class ChunkSource: @unchecked Sendable {
                     phase = .ended
                     let refusal = reply.refusal
                     if refusal.code == "TOKEN_LOST", scope == nil {
-                        client.position.forget(after)
+                        cluster.position.forget(after)
                         if followsRead, !hasDelivered {
                             phase = .idle
                             continue
                         }
                     }
+                    if scope == nil, !hasDelivered, let owner = client.router.learn(refusal, from: connection.host),
+                        refusal.movedDatabase == client.router.name(of: request.database)
+                    {
+                        try await redirects.wait(after: refusal, deadline: deadline(from: began))
+                        (cluster, place, phase) = (owner, nil, .idle)
+                        retries = RetryState(isWrite: false, client.configuration)
+                        continue
+                    }
                     if refusal.isStreamLimit, scope == nil, !hasDelivered {
                         place = place ?? StreamQueue.Place(on: connection, refusal: refusal, deadline: deadline(from: began))
-                        try await place?.wait { client.topology.overflow(connection.host) }
+                        try await place?.wait { cluster.overflow(connection.host) }
                         phase = .idle
                         continue
                     }
@@ -160,12 +171,12 @@ final class ChunkSource: @unchecked Sendable {
         case .retry(let delay):
             do { try await Task.sleep(for: delay) } catch { throw .cancelled }
         case .askPrimary: need = .read(.primary)
-        case .logInAgain: client.topology.logInAgain(connection)
+        case .logInAgain: cluster.logInAgain(connection)
         case .awaitFailover(let delay):
             need = .read(.primary)
-            client.topology.refreshRoles()
+            cluster.refreshRoles()
             do { try await Task.sleep(for: delay) } catch { throw .cancelled }
-        case .findLeader(let leader, _): client.topology.isNotLeader(connection.host, leader: leader)
+        case .findLeader(let leader, _): cluster.isNotLeader(connection.host, leader: leader)
         }
         phase = .idle
     }
@@ -196,13 +207,15 @@ final class ChunkSource: @unchecked Sendable {
         let deadline = deadline(from: NIODeadline.now().uptimeNanoseconds)
         var request: Request = if let scope { try scope.statement(request) } else { request }
         var connection =
-            if let scope { try await scope.connect() } else { try await client.topology.acquire(need, deadline: deadline) }
-        if isQueued { connection = client.topology.leastLoaded(beside: connection) }
+            if let scope { try await scope.connect(for: request.database) } else {
+                try await client.router.acquire(need, on: cluster, deadline: deadline)
+            }
+        if isQueued { connection = cluster.leastLoaded(beside: connection) }
         if let error: NexaError = request.refusal(by: connection) { throw error }
         request.traceparent = client.telemetry.traceparent(of: nil)
         var attempt = Attempt()
         attempt.sendsTraceparent = connection.hello.takesTraceparent
-        if configuration.readsOwnWrites, scope == nil { client.position.require(in: &attempt, on: connection) }
+        if configuration.readsOwnWrites, scope == nil { cluster.position.require(in: &attempt, on: connection) }
         (followsRead, after) = (attempt.followsRead, attempt.after)
         let stream = AnswerStream()
         let ticket = connection.nextTicket()

@@ -24,6 +24,9 @@ extension NexaClient {
         }
     }
 
+    /// The end of the time limit of an operation that begins now.
+    var deadlineFromNow: UInt64 { timeoutNanoseconds.map { NIODeadline.now().uptimeNanoseconds &+ $0 } ?? .max }
+
     /// Returns the error of a write that could not be sent, which aborts its transaction.
     func failedWrite(_ error: NexaError) -> NexaError {
         scope?.fail(error)
@@ -42,26 +45,28 @@ extension NexaClient {
     @inline(__always)
     private func carryOut(_ request: Request, began: UInt64, deadline: UInt64) async throws(NexaError) -> Reply {
         let need = request.isWrite ? Need.write : .read(configuration.readPreference)
-        guard scope == nil, !request.hasGuards, !request.hasCollation, let connection = topology.choose(need),
+        let cluster: Topology = router.cluster(for: request)
+        guard scope == nil, !request.hasGuards, !request.hasCollation, let connection = cluster.choose(need),
             !request.isWrite || !connection.slowDown.isAsked
         else {
-            return try await tryRepeatedly(request, began: began, deadline: deadline, first: nil)
+            return try await tryRepeatedly(request, on: cluster, began: began, deadline: deadline, first: nil)
         }
-        let attempt = prepare(request, for: connection, now: began, deadline: deadline, operationID: nil)
+        let attempt = prepare(request, for: connection, in: cluster, now: began, deadline: deadline, operationID: nil)
         let outcome = await connection.send(
             request, attempt, request.isWrite ? writeFields : readFields, deadline: deadline)
         if case .reply(let reply) = outcome, !reply.isError {
-            heard(reply, of: connection, isWrite: request.isWrite)
+            heard(reply, of: connection, in: cluster, isWrite: request.isWrite)
             return reply
         }
         return try await tryRepeatedly(
-            request, began: began, deadline: deadline,
+            request, on: cluster, began: began, deadline: deadline,
             first: Made(connection: connection, attempt: attempt, outcome: outcome))
     }
 
     /// The fields that an attempt on `connection` adds to the request.
     private func prepare(
-        _ request: Request, for connection: Connection, now: UInt64, deadline: UInt64, operationID: OperationID?
+        _ request: Request, for connection: Connection, in cluster: Topology, now: UInt64, deadline: UInt64,
+        operationID: OperationID?
     ) -> Attempt {
         var attempt = Attempt()
         attempt.sendsTraceparent = connection.hello.takesTraceparent
@@ -75,7 +80,7 @@ extension NexaClient {
             }
             attempt.wantsToken = configuration.readsOwnWrites
         } else if configuration.readsOwnWrites {
-            position.require(in: &attempt, on: connection)
+            cluster.position.require(in: &attempt, on: connection)
             // Not `!=`, which is a generic call for an enum of another module.
             attempt.wantsToken = if case .primary = configuration.readPreference { false } else { true }
         }
@@ -83,17 +88,20 @@ extension NexaClient {
     }
 
     /// Evaluates the position and the flag SLOW_DOWN of an answer.
-    func heard(_ reply: Reply, of connection: Connection, isWrite: Bool) {
-        if let token = reply.token { position.advance(to: token, by: connection.host, isWrite: isWrite) }
+    func heard(_ reply: Reply, of connection: Connection, in cluster: Topology, isWrite: Bool) {
+        if let token = reply.token { cluster.position.advance(to: token, by: connection.host, isWrite: isWrite) }
         if isWrite { connection.slowDown.heard(reply.isSlowDown) }
     }
 
     /// Makes attempts until one succeeds or no further one is safe. `first`: an attempt that was made already.
+    /// Only a MOVED of its own takes a request to another cluster: no other knows the `op_id` of a
+    /// write in doubt.
     private func tryRepeatedly(
-        _ request: Request, began: UInt64, deadline: UInt64, first: Made?
+        _ request: Request, on cluster: Topology, began: UInt64, deadline: UInt64, first: Made?
     ) async throws(NexaError) -> Reply {
         if let scope { return try await scope.perform(request, deadline: deadline) }
         var need = request.isWrite ? Need.write : .read(configuration.readPreference)
+        var (request, cluster, redirects): (Request, Topology, Redirects) = (request, cluster, Redirects())
         var now = began
         var made = first
         var retries: RetryState?
@@ -102,11 +110,11 @@ extension NexaClient {
             let connection: Connection
             if let made {
                 connection = made.connection
-            } else if let ready = topology.choose(need) {
+            } else if let ready = cluster.choose(need) {
                 connection = ready
             } else {
                 do throws(NexaError) {
-                    connection = try await topology.acquire(need, deadline: deadline)
+                    connection = try await router.acquire(need, on: cluster, deadline: deadline)
                 } catch {
                     throw retries?.isInDoubt == true && error.kind != .cancelled ? .inDoubt(error) : error
                 }
@@ -128,7 +136,8 @@ extension NexaClient {
                 throw retries?.isInDoubt == true ? .inDoubt(error) : error
             }
             let attempt =
-                made?.attempt ?? prepare(request, for: connection, now: now, deadline: deadline, operationID: operationID)
+                made?.attempt
+                ?? prepare(request, for: connection, in: cluster, now: now, deadline: deadline, operationID: operationID)
             operationID = operationID ?? attempt.operationID
             let outcome: Outcome
             if let made {
@@ -144,12 +153,22 @@ extension NexaClient {
             let failure: RetryState.Failure
             switch outcome {
             case .reply(let reply):
-                heard(reply, of: connection, isWrite: request.isWrite)
+                heard(reply, of: connection, in: cluster, isWrite: request.isWrite)
                 guard reply.type == .error else { return reply }
                 let refusal = reply.refusal.naming(request.type)
                 if refusal.code == "TOKEN_LOST" {
-                    position.forget(attempt.after)
+                    cluster.position.forget(attempt.after)
                     if attempt.followsRead { continue }
+                }
+                if let moved = refusal.movedDatabase, let owner = router.learn(refusal, from: connection.host),
+                    request.followsRedirects, moved == router.name(of: request.database)
+                {
+                    try await redirects.wait(after: refusal, deadline: deadline)
+                    // The node would have recognized an earlier attempt, so none is in doubt.
+                    (cluster, retries, now) = (owner, nil, NIODeadline.now().uptimeNanoseconds)
+                    // A target holds a request for up to its time limit before it redirects it.
+                    request.answerMilliseconds = max(request.answerMilliseconds, Redirects.responseMilliseconds)
+                    continue
                 }
                 failure = .refused(refusal, hadOperationID: isRemembered)
             case .notSent(let error): failure = .notSent(error)
@@ -167,13 +186,13 @@ extension NexaClient {
             case .fail(let error): throw error
             case .retry(let delay): try await rest(delay, deadline: deadline, isInDoubt: state.isInDoubt)
             case .askPrimary: need = .read(.primary)
-            case .logInAgain: topology.logInAgain(connection)
+            case .logInAgain: cluster.logInAgain(connection)
             case .awaitFailover(let delay):
                 if !request.isWrite { need = .read(.primary) }
-                topology.refreshRoles()
+                cluster.refreshRoles()
                 try await rest(delay, deadline: deadline, isInDoubt: state.isInDoubt)
             case .findLeader(let leader, let delay):
-                topology.isNotLeader(connection.host, leader: leader)
+                cluster.isNotLeader(connection.host, leader: leader)
                 try await rest(delay, deadline: deadline, isInDoubt: state.isInDoubt)
             }
             now = NIODeadline.now().uptimeNanoseconds

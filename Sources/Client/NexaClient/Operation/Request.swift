@@ -29,6 +29,8 @@ package struct Request: Sendable {
     package var hasGuards = false
     /// Likewise for `collation`.
     var hasCollation: Bool = false
+    /// False if the caller handles MOVED.
+    var followsRedirects: Bool = true
     /// The caller's W3C trace context.
     package var traceparent: String?
     /// Why this request must not be sent. It is thrown with the errors of `checkNames`, because cursors are created without

@@ -15,8 +15,8 @@ package final class SessionPosition: Sendable {
 
     package init() {}
 
-    /// Records the position in an answer of `host`.
-    package func advance(to token: PositionToken, by host: HostAddress, isWrite: Bool = true) {
+    /// Records the position in an answer of `host`; nil if another cluster has named it.
+    package func advance(to token: PositionToken, by host: HostAddress?, isWrite: Bool = true) {
         state.withLockedValue { state in
             if isWrite, state.written.map({ ($0.epoch, $0.lsn) < (token.epoch, token.lsn) }) ?? true { state.written = token }
             if let known = state.token, (known.epoch, known.lsn) >= (token.epoch, token.lsn) { return }

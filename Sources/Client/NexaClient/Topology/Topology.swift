@@ -4,7 +4,7 @@ import NIOCore
 import NexaWire
 import Synchronization
 
-/// The nodes that a client knows and its connections to them.
+/// The nodes of one cluster that a client knows, and its connections to them.
 ///
 /// Invariant: every known node has `poolSize` connections, and those that `widen` has added, or the client is connecting to it, or
 /// a new attempt is scheduled. So an operation that finds no suitable node only has to wait until it is resumed. One lock guards
@@ -68,11 +68,12 @@ package final class Topology: Sendable {
     let home: any EventLoop
     private let opener: ConnectionOpener
     let logger: Logger
+    let position: SessionPosition = SessionPosition()
 
-    init(_ configuration: ClientConfiguration, group: any EventLoopGroup, logger: Logger) {
+    init(_ configuration: ClientConfiguration, group: any EventLoopGroup, home: any EventLoop, logger: Logger) {
         self.configuration = configuration
         self.group = group
-        home = group.next()
+        self.home = home
         self.logger = logger
         opener = ConnectionOpener(configuration)
         let identity = ClusterIdentity(seeds: configuration.hosts.map(\.description))

@@ -12,10 +12,10 @@ extension NexaClient {
     /// }
     /// ```
     ///
-    /// After a conflict, a lost connection or a failover `body` runs again, even if it caught the
-    /// error, so it should have no other side effects. If it throws, or one of its writes fails,
-    /// nothing is committed. The transaction may have committed despite an error only if the error
-    /// is `unknownOutcome`, or the task was cancelled during the commit.
+    /// After a conflict, a lost connection, a failover or a move `body` runs again, even if it
+    /// caught the error, so it should have no other side effects. If it throws, or one of its
+    /// writes fails, nothing is committed. The transaction may have committed despite an error only
+    /// if the error is `unknownOutcome`, or the task was cancelled during the commit.
     public func transaction<Result>(
         _ options: TransactionOptions = TransactionOptions(), isolation: isolated (any Actor)? = #isolation,
         _ body: (NexaTransaction) async throws -> Result
@@ -36,7 +36,9 @@ extension NexaClient {
                 // `body` may have replaced a retryable error with one of its own.
                 guard let failure = scope.retryableFailure, !Task.isCancelled else { throw error }
                 let now = NIODeadline.now().uptimeNanoseconds
-                guard let delay = plan.retry(after: failure, now: now, random: .random(in: 0..<1)) else { throw failure }
+                guard let delay = plan.retry(after: failure, on: scope.cluster, now: now, random: .random(in: 0..<1)) else {
+                    throw failure
+                }
                 do { try await Task.sleep(for: delay) } catch { throw NexaError.cancelled }
             }
         }
@@ -50,7 +52,9 @@ struct TransactionPlan: Sendable {
     let deadline: UInt64
     let commitFields: StandingFields
     private(set) var need: Need
-    private(set) var retryToken: [UInt8]?
+    /// The token of the last conflict, which is valid only on its cluster.
+    private var conflict: (token: [UInt8], cluster: ObjectIdentifier)?
+    private var redirects: Redirects = Redirects()
     private var attemptCount = 0
     private let attemptCountMax: Int
 
@@ -74,10 +78,14 @@ struct TransactionPlan: Sendable {
         commitFields = .writes(concerns)
     }
 
+    func retryToken(on cluster: Topology) -> [UInt8]? { conflict?.cluster == ObjectIdentifier(cluster) ? conflict?.token : nil }
+
     /// The delay before the next attempt; nil if there is none. `random` is in 0..<1.
-    mutating func retry(after error: NexaError, now: UInt64, random: Double) -> Duration? {
+    mutating func retry(after error: NexaError, on cluster: Topology, now: UInt64, random: Double) -> Duration? {
+        // A redirect is not a failed attempt.
+        if error.code == "MOVED" { return redirects.nextDelay(now: now, deadline: deadline, random: random) }
         attemptCount += 1
-        if case .binary(let token) = error.details?["retry"] { retryToken = token }
+        if case .binary(let token) = error.details?["retry"] { conflict = (token, ObjectIdentifier(cluster)) }
         if error.code == "STALE_READ", isReadOnly { need = .read(.primary) }
         let backOff = error.kind == .overloaded ? BackOff.overloaded : .transaction
         let delay = backOff.delay(failures: attemptCount, random: (1 + random) / 2)

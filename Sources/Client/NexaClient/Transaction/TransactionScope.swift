@@ -13,6 +13,8 @@ final class TransactionScope: Sendable {
     private struct State {
         /// Set when BEGIN is sent.
         var connection: Connection?
+        /// The database of the first statement, and its cluster.
+        var route: (database: String, cluster: Topology)?
         /// Whether BEGIN required a position that only a read had returned.
         var followsRead = false
         var after: PositionToken?
@@ -40,6 +42,9 @@ final class TransactionScope: Sendable {
     /// The error that ended this attempt, if another attempt may succeed.
     var retryableFailure: NexaError? { state.withLockedValue { $0.failure?.isRetryable == true ? $0.failure?.error : nil } }
 
+    /// The cluster on which this attempt runs.
+    var cluster: Topology { state.withLockedValue { $0.route?.cluster } ?? client.topology }
+
     // MARK: Statements
 
     /// Sends a statement that has one response. Returns a frame that is not an ERROR.
@@ -48,7 +53,7 @@ final class TransactionScope: Sendable {
         try enter(isWrite: request.isWrite)
         defer { leave() }
         do throws(NexaError) {
-            let connection = try await connect()
+            let connection = try await connect(for: request.database)
             if let error: NexaError = request.refusal(by: connection) { throw error }
             let reply = try await exchange(request, on: connection, deadline: min(deadline, plan.deadline))
             if request.isWrite, reply.type == .duplicate { fail(reply.refusal) }
@@ -105,11 +110,12 @@ final class TransactionScope: Sendable {
     }
 
     /// The pinned connection. The first call selects it and sends BEGIN, without waiting for the response.
-    func connect() async throws(NexaError) -> Connection {
+    func connect(for database: String?) async throws(NexaError) -> Connection {
+        let cluster: Topology = try await route(client.router.name(of: database))
         if let connection = state.withLockedValue({ $0.connection }) { return connection }
         let chosen: Connection
         do throws(NexaError) {
-            chosen = client.topology.leastLoaded(beside: try await client.topology.acquire(plan.need, deadline: plan.deadline))
+            chosen = cluster.leastLoaded(beside: try await client.router.acquire(plan.need, on: cluster, deadline: plan.deadline))
             guard chosen.hello.hasTransactions else {
                 throw NexaError(.server, "The node \(chosen.host) is too old for transactions", code: "UNSUPPORTED")
             }
@@ -120,11 +126,11 @@ final class TransactionScope: Sendable {
             throw error
         }
         var attempt = try prepare(for: chosen, deadline: plan.deadline)
-        if client.configuration.readsOwnWrites { client.position.require(in: &attempt, on: chosen) }
+        if client.configuration.readsOwnWrites { cluster.position.require(in: &attempt, on: chosen) }
         let staleness = plan.isReadOnly ? client.configuration.staleness : nil
         let begin = Request.begin(
             txn: number, readOnly: plan.isReadOnly.trueOrNil, requireLeader: (plan.need == .read(.primary)).trueOrNil,
-            retry: plan.retryToken,
+            retry: plan.retryToken(on: cluster),
             maxStalenessMilliseconds: staleness.map { Int($0.milliseconds) })
         // Under the lock, so that the statements of other tasks follow BEGIN.
         let pinned: Result<Connection, NexaError> = state.withLockedValue { state in
@@ -137,6 +143,25 @@ final class TransactionScope: Sendable {
             return .success(chosen)
         }
         do throws(NexaError) { return try pinned.get() } catch { throw failed(error, on: chosen) }
+    }
+
+    /// The cluster of the first statement's database. Throws if `database` is on another one.
+    private func route(_ database: String) async throws(NexaError) -> Topology {
+        let owner: Topology = client.router.owner(of: database)
+        let (first, cluster): (String, Topology) = state.withLockedValue { state in
+            let route: (String, Topology) = state.route ?? (database, owner)
+            state.route = route
+            return route
+        }
+        guard database != first, owner !== cluster, cluster !== client.topology else { return cluster }
+        let common: Topology? = try await client.commonCluster(of: first, database, deadline: plan.deadline)
+        guard common !== cluster else { return cluster }
+        let error: NexaError =
+            common == nil
+            ? .spanningClusters("A transaction", first, database)
+            : NexaError(.server, "Database '\(first)' has moved", code: "MOVED")
+        fail(error, isRetryable: common != nil)
+        throw error
     }
 
     private func prepare(for connection: Connection, deadline: UInt64) throws(NexaError) -> Attempt {
@@ -165,6 +190,12 @@ final class TransactionScope: Sendable {
         let beginError = begun.peek().flatMap { $0.isError ? $0.refusal : nil }
         let error = beginError ?? error
         observe(error, on: connection)
+        if let moved = error.movedDatabase, let first = state.withLockedValue({ $0.route?.database }) {
+            let isFollowed: Bool = client.router.learn(error, from: connection.host) != nil
+            let failure: NexaError = moved == first ? error : .spanningClusters("A transaction", first, moved)
+            fail(failure, isRetryable: isFollowed && moved == first)
+            return failure
+        }
         let isRetryable =
             switch error.kind {
             case .connection, .transactionConflict, .transactionLost, .notLeader, .overloaded: true
@@ -183,11 +214,11 @@ final class TransactionScope: Sendable {
     private func observe(_ error: NexaError, on connection: Connection) {
         switch error.code {
         case "NOT_LEADER":
-            client.topology.isNotLeader(connection.host, leader: ServerHello.address(error.details?["leader"]?.stringValue))
-        case "WRITE_CONCERN_TIMEOUT", "STALE_READ", "STORAGE_FAILED": client.topology.refreshRoles()
-        case "UNAUTHENTICATED" where client.configuration.hasCredentials: client.topology.logInAgain(connection)
-        case "OVERLOADED" where error.isStreamLimit: client.topology.overflow(connection.host)
-        case "TOKEN_LOST": client.position.forget(state.withLockedValue { $0.after })
+            cluster.isNotLeader(connection.host, leader: ServerHello.address(error.details?["leader"]?.stringValue))
+        case "WRITE_CONCERN_TIMEOUT", "STALE_READ", "STORAGE_FAILED": cluster.refreshRoles()
+        case "UNAUTHENTICATED" where client.configuration.hasCredentials: cluster.logInAgain(connection)
+        case "OVERLOADED" where error.isStreamLimit: cluster.overflow(connection.host)
+        case "TOKEN_LOST": cluster.position.forget(state.withLockedValue { $0.after })
         default: break
         }
     }
@@ -251,7 +282,7 @@ final class TransactionScope: Sendable {
         var request = request
         request.traceparent = client.telemetry.traceparent(of: nil)
         let outcome = await connection.send(request, attempt, plan.commitFields, deadline: plan.deadline)
-        if case .reply(let reply) = outcome { client.heard(reply, of: connection, isWrite: operationID != nil) }
+        if case .reply(let reply) = outcome { client.heard(reply, of: connection, in: cluster, isWrite: operationID != nil) }
         return outcome
     }
 
@@ -261,7 +292,7 @@ final class TransactionScope: Sendable {
         for failures in 1... {
             guard NIODeadline.now().uptimeNanoseconds < plan.deadline, hello.remembersOperation(since: sent) else { break }
             do throws(NexaError) {
-                let leader = try await client.topology.acquire(.write, deadline: plan.deadline)
+                let leader = try await cluster.acquire(.write, deadline: plan.deadline)
                 // A node that has forgotten the `op_id` would report a loss.
                 guard leader.hello.remembersOperation(since: sent) else { break }
                 switch try await sendCommit(.commit(), id, on: leader) {

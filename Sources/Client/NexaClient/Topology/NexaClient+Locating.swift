@@ -1,0 +1,53 @@
+import NexaWire
+
+// Transactions and renames with two databases. Only the configured cluster is sure to redirect a
+// database that it lacks; another one might create it.
+extension NexaClient {
+    /// The cluster that has both databases, or nil. `first` is believed to be on another cluster
+    /// than the configured one.
+    func commonCluster(of first: String, _ second: String, deadline: UInt64) async throws(NexaError) -> Topology? {
+        let owner: Topology = try await locate(second, deadline: deadline)
+        if owner === router.owner(of: first) { return owner }
+        // It may have moved again, or a redirect has named the configured cluster by an alias.
+        router.forget(first)
+        return try await locate(first, deadline: deadline) === owner ? owner : nil
+    }
+
+    /// A refusal other than MOVED, as of a database that does not exist, also comes from the owner.
+    private func locate(_ database: String, deadline: UInt64) async throws(NexaError) -> Topology {
+        do throws(NexaError) {
+            _ = try await perform(.listCollections(database: database), deadline: deadline)
+        } catch {
+            if error.code == nil || error.code == "MOVED" { throw error }
+        }
+        return router.owner(of: database)
+    }
+
+    /// Executes a rename into the database `destination`, unless that is on another cluster.
+    func rename(_ request: Request, into destination: String) async throws(NexaError) {
+        let (source, deadline): (String, UInt64) = (router.name(of: request.database), deadlineFromNow)
+        var (request, redirects): (Request, Redirects) = (request, Redirects())
+        request.followsRedirects = false
+        while true {
+            if scope == nil, source != destination, router.owner(of: source) !== topology {
+                guard try await commonCluster(of: source, destination, deadline: deadline) != nil else {
+                    throw .spanningClusters("A rename", source, destination)
+                }
+            }
+            do throws(NexaError) {
+                _ = try await write(request, deadline: deadline)
+                return
+            } catch {
+                guard error.movedDatabase == source else { throw error }
+                try await redirects.wait(after: error, deadline: deadline)
+            }
+        }
+    }
+}
+
+extension NexaError {
+    static func spanningClusters(_ what: String, _ database: String, _ other: String) -> NexaError {
+        let message: String = "\(what) cannot span clusters: '\(database)' and '\(other)' are on different ones"
+        return NexaError(.server, message, code: "UNSUPPORTED")
+    }
+}
