@@ -3,9 +3,10 @@ import NexaWire
 /// An open transaction, pinned to the connection on which it began.
 ///
 /// Its requests are sent once and never fail over: the node aborts the transaction when that
-/// connection closes. Only BEGIN and the resolution of a COMMIT follow the leader. Confined to one
-/// thread.
-package struct BlockingTransaction {
+/// connection closes. Only BEGIN and the resolution of a COMMIT follow the leader. It runs on the
+/// cluster of its first statement's database, and begins again if that is another one: nothing has
+/// been read by then. Confined to one thread.
+package final class BlockingTransaction {
     package enum Outcome {
         case committed(MessagePackValue)
         /// No node could tell within the time limit. A later COMMIT with this `op_id` can.
@@ -15,32 +16,85 @@ package struct BlockingTransaction {
     package let number: MessagePackValue
     package let isReadOnly: Bool
     private let failover: FailoverConnection
-    private let connection: ClientConnection
+    private let options: MessagePackValue
+    /// The cluster on which it is open. No other knows the outcome of its COMMIT.
+    package private(set) var cluster: FailoverConnection
+    private var connection: ClientConnection
+    /// That of the first statement.
+    private var database: String?
 
     /// Sends BEGIN with `options`, to the leader unless the transaction is read-only.
-    package init(on failover: FailoverConnection, options: MessagePackValue) throws(ClientError) {
+    /// - Parameter database: The one that the first statement is likely to name.
+    package init(on failover: FailoverConnection, database: String, options: MessagePackValue) throws(ClientError) {
         number = options["txn"] ?? 1
         isReadOnly = options["read_only"] == true
         self.failover = failover
+        let options: MessagePackValue = Self.setting("txn", to: number, in: options)
+        self.options = options
+        (cluster, connection) = try failover.following(database) { owner throws(ClientError) in
+            (owner, try Self.begin(options, on: owner))
+        }
+    }
+
+    private static func begin(_ options: MessagePackValue, on cluster: FailoverConnection) throws(ClientError) -> ClientConnection
+    {
         // A node without transactions rejects BEGIN, so it never gets a `txn` that it would ignore.
-        _ = try failover.request(.begin, Self.setting("txn", to: number, in: options))
-        connection = try failover.usable()
+        _ = try cluster.requestHere(.begin, options)
+        return try cluster.usable()
     }
 
     package func request(_ type: MessageType, _ payload: MessagePackValue) throws(ClientError) -> Reply {
-        try watched().request(type, Self.setting("txn", to: number, in: payload))
+        try routing(payload) { () throws(ClientError) in try send(type, payload) }
     }
 
     /// Returns the number of documents that were passed to `body`.
     package func query(
         _ payload: MessagePackValue, type: MessageType, _ body: (MessagePackValue) -> Void
     ) throws(ClientError) -> Int {
-        try watched().query(Self.setting("txn", to: number, in: payload), type: type, body)
+        try routing(payload) { () throws(ClientError) in
+            try watched().query(Self.setting("txn", to: number, in: payload), type: type, body)
+        }
+    }
+
+    private func send(_ type: MessageType, _ payload: MessagePackValue) throws(ClientError) -> Reply {
+        try watched().request(type, Self.setting("txn", to: number, in: payload))
+    }
+
+    /// Runs a statement, unless its database is on another cluster than that of the first.
+    private func routing<R>(_ payload: MessagePackValue, _ statement: () throws(ClientError) -> R) throws(ClientError) -> R {
+        let named: String = payload["database"]?.stringValue ?? "default"
+        guard let database else {
+            self.database = named
+            var isRedirected: Bool = false
+            return try failover.following(named) { owner throws(ClientError) in
+                if isRedirected || owner !== cluster {
+                    abort()
+                    (cluster, connection) = (owner, try Self.begin(options, on: owner))
+                }
+                isRedirected = true
+                return try statement()
+            }
+        }
+        if named != database, cluster !== failover, failover.owner(of: named) !== cluster {
+            guard try failover.commonCluster(of: database, named, for: "A transaction") === cluster else {
+                let message: String = "Database '\(database)' has moved: repeat the transaction"
+                throw .refused(Refusal(payload: ["code": "TRANSACTION_LOST", "error": .string(message)]))
+            }
+        }
+        do throws(ClientError) {
+            return try statement()
+        } catch {
+            guard let redirect = Redirect(error) else { throw error }
+            guard redirect.database == database else { throw .spanningClusters("A transaction", database, redirect.database) }
+            // For the user's next attempt, which reports it if that cluster cannot be reached.
+            try? failover.remember(redirect)
+            throw error
+        }
     }
 
     /// Cannot fail: if ABORT does, the connection is closed, which has the same effect.
     package func abort() {
-        if (try? request(.abort, [:])) == nil { _ = connection.violated("no response to ABORT") }
+        if (try? send(.abort, [:])) == nil { _ = connection.violated("no response to ABORT") }
     }
 
     /// Commits, and resolves an unknown outcome by `op_id`. If it throws, nothing was committed.
@@ -54,7 +108,7 @@ package struct BlockingTransaction {
         let wasBroken: Bool = connection.isBroken
         let expiry: ContinuousClock.Instant = .now + .seconds(connection.serverInfo["op_id_window_s"]?.intValue ?? 0)
         do throws(ClientError) {
-            return .committed(try request(.commit, payload).payload)
+            return .committed(try send(.commit, payload).payload)
         } catch {
             guard !wasBroken, !isReadOnly, Self.leavesOutcomeUnknown(error) else {
                 // A COMMIT that was rejected unread leaves the transaction open.
@@ -73,7 +127,7 @@ package struct BlockingTransaction {
     private func resolve(_ payload: MessagePackValue, before expiry: ContinuousClock.Instant) throws(ClientError) -> Outcome {
         do throws(ClientError) {
             let reply: Reply = try RetryPolicy.bulkWrite.run(for: failover.topology.options.timeout) {
-                () throws(ClientError) in try failover.request(.commit, payload)
+                () throws(ClientError) in try cluster.requestHere(.commit, payload)
             }
             return .committed(reply.payload)
         } catch {
@@ -90,7 +144,8 @@ package struct BlockingTransaction {
 
     /// The connection, set to stop waiting for a frozen leader once another node leads.
     private func watched() -> ClientConnection {
-        connection.shouldStopWaiting = failover.topology.failoverCheck(for: connection)
+        failover.lastUsed = cluster
+        connection.shouldStopWaiting = cluster.topology.failoverCheck(for: connection)
         return connection
     }
 

@@ -5,17 +5,21 @@ import NexaWire
 /// In a cluster it stays with the first node until a write is refused or the node fails. Then it
 /// retries on the leader for up to the time limit of a request. Writes carry an `op_id`, so they
 /// are executed once. A read that times out on a responsive node is not retried: it would only
-/// repeat the load. Confined to one thread.
+/// repeat the load. A request that names a database follows MOVED. Confined to one thread.
 package final class FailoverConnection {
     let topology: Topology
-    private let notify: (String) -> Void
-    private let limit: Duration
+    let notify: (String) -> Void
+    let limit: Duration
     private let readsFromLeader: Bool
     private var current: ClientConnection
     private var interruption: Interruption?
     /// 16 random bytes, which together with `writeCount` identify each write.
     private let name: [UInt8] = (0..<16).map { _ in UInt8.random(in: .min ... .max) }
     private var writeCount: UInt64 = 0
+    /// The connections to other clusters, and the databases that they have.
+    var others: [FailoverConnection] = []
+    var owners: [String: FailoverConnection] = [:]
+    weak var lastUsed: FailoverConnection?
 
     /// - Parameter notify: Receives a line for the user when the connection waits for a leader or moves to one.
     /// - Parameter limit: For how long a failure is retried; by default as long as a request.
@@ -30,17 +34,29 @@ package final class FailoverConnection {
         current = try topology.connect()
     }
 
-    /// The connection, opened again if it is known to be closed.
+    /// A connection to another cluster, with the settings of `first`.
+    init(_ topology: Topology, like first: FailoverConnection) throws(ClientError) {
+        self.topology = topology
+        (notify, limit, readsFromLeader, interruption) = (first.notify, first.limit, first.readsFromLeader, first.interruption)
+        current = try topology.connectPreferringLeader()
+        current.interruption = interruption
+    }
+
+    /// The connection to this cluster, opened again if it is known to be closed.
     package func usable() throws(ClientError) -> ClientConnection {
         if current.isBroken { move(to: try topology.connect()) }
         return current
     }
 
+    /// The node of this cluster that was used last.
+    package var endpoint: Endpoint { current.endpoint }
+
     /// The user has interrupted the last request.
-    package var isCancelled: Bool { current.isCancelled }
+    package var isCancelled: Bool { (lastUsed ?? self).current.isCancelled }
 
     /// From now on, Ctrl-C cancels requests.
     package func heed(_ interruption: Interruption) {
+        for other in others { other.heed(interruption) }
         self.interruption = interruption
         current.interruption = interruption
     }
@@ -54,8 +70,22 @@ package final class FailoverConnection {
 
     /// Sends a request whose response is one frame.
     package func request(_ type: MessageType, _ payload: MessagePackValue = .map([])) throws(ClientError) -> Reply {
-        let payload: MessagePackValue = addingOperationID(type, payload)
-        return try retrying(payload, isRead: !type.isWrite) { connection throws(ClientError) in
+        var payload: MessagePackValue = payload
+        let database: String? = payload["database"]?.stringValue
+        let destination: String? = (type == .renameDatabase ? payload["to"] : payload["to_database"])?.stringValue
+        return try following(database) { owner throws(ClientError) in
+            var cluster: FailoverConnection = owner
+            if owner !== self, let database, let destination {
+                cluster = try commonCluster(of: database, destination, for: "A rename")
+            }
+            payload = cluster.addingOperationID(type, payload)
+            return try cluster.requestHere(type, payload)
+        }
+    }
+
+    /// Sends a request to this cluster, whichever database it names.
+    func requestHere(_ type: MessageType, _ payload: MessagePackValue) throws(ClientError) -> Reply {
+        try retrying(payload, isRead: !type.isWrite) { connection throws(ClientError) in
             if type == .batchWrite { try Self.checkGuards(payload, connection) }
             return try connection.request(type, payload)
         }
@@ -75,20 +105,26 @@ package final class FailoverConnection {
         _ payload: MessagePackValue, type: MessageType = .query, _ body: (MessagePackValue) -> Void
     ) throws(ClientError) -> Int {
         var count: Int = 0
-        return try retrying(payload, isRead: true, hasOutput: count > 0) { connection throws(ClientError) in
-            try connection.query(payload, type: type) { document in
-                count += 1
-                body(document)
+        return try following(payload["database"]?.stringValue, hasOutput: count > 0) { cluster throws(ClientError) in
+            try cluster.retrying(payload, isRead: true, hasOutput: count > 0) { connection throws(ClientError) in
+                try connection.query(payload, type: type) { document in
+                    count += 1
+                    body(document)
+                }
             }
         }
     }
 
-    /// Runs a long read on a connection, and again from its start after a failover, unless
-    /// `hasOutput`.
-    package func read<R>(hasOutput: @autoclosure () -> Bool, _ body: (ClientConnection) throws(ClientError) -> R)
+    /// Runs a long read of a database on a connection, and again from its start after a failover or
+    /// a move, unless `hasOutput`.
+    package func read<R>(
+        _ database: String, hasOutput: @autoclosure () -> Bool, _ body: (ClientConnection) throws(ClientError) -> R
+    )
         throws(ClientError) -> R
     {
-        try retrying(.map([]), isRead: true, hasOutput: hasOutput(), body)
+        try following(database, hasOutput: hasOutput()) { cluster throws(ClientError) in
+            try cluster.retrying(.map([]), isRead: true, hasOutput: hasOutput(), body)
+        }
     }
 
     private func addingOperationID(_ type: MessageType, _ payload: MessagePackValue) -> MessagePackValue {

@@ -1,6 +1,7 @@
 import NexaWire
 
-/// A change stream that resumes on the leader when its node dies, freezes or is cut off from the cluster.
+/// A change stream that resumes on the leader when its node dies, freezes or is cut off from the
+/// cluster, and on another cluster when its database moves.
 ///
 /// Invariant: `token` is the position after the last event received. Only committed writes become
 /// events and a token is valid on every node, so no event is lost or repeated. Confined to one thread.
@@ -9,13 +10,14 @@ package final class ResumingChangeStream {
     /// A node that is cut off keeps sending heartbeats; only its staleness shows that events are missing.
     private static let stalenessSecondsMax: Double = 3
 
-    private let topology: Topology
+    private var topology: Topology
     private let fields: [MessagePackValue.Entry]
     private let notify: (String) -> Void
     private var connection: ClientConnection
     private var isSubscribed: Bool = false
     private var token: MessagePackValue?
     private var backoff: Backoff
+    private var redirects: Backoff
     /// The nodes that were asked for `token` in vain. One rebuilt from a snapshot has a shorter log.
     private var withoutHistory: [Endpoint] = []
 
@@ -28,6 +30,7 @@ package final class ResumingChangeStream {
         self.token = token.map { .binary($0) }
         self.notify = notify
         backoff = Backoff(.changeStream, limit: topology.options.timeout)
+        redirects = Redirect.backoff(limit: topology.options.timeout)
         connection = try topology.connect()
     }
 
@@ -53,6 +56,7 @@ package final class ResumingChangeStream {
         }
         if token == nil { token = response["resume_token"] }
         (isSubscribed, withoutHistory) = (true, [])
+        redirects.reset()
     }
 
     /// Nil for a heartbeat, and for the response to the STATUS that each heartbeat triggers.
@@ -75,6 +79,11 @@ package final class ResumingChangeStream {
     }
 
     private func reconnect(after failure: ClientError) throws(ClientError) {
+        if let redirect = Redirect(failure) {
+            guard redirects.wait() != nil else { throw failure }
+            (topology, token, withoutHistory) = (redirect.topology(from: topology), redirect.resumeToken ?? token, [])
+            return move(to: try topology.connectPreferringLeader())
+        }
         if failure.code == "HISTORY_LOST" {
             withoutHistory.append(connection.endpoint)
             for endpoint in topology.endpoints where !withoutHistory.contains(endpoint) {

@@ -86,6 +86,10 @@ package struct RetryPolicy: Sendable {
     package static let startup: RetryPolicy = exponential(
         [.unavailable, .connectionLost, .overloaded], .milliseconds(100)...(.milliseconds(100)))
 
+    /// Only the pace of redirects, which `Redirect` recognizes.
+    static let redirect: RetryPolicy = RetryPolicy(
+        retried: [], needsCluster: false, firstDelay: .zero, delays: .milliseconds(10)...(.milliseconds(250)))
+
     private static func failover(_ retried: Set<FailureClass>) -> RetryPolicy {
         RetryPolicy(retried: retried, needsCluster: true, firstDelay: .zero, delays: .milliseconds(50)...(.milliseconds(50)))
     }

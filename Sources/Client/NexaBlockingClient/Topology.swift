@@ -73,6 +73,13 @@ package final class Topology: Sendable {
         return connection
     }
 
+    /// Connects to the leader, or to any node while there is none.
+    package func connectPreferringLeader() throws(ClientError) -> ClientConnection {
+        let first: ClientConnection = try connect()
+        guard first.isClustered, !first.isLeader, let leader = try findLeader() else { return first }
+        return leader
+    }
+
     /// Probes all seeds concurrently, until it is decided which cluster to use.
     private func compareSeeds() throws(ClientError) {
         guard seeds.count > 1, !state.withLock({ $0.identity.isSettled }) else { return }

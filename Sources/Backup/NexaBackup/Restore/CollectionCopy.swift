@@ -250,7 +250,8 @@ package struct CollectionCopy {
         try BackupError.storing { () throws(StorageError) in try entries.seekToFirst() }
         let frameByteCountMax: Int
         do throws(ClientError) {
-            frameByteCountMax = Int(try connection.usable().serverInfo["max_frame"]?.intValue ?? 16 << 20)
+            frameByteCountMax = Int(
+                try connection.owner(of: target.database).usable().serverInfo["max_frame"]?.intValue ?? 16 << 20)
         } catch {
             throw .node(error)
         }

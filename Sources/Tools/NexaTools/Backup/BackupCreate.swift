@@ -44,11 +44,12 @@ struct BackupCreate: ParsableCommand {
     }
 
     func run() throws {
-        let endpoint = try node.endpoint()
+        let named: Endpoint = try node.endpoint()
         let clientOptions = try node.clientOptions(name: "nexadb-backup")
         let signals = StopSignals()
         let start = ContinuousClock.now
         let outcome = try ToolExit.backingUp {
+            let endpoint: Endpoint = try sourceNode(named, clientOptions)
             var now = timespec()
             clock_gettime(CLOCK_REALTIME, &now)
             var options = BackupCreation.Options(
@@ -80,6 +81,15 @@ struct BackupCreate: ParsableCommand {
         }
         let elapsed = (ContinuousClock.now - start).components
         show(outcome, seconds: Double(elapsed.seconds) + Double(elapsed.attoseconds) / 1e18)
+    }
+
+    /// The named node, or the leader of the cluster to which `database` has moved. A move after
+    /// this is noticed in the checkpoint.
+    private func sourceNode(_ named: Endpoint, _ options: ClientConnection.Options) throws(ClientError) -> Endpoint {
+        guard let database else { return named }
+        let connection: FailoverConnection = try FailoverConnection(Topology([named], options), notify: Console.note)
+        let owner: FailoverConnection = try connection.locate(database)
+        return owner === connection ? named : owner.endpoint
     }
 
     private func show(_ outcome: BackupCreation.Outcome, seconds: Double) {

@@ -9,7 +9,7 @@ import NexaWire
 /// during that time.
 final class NodeVocabulary {
     private let target: ShellTarget
-    private var connection: ClientConnection?
+    private var connection: FailoverConnection?
     private var kept: [Question: (names: [String], since: ContinuousClock.Instant)] = [:]
 
     private struct Question: Hashable {
@@ -55,13 +55,16 @@ final class NodeVocabulary {
     }
 
     private func ask(_ question: Question) throws(ClientError) -> [String] {
-        if connection?.isBroken != false { connection = try target.connect() }
+        if connection == nil { connection = try target.connect() }
         var fields: [MessagePackValue.Entry] = []
         if let database = question.database { fields.append(.init("database", .string(database))) }
         if let collection = question.collection {
             fields += [.init("collection", .string(collection)), .init("limit", .int(Self.sampleCount))]
         }
-        let answer = try connection!.request(question.type, .map(fields)).payload
+        // Without the retries of a failover, which would make the Tab key wait.
+        let answer: MessagePackValue = try connection!.following(question.database) { cluster throws(ClientError) in
+            try cluster.usable().request(question.type, .map(fields)).payload
+        }
         if question.type == .query { return FieldPaths.of(answer.arrayValue ?? []) }
         let list = answer.arrayValue ?? (answer["databases"] ?? answer["collections"])?.arrayValue ?? []
         return list.compactMap { $0.stringValue ?? $0["name"]?.stringValue }

@@ -48,13 +48,14 @@ extension ShellSession {
             }
             if options["max_staleness_ms"] == nil { fields += reads.fields.filter { $0.key == "max_staleness_ms" } }
         }
-        transaction = .open(try BlockingTransaction(on: connection, options: .map(fields)))
+        transaction = .open(try BlockingTransaction(on: connection, database: database, options: .map(fields)))
         return 0
     }
 
     mutating func commit(_ options: MessagePackValue) throws -> Int {
         if case .idle = transaction, options["op_id"] != nil, options["txn"] == nil {
-            return try show(try connection.request(.commit, options).payload)
+            let cluster: FailoverConnection = unresolved.last { $0.operationID == options["op_id"] }?.cluster ?? connection
+            return try show(try cluster.request(.commit, options).payload)
         }
         if case .aborted = transaction {
             transaction = .idle
@@ -66,7 +67,11 @@ extension ShellSession {
         case .committed(let response): return try show(response)
         case .unknown(let operationID, let cause):
             Console.complain("it is unknown whether the transaction has committed: \(cause)")
-            if let operationID { Console.note("to find out: commit \(JSONText.write(["op_id": operationID]))") }
+            if let operationID {
+                unresolved.append((operationID, open.cluster))
+                let place: String = open.cluster === connection ? "" : ", here or in a shell on \(open.cluster.endpoint)"
+                Console.note("to find out\(place): commit \(JSONText.write(["op_id": operationID]))")
+            }
             throw ToolExit.unavailable
         }
     }

@@ -13,6 +13,8 @@ struct ShellSession {
     var database: String
     var reads: ReadOptions
     var transaction: TransactionState = .idle
+    /// The clusters of the COMMITs whose outcome is unknown. Any other would report them as lost.
+    var unresolved: [(operationID: MessagePackValue, cluster: FailoverConnection)] = []
     var isTimed = false
     /// See `--keep-types`.
     var keepsTypes = false

@@ -75,7 +75,10 @@ struct ShellTarget {
     }
 
     /// Connects to the first node that responds.
-    func connect() throws(ClientError) -> ClientConnection { try Topology(endpoints, options).connect() }
+    /// A connection that prints nothing, and does not wait for a cutover.
+    func connect() throws(ClientError) -> FailoverConnection {
+        try FailoverConnection(Topology(endpoints, options), limit: .zero)
+    }
 
     /// The connection for statements, which follows the leader of a cluster.
     func open() throws(ClientError) -> FailoverConnection {

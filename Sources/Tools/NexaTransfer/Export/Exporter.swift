@@ -52,7 +52,7 @@ package struct Exporter {
         var hasOutput: Bool = false
         let result: Result<ExportSummary, TransferError>
         do throws(ClientError) {
-            result = try FailoverConnection(topology, notify: notify).read(hasOutput: hasOutput) {
+            result = try FailoverConnection(topology, notify: notify).read(plan.database, hasOutput: hasOutput) {
                 connection throws(ClientError) in
                 var exporter = Exporter(plan, connection)
                 let result: Result<ExportSummary, TransferError> = Result { () throws(TransferError) in try exporter.run(tick) }

@@ -22,7 +22,9 @@ final class ImportSender {
     private let exchange: ImportExchange
     private let request: BatchRequest
     private let matching: IDMatching
-    private let topology: Topology
+    /// Changes only with a MOVED to this sender: no other cluster knows the `op_id`s of its
+    /// batches.
+    private var topology: Topology
     /// The node of the last connection, and the failure that ended it.
     private var endpoint: Endpoint
     private var lastFailure: ClientError?
@@ -39,6 +41,7 @@ final class ImportSender {
     private var hasNotedID: Bool = false
     private var pace = SendPace()
     private var backoff: Backoff
+    private var redirects: Backoff
 
     init(
         _ plan: ImportPlan, columns: [String], importID: ImportID, _ exchange: ImportExchange, _ topology: Topology,
@@ -50,6 +53,7 @@ final class ImportSender {
         self.topology = topology
         endpoint = leader
         backoff = Backoff(.bulkWrite, limit: .seconds(plan.retrySeconds))
+        redirects = Redirect.backoff(limit: .seconds(plan.retrySeconds))
         matching = IDMatching(plan: plan)
         request = BatchRequest(plan, columns: columns, importID: importID)
     }
@@ -196,7 +200,7 @@ final class ImportSender {
     }
 
     private func connect() throws(ClientError) -> ClientConnection {
-        guard topology.isClustered else { return try topology.connect() }
+        guard topology.isClustered else { return try topology.connectPreferringLeader() }
         guard let lastFailure else { return try topology.probe(endpoint) }
         guard let leader = try topology.findLeader(suspecting: endpoint) else { throw topology.mismatch ?? lastFailure }
         return leader
@@ -217,6 +221,7 @@ final class ImportSender {
         default: throw .client(.protocolViolation("\(reply.type.name) in response to BATCH_WRITE"))
         }
         backoff.reset()
+        redirects.reset()
         // Until this is done the batch counts as sent, so that it is sent again if the connection is lost.
         if answered.isLast && !doubts.isEmpty { try resolveDoubts(answered.batch, connection) }
         sent.removeFirst()
@@ -325,6 +330,14 @@ final class ImportSender {
         sent.removeAll()
         for each in unanswered { each.isRepeat = true }
         repeats = unanswered + repeats
+        if let redirect = Redirect(error), let delay = redirects.nextDelay(now: .now) {
+            // The parts of a batch that the source has written arrive as duplicates: see
+            // `resolveDoubts`.
+            topology = redirect.topology(from: topology)
+            backoff.reset()
+            exchange.pause(nanoseconds: UInt64(delay / .nanoseconds(1)))
+            return
+        }
         guard decision != .fail, let delay = backoff.nextDelay(now: .now) else { throw .client(error) }
         if case .retry(let leader?) = decision { topology.add(leader) }
         exchange.pause(nanoseconds: UInt64(delay / .nanoseconds(1)))

@@ -32,7 +32,7 @@ struct ImportTarget: Equatable, Sendable {
             return "the earlier run wrote to another node or cluster"
         }
         guard let loss = try loss(plan, written, connection, concern: "local") else { return nil }
-        if try connection.usable().serverInfo["role_in_cluster"]?.stringValue ?? "single" == "single" { return loss }
+        guard try connection.owner(of: plan.database).usable().isClustered else { return loss }
         // A follower may lag behind.
         return try self.loss(plan, written, connection, concern: "linearizable")
     }
