@@ -5,7 +5,9 @@
 import NexaDocumentModel
 import NexaDocuments
 import NexaStorage
+import NexaSystem
 import NexaTestKit
+import NexaWire
 
 struct CutoverSimulation {
     enum Bug: CaseIterable {

@@ -14,11 +14,13 @@ from rig import node as rig_node
 from rig import proxy as rig_proxy
 from rig.archive import Repository
 from rig.certificates import Authority
+from rig.directory import Directory
 from rig.gateway import Http
 from rig.plain import PlainClient, connect
 from rig.ports import free_ports
 from rig.scale import IS_SOAK, scaled
 from rig.slow_disk import loaded, slow  # noqa: F401
+from rig.thirdparty import ETCD, Etcd
 
 REPORT: list[str] = []
 CORE = {line for line in (Path(__file__).parent / "core.txt").read_text().splitlines() if line.startswith("test_")}
@@ -119,6 +121,15 @@ def cluster(tmp_path):
     yield make
     for each in made:
         each.kill()
+
+
+@pytest.fixture
+def directory(tmp_path, make_node):
+    if not ETCD:
+        pytest.skip("no etcd: `Tests/scripts/setup.sh e2e` installs etcd-server")
+    authority = Authority(tmp_path)
+    with Etcd(tmp_path / "etcd", free_ports(3), authority) as etcd:
+        yield Directory(etcd, authority, make_node)
 
 
 @pytest.fixture

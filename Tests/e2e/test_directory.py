@@ -1,5 +1,4 @@
 """Clusters that share a directory in etcd, and `nexadb directory`."""
-import base64
 import collections
 import json
 import sys
@@ -8,67 +7,22 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from rig import wire
-from rig.certificates import Authority
 from rig.cluster import Cluster
+from rig.directory import names
 from rig.gateway import Http
 from rig.moves import address, move, run_move
-from rig.node import ROOT, StartFailed, tool
+from rig.node import ROOT, StartFailed
 from rig.official import official_client
-from rig.ports import free_ports
 from rig.tenants import add_user, log_in, secure
-from rig.thirdparty import ETCD, PASSWORD, Etcd
+from rig.thirdparty import PASSWORD
 from rig.waiting import holds, wait_until
 
 sys.path.insert(0, str(ROOT / "Tests/scripts"))
 from requestgen.load import load  # noqa: E402
 
 #: They accept the field `database`, but concern the node or the connection.
-OF_THE_NODE = {""}
-
-
-class Directory:
-    def __init__(self, etcd: Etcd, authority: Authority, make_node):
-        self.etcd, self.make_node = etcd, make_node
-        self.flags = ("--directory", etcd.address, "--coordination-tls", "--coordination-tls-ca", str(authority.ca))
-
-    def keys(self, kind: str) -> dict:
-        prefix = f"/nexadb/pair/directory/{kind}"
-        found = self.etcd.call("kv/range", key=base64.b64encode(f"{prefix}/".encode()).decode(), range_end=base64.b64encode(f"{prefix}0".encode()).decode())
-        return {base64.b64decode(each["key"]).decode()[len(prefix) + 1:]: json.loads(base64.b64decode(each["value"])) for each in found.get("kvs", [])}
-
-    def wait_open(self, count: int):
-        wait_until(lambda: sum(key.endswith("/room") for key in self.keys("clusters")) == count, f"{count} clusters that report")
-
-    def join(self, names: str, *options: str) -> list:
-        count = sum(key.endswith("/room") for key in self.keys("clusters"))
-        nodes = [self.make_node(name, *self.flags, *options).start() for name in names]
-        self.wait_open(count + len(nodes))
-        return nodes
-
-    def listed(self, database: str) -> str | None:
-        """The first address of the cluster that its entry names."""
-        entry = self.keys("databases").get(database)
-        return entry and self.keys("clusters")[f"{entry['cluster']}/addresses"]["addresses"][0]
-
-    def run(self, *arguments: str, **options):
-        return tool("directory", *arguments, *self.flags, **options)
-
-    def json(self, *arguments: str) -> dict:
-        done = self.run(*arguments, "--json")
-        assert done.returncode == 0, done.stderr
-        return json.loads(done.stdout)
-
-    def holdings(self) -> dict[str, list[str]]:
-        return {each["addresses"][0]: [database["name"] for database in each["databases"]] for each in self.json("list", "--databases")["clusters"]}
-
-
-@pytest.fixture
-def directory(tmp_path, make_node):
-    if not ETCD:
-        pytest.skip("no etcd: `Tests/scripts/setup.sh e2e` installs etcd-server")
-    authority = Authority(tmp_path)
-    with Etcd(tmp_path / "etcd", free_ports(3), authority) as etcd:
-        yield Directory(etcd, authority, make_node)
+OF_THE_NODE = {"ALTER_USER", "BIND", "CHANGE_PASSWORD", "COMMIT", "COMPACT", "CREATE_USER", "DELETE_USER", "LEASE_SNAPSHOT",
+               "LIST_DATABASES", "MOVE_IN", "MOVE_OUT", "UNSUBSCRIBE_CHANGES"}
 
 
 def ask(node, kind, database, **fields) -> wire.Answer:
@@ -78,11 +32,6 @@ def ask(node, kind, database, **fields) -> wire.Answer:
 
 def insert(node, database, key=1) -> wire.Answer:
     return ask(node, wire.CREATE, database, data={"_id": key})
-
-
-def names(node) -> set[str]:
-    with node.wire() as link:
-        return set(link.ok(wire.LIST_DATABASES)["databases"]) - {"default"}
 
 
 def client(node):
@@ -150,7 +99,6 @@ def test_every_request_is_redirected_and_none_creates_a_database_without_its_ent
                 link.connect(features=["compact", "transactions", "stream"], dialect="plain")
                 codes[entry.name, database] = link.ask(entry.byte, json.loads(entry.example) | {"database": database}).code
     assert not {"INTERNAL", "OVERLOADED"} & set(codes.values())
-    print(sorted(name for (name, database), code in codes.items() if database == "shop" and code != "MOVED"))
     assert {name for (name, database), code in codes.items() if database == "shop" and code != "MOVED"} == OF_THE_NODE
     assert {directory.listed(name) for name in names(a)} == {address(a)}
 
@@ -242,6 +190,7 @@ def test_clusters_are_balanced_drained_and_removed_under_one_connection_string(d
         assert directory.json("remove", address(b))["freed"] == 0
         # This client, and `a`'s own log, still send two of them to `b`.
         assert {db.collection("c", database=name).count() for name in databases} == {2}
+    assert address(b) not in {each for name in databases for each in ask(a, wire.SUBSCRIBE_CHANGES, name).value.get("cluster", [])}
     assert sorted(directory.holdings()) == sorted(map(address, (a, c)))
 
 

@@ -376,15 +376,19 @@ def test_the_source_keeps_its_copy_and_its_redirect_until_it_is_told(pair):
     assert insert(source, "x").type == wire.SUCCESS and ask(source, wire.COUNT).value["count"] == 1
 
 
-def test_a_backup_of_one_database_is_refused_where_it_would_be_partial_or_stale(pair, tmp_path):
+def test_a_backup_of_one_database_is_never_of_a_partial_or_stale_copy(pair, tmp_path):
     source, target = pair
 
     def back_up(node, *more):
         return tool("backup", "create", str(tmp_path / f"of{node.port}"), "--port", str(node.port), *more)
     Steps(source, target).copy()
-    assert "is still on the cluster" in back_up(target, "--database", "shop").stderr
+    assert f"is on {address(source)}" in back_up(target, "--database", "shop").stderr
     move(source, target)
-    assert "has moved to the cluster" in back_up(source, "--database", "shop").stderr
+    assert insert(target, "later").type == wire.SUCCESS
+    own = str(tmp_path / "own")
+    name = json.loads(tool_ok("backup", "create", own, "--port", str(source.port), "--database", "shop", "--json").stdout)["name"]
+    tool_ok("backup", "restore", own, name, "--database", "shop", "--into", "current", "--port", str(source.port))
+    assert ask(source, wire.COUNT, database="current").value["count"] == 11
     # The kept copy is the last resort if the target is lost.
     name = json.loads(back_up(source, "--json").stdout)["name"]
     tool_ok("backup", "restore", str(tmp_path / f"of{source.port}"), name, "--database", "shop", "--into", "rescued", "--port", str(source.port))

@@ -8,9 +8,9 @@ from pathlib import Path
 
 import msgpack
 import pytest
-from test_directory import directory, names  # noqa: F401
 
 from rig import wire
+from rig.directory import names
 from rig.moves import Steps, address, move
 from rig.node import BINARY, environment, tool, tool_ok
 from rig.waiting import wait_until
@@ -260,7 +260,7 @@ def test_a_circle_of_redirects_ends_with_moved_at_the_time_limit(circle, command
     assert failed.returncode == 1 and "MOVED" in failed.stderr and 2 <= circle.redirects <= 40
 
 
-def test_the_tools_create_and_find_databases_on_any_cluster(directory, tmp_path):  # noqa: F811
+def test_the_tools_create_and_find_databases_on_any_cluster(directory, tmp_path):
     first, second = directory.join("ab")
     records, backups = tmp_path / "records.jsonl", str(tmp_path / "backups")
     records.write_text('{"_id": 1}\n')

@@ -123,8 +123,8 @@ extension Executor {
             return try SnapshotCommands(node: node).run(call, payload, output) { respondNotFound(call, lsn: 0, output) }
         case .snapshotHash: return .continuing(SnapshotHash(node.store))
         case .subscribeChanges:
-            if node.directory != nil, let database = try subscriptions.changeFilter(session).database {
-                try checkDirectory(database, directoryNeed(of: call.type), &call)
+            if node.directory != nil {
+                try checkDirectory(forSubscriptionTo: subscriptions.changeFilter(session).database, &call)
             }
             return try subscriptions.subscribe(payload, session)
         case .unsubscribeChanges: return try subscriptions.unsubscribe()

@@ -40,15 +40,24 @@ extension Executor {
             details: [.init("setting", "directory"), .init("retryable", .bool(true))])
     }
 
-    /// What the request needs if its database does not exist. A subscription has to wait on the
-    /// cluster that will have it.
+    /// A subscription has to wait on the cluster that will have its database. One with a token is
+    /// served by whichever former owner has its events.
+    func checkDirectory(forSubscriptionTo database: String?, _ call: inout Call) throws(DocumentError) {
+        guard let database else { return }
+        try checkDirectory(database, .createAnywhere, &call)
+        guard let placement = catalog.view.placement(of: database), placement.phase == .released,
+            try fields.resumeToken()?.generation ?? .max >= placement.generation
+        else { return }
+        throw redirect(database, placement)
+    }
+
+    /// What the request needs if its database does not exist.
     func directoryNeed(of type: MessageType) -> DirectoryCache.Need {
         switch type {
         case .delete, .deleteByFilter, .dropCollection, .dropDatabase, .dropIndex, .dropChannel, .renameCollection,
             .renameDatabase,
             .alterCollection, .alterIndex, .alterDatabase:
             .read
-        case .subscribeChanges: .createAnywhere
         default: messages.isWrite(type) ? .createAnywhere : .read
         }
     }
