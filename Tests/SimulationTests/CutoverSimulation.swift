@@ -11,7 +11,7 @@ import NexaWire
 
 struct CutoverSimulation {
     enum Bug: CaseIterable {
-        case checkAtAdmission, respondBeforeCommit, releaseAnyFence, writeWithAnyTicket, targetGivesUp, noDeadline, noCourier
+        case checkAtAdmission, respondBeforeCommit, releaseWithoutFence, writeWithAnyTicket, targetGivesUp, noDeadline, noCourier
     }
 
     private struct State {
@@ -45,7 +45,10 @@ struct CutoverSimulation {
     private let bug: Bug?
     private var random: SeededGenerator
     private var logs: [Log]
+    /// Per thousand steps. Each run draws its own, since most faults hide others (swarm testing).
+    private var rates = (rivals: 0, failovers: 0, deadlines: 0, delays: 0)
     private var requests: [Mover] = []
+    private var delayed: [Mover] = []
     private var responses: [(next: Mover, cluster: Int, lsn: Int, epoch: Int)] = []
     private var admitted: [Int] = []
     private var acknowledged: [Int] = []
@@ -61,9 +64,10 @@ struct CutoverSimulation {
         first.owned = [0: 0]
         (self.bug, random) = (bug, SeededGenerator(seed: seed))
         logs = [State(placement: first), State(), State()].map { Log(states: [$0]) }
-        for _ in 0..<1_500 where violation == nil { step() }
+        rates = ([0, 5, 20][below(3)], [0, 10, 40][below(3)], [10, 40, 150][below(3)], [0, 40, 120][below(3)])
+        for _ in 0..<1_000 where violation == nil { step() }
         // All movers die. The clusters alone must arrive at an owner.
-        (requests, responses) = ([], [])
+        (requests, delayed, responses) = ([], [], [])
         for _ in 0..<3 {
             for cluster in logs.indices {
                 commit(cluster, through: logs[cluster].states.count - 1)
@@ -75,29 +79,38 @@ struct CutoverSimulation {
 
     private mutating func below(_ count: Int) -> Int { Int.random(in: 0..<count, using: &random) }
 
+    private mutating func happens(_ perMille: Int) -> Bool { below(1_000) < perMille }
+
     private mutating func step() {
         let cluster = below(logs.count)
-        switch below(100) {
-        case ..<3:
-            var mover = Mover(source: cluster, target: (cluster + 1 + below(2)) % 3)
-            if below(4) == 0 { mover.step = .abort }
-            requests.append(mover)
-        case ..<45 where !requests.isEmpty:
-            // Mostly the newest, so that moves complete; the others grow old.
-            let place = below(8) == 0 ? below(requests.count) : requests.count - 1
-            let request = requests.remove(at: place)
-            if below(20) > 0 { execute(request) }
-        case ..<47:
+        if happens(requests.isEmpty && responses.isEmpty ? 500 : rates.rivals) { startMover(on: cluster) }
+        if happens(rates.failovers) {
             logs[cluster].states.removeLast(below(logs[cluster].states.count - logs[cluster].committed))
             logs[cluster].epoch += 1
-        case ..<50: keep(cluster)
-        case ..<56: if logs[cluster].tail.isOwner { admitted.append(cluster) }
-        case ..<62:
+        }
+        if happens(rates.deadlines) { keep(cluster) }
+        if !delayed.isEmpty, happens(30) { execute(delayed.remove(at: below(delayed.count))) }
+        switch below(10) {
+        case ..<3:
+            guard !requests.isEmpty else { return }
+            let request = requests.remove(at: below(requests.count))
+            if !happens(rates.delays) { return execute(request) }
+            if below(4) > 0 { delayed.append(request) }
+        case 3: if logs[cluster].tail.isOwner { admitted.append(cluster) }
+        case 4:
             guard let cluster = admitted.popLast(), logs[cluster].tail.isOwner || bug == .checkAtAdmission else { return }
             counter += 1
             append(cluster, logs[cluster].tail.placement, writes: logs[cluster].tail.writes + [counter], isClients: true)
         default: commit(cluster, through: logs[cluster].states.count - 1)
         }
+    }
+
+    /// Mostly it resumes the move that the source has begun.
+    private mutating func startMover(on source: Int) {
+        let begun = logs[source].tail.placement.flatMap { $0.phase == .owner ? nil : Int($0.peer[0]) }
+        let other = (source + 1 + below(2)) % 3
+        requests.append(
+            Mover(step: below(8) == 0 ? .abort : .begin, source: source, target: below(8) == 0 ? other : begun ?? other))
     }
 
     private mutating func append(_ cluster: Int, _ placement: Placement?, writes: [Int]? = nil, isClients: Bool = false) {
@@ -189,9 +202,9 @@ struct CutoverSimulation {
             counter += 1
             return (try current.readying(ticket: mover.ticket, fence: mover.fence, secret: "\(counter)"), tail.writes)
         case .release:
-            var target = mover.ofTarget!
-            if bug == .releaseAnyFence { target.fence = current.lsn }
-            return (try current.releasing(to: target, at: ChangePosition(LogPosition(epoch: 0, lsn: target.lsn))), tail.writes)
+            var (source, target) = (current, mover.ofTarget!)
+            if bug == .releaseWithoutFence, source.phase == .moving { (source.phase, target.fence) = (.fenced, source.lsn) }
+            return (try source.releasing(to: target, at: ChangePosition(LogPosition(epoch: 0, lsn: target.lsn))), tail.writes)
         case .adopt: return (try Placement.adopting(current, secret: mover.ofSource!.peerSecret), tail.writes)
         case .abort: return (try current.aborting(), tail.writes)
         case .discard:

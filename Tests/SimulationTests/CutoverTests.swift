@@ -15,6 +15,6 @@ import Testing
     }
 
     @Test(arguments: CutoverSimulation.Bug.allCases) func noticesPlantedBug(_ bug: CutoverSimulation.Bug) {
-        #expect((1...20_000).contains { CutoverSimulation(seed: $0, bug: bug).violation != nil })
+        #expect((1...3_000).contains { CutoverSimulation(seed: $0, bug: bug).violation != nil })
     }
 }

@@ -54,8 +54,9 @@ def is_audited(when, has_collections):
     return when.startswith("always") or (has_collections and not when.startswith("exempt"))
 
 
-#: The table has no examples of these.
+#: The table has no examples of these, or one of a step that is exempt.
 PAYLOADS = {
+    "MOVE_IN": {"database": "archive", "step": "ready", "arguments": {"ticket": 1}},
     "SNAPSHOT_BEGIN": {"slot": "backup"},
     "SNAPSHOT_GET": {"id": 1, "file": 0, "offset": 0, "length": 1},
     "SNAPSHOT_DONE": {"id": 1, "ok": True},
@@ -68,7 +69,7 @@ PAYLOADS = {
 
 @pytest.mark.parametrize("collections", ["off", "default/users,default/items,default/articles", "other/users"])
 def test_each_request_is_audited_or_listed_as_exempt(make_node, log, collections):
-    requests = [(each.name, each.byte, json.loads(each.example)) for each in TABLE.requests]
+    requests = [(each.name, each.byte, PAYLOADS.get(each.name) or json.loads(each.example)) for each in TABLE.requests]
     requests += [(each.name, each.byte, PAYLOADS.get(each.name, {})) for each in TABLE.snapshot_requests]
     rules = manual(on_replication=False)
     assert sorted(rules) == sorted(name for name, _, _ in requests)

@@ -105,7 +105,7 @@ class Scene:
         self.finish(mover)
         self.wait_progress()
         self.network.heal()
-        if not self.etcd.alive():
+        if not self.etcd.alive:
             self.etcd.spawn()
 
     def disturb_mover(self, fault, mover):
@@ -139,7 +139,7 @@ class Scene:
         mover.send_signal(signal.SIGCONT)
         self.finish(mover)
         self.network.heal()
-        if not leader.alive():
+        if not leader.alive:
             leader.start()
 
 

@@ -52,6 +52,8 @@ def make_cluster(tmp_path, server, client):
 NOT_CONNECTING = {"serve", "witness", "demo", "help", "check", "cluster detach", "backup list", "backup log", "backup verify",
                   "backup delete", "bench engine", "bench documents", "dump wal", "dump sst", "dump manifest", "rollback list",
                   "rollback export"}
+#: These need two clusters.
+OF_A_DIRECTORY = {"move", "directory list", "directory balance", "directory drain", "directory remove"}
 #: The arguments of the others, in an order in which each succeeds.
 CONNECTING = {
     "ping": "{at}",
@@ -102,10 +104,10 @@ def subcommands(command, path=()):
 
 def test_each_subcommand_is_run_or_listed_as_not_connecting():
     table = dict(subcommands(json.loads(tool_ok("--experimental-dump-help").stdout)["command"]))
-    assert sorted(table) == sorted([*CONNECTING, *NOT_CONNECTING])
+    assert sorted(table) == sorted([*CONNECTING, *OF_A_DIRECTORY, *NOT_CONNECTING])
     for name, options in table.items():
         if "user" in options:
-            assert name in CONNECTING and {"tls-ca", "tls-cert", "tls-key"} <= options, name
+            assert name not in NOT_CONNECTING and {"tls-ca", "tls-cert", "tls-key"} <= options, name
 
 
 def test_each_subcommand_connects_to_a_cluster_that_demands_certificates(tmp_path, server, client, request):
@@ -163,6 +165,22 @@ def test_each_subcommand_connects_to_a_cluster_that_demands_certificates(tmp_pat
             tool_ok(*arguments, env=client.variables, timeout=120)
     assert cluster.wait_leader() is leader
     assert ids(leader, "restored") == ["a"] == [json.loads((tmp_path / "out.jsonl").read_text())["_id"]]
+
+
+def test_databases_move_within_a_directory_that_demands_certificates(directory, server, client):
+    a, b = (reach(directory.make_node(name, *server.member_options, *directory.flags).start(), client) for name in "ab")
+    directory.wait_open(2)
+    with a.wire() as link:
+        link.ok(wire.CREATE, collection="c", data={"_id": 1})
+        link.ok(wire.RENAME_COLLECTION, collection="c", to="c", to_database="shop")
+    tool_ok("move", "shop", "--port", str(a.port), "--to", f"127.0.0.1:{b.port}", *client.options)
+    for arguments in (["list"], ["balance", "--run"], ["drain", f"127.0.0.1:{b.port}", "--run"]):
+        tool_ok("directory", *arguments, *directory.flags, *client.options)
+    assert b.stop() == 0
+    directory.wait_open(1)
+    tool_ok("directory", "remove", f"127.0.0.1:{b.port}", *directory.flags, *client.options)
+    with a.wire() as link:
+        assert link.ok(wire.COUNT, database="shop", collection="c")["count"] == 1
 
 
 def test_options_and_variables_name_the_certificate(make_node, server, client, tmp_path):
