@@ -36,8 +36,8 @@ package final class DirectoryAgent: Sendable {
     }
 
     private static let upkeepNanoseconds: UInt64 = 1_000_000_000
-    /// Between lookups, each of which opens a connection.
-    private static let lookupNanoseconds: UInt64 = 3_000_000
+    /// Between lookups, so that a flood of requests is batched.
+    private static let lookupNanoseconds: UInt64 = 1_000_000
     /// Between reads of all entries, so that each node reads about 100 per second.
     private static let nanosecondsPerEntry: UInt64 = 10_000_000
     private static let leaseSeconds: Int = 10

@@ -12,14 +12,22 @@ package final class EtcdClient: Sendable {
     private struct State {
         var first = 0
         var token: String?
+        /// By endpoint; as many as there were concurrent requests.
+        var idle: [String: [HTTPClient]] = [:]
     }
 
     private let connection: CoordinatorConnection
     private let endpoints: [String]
     private let credentials: CoordinatorCredentials?
+    /// A TLS handshake costs etcd more than most requests.
+    private let reusesConnections: Bool
     private let state: NIOLoopBoundBox<State>
 
-    init(connection: CoordinatorConnection, endpoints: [String], credentials: CoordinatorCredentials?) {
+    init(
+        connection: CoordinatorConnection, endpoints: [String], credentials: CoordinatorCredentials?,
+        reusesConnections: Bool = false
+    ) {
+        self.reusesConnections = reusesConnections
         (self.connection, self.endpoints, self.credentials) = (connection, endpoints, credentials)
         state = .makeBoxSendingValue(State(), eventLoop: connection.eventLoop)
     }
@@ -30,7 +38,7 @@ package final class EtcdClient: Sendable {
     {
         self.init(
             connection: CoordinatorConnection(eventLoop: eventLoop, tls: try ExternalCoordinator.tls(configuration, for: .etcd)),
-            endpoints: address.endpoints, credentials: try CoordinatorCredentials.load(configuration))
+            endpoints: address.endpoints, credentials: try CoordinatorCredentials.load(configuration), reusesConnections: true)
     }
 
     package var tls: ClientTLS? { connection.tls }
@@ -84,10 +92,14 @@ package final class EtcdClient: Sendable {
     }
 
     private func send(_ request: EtcdRequest, to endpoint: String, _ token: String?) -> EventLoopFuture<EtcdResponse> {
-        var headers: HTTPHeaders = ["Host": endpoint, "Content-Type": "application/json", "Connection": "close"]
+        var headers: HTTPHeaders = ["Host": endpoint, "Content-Type": "application/json"]
+        if !reusesConnections { headers.add(name: "Connection", value: "close") }
         if let token { headers.add(name: "Authorization", value: token) }
-        return connection.perform(endpoint) {
-            HTTPClient($0, bodyByteCountMax: 1 << 20).post(ByteBuffer(string: request.body), to: request.path, headers: headers)
+        return connection.perform(endpoint) { connector in
+            let client: HTTPClient = state.value.idle[endpoint]?.popLast() ?? HTTPClient(connector, bodyByteCountMax: 1 << 20)
+            return client.post(ByteBuffer(string: request.body), to: request.path, headers: headers).always { _ in
+                if self.reusesConnections { self.state.value.idle[endpoint, default: []].append(client) }
+            }
         }.flatMapThrowing { response in
             guard !response.isTruncated else { throw SharedRecordFailure("not an etcd response") }
             return EtcdResponse(status: Int(response.head.status.code), body: response.body)
