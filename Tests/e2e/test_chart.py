@@ -84,13 +84,19 @@ def test_the_examples_of_the_manual_fit_the_chart():
     for example in examples:
         # With --help, Helm parses the flags and contacts no cluster.
         assert helm(*example.split()[1:], "--help").returncode == 0, example
-        values = ",".join(re.findall(r"--set (\S+)", example))
+        # That value reads another release's Secrets, which only Tests/kubernetes has.
+        values = re.sub(r",sharesSecretsWith=\w+", "", ",".join(re.findall(r"--set (\S+)", example)))
         assert all(value in str(render(values)) for value in re.findall(r"=([^,]+)", values)), example
     app = yaml.safe_load(re.search(r"```yaml\n(.*?)```", page, re.S)[1])
     kubernetes_validate.validate({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "app"}, "spec": app}, "1.27", strict=True)
     uri, authority = app["containers"][0]["env"][0]["valueFrom"]["secretKeyRef"], app["volumes"][0]["secret"]
     for name, key in [(uri["name"], uri["key"]), (authority["secretName"], authority["items"][0]["key"])]:
         assert key in render()["Secret", name.removeprefix("shop-nexadb")]["data"]
+
+
+def test_a_release_does_not_invent_the_secrets_that_it_should_share():
+    assert "no Secret shop-nexadb-ca" in helm("template", "more", CHART, "--set", "sharesSecretsWith=shop").stderr
+    assert "another release" in helm("template", "shop", CHART, "--set", "sharesSecretsWith=shop").stderr
 
 
 def test_settings_reach_the_node_as_written():

@@ -1,12 +1,13 @@
 """Clusters that share a directory in etcd, and `nexadb directory`."""
 import collections
 import json
+import shutil
 import sys
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from rig import wire
+from rig import tenants, wire
 from rig.cluster import Cluster
 from rig.directory import names
 from rig.gateway import Http
@@ -22,7 +23,7 @@ from requestgen.load import load  # noqa: E402
 
 #: They accept the field `database`, but concern the node or the connection.
 OF_THE_NODE = {"ALTER_USER", "BIND", "CHANGE_PASSWORD", "COMMIT", "COMPACT", "CREATE_USER", "DELETE_USER", "LEASE_SNAPSHOT",
-               "LIST_DATABASES", "MOVE_IN", "MOVE_OUT", "UNSUBSCRIBE_CHANGES"}
+               "LIST_DATABASES", "MOVE_IN", "UNSUBSCRIBE_CHANGES"}
 
 
 def ask(node, kind, database, **fields) -> wire.Answer:
@@ -127,6 +128,7 @@ def test_known_databases_work_while_etcd_is_down_and_none_is_created(directory):
     assert directory.run("list").returncode == 5
     move(b, a)
     assert a.stop() == 0
+    a.options += ["--port", str(a.port)]
     assert ask(a.start(), wire.COUNT, "shop").value["count"] == 2 and names(a) == {"shop", "blog"}
     directory.etcd.start()
     wait_until(lambda: directory.listed("shop") == address(a), "the entry of the move")
@@ -197,14 +199,56 @@ def test_clusters_are_balanced_drained_and_removed_under_one_connection_string(d
 def test_the_names_of_a_lost_cluster_are_freed_only_by_force(directory):
     a, b = directory.join("ab")
     create_at(b, "shop")
+    for name in ("dropped", "kept"):
+        create_at(a, name)
+        move(a, b, database=name)
+    assert run_move(a, "--drop-copy", database="dropped").returncode == 0 and ask(b, wire.DROP_DATABASE, "dropped").type == wire.SUCCESS
+    wait_until(lambda: directory.listed("dropped") == directory.listed("kept") == address(b))
     b.kill()
     assert directory.run("list").returncode == 5 and directory.run("balance").returncode == 5
     directory.wait_open(1)
     assert insert(a, "new").type == wire.SUCCESS and insert(a, "shop").code == "MOVED"
     done = directory.run("remove", address(b))
     assert done.returncode == 4 and "shop" in done.stderr
-    assert directory.json("remove", address(b), "--force")["freed"] == 1
-    wait_until(lambda: insert(a, "shop").type == wire.SUCCESS, "a free name")
+    done = directory.run("remove", address(b), "--force")
+    assert done.returncode == 0 and "3 freed" in done.stdout and "copy of 'kept'" in done.stderr
+    assert names(a) == {"new", "kept"} and run_move(a, "--forget", database="kept").returncode == 0
+    wait_until(lambda: {insert(a, name, 2).code for name in ("shop", "dropped", "kept")} <= {None, "DUPLICATE"}, "free names")
+
+
+def test_a_copy_of_a_data_directory_gets_no_clients_until_an_operator_says_so(directory, make_node):
+    [a] = directory.join("a")
+    create_at(a, "shop")
+    assert a.stop() == 0
+    shutil.copytree(a.data, a.data.with_name("copy"))
+    copy = make_node("copy", *directory.flags).start()
+    wait_until(lambda: "--keep-names" in copy.output(), "a warning")
+    directory.wait_open(0)
+    assert directory.listed("shop") == address(a) and copy.metric("nexadb_directory_leased") == 0
+    directory.json("remove", address(a), "--keep-names")
+    directory.wait_open(1)
+    assert directory.listed("shop") == address(copy)
+
+
+def test_the_commands_refuse_an_operators_mistakes(directory, tmp_path):
+    assert directory.run("list").returncode == 3
+    a, b = directory.join("ab")
+    create_at(a, "shop")
+    assert "2 different clusters" in run_move(a, "--to", f"{address(a)},{address(b)}").stderr
+    assert "names the source" in run_move(a, "--to", address(a)).stderr
+    assert f"is on the cluster {address(a)}" in run_move(b, "--to", address(a)).stderr
+    assert insert(b, "default").type == wire.SUCCESS
+    done = directory.run("drain", address(b), "--run")
+    assert done.returncode == 4 and "'default' has collections" in done.stderr
+    c = Cluster(tmp_path)
+    c[0].options += directory.flags
+    try:
+        c.start()
+        directory.wait_open(3)
+        done = directory.run("list")
+        assert done.returncode == 4 and done.stderr.rstrip().endswith(f"empty: {c[1].address}, {c[2].address}")
+    finally:
+        c.kill()
 
 
 def test_a_redirect_is_forgotten_only_if_the_directory_has_the_new_owner(directory, make_node):
@@ -228,6 +272,37 @@ def test_a_database_is_created_where_its_users_are(directory):
     assert set(directory.keys("databases")) == {"other", "shop"} and names(b) == set()
 
 
+def test_a_new_second_database_is_created_beside_the_first(directory):
+    a, b = directory.join("ab")
+    create_at(a, "elsewhere")
+    for name in ("shop", "blog", "wiki"):
+        create_at(b, name)
+    with client(a) as db:
+        def write_both(second):
+            def work(transaction):
+                for name in ("shop", second):
+                    transaction.collection("d", database=name).insert_one({})
+            db.transaction(work)
+        write_both("ledger")
+        with pytest.raises(official_client().ServerError, match="cannot span clusters"):
+            write_both("elsewhere")
+        db.rename_database("blog", "news")
+        db.collection("c", database="wiki").rename("c", to_database="pages")
+        assert db.collection("d", database="shop").count() == 1
+    assert names(b) == {"shop", "ledger", "news", "wiki", "pages"}
+
+
+def test_a_change_of_a_moved_account_names_the_other_cluster(directory):
+    a, b = directory.join("ab")
+    create_at(a, "shop")
+    with secure(a) as admin, secure(b) as other:
+        add_user(admin, "tenant", databases={"shop": "write"})
+        move(a, b, env={"NEXADB_USER": "root", "NEXADB_PASSWORD": tenants.PASSWORD})
+        assert address(b) in admin.ok(wire.CHANGE_PASSWORD, username="tenant", new_password="another one")["message"]
+        assert address(b) in admin.ok(wire.DELETE_USER, username="tenant")["message"]
+        assert address(a) in other.ok(wire.ALTER_USER, username="tenant", role="write")["message"]
+
+
 def test_http_is_redirected_to_the_gateway_of_the_owner(directory):
     a, b = directory.join("ab", "--http-port", "0")
     create_at(b, "shop")
@@ -245,7 +320,7 @@ def test_a_cluster_keeps_its_place_through_a_failover_with_a_login_in_etcd(direc
     assert a.stop() == 0
     directory.etcd.secure("nodes")
     directory.flags += ("--coordination-user", "nodes", "--coordination-password-file", str(password))
-    a.options = list(directory.flags)
+    a.options = [*directory.flags, "--port", str(a.port)]
     a.start()
     c = Cluster(tmp_path, options=directory.flags)
     try:

@@ -7,6 +7,7 @@ import sys
 import pytest
 
 from rig import wire
+from rig.moves import Steps
 from rig.node import ROOT, Node
 
 sys.path.insert(0, str(ROOT / "Tests/scripts"))
@@ -140,6 +141,12 @@ def test_the_example_gets_a_response_of_the_declared_type(tmp_path, entry):
         if entry.name in ("CHANNEL_WRITE", "LIST_CHANNELS"):
             owner = client.ok(wire.OPEN_CHANNEL, collection="users", name="partition-0")["owner"]
             example |= {"owner": owner} if "owner" in example else {}
+        if entry.name in ("MOVE_IN", "ADOPT_DATABASE"):
+            with Node(tmp_path / "source") as source, source.wire() as link:
+                link.ok(wire.CREATE, database="archive", collection="orders", data={})
+                steps = Steps(source, node, "archive")
+                if "secret" in example:
+                    example = {"database": "archive", "secret": steps.copy().fence().ready().release().released["peer_secret"]}
         response = client.ask(entry.byte, example)
     assert response.type in (wire.SUCCESS, wire.PONG), response.value
     assert mismatch(response.value, entry.response, TABLE.types, "response") is None

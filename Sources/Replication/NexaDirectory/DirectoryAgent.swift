@@ -64,6 +64,8 @@ package final class DirectoryAgent: Sendable {
     /// Whether this node leads, and has reported its cluster's room in the last round.
     package let isLeased = Atomic<Bool>(false)
 
+    package func cachedEntry(of database: String) -> DirectoryEntry? { condition.withLock { cache[database].entry } }
+
     package var isReachable: Bool { failure.withLock { $0 == nil } }
 
     package func locate(_ database: String, _ need: DirectoryCache.Need, from own: String, since: UInt64?)
@@ -159,12 +161,21 @@ package final class DirectoryAgent: Sendable {
             try readClusters()
             let own: DirectoryCluster? = host.leading()
             let listed: DirectoryCluster? = condition.withLock { own.flatMap { cache.clusters[$0.id] } }
-            if let own, listed?.addresses != own.addresses || listed?.gateway != own.gateway {
+            let original: DirectoryCluster? = listed.flatMap {
+                Set($0.addresses).isDisjoint(with: own?.addresses ?? []) ? $0 : nil
+            }
+            if let own, original == nil, listed?.addresses != own.addresses || listed?.gateway != own.gateway {
                 try store.register(own)
                 // etcd may have lost its data.
                 upkeep.readAllAt = 0
             }
             if MonotonicClock.nanoseconds() >= upkeep.readAllAt { try readAll(&upkeep) }
+            // A copy of a data directory has the id of the original, and must not get its clients.
+            if let original {
+                throw SharedRecordFailure(
+                    "this cluster's id is registered at \(original.addresses.joined(separator: ",")). If this is a copy, unset "
+                        + "directory; if the cluster has new addresses, run nexadb directory remove \(original.id) --keep-names")
+            }
             if let own {
                 try publish(own.id, &upkeep, host)
                 try report(own, isListed: listed?.freeByteCount != nil, &upkeep)
@@ -177,7 +188,7 @@ package final class DirectoryAgent: Sendable {
         } catch {
             isLeased.store(false, ordering: .relaxed)
             guard failure.withLock({ exchange(&$0, with: error.reason) }) != error.reason else { return }
-            logger.warning("the directory cannot be used, so no database can be created", metadata: ["reason": "\(error.reason)"])
+            logger.warning("the directory cannot be used", metadata: ["reason": "\(error.reason)"])
         }
     }
 

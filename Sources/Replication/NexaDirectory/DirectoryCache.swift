@@ -12,8 +12,7 @@ package struct DirectoryCache: Sendable {
     }
 
     package enum Verdict: Equatable, Sendable {
-        /// With the generation of the entry, or 0 without one.
-        case here(generation: UInt64)
+        case here
         case elsewhere(DirectoryCluster, generation: UInt64)
         case wait
         case unavailable(reason: String)
@@ -47,7 +46,7 @@ package struct DirectoryCache: Sendable {
         if let known = known[database] {
             let isFresh: Bool = now < known.askedAt + Self.freshNanoseconds
             if let entry = known.stored.entry {
-                if entry.cluster == own, isFresh { return .here(generation: entry.generation) }
+                if entry.cluster == own, isFresh { return .here }
                 if entry.cluster != own, let cluster = clusters[entry.cluster] {
                     if !isFresh { want(database, .read) }
                     return .elsewhere(cluster, generation: entry.generation)
@@ -56,7 +55,7 @@ package struct DirectoryCache: Sendable {
                     return .unavailable(reason: "its entry names the unknown cluster \(entry.cluster)")
                 }
             } else if need == .read, known.askedAt >= since ?? .max {
-                return .here(generation: 0)
+                return .here
             }
         }
         if let failure = failures[database], failure.time >= since ?? .max { return .unavailable(reason: failure.reason) }

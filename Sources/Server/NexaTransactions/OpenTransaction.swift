@@ -4,6 +4,7 @@ import NexaStorage
 import NexaSystem
 import NexaWire
 import NexaWorkspace
+import Synchronization
 
 /// A transaction from BEGIN until its client ends it. Safe to use from any thread.
 ///
@@ -30,6 +31,8 @@ package final class OpenTransaction: Sendable {
     /// What it has had its turn for. Later claims on these targets do not stop its commit, or else
     /// no transaction that outlasts its claim could commit.
     package let claimed: [RetryToken.Target]
+    /// A statement has been admitted, so it stays on this cluster. Kept only with a directory.
+    package let isPlaced = Atomic<Bool>(false)
     private let retry: RetryToken
     private let startedAt: UInt64 = MonotonicClock.nanoseconds()
     private let manager: TransactionManager

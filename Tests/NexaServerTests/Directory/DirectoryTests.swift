@@ -35,7 +35,7 @@ private func cluster(_ id: String, free: UInt64? = 1 << 40, isDraining: Bool = f
         var cache = DirectoryCache()
         cache.learn([cluster("a"), cluster("b")])
         cache.learn("shop", stored("b", 3), askedAt: second)
-        #expect(cache.locate("shop", .createAnywhere, from: "b", since: nil, now: 2 * second) == .here(generation: 3))
+        #expect(cache.locate("shop", .createAnywhere, from: "b", since: nil, now: 2 * second) == .here)
         #expect(!cache.isWanted)
         #expect(cache.locate("shop", .read, from: "a", since: nil, now: 9 * second) == .elsewhere(cluster("b"), generation: 3))
         #expect(cache.locate("shop", .createAnywhere, from: "b", since: nil, now: 9 * second) == .wait)
@@ -50,7 +50,7 @@ private func cluster(_ id: String, free: UInt64? = 1 << 40, isDraining: Bool = f
         cache.learn("shop", .absent, askedAt: 10)
         #expect(cache.locate("shop", .read, from: "a", since: nil, now: 11) == .wait)
         #expect(cache.locate("shop", .read, from: "a", since: 11, now: 12) == .wait)
-        #expect(cache.locate("shop", .read, from: "a", since: 9, now: 12) == .here(generation: 0))
+        #expect(cache.locate("shop", .read, from: "a", since: 9, now: 12) == .here)
         #expect(cache.locate("shop", .createHere, from: "a", since: 9, now: 12) == .wait)
     }
 

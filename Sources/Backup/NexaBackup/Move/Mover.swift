@@ -62,7 +62,8 @@ package struct Mover {
         }
         var (copyCount, restarts, hasAdvanced) = (1, false, false)
         var (released, fencedAt): (Placement?, ContinuousClock.Instant?)
-        try retrying(hasAdvanced: { exchange(&hasAdvanced, with: false) }) { () throws(MoveError) -> Bool in
+        func takeAdvance() -> Bool { exchange(&hasAdvanced, with: false) }
+        try retrying(hasAdvanced: takeAdvance) { () throws(MoveError) -> Bool in
             let begun: MoveFields = try source.run("begin", ["cluster": target.addresses])
             guard let placement = try begun.placement(), placement.phase == .moving else {
                 released = try begun.placement()
@@ -121,6 +122,11 @@ package struct Mover {
     package func dropCopy(_ released: Placement, target: MovePeer, forgets: Bool) throws(MoveError) {
         try adopt(released, on: target)
         try source.run("drop", ["ticket": .uint(released.ticket), "forgets": .bool(forgets)])
+    }
+
+    /// As `dropCopy`, for a target that is gone.
+    package func forget(_ released: Placement) throws(MoveError) {
+        try source.run("drop", ["ticket": .uint(released.ticket), "forgets": true])
     }
 
     /// Returns when the target became the owner.

@@ -124,7 +124,9 @@ extension CatalogView {
     /// The generation of each database that this cluster owns, but for the one that every cluster has.
     package var ownedGenerations: [String: UInt64] {
         var owned: [String: UInt64] = [:]
-        for name in table.databases.keys where name != Self.defaultDatabase && placement(of: name)?.servesReads ?? true {
+        // A placement outlives a drop, and the source still redirects here.
+        for name in table.databases.keys + table.placements.keys
+        where name != Self.defaultDatabase && placement(of: name)?.servesReads ?? true {
             owned[name] = placement(of: name)?.generation ?? 0
         }
         return owned

@@ -6,7 +6,9 @@ import NexaDirectory
 import NexaDocumentModel
 import NexaDocuments
 import NexaSystem
+import NexaTransactions
 import NexaWire
+import Synchronization
 
 extension Executor {
     /// Beyond the time in which a lookup has tried all endpoints.
@@ -20,16 +22,35 @@ extension Executor {
         var need: DirectoryCache.Need = need
         // Its users exist on no other cluster.
         if need == .createAnywhere, view.users.hasGrants(in: database) { need = .createHere }
+        if let (cluster, generation) = try lookUp(database, need, &call) {
+            throw Placement.moved(database, "is on", cluster.addresses, generation, Self.gateway(of: cluster))
+        }
+        guard !replicationState.leads, directory.cachedEntry(of: database)?.generation ?? 0 > 0 else { return }
+        throw DocumentError(
+            .staleRead, "Database '\(database)' has moved to this cluster, and this node has not received it yet",
+            details: [.init("retryable", .bool(true))])
+    }
+
+    /// While the entry names this cluster, only the placement keeps it from creating the database again.
+    func checkDirectory(forForgetting database: String, _ call: inout Call) throws(DocumentError) {
+        guard let directory = node.directory, try lookUp(database, .read, &call) == nil,
+            directory.cachedEntry(of: database) != nil
+        else { return }
+        throw DocumentError(
+            .conflict,
+            "The directory does not name the new owner, so this cluster must keep redirecting. An owner in the directory "
+                + "enters itself within seconds")
+    }
+
+    /// Nil if the name is free or this cluster's. Parks the request until that is known.
+    private func lookUp(_ database: String, _ need: DirectoryCache.Need, _ call: inout Call) throws(DocumentError)
+        -> (DirectoryCluster, generation: UInt64)?
+    {
         let since: UInt64? = call.wait.since == 0 ? nil : call.wait.since
         let reason: String
-        switch node.directoryID.map({ directory.locate(database, need, from: $0, since: since) }) {
-        case .here(let generation)?:
-            if generation == 0 || replicationState.leads { return }
-            throw DocumentError(
-                .staleRead, "Database '\(database)' has moved to this cluster, and this node has not received it yet",
-                details: [.init("retryable", .bool(true))])
-        case .elsewhere(let cluster, let generation)?:
-            throw Placement.moved(database, "is on", cluster.addresses, generation, Self.gateway(of: cluster))
+        switch node.directoryID.flatMap({ node.directory?.locate(database, need, from: $0, since: since) }) {
+        case .here?: return nil
+        case .elsewhere(let cluster, let generation)?: return (cluster, generation)
         case .unavailable(let cause)?: reason = cause
         case .wait?, nil:
             if let wait = try park(&call, forAtMost: Self.lookupNanosecondsMax) { throw wait }
@@ -52,13 +73,14 @@ extension Executor {
     }
 
     /// What the request needs if its database does not exist.
-    func directoryNeed(of type: MessageType) -> DirectoryCache.Need {
-        switch type {
+    func directoryNeed(of type: MessageType, _ session: Session) -> DirectoryCache.Need {
+        let isPlaced: Bool = transactionNumber.flatMap { session.transactions?[$0] }?.isPlaced.load(ordering: .relaxed) ?? false
+        return switch type {
         case .delete, .deleteByFilter, .dropCollection, .dropDatabase, .dropIndex, .dropChannel, .renameCollection,
             .renameDatabase,
             .alterCollection, .alterIndex, .alterDatabase:
             .read
-        default: messages.isWrite(type) ? .createAnywhere : .read
+        default: messages.isWrite(type) ? (isPlaced ? .createHere : .createAnywhere) : .read
         }
     }
 
@@ -75,7 +97,7 @@ extension Executor {
     }
 
     /// Nil unless the directory is known to name another cluster. Does not wait.
-    func listedOwner(of database: String) -> (DirectoryCluster, generation: UInt64)? {
+    private func listedOwner(of database: String) -> (DirectoryCluster, generation: UInt64)? {
         guard let directory = node.directory, let own = node.directoryID,
             case .elsewhere(let cluster, let generation) = directory.locate(database, .read, from: own, since: nil)
         else { return nil }

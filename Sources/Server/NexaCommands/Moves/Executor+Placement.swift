@@ -20,17 +20,17 @@ extension Executor {
         switch call.type {
         // A subscription is checked with its position.
         case .moveOut, .moveIn, .adoptDatabase, .bind, .subscribeChanges: return
-        case .listChannels where fields.has(.collection): try check(fields.requestedNames(session).database, &call)
+        case .listChannels where fields.has(.collection): try check(fields.requestedNames(session).database, &call, session)
         default:
             let (first, second): (Scope, Scope?) = try access.scopes(of: call.type, session)
-            if let database = first.database { try check(database, &call) }
-            if let database = second?.database, database != first.database { try check(database, &call) }
+            if let database = first.database { try check(database, &call, session) }
+            if let database = second?.database, database != first.database { try check(database, &call, session) }
         }
     }
 
-    private func check(_ database: String, _ call: inout Call) throws(DocumentError) {
+    private func check(_ database: String, _ call: inout Call, _ session: Session) throws(DocumentError) {
         guard let placement = catalog.view.placement(of: database) else {
-            return try checkDirectory(database, directoryNeed(of: call.type), &call)
+            return try checkDirectory(database, directoryNeed(of: call.type, session), &call)
         }
         if placement.takesWrites { return }
         let isWrite: Bool = messages.isWrite(call.type)

@@ -1,5 +1,6 @@
 import Logging
 import NexaCluster
+import NexaDirectory
 import NexaDocumentModel
 import NexaDocuments
 import NexaStorage
@@ -21,7 +22,9 @@ struct MoveOutCommand: RequestHandler {
     func run(_ call: inout Call, _ payload: Bytes) throws(DocumentError) -> Reply {
         let step: MoveStep = try MoveStep(&call, payload, executor)
         switch step.name {
-        case "status": return try status(step)
+        case "status":
+            try executor.checkDirectory(step.database, .read, &call)
+            return try status(step)
         case "begin": return try begin(step)
         case "schema": return try schema(step)
         case "scan": return try scan(step)
@@ -34,7 +37,9 @@ struct MoveOutCommand: RequestHandler {
             return try change(step) { current, _ throws(DocumentError) in
                 current?.confirming(ticket: try step.arguments.number("ticket"))
             }
-        case "drop": return try drop(step)
+        case "drop":
+            if step.arguments.flag("forgets") { try executor.checkDirectory(forForgetting: step.database, &call) }
+            return try drop(step)
         default: throw step.unknown
         }
     }
@@ -223,9 +228,6 @@ struct MoveOutCommand: RequestHandler {
             try released.check(ticket: try step.arguments.number("ticket"), in: .released)
             guard released.peerSecret.isEmpty else {
                 throw DocumentError(.conflict, "The target is not known to own the database")
-            }
-            if step.arguments.flag("forgets"), node.directory != nil, executor.listedOwner(of: step.database) == nil {
-                throw DocumentError(.conflict, "The directory does not name the new owner, so this cluster must keep redirecting")
             }
             try catalog.dropCopy(of: step.database)
             return try change(step) { current, _ in step.arguments.flag("forgets") ? nil : current }

@@ -87,6 +87,7 @@ struct Move: ParsableCommand {
         targetOptions.username = toUser ?? options.username
         targetOptions.password = try toPasswordFile.map(LogInOptions.firstLine) ?? options.password
         targetOptions.credentialsHint = "pass --to-user and --to-password-file"
+        if to != nil { try requireOneCluster(try Self.endpoints(addresses), targetOptions, otherThan: options) }
         let target = MovePeer(target: Topology(try Self.endpoints(addresses), targetOptions), database: database)
         if abort {
             let state: Placement? = try mover.abort(target: target)
@@ -117,6 +118,23 @@ struct Move: ParsableCommand {
             }
             line.clear()
             show(outcome.released, hasCopy: status.exists, pause: outcome.pause)
+        }
+    }
+
+    /// Clients are sent to every address, and would take two clusters for one.
+    private func requireOneCluster(
+        _ endpoints: [Endpoint], _ options: ClientConnection.Options, otherThan source: ClientConnection.Options
+    ) throws {
+        func identity(_ endpoint: Endpoint, _ options: ClientConnection.Options) -> String? {
+            guard let connection = try? Topology([endpoint], options).probe(endpoint) else { return nil }
+            return connection.serverInfo[connection.isClustered ? "cluster_id" : "node_id"]?.stringValue
+        }
+        let identities: Set<String> = Set(endpoints.compactMap { identity($0, options) })
+        guard identities.count < 2 else {
+            throw refuse("--to names nodes of \(identities.count) different clusters", ToolExit.usage)
+        }
+        if let own = identity(try node.endpoint(), source), identities.contains(own) {
+            throw refuse("--to names the source, or a copy of its data directory")
         }
     }
 

@@ -16,6 +16,8 @@ struct ClusterSurvey {
 
     let cluster: DirectoryCluster
     private(set) var databases: [String: Database] = [:]
+    /// The database `default` has collections.
+    private(set) var usesDefault: Bool = false
     private(set) var failure: ClientError?
 
     var name: String { cluster.addresses.joined(separator: ",") }
@@ -51,6 +53,12 @@ struct ClusterSurvey {
         return Topology(endpoints, options)
     }
 
+    /// Of those that respond.
+    func membersWithoutDirectory(_ options: ClientConnection.Options) -> [Endpoint] {
+        guard let topology = try? Self.topology(of: cluster, options) else { return [] }
+        return topology.endpoints.filter { (try? topology.probe($0)).map { $0.serverInfo["directory"] != true } ?? false }
+    }
+
     private static func leader(of topology: Topology) throws(ClientError) -> ClientConnection {
         let first: ClientConnection = try topology.connect()
         if !first.isClustered { return first }
@@ -78,6 +86,7 @@ struct ClusterSurvey {
                 database.busy = max(0, end.milliseconds - start.milliseconds) / 1_000 / seconds
             }
             databases[name] = database
+            if name == "default" { usesDefault = stats["collections_count"]?.number ?? 0 > 0 }
         }
     }
 

@@ -45,7 +45,11 @@ struct DirectoryDrain: ParsableCommand {
                 throw DirectoryCommand.refuse("no other cluster takes databases")
             }
             if planning.runs { try store.setDraining(id, true) }
-            try planning.plan(all, options) { $0.drain(id) }
+            let surveys: [ClusterSurvey] = try planning.plan(all, options) { $0.drain(id) }
+            if surveys.contains(where: { $0.cluster.id == id && $0.usesDefault }) {
+                throw DirectoryCommand.refuse(
+                    "the database 'default' has collections, and cannot move: swap it with a new database, and repeat")
+            }
         }
     }
 }
@@ -69,10 +73,14 @@ struct PlanOptions: ParsableArguments {
         }
     }
 
-    func plan(_ clusters: [DirectoryCluster], _ options: DirectoryOptions, _ choose: (inout BalancePlan) -> Void) throws {
+    @discardableResult
+    func plan(_ clusters: [DirectoryCluster], _ options: DirectoryOptions, _ choose: (inout BalancePlan) -> Void) throws
+        -> [ClusterSurvey]
+    {
         let client: ClientConnection.Options = try options.clientOptions()
         let surveys: [ClusterSurvey] = ClusterSurvey.take(clusters, client, seconds: by == .load ? 5 : 0)
         try DirectoryCommand.requireReached(surveys)
+        try DirectoryCommand.requireDistinctNames(surveys)
         let databases: [BalancePlan.Database] = surveys.flatMap { survey in
             survey.movable.map { name, use in
                 // An idle database counts as a microsecond of each second.
@@ -97,6 +105,7 @@ struct PlanOptions: ParsableArguments {
         guard plan.stranded.isEmpty else {
             throw DirectoryCommand.refuse("no cluster has room for \(plan.stranded.map(\.name).joined(separator: ", "))")
         }
+        return surveys
     }
 
     private func show(_ moves: [(BalancePlan.Database, ClusterSurvey, ClusterSurvey)], asJSON: Bool) {

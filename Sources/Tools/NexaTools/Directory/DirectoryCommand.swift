@@ -28,6 +28,16 @@ struct DirectoryCommand: ParsableCommand {
         return first
     }
 
+    static func requireDistinctNames(_ surveys: [ClusterSurvey]) throws {
+        let holders = Dictionary(
+            grouping: surveys.flatMap { survey in survey.movable.keys.map { ($0, survey.cluster.id) } }, by: \.0)
+        let shared = holders.filter { $0.value.count > 1 }.sorted { $0.key < $1.key }
+        for (name, all) in shared {
+            Console.complain("'\(name)' is on several clusters: \(all.map(\.1).joined(separator: " and "))")
+        }
+        if !shared.isEmpty { throw ToolExit.conflict }
+    }
+
     static func requireReached(_ surveys: [ClusterSurvey]) throws {
         let failed: [(String, ClientError)] = surveys.compactMap { survey in survey.failure.map { (survey.name, $0) } }
         for (name, error) in failed { Console.complain("the cluster \(name): \(error)") }
@@ -43,7 +53,8 @@ struct DirectoryList: ParsableCommand {
 
     func run() throws {
         try options.run { store in
-            let surveys: [ClusterSurvey] = ClusterSurvey.take(try store.clusters(), try options.clientOptions(), seconds: 1)
+            let client: ClientConnection.Options = try options.clientOptions()
+            let surveys: [ClusterSurvey] = ClusterSurvey.take(try store.clusters(), client, seconds: 1)
             if options.json {
                 Console.say(JSONText.write(["clusters": .array(surveys.map(value))]))
             } else {
@@ -52,13 +63,13 @@ struct DirectoryList: ParsableCommand {
                 }
             }
             try DirectoryCommand.requireReached(surveys)
-            let holders = Dictionary(
-                grouping: surveys.flatMap { survey in survey.movable.keys.map { ($0, survey.name) } }, by: \.0)
-            let shared = holders.filter { $0.value.count > 1 }.sorted { $0.key < $1.key }
-            for (name, all) in shared {
-                Console.complain("'\(name)' is on several clusters: \(all.map(\.1).joined(separator: " and "))")
+            try DirectoryCommand.requireDistinctNames(surveys)
+            let unset: [Endpoint] = surveys.flatMap { $0.membersWithoutDirectory(client) }
+            guard unset.isEmpty else {
+                throw DirectoryCommand.refuse(
+                    "these members lack the setting directory, and take the databases of other clusters for empty: "
+                        + unset.map(\.description).joined(separator: ", "))
             }
-            if !shared.isEmpty { throw ToolExit.conflict }
         }
     }
 
@@ -115,54 +126,5 @@ struct DirectoryList: ParsableCommand {
                 .init("free_bytes", survey.cluster.freeByteCount.map { .uint($0) } ?? .null),
                 .init("database_count", .int(Int64(survey.movable.count))),
             ] + entries(Self.total(survey)) + (databases ? [.init("databases", .array(each))] : []))
-    }
-}
-
-struct DirectoryRemove: ParsableCommand {
-    static let configuration = CommandConfiguration(
-        commandName: "remove", abstract: "Remove a stopped cluster from the directory.",
-        discussion: "Each of its names goes to the cluster that has such a database, for example a restored backup.")
-
-    @Argument(help: "Id or address of the cluster.") var cluster: String
-    @Flag(help: "Free the names that no other cluster has, so that they can be created again.") var force: Bool = false
-    @OptionGroup var options: DirectoryOptions
-
-    func run() throws {
-        try options.run { store in
-            let all: [DirectoryCluster] = try store.clusters()
-            let removed: DirectoryCluster = try DirectoryCommand.cluster(cluster, in: all)
-            guard removed.freeByteCount == nil else {
-                throw DirectoryCommand.refuse(
-                    "the cluster has reported within the last ten seconds: stop it, or unset its directory")
-            }
-            let others: [ClusterSurvey] = ClusterSurvey.take(
-                all.filter { $0 != removed }, try options.clientOptions(), seconds: 0)
-            try DirectoryCommand.requireReached(others)
-            var changes: [EtcdDirectory.Change] = []
-            try store.readAll { name, stored in
-                guard let entry = stored.entry, entry.cluster == removed.id else { return true }
-                let holder: String? = others.first { $0.databases[name] != nil }?.cluster.id
-                changes.append((name, holder.map { DirectoryEntry(cluster: $0, generation: entry.generation) }, stored))
-                return true
-            }
-            let freed: [String] = changes.filter { $0.entry == nil }.map(\.database)
-            guard force || freed.isEmpty else {
-                throw DirectoryCommand.refuse(
-                    "no other cluster has \(Console.counted(freed.count, "database")) of this one, such as "
-                        + "\(freed.prefix(10).joined(separator: ", ")): pass --force if they were dropped or are lost")
-            }
-            for start in stride(from: 0, to: changes.count, by: EtcdDirectory.batchCountMax)
-            where try store.swap(Array(changes[start...].prefix(EtcdDirectory.batchCountMax))) == nil {
-                throw DirectoryCommand.refuse("the directory has changed meanwhile: repeat the command")
-            }
-            try store.unregister(removed.id)
-            let (kept, gone): (Int, Int) = (changes.count - freed.count, freed.count)
-            Console.say(
-                options.json
-                    ? JSONText.write([
-                        "removed": .string(removed.id), "reassigned": .int(Int64(kept)), "freed": .int(Int64(gone)),
-                    ])
-                    : "removed the cluster \(removed.id); \(Console.counted(kept, "name")) reassigned, \(gone) freed")
-        }
     }
 }

@@ -35,7 +35,12 @@ struct DirectoryOptions: ParsableArguments {
     /// Runs a command. A failure of etcd or of a cluster is printed, and thrown as its exit code.
     func run(_ body: (EtcdDirectory) throws -> Void) throws {
         let store: EtcdDirectory = try open()
-        do { try ToolExit.guarded { try body(store) } } catch let failure as SharedRecordFailure {
+        do {
+            if try store.clusters().isEmpty {
+                throw DirectoryCommand.refuse("no cluster has joined this directory", ToolExit.notFound)
+            }
+            try ToolExit.guarded { try body(store) }
+        } catch let failure as SharedRecordFailure {
             Console.complain("etcd: \(failure.reason)")
             throw ToolExit.unavailable
         }

@@ -53,9 +53,10 @@ struct UserCommands {
         let name = try UserRequest(payload).username()
         try call.applyWriteConcern(fields, node)
         try refuseLockout(.remove, of: name)
+        let others: String = otherAccounts(of: name)
         let lsn = try node.store.catalog.removeUser(name, durability: fields.catalogDurability(node))
         log("user deleted", name, session)
-        return Reply(["message": .string("User '\(name)' deleted successfully")], committedAt: lsn)
+        return Reply(["message": .string("User '\(name)' deleted successfully" + others)], committedAt: lsn)
     }
 
     func list() -> Reply {
@@ -91,7 +92,7 @@ struct UserCommands {
         }
         passwordChanged(name, hash, &session)
         return Reply(
-            ["message": .string("Password changed successfully for user '\(name)'")], committedAt: lsn)
+            ["message": .string("Password changed successfully for user '\(name)'" + otherAccounts(of: name))], committedAt: lsn)
     }
 
     /// Atomically changes whichever of role, permissions, password and API key the request gives.
@@ -109,6 +110,7 @@ struct UserCommands {
         let overlap = try request.seconds("api_key_overlap_s", hasNewKey: key != nil)
         try call.applyWriteConcern(fields, node)
         try refuseLockout(.alter(password: password, role: role), of: name)
+        let others: String = otherAccounts(of: name)
         let hash = password.map { PasswordHash(of: $0).text }
         let now = WallClock.system.microseconds()
         let lsn = try node.store.catalog.changeUser(name, durability: fields.catalogDurability(node)) { user in
@@ -127,11 +129,22 @@ struct UserCommands {
         if let hash { passwordChanged(name, hash, &session) }
         log("user changed", name, session, ["role": "\((role ?? before.role).rawValue)"])
         var entries: [MessagePackValue.Entry] = [
-            .init("message", .string("User '\(name)' changed successfully")), .init("username", .string(name)),
+            .init("message", .string("User '\(name)' changed successfully" + others)), .init("username", .string(name)),
             .init("role", .string((role ?? before.role).rawValue)),
         ]
         if let key { entries.append(.init("api_key", .string(key.text))) }
         return Reply(.map(entries), committedAt: lsn)
+    }
+
+    /// The end of a message: a change here does not reach the accounts that moves have made elsewhere.
+    private func otherAccounts(of name: String) -> String {
+        let view: CatalogView = node.store.catalog.view
+        let placements: [Placement] = (view.users[name]?.databases.keys.sorted() ?? []).compactMap {
+            view.placement(of: String($0.prefix { $0 != "/" }))
+        }
+        let clusters: Set<String> = Set(placements.filter { !$0.peer.isEmpty }.map { $0.peer.joined(separator: ",") })
+        return clusters.isEmpty
+            ? "" : "; after a move it may also exist on \(clusters.sorted().joined(separator: " and ")): repeat this there"
     }
 
     /// Release 1.0 cannot read the role `write_data`, and would ignore limits and grants on collections.

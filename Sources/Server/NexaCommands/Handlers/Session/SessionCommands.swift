@@ -84,7 +84,8 @@ struct SessionCommands: RequestHandler {
     private func respondToConnect(_ call: Call, _ session: Session, _ output: OutputBytes) {
         let lsn = engine.visibleLSN
         let mark = begin(.success, call, lsn: lsn, output)
-        output.writeMapHeader(16 + session.features.intersection([.opID, .restore]).rawValue.nonzeroBitCount)
+        let optionalCount: Int = session.features.intersection([.opID, .restore]).rawValue.nonzeroBitCount
+        output.writeMapHeader(16 + optionalCount + (node.directory == nil ? 0 : 1))
         output.writeString("status")
         output.writeString("connected")
         output.writeString("server")
@@ -123,6 +124,10 @@ struct SessionCommands: RequestHandler {
         output.writeInt(node.limits.frameByteCountMax)
         output.writeString("durability")
         output.writeString(node.durability == .disk ? "disk" : "os")
+        if node.directory != nil {
+            output.writeString("directory")
+            output.writeBool(true)
+        }
         if session.features.contains(.opID) {
             output.writeString("op_id_window_s")
             output.writeInt(node.configuration.operationWindow.milliseconds / 1_000)

@@ -5,6 +5,7 @@ import NexaDocumentModel
 import NexaDocuments
 import NexaTransactions
 import NexaWire
+import Synchronization
 
 struct Statements: RequestHandler {
     let executor: Executor
@@ -46,6 +47,7 @@ struct Statements: RequestHandler {
             defer { call.transaction = nil }
             try checkStatement(call.type, payload)
             try executor.admit(&call, payload, session, task, isStatement: true)
+            if node.directory != nil { open.isPlaced.store(true, ordering: .relaxed) }
             return try executor.dispatch(&call, payload, &session, nil, output)
         }
         if case .responded = outcome { return .responded(hold: 0, commitCount: 0) }
