@@ -21,6 +21,7 @@ type nodeInfo struct {
 	Features          []string `nexadb:"features"`
 	MaxFrame          int      `nexadb:"max_frame"`
 	OpIDWindowSeconds float64  `nexadb:"op_id_window_s"`
+	HasDirectory      bool     `nexadb:"directory"`
 
 	hasLZ4 bool
 }

@@ -328,8 +328,16 @@ func aClusterMayHaveTwoNames(t *testing.T, s shop) {
 // directory plays a cluster that knows where a database is without having had it, so it has no
 // position. It returns its address, and counts its redirects.
 func directory(t *testing.T, database, owner string, generation int64, redirects *atomic.Int64) string {
+	return withDirectory(t, func(c *call) {
+		redirects.Add(1)
+		c.respond(responseError, position{}, redirectTo(database, owner, generation))
+	})
+}
+
+// withDirectory plays a node that has a directory, and returns its address.
+func withDirectory(t *testing.T, respond func(*call)) string {
 	listener := try(net.Listen("tcp", "127.0.0.1:0"))(t)
-	s, done := &script{t: t, calls: make(chan *call, 100)}, make(chan struct{})
+	s, done := &script{t: t, calls: make(chan *call, 100), hasDirectory: true}, make(chan struct{})
 	t.Cleanup(func() {
 		listener.Close()
 		close(done)
@@ -348,13 +356,38 @@ func directory(t *testing.T, database, owner string, generation int64, redirects
 				if c.command == commandBegin {
 					c.succeed(M{})
 				} else if c.id != nil && c.command != commandAbort {
-					redirects.Add(1)
-					c.respond(responseError, position{}, redirectTo(database, owner, generation))
+					respond(c)
 				}
 			}
 		}
 	}()
 	return listener.Addr().String()
+}
+
+func TestAClusterWithADirectoryGetsASecondDatabaseUnchecked(t *testing.T) {
+	t.Parallel()
+	var redirects, refusals atomic.Int64
+	elsewhere := withDirectory(t, func(*call) { t.Error("the redirect of a second database was followed") })
+	owner := withDirectory(t, func(c *call) {
+		if c.fields["to"] == "far" || c.fields["database"] == "far" {
+			refusals.Add(1)
+			c.respond(responseError, position{}, redirectTo("far", elsewhere, 0))
+		} else {
+			c.succeed(M{"count": 0})
+		}
+	})
+	client := open(t, "nexadb://"+directory(t, "shop", owner, 0, &redirects))
+	both := func(second string) error {
+		return client.Transact(ctx, func(tx *Tx) error {
+			ok(t, errOf(NewCollection[item](client, "items", WithDatabase("shop")).In(tx).Count(ctx, nil)))
+			return errOf(NewCollection[item](client, "items", WithDatabase(second)).In(tx).Count(ctx, nil))
+		})
+	}
+	ok(t, client.RenameDatabase(ctx, "shop", "new"))
+	ok(t, both("new"))
+	fails(t, client.RenameDatabase(ctx, "shop", "far"), ErrMoved)
+	equal(t, asError(both("far")).Code, "UNSUPPORTED")
+	equal(t, []int64{redirects.Load(), refusals.Load()}, []int64{1, 2})
 }
 
 func aRedirectFromADirectoryIsRemembered(t *testing.T, s shop) {

@@ -59,9 +59,6 @@ func (r *request) retry(ctx context.Context, attempt func(*conn) error) error {
 		r.topology = client.router.ownerOf(r.databaseName())
 	}
 	for {
-		if err := r.checkDestination(ctx); err != nil {
-			return err
-		}
 		if r.spec.isWrite {
 			if err := r.topology.session.throttle(ctx, r.deadline); err != nil {
 				return r.outcome(err)
@@ -74,6 +71,8 @@ func (r *request) retry(ctx context.Context, attempt func(*conn) error) error {
 			return r.outcome(err)
 		} else if r.isInDoubt && !r.command.isIdempotent() && !r.isDeduplicated(c.info) {
 			return r.outcome(newError(ErrConnection, "the node would not recognize a retry"))
+		} else if err := r.checkDestination(ctx, c.info); err != nil {
+			return err
 		}
 		if r.place != nil || r.command == commandBegin {
 			c = r.topology.leastLoadedBeside(c)

@@ -250,9 +250,10 @@ func (c *Client) locate(ctx context.Context, deadline time.Time, database string
 }
 
 // checkDestination refuses a rename in a moved database if the new name leads to another cluster,
-// where no request would find the documents.
-func (r *request) checkDestination(ctx context.Context) error {
-	if r.toDatabase == "" || r.toDatabase == r.databaseName() || r.topology == r.client.topology || r.isInDoubt {
+// where no request would find the documents. A node with a directory checks that itself.
+func (r *request) checkDestination(ctx context.Context, node *nodeInfo) error {
+	if r.toDatabase == "" || r.toDatabase == r.databaseName() || r.topology == r.client.topology || r.isInDoubt ||
+		node.HasDirectory {
 		return nil
 	}
 	from, err := r.client.locate(ctx, r.deadline, r.databaseName())

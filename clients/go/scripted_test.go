@@ -48,7 +48,8 @@ type script struct {
 	refuses  atomic.Bool // logins
 	refusals atomic.Int32
 	// passesAll also hands the test STATUS and PING.
-	passesAll bool
+	passesAll    bool
+	hasDirectory bool
 }
 
 func play(t *testing.T, hostsAndOptions string) *script {
@@ -84,7 +85,11 @@ func (s *script) serve(socket net.Conn, role string) {
 			s.refusals.Add(1)
 			c.fail("UNAUTHENTICATED")
 		case c.command == commandConnect:
-			c.succeed(M{"node_id": role, "role_in_cluster": role, "epoch": 1, "features": c.fields["features"]})
+			info := M{"node_id": role, "role_in_cluster": role, "epoch": 1, "features": c.fields["features"]}
+			if s.hasDirectory {
+				info["directory"] = true
+			}
+			c.succeed(info)
 		case (c.command == CommandStatus || c.command == CommandPing) && !s.passesAll || c.command == commandCancel:
 			c.succeed(M{})
 		default:

@@ -145,7 +145,7 @@ func (tx *Tx) bind(ctx context.Context, database string) error {
 			return err
 		}
 	}
-	if database == tx.database || tx.client.router.ownerOf(database).isSame(tx.topology) {
+	if database == tx.database || tx.conn.info.HasDirectory || tx.client.router.ownerOf(database).isSame(tx.topology) {
 		return nil
 	}
 	owner, err := tx.client.locate(ctx, tx.deadline, database)

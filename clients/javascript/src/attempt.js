@@ -104,8 +104,8 @@ class Attempt {
     const shared = this.#shared;
     const owner = shared.dispatcher.ownerOf(database);
     if (this.#database !== null) {
-      // Only the configured cluster redirects every name. Another would create the database.
-      if (owner === shared.dispatcher || shared.dispatcher === owner.home) return;
+      // Without a directory, only the configured cluster redirects every name. Another would create the database.
+      if (owner === shared.dispatcher || shared.dispatcher === owner.home || shared.dispatcher.topology.hasDirectory) return;
       this.apart = [this.#database, database];
       throw this.failure = spanning(this.#database, database);
     }

@@ -421,8 +421,8 @@ class NexaClient extends EventEmitter {
   }
 
   /**
-   * Sends a request that names two databases. Only the configured cluster redirects every name;
-   * another would create the second database.
+   * Sends a request that names two databases. Without a directory, only the configured cluster
+   * redirects every name; another would create the second database.
    */
   async #sendIfTogether(database, other, { signal, timeoutMS }, send) {
     const home = this.#open();
@@ -438,7 +438,7 @@ class NexaClient extends EventEmitter {
     }
   }
 
-  /** Asks whether one cluster has both databases. A refusal also comes from the owner. */
+  /** Asks whether one cluster has both databases, or has a directory and checks that itself. A refusal also comes from the owner. */
   async #areTogether([first, second], options) {
     const home = this.#open();
     const locate = async (database) => {
@@ -447,7 +447,9 @@ class NexaClient extends EventEmitter {
       });
       return home.ownerOf(database);
     };
-    const [one, other] = await Promise.all([locate(first), locate(second)]);
+    const one = await locate(first);
+    if (one.topology.hasDirectory) return true;
+    const other = await locate(second);
     if (one === other || other !== home) return one === other;
     // A redirect may have named the configured cluster by other addresses.
     one.forget(first);

@@ -243,6 +243,23 @@ describe('a moved database', () => {
     }
   });
 
+  it('takes a second database unchecked if its cluster has a directory', async () => {
+    const redirecting = (database, to) => (request, node) => {
+      if (!Object.values(request.value).includes(database)) return node.success(request, {});
+      return node.error(request, 'MOVED', { database, cluster: [to().address], generation: 0 });
+    };
+    const home = await scripted(redirecting('shop', () => owner));
+    const owner = await scripted(redirecting('far', () => home), { directory: true });
+    const [db, other] = [0, 1].map(() => clientOf(home, BUDGET_MS));
+    const both = (second) => (tx) => Promise.all(['shop', second].map((database) => tx.count('c', {}, { database })));
+    await db.renameCollection('c', 'c', { database: 'shop', toDatabase: 'new' });
+    await other.transaction(both('new'));
+    await assert.rejects(db.renameCollection('c', 'c', { database: 'shop', toDatabase: 'far' }), MovedError);
+    await assert.rejects(db.transaction(both('far')), { code: 'UNSUPPORTED', message: /'shop' and 'far'/ });
+    const naming = (node) => node.requests.filter(({ value }) => Object.values(value).includes('far')).length;
+    assert.deepEqual([naming(home), naming(owner)], [0, 2]);
+  });
+
   it('is asked for at the configured cluster when the remembered one is gone', async () => {
     const third = closing(await startNode());
     const db = client('returned');

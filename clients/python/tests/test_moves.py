@@ -349,6 +349,34 @@ async def test_a_redirect_from_a_directory_is_followed_and_remembered(pair, flav
 
 @each_flavour
 @in_a_loop
+async def test_a_cluster_with_a_directory_gets_a_second_database_unchecked(flavour):
+    def respond(send, kind: int, request_id: int) -> None:
+        if "far" in owner.requests[-1][1].values():
+            send(answer(request_id, {"code": "MOVED", "database": "far", "cluster": [address(home)]}, ERROR))
+        else:
+            send(answer(request_id, {"count": 0}))
+
+    def counting(*names: str):
+        async def count(tx) -> None:
+            for name in names:
+                await tx.count("orders", database=name)
+
+        return count
+
+    with Scripted(None, respond, features=["request_id", "transactions"], directory=True) as owner, directory("shop", owner, 0) as home:
+        async with client(flavour, f"nexadb://{address(home)}/shop") as db:
+            await db.rename_database("shop", "new")
+            await db.transaction(counting("shop", "new"))
+            with pytest.raises(MovedError) as moved:
+                await db.rename_database("shop", "far")
+            with pytest.raises(ServerError, match="'shop' and 'far'") as refused:
+                await db.transaction(counting("shop", "far"))
+    assert (moved.value.database, refused.value.code) == ("far", "UNSUPPORTED")
+    assert sum("far" in fields.values() for _, fields in owner.requests + home.requests) == 2
+
+
+@each_flavour
+@in_a_loop
 async def test_redirects_in_a_circle_back_off_until_the_time_limit_or_the_adoption(flavour):
     """Real nodes end this state by themselves."""
     refusals_left = [math.inf]

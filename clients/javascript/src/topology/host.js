@@ -39,6 +39,7 @@ class Host {
     this.role = 'unknown';
     this.epoch = 0;
     this.leader = null;
+    this.hasDirectory = false;
     this.members = [];
     this.memberCount = 0;
     /** The read replicas that the node has named and the topology has not taken yet, or null. */
@@ -125,6 +126,7 @@ class Host {
     this.connections.push(connection);
     this.failures = 0;
     this.lastError = null;
+    this.hasDirectory = connection.info.directory === true;
     this.learn(connection.info);
     // Asks for the other members of the cluster, because one of them will lead if this node fails.
     if (this.role !== 'single') this.ask(SILENCE_MS);

@@ -74,6 +74,11 @@ class Topology {
     this.watching.unref();
   }
 
+  /** Whether the cluster is known to redirect the databases that it has never had. */
+  get hasDirectory() {
+    return (this.primary ?? [...this.hosts.values()].find((host) => host.isOpen))?.hasDirectory === true;
+  }
+
   /** Checks for leaders that have requests in flight but send nothing. */
   watch() {
     // If the only member of a cluster fails before the client has heard of a second, no address leads to the new leader.

@@ -153,6 +153,7 @@ impl Attempt {
             None => Box::pin(self.begin_at(router.owner(first))).await?,
         };
         if database != first
+            && !begun.route.connection.greeting.has_directory()
             && !router.is_same(router.owner(database), begun.site)
             && !router.is_same(self.executor.locate(database, deadline).await?, begun.site)
         {

@@ -143,15 +143,6 @@ impl Executor {
         let mut sent_by = None;
         loop {
             let site = router.site(site_id);
-            if site_id != HOME
-                && matches!(
-                    command.kind,
-                    RequestType::RenameCollection | RequestType::RenameDatabase
-                )
-                && retry.in_doubt_since.is_none()
-            {
-                Box::pin(self.check_destination(command, deadline)).await?;
-            }
             if retry.is_write {
                 site.pace(deadline).await;
             }
@@ -178,6 +169,16 @@ impl Executor {
                     continue;
                 }
             };
+            if site_id != HOME
+                && matches!(
+                    command.kind,
+                    RequestType::RenameCollection | RequestType::RenameDatabase
+                )
+                && retry.in_doubt_since.is_none()
+                && !route.connection.greeting.has_directory()
+            {
+                Box::pin(self.check_destination(command, deadline)).await?;
+            }
             if place.is_some() {
                 site.cluster.reroute_to_least_loaded(&mut route);
             } else if let Some(affinity) = &command.affinity {

@@ -53,6 +53,11 @@ impl Greeting {
         Ok(this)
     }
 
+    /// Whether the node redirects the databases that it has never had.
+    pub fn has_directory(&self) -> bool {
+        self.fields["directory"].as_bool() == Some(true)
+    }
+
     pub fn grants(&self, feature: &str) -> bool {
         let granted = self.fields["features"].as_array().unwrap_or_default();
         granted.iter().map(Value::as_str).any(|each| each == Some(feature))

@@ -10,7 +10,7 @@ use nexadb::{doc, ChangeStream, Client, Collection, Document, Error, ErrorKind, 
 use nexadb::{OperationType, Position, RequestType, Result, Value, Vector};
 
 use crate::faults::proxy;
-use crate::scripted::scripted;
+use crate::scripted::{greeting, scripted};
 use crate::support::{client_of, eventually, fails, launch, unique, Node};
 use crate::transactions::{increment, run, Body};
 
@@ -365,6 +365,38 @@ async fn a_redirect_from_a_directory_is_remembered() {
             assert!(directories.iter().all(|script| script.sent(kind, "").len() == 1));
         }
     }
+}
+
+#[tokio::test]
+async fn a_cluster_with_a_directory_gets_a_second_database_unchecked() {
+    use RequestType::{Connect, Count, ListCollections, RenameCollection};
+    let ((client, _, home), (direct, _, owner)) = (scripted("").await, scripted("").await);
+    let mut hello = greeting(&["transactions"]);
+    hello.insert("directory", true);
+    owner.respond(Connect, vec![hello; 8]);
+    let moved = |database: &str, to: &Client| {
+        let cluster = vec![to.options().hosts[0].to_string()];
+        doc! {"code": "MOVED", "database": database, "cluster": cluster}
+    };
+    home.respond(RenameCollection, [moved("shop", &direct)]);
+    owner.respond(RenameCollection, [doc! {}, moved("far", &client)]);
+    owner.respond(Count, vec![doc! {"count": 0}; 3].into_iter().chain([moved("far", &client)]));
+    let rename =
+        |to| client.database("shop").collection::<Document>("c").rename("c").to_database(to);
+    let both = |second| {
+        client.transaction().run(move |tx: nexadb::Transaction| async move {
+            tx.database("shop").collection::<Document>("c").count(doc! {}).await?;
+            tx.database(second).collection::<Document>("c").count(doc! {}).await
+        })
+    };
+    rename("new").await.unwrap();
+    both("new").await.unwrap();
+    assert_eq!(rename("far").await.unwrap_err().kind(), ErrorKind::Moved);
+    assert_eq!(fails(both("far").await, ErrorKind::Server, "far").code(), Some("UNSUPPORTED"));
+    assert_eq!(
+        [RenameCollection, Count, ListCollections].map(|it| home.sent(it, "").len()),
+        [1, 0, 0]
+    );
 }
 
 #[tokio::test]

@@ -65,7 +65,7 @@ impl Script {
     }
 }
 
-fn greeting(optional: &[&str]) -> Document {
+pub fn greeting(optional: &[&str]) -> Document {
     let features = [&["request_id", "token", "stream", "compact"], optional].concat();
     doc! {"features": features, "role_in_cluster": "leader", "op_id_window_s": 600}
 }

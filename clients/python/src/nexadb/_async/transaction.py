@@ -15,7 +15,7 @@ from .._core.link import FLOOD_CHUNK_COUNT, Reply
 from .._core.messages import WRITES, Request
 from .._core.process import detect_fork
 from .._core.retry import NotSent, backoff
-from .._core.routing import is_same_cluster, spans_clusters
+from .._core.routing import has_directory, is_same_cluster, spans_clusters
 from .._core.stream_queue import is_stream_limit
 from .._core.transaction import Attempt, TransactionState, aborted, is_unknown, public, reject_coroutine, unsupported
 from ..errors import (
@@ -199,9 +199,9 @@ class AttemptRunner(Runner):
         return self._pinned[0]
 
     async def _admit(self, database: str) -> None:
-        """Refuses a database of another cluster. A node that has never had it would create it."""
+        """Refuses a database of another cluster. A node without a directory that has never had it would create it."""
         here, first = self._pinned[0].engine, self._databases[0]
-        if not is_same_cluster(self.router.owner(database).engine, here):
+        if not has_directory(here) and not is_same_cluster(self.router.owner(database).engine, here):
             there = (await self._client.locate(database, self._state.remaining_ms())).engine
             if not is_same_cluster(there, here):
                 if is_same_cluster(there, (await self._client.locate(first, self._state.remaining_ms())).engine):

@@ -82,6 +82,7 @@ class ServerInfo:
     op_id_window_seconds: float
     #: Empty for a standalone node, a node without an id yet, and an older server.
     cluster_id: str = ""
+    has_directory: bool = False
 
     @staticmethod
     def of(answer: object) -> ServerInfo:
@@ -106,6 +107,7 @@ class ServerInfo:
             max_frame=number("max_frame", 16 << 20),
             op_id_window_seconds=number("op_id_window_s", 0),
             cluster_id=text("cluster_id"),
+            has_directory=fields.get("directory") is True,
         )
 
 

@@ -47,6 +47,11 @@ def is_same_cluster(left: Engine, right: Engine) -> bool:
     return left is right or not ids(left).isdisjoint(ids(right))
 
 
+def has_directory(engine: Engine) -> bool:
+    """Whether the leader is known to redirect the databases that it has never had."""
+    return any(each.leads and each.info and each.info.has_directory for each in engine.topology.servers.copy().values())
+
+
 def spans_clusters(what: str, first: str, other: str) -> ServerError:
     message = f"{what} cannot span clusters: the databases {first!r} and {other!r} are on different ones"
     return ServerError("UNSUPPORTED", message, {"databases": [first, other]})
@@ -102,8 +107,9 @@ class Router(Generic[C]):
         target = self.learn(source, error, is_current=call.preference == "primary")
         if target is None or not is_own:
             return False
-        # Another cluster than the configured one would create a destination that it has never had.
-        if call.destination and target is not self.home and not is_same_cluster(self.owner(call.destination).engine, target.engine):
+        # Any other cluster would create a destination that it has never had.
+        redirects_all = target is self.home or has_directory(target.engine)
+        if call.destination and not redirects_all and not is_same_cluster(self.owner(call.destination).engine, target.engine):
             return False
         if self.owner(call.database) is not target:
             call.preference = "primary"

@@ -16,7 +16,7 @@ from .._core.engine import Engine, clock
 from .._core.link import FLOOD_CHUNK_COUNT, Reply
 from .._core.messages import ERROR, SUCCESS
 from .._core.retry import NotSent, Sent, closed, refused
-from .._core.routing import Router, is_same_cluster, spans_clusters
+from .._core.routing import Router, has_directory, is_same_cluster, spans_clusters
 from .._core.stream import StreamState
 from .._core.stream_queue import Place, is_stream_limit
 from .._core.topology import Server
@@ -101,9 +101,9 @@ class Runner(RunnerBase):
         return self.router.owner(database)
 
     def check_rename(self, database: str | None, to: str, timeout_ms: int | None) -> None:
-        """Refuses a rename into a database of another cluster, which the node would create anew."""
+        """Refuses a rename into a database of another cluster, which a node without a directory would create anew."""
         first = self.router.name(database)
-        if to != first and (owner := self.locate(database, timeout_ms)) is not self:
+        if to != first and (owner := self.locate(database, timeout_ms)) is not self and not has_directory(owner.engine):
             other = self.locate(to, timeout_ms)
             if not is_same_cluster(owner.engine, other.engine):
                 raise spans_clusters("a rename", first, to)

@@ -89,8 +89,8 @@ record Scope(Session session, String database, Settings settings, Transaction.At
     }
 
     /**
-     * Starts a request that names two databases. Only the configured cluster redirects every name;
-     * another would create the second database.
+     * Starts a request that names two databases. Without a directory, only the configured cluster
+     * redirects every name; another would create the second database.
      */
     private <R> CompletableFuture<R> startIfTogether(Call<R> call, int movesLeft) {
         boolean isHome = session.router.ownerOf(call.database) == session;
@@ -105,16 +105,21 @@ record Scope(Session session, String database, Settings settings, Transaction.At
         });
     }
 
-    /** Asks whether one cluster has both databases. */
+    /** Asks whether one cluster has both databases, or has a directory and checks that itself. */
     CompletableFuture<Boolean> areTogether(String first, String second) {
-        return Futures.compose(locate(first), one -> Futures.compose(locate(second), other -> {
+        return Futures.compose(locate(first), one -> one.topology.hasDirectory()
+                ? Futures.done(true) : isOn(one, first, second));
+    }
+
+    private CompletableFuture<Boolean> isOn(Session one, String first, String second) {
+        return Futures.compose(locate(second), other -> {
             if (one == other || other != session) {
                 return Futures.done(one == other);
             }
             // A redirect may have named the configured cluster by other addresses.
             session.router.forget(first, one);
             return Futures.map(locate(first), again -> again == session);
-        }));
+        });
     }
 
     /** Returns the owner of a database. A refusal also comes from the owner. */

@@ -13,7 +13,7 @@ import java.util.Set;
  * @param lz4 the codec, or null unless compression was negotiated
  */
 record ServerInfo(String nodeId, String role, String clusterId, Address leader, long epoch, Set<String> features,
-        int maxFrame, long opIdWindowMillis, Lz4 lz4) {
+        int maxFrame, long opIdWindowMillis, boolean hasDirectory, Lz4 lz4) {
     private static final int FRAME_BYTES_MAX = 1 << 30;
 
     static ServerInfo of(Document fields, Lz4 lz4) {
@@ -30,6 +30,7 @@ record ServerInfo(String nodeId, String role, String clusterId, Address leader, 
                 features,
                 (int) Math.min(number(fields, "max_frame", 16 << 20), FRAME_BYTES_MAX),
                 number(fields, "op_id_window_s", 0) * 1000,
+                Boolean.TRUE.equals(fields.get("directory")),
                 features.contains("lz4") ? lz4 : null);
     }
 

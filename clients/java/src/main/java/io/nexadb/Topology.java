@@ -148,6 +148,12 @@ final class Topology {
                 .filter(node -> !asked.contains(node.address)).max(Comparator.comparing(Node::isReady)).orElse(null);
     }
 
+    /** Whether the cluster is known to redirect the databases that it has never had. */
+    synchronized boolean hasDirectory() {
+        return leader != null ? leader.info.hasDirectory()
+                : nodes.values().stream().anyMatch(node -> node.isReady() && node.info.hasDirectory());
+    }
+
     /** Pins the cluster id if the seeds have had their time, and finds the leader of that cluster. */
     private void updateLeader() {
         if (identity.settle(nodes.values(), Scheduler.now())) {

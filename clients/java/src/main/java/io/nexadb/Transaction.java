@@ -246,9 +246,9 @@ final class Transaction {
 
         private <R> CompletableFuture<R> send(Call<R> call) {
             Session cluster = opening.session;
-            // Only the configured cluster redirects every name. Another would create the database.
+            // Without a directory, only the configured cluster redirects every name. Another would create it.
             if (cluster != session && call.database != null && !call.database.equals(database)
-                    && session.router.ownerOf(call.database) != cluster) {
+                    && session.router.ownerOf(call.database) != cluster && !cluster.topology.hasDirectory()) {
                 NexaException error = spanning(call.database);
                 synchronized (this) {
                     apart = failure == null ? call.database : apart;

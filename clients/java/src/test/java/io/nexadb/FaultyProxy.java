@@ -38,6 +38,7 @@ final class FaultyProxy implements AutoCloseable {
     private final List<Socket> clients = new CopyOnWriteArrayList<>();
     private final Map<Integer, Map<String, ?>> redirected = new ConcurrentHashMap<>();
     private volatile Fault fault;
+    private volatile boolean claimsDirectory;
 
     FaultyProxy(TestNode target) throws IOException {
         spawn(() -> {
@@ -74,6 +75,11 @@ final class FaultyProxy implements AutoCloseable {
                 "cluster", List.of(address), "generation", generation));
     }
 
+    /** Adds {@code directory} to the responses to CONNECT. */
+    void claimDirectory() {
+        claimsDirectory = true;
+    }
+
     void resume() {
         resumed.complete(null);
     }
@@ -96,12 +102,17 @@ final class FaultyProxy implements AutoCloseable {
 
     private Void forward(Socket from, Socket to, AtomicReference<Fault> active, boolean isRequest) throws IOException {
         try (from; to) {
-            while (true) {
+            for (boolean isFirst = true;; isFirst = false) {
                 byte[] header = from.getInputStream().readNBytes(Frame.HEADER_BYTES);
                 if (header.length < Frame.HEADER_BYTES) {
                     return null;
                 }
                 byte[] body = from.getInputStream().readNBytes(ByteBuffer.wrap(header).getInt(8));
+                if (isFirst && !isRequest && claimsDirectory) {
+                    Document info = (Document) Decoder.decode(body, 0, body.length);
+                    body = Encoder.encode(info.append("directory", true), 0);
+                    ByteBuffer.wrap(header).putInt(8, body.length);
+                }
                 RequestType armed = trigger.get();
                 if (isRequest && armed != null && armed.code == header[5] && trigger.compareAndSet(armed, null)) {
                     active.set(fault);

@@ -325,6 +325,29 @@ public class MoveTest {
         }
     }
 
+    @Test
+    public void aClusterWithADirectoryGetsASecondDatabaseUnchecked() throws Exception {
+        try (FaultyProxy home = new FaultyProxy(source); FaultyProxy owner = new FaultyProxy(target)) {
+            owner.claimDirectory();
+            home.redirect(RequestType.CREATE, name, owner.uri().substring("nexadb://".length()), 0);
+            NexaDatabase db = connect(home.uri(), name);
+            insertInto(db, List.of(name, name + "a"));
+            db.collection("c").rename("c", new RenameCollectionOptions().toDatabase(name + "b"));
+            assertEquals(1, connect(target.uri(), name + "b").collection("c").count(ALL));
+
+            owner.redirect(RequestType.RENAME_COLLECTION, "far", source.address(), 0);
+            owner.redirect(RequestType.COUNT, "far", source.address(), 0);
+            assertEquals("MOVED", Support.fails(ServerException.class, "moved",
+                    () -> db.collection("c").rename("c", new RenameCollectionOptions().toDatabase("far"))).code());
+            assertEquals("UNSUPPORTED", Support.fails(ServerException.class, "'far'", () -> db.transaction(tx -> {
+                tx.collection("c").insert(new Document());
+                return tx.database("far").collection("c").count(ALL);
+            })).code());
+            assertEquals(List.of(2, 1, 0), List.of(owner.count(RequestType.RENAME_COLLECTION),
+                    owner.count(RequestType.COUNT), home.count(RequestType.LIST_COLLECTIONS)));
+        }
+    }
+
     private static NexaException moved(String database, String address) {
         return new ServerException("MOVED", "moved", Map.of("database", database, "cluster", List.of(address)));
     }
