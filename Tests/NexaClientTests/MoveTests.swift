@@ -235,6 +235,30 @@ import Testing
         }
     }
 
+    @Test func aClusterWithADirectoryGetsASecondDatabaseUnchecked() async throws {
+        let (home, owner): (RedirectingNode, RedirectingNode) = (RedirectingNode(), RedirectingNode(absent: "far"))
+        let (front, back): (any Channel, any Channel) = (try await home.listen(), try await owner.listen())
+        defer { for channel in [front, back] { channel.close(promise: nil) } }
+        let port: Int = try #require(front.localAddress?.port)
+        home.redirect(to: try #require(back.localAddress?.port))
+        owner.redirect(to: port)
+        let client: NexaClient = try connect(port)
+        defer { client.close() }
+        func countBoth(_ second: String) async throws {
+            try await client.transaction { transaction in
+                var collection: NexaCollection<Document> = transaction.collection("c")
+                _ = try await collection.count()
+                collection.database = second
+                _ = try await collection.count()
+            }
+        }
+        try await countBoth("new")
+        try await client.collection("c").rename(to: "c", toDatabase: "new")
+        #expect(await failure { try await client.collection("c").rename(to: "c", toDatabase: "far") }?.code == "MOVED")
+        #expect(await failure { try await countBoth("far") }?.code == "UNSUPPORTED")
+        #expect(home.redirectCount == 1 && owner.redirectCount == 2)
+    }
+
     @Test func aCircleOfRedirectsEndsWithMovedAtTheTimeLimit() async throws {
         let node: RedirectingNode = RedirectingNode()
         let front: any Channel = try await node.listen()

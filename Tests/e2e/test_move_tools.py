@@ -281,3 +281,18 @@ def test_the_tools_create_and_find_databases_on_any_cluster(directory, tmp_path)
     assert [sorted(name[:-1] for name in names(node)) for node in (first, second)] == [["loaded", "restored", "typed"]] * 2
     for name in names(second):
         assert json.loads(run(name, "export", "c", "-", "--format", "jsonl"))["_id"] == 1
+
+
+def test_the_shell_creates_a_new_second_database_beside_the_first(directory):
+    first, second = directory.join("ab")
+    for node, name in ((first, "far"), (second, "shop")):
+        ask(node, wire.CREATE, database="default", data={"_id": 1, "n": 0})
+        ask(node, wire.RENAME_COLLECTION, database="default", to="orders", to_database=name)
+
+    def write_both(other: str) -> subprocess.CompletedProcess:
+        return shell(first, "begin", INCREMENT, f"use {other}", "db.orders.insert({})", "commit")
+    assert "cannot span clusters: 'shop' and 'far'" in write_both("far").stderr
+    assert "MOVED" in shell(first, 'db.renameDatabase("far", {swap: true})').stderr
+    assert write_both("ledger").returncode == 0
+    assert shell(first, 'db.renameDatabase("store")').returncode == 0
+    assert (names(first), names(second)) == ({"far"}, {"ledger", "store"})

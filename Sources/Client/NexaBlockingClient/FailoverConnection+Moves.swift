@@ -18,8 +18,10 @@ extension FailoverConnection {
     }
 
     /// The cluster that has both databases, for `what`. Throws if none has. Only the configured
-    /// cluster is sure to redirect a database that it lacks. Another one might create it.
+    /// cluster is sure to redirect a database that it lacks. Another one might create it, unless it
+    /// has a directory and so checks `second` itself.
     func commonCluster(of first: String, _ second: String, for what: String) throws(ClientError) -> FailoverConnection {
+        if owner(of: first).hasDirectory { return owner(of: first) }
         let cluster: FailoverConnection = try locate(second)
         if cluster === owner(of: first) { return cluster }
         // It may have moved again, or a redirect has named this cluster by another address.

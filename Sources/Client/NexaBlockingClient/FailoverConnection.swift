@@ -51,6 +51,9 @@ package final class FailoverConnection {
     /// The node of this cluster that was used last.
     package var endpoint: Endpoint { current.endpoint }
 
+    /// Whether that node redirects the databases that it has never had.
+    var hasDirectory: Bool { current.serverInfo["directory"] == true }
+
     /// The user has interrupted the last request.
     package var isCancelled: Bool { (lastUsed ?? self).current.isCancelled }
 

@@ -61,6 +61,8 @@ package struct ServerHello: Sendable {
     package var hasTransactions: Bool
     /// Older nodes reject the field in some requests.
     package var takesTraceparent: Bool
+    /// Whether the node redirects the databases that it has never had.
+    var hasDirectory: Bool
     /// How long the node remembers operation ids; nil: it did not say.
     package var operationIDWindow: Duration?
     /// The largest frame that the node accepts.
@@ -86,6 +88,7 @@ package struct ServerHello: Sendable {
         hasCollation = granted.contains("collation")
         hasTransactions = granted.contains("transactions")
         takesTraceparent = granted.contains("traceparent")
+        hasDirectory = answer["directory"]?.boolValue == true
         hasCompression = granted.contains("lz4")
         operationIDWindow = answer["op_id_window_s"]?.intValue.map { .seconds(max(0, min($0, 1 << 31))) }
         frameByteCountMax = max(1024, min(answer["max_frame"]?.intValue ?? 16 << 20, Int(UInt32.max)))

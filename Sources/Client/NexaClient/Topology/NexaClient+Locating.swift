@@ -1,16 +1,23 @@
 import NexaWire
 
-// Transactions and renames with two databases. Only the configured cluster is sure to redirect a
-// database that it lacks; another one might create it.
+// Transactions and renames with two databases. Without a directory, only the configured cluster is
+// sure to redirect a database that it lacks; another one might create it.
 extension NexaClient {
     /// The cluster that has both databases, or nil. `first` is believed to be on another cluster
-    /// than the configured one.
+    /// than the configured one. One with a directory checks `second` itself.
     func commonCluster(of first: String, _ second: String, deadline: UInt64) async throws(NexaError) -> Topology? {
+        if let owner = ownerWithDirectory(of: first) { return owner }
         let owner: Topology = try await locate(second, deadline: deadline)
         if owner === router.owner(of: first) { return owner }
         // It may have moved again, or a redirect has named the configured cluster by an alias.
         router.forget(first)
-        return try await locate(first, deadline: deadline) === owner ? owner : nil
+        return try await locate(first, deadline: deadline) === owner ? owner : ownerWithDirectory(of: first)
+    }
+
+    /// Nil also until the client has a connection to that cluster.
+    private func ownerWithDirectory(of database: String) -> Topology? {
+        let owner: Topology = router.owner(of: database)
+        return owner.choose(.read(.primaryPreferred))?.hello.hasDirectory == true ? owner : nil
     }
 
     /// A refusal other than MOVED, as of a database that does not exist, also comes from the owner.
