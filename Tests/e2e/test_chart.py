@@ -96,7 +96,7 @@ def test_the_examples_of_the_manual_fit_the_chart():
 
 def test_a_release_does_not_invent_the_secrets_that_it_should_share():
     assert "no Secret shop-nexadb-ca" in helm("template", "more", CHART, "--set", "sharesSecretsWith=shop").stderr
-    assert "another release" in helm("template", "shop", CHART, "--set", "sharesSecretsWith=shop").stderr
+    assert "your own" in helm("template", "more", CHART, "--set", f"sharesSecretsWith=shop,{OWN_SECRETS}").stderr
 
 
 def test_settings_reach_the_node_as_written():

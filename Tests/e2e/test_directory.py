@@ -202,7 +202,9 @@ def test_the_names_of_a_lost_cluster_are_freed_only_by_force(directory):
     for name in ("dropped", "kept"):
         create_at(a, name)
         move(a, b, database=name)
-    assert run_move(a, "--drop-copy", database="dropped").returncode == 0 and ask(b, wire.DROP_DATABASE, "dropped").type == wire.SUCCESS
+    assert run_move(a, "--drop-copy", database="dropped").returncode == 0 and names(a) == {"kept"}
+    with b.wire() as link:
+        link.ok(wire.DROP_DATABASE, database="dropped")
     wait_until(lambda: directory.listed("dropped") == directory.listed("kept") == address(b))
     b.kill()
     assert directory.run("list").returncode == 5 and directory.run("balance").returncode == 5

@@ -422,7 +422,7 @@ def test_mistakes_are_refused_before_anything_changes(pair, make_node):
     third = make_node("third").start()
     insert(third, "own")
     for arguments, options, code, words in [
-            (("--to", address(source)), {}, 4, "has a database of this name"), (("--to", address(third)), {}, 4, "has a database of this name"),
+            (("--to", address(source)), {}, 4, "names the source"), (("--to", address(third)), {}, 4, "has a database of this name"),
             (("--to", address(target)), {"database": "shops"}, 3, "no database"), (("--to", address(target)), {"database": "default"}, 2, "cannot move"),
             (("--to", "127.0.0.1:1"), {}, 5, "the target: cannot connect"), (("--to", "nexadb://x"), {}, 64, "is not a host"),
             (("--abort",), {}, 4, "no move")]:

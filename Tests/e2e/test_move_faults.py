@@ -1,7 +1,7 @@
 """A database moves back and forth between two clusters of a directory under load, with a fault at a step of each move.
 
 `make test-all` makes one move for each kind of fault. `make soak` makes 260: every fault before and
-after every step.
+after every step, in rounds on new clusters, since the workload keeps adding collections.
 """
 import base64
 import collections
@@ -22,7 +22,7 @@ from rig.list_append import COMMITTED, Transaction, check
 from rig.move_workload import ACCOUNTS, BALANCE, COUNTERS, ROLES, Step
 from rig.moves import image
 from rig.node import BINARY, DIRECT, environment
-from rig.scale import scaled
+from rig.scale import IS_SOAK
 from rig.scene import default_cluster
 from rig.thirdparty import ETCD, EtcdMember
 from rig.workload import Workload
@@ -31,6 +31,7 @@ STEPS = [(wire.MOVE_OUT, step) for step in ("begin", "schema", "scan", "log", "f
     (wire.MOVE_IN, step) for step in ("begin", "schema", "write", "hash", "ready")] + [(wire.ADOPT_DATABASE, "secret")]
 FAULTS = ["kill the mover", "kill the mover and abort", "outrun the mover", "partition the mover",
           "kill the source", "kill the target", "partition the source", "partition the target", "kill etcd", "partition etcd"]
+MOMENTS = list(itertools.product(STEPS, (False, True)))
 CUTOVER = ("fence", "ready", "release", "secret")
 
 
@@ -152,16 +153,16 @@ def populate(link):
     link.ok(wire.CREATE_CONSUMER, name="reader")
 
 
-def plan(rng):
-    cases = list(itertools.product(FAULTS, STEPS, (False, True)))
-    rng.shuffle(cases)
-    few = [next(case for case in cases if case[0] == fault and case[1][1] in CUTOVER) for fault in FAULTS]
-    return list(itertools.islice(itertools.cycle(few + [case for case in cases if case not in few]), scaled(len(few), len(cases), "NEXA_MOVES")))
+def plan(number, rng):
+    """Each fault once. The rounds of a soak form a Latin rectangle, so each fault meets each moment."""
+    moments = MOMENTS if IS_SOAK else rng.sample([each for each in MOMENTS if each[0][1] in CUTOVER], 2 * len(CUTOVER))
+    return rng.sample([(fault, *moments[(number + 3 * place) % len(moments)]) for place, fault in enumerate(FAULTS)], len(FAULTS))
 
 
 @pytest.mark.skipif(not ETCD, reason="no etcd: `Tests/scripts/setup.sh e2e` installs etcd-server")
-@pytest.mark.timeout(scaled(600, 7200))
-def test_nothing_is_lost_or_applied_twice_and_no_error_reaches_the_program(tmp_path, network, rng, report):
+@pytest.mark.parametrize("number", range(len(MOMENTS) if IS_SOAK else 1))
+@pytest.mark.timeout(600)
+def test_nothing_is_lost_or_applied_twice_and_no_error_reaches_the_program(tmp_path, network, rng, report, number):
     for name in "ab":
         (tmp_path / name).mkdir()
     clusters, scene = [default_cluster(tmp_path / name, network) for name in "ab"], None
@@ -179,7 +180,7 @@ def test_nothing_is_lost_or_applied_twice_and_no_error_reaches_the_program(tmp_p
         addresses[-1] += "/shop"
         with (Appends(addresses, tmp_path / "history", arguments=(str(rng.random()), "concurrent")) as appends,
               Others(addresses, tmp_path / "steps") as others):
-            scene, cases = Scene(tmp_path, network, clusters, etcd, others), plan(rng)
+            scene, cases = Scene(tmp_path, network, clusters, etcd, others), plan(number, rng)
             for fault, (kind, step), is_after in cases:
                 print(f"{time.monotonic():.3f} {fault} {'after' if is_after else 'before'} {kind:#x} {step}")
                 scene.move(fault, kind, step, is_after)

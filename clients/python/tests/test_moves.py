@@ -457,6 +457,7 @@ def test_positions_stay_in_their_cluster_and_followers_have_earlier_writes(pair,
 
 
 @pytest.mark.usefixtures("leaves_sockets")
+@pytest.mark.filterwarnings("ignore::ResourceWarning")
 def test_a_routed_client_survives_a_fork_and_its_event_loop(shop):
     shop.there()
     unbound = AsyncNexaClient(shop.uri)

@@ -35,7 +35,7 @@ extension NodeContext {
 
     private func asLeader(at own: String, gateway: String?) -> DirectoryCluster? {
         guard replicationState.holdsLease, !isDraining, let id = directoryID else { return nil }
-        let members: [String] = replicationState.status?.members.map(\.address) ?? []
+        let members: [String] = replicationState.status?.members.map(\.address).sorted() ?? []
         var disk: statvfs = statvfs()
         let hasRoom: Bool = !engine.isLowOnSpace && !logHasFailed && statvfs(configuration.dataDirectory, &disk) == 0
         // Network file systems report sizes beyond `Int.max`.
