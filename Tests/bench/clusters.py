@@ -4,11 +4,13 @@ node is held to the same CPU quota. The exit code is 1 below 0.9 of linear.
 
 A write is a batch of 50 orders with two indexes, acknowledged by a majority. Without quotas it then
 measures what a directory costs: the first write of a database, the first read through another
-cluster, and etcd's CPU time for idle nodes.
+cluster, and the CPU time of etcd and of idle nodes with a hundred clusters listed.
 """
 
 import asyncio
+import base64
 import contextlib
+import json
 import random
 import statistics
 import sys
@@ -32,6 +34,7 @@ COUNTS = (1, 4)
 #: Of a core, so that twelve nodes and the client fit two cores.
 SHARE = 0.08
 DATABASES_PER_CLUSTER, WRITERS_PER_DATABASE, BATCH_SIZE = 4, 2, 50
+LISTED_COUNT = 100
 OPTIONS = [options.Option("--members", 3, "nodes of each cluster", quick=1), options.Option("--rounds", 15, "paired rounds", quick=1),
            options.seconds(2, quick=0.3)]
 
@@ -77,7 +80,7 @@ async def measure_writes(bench: Bench, groups: list[list[list[Nexa]]]) -> str:
         return quota.how
 
 
-def measure_directory(bench: Bench, clusters: list[list[Nexa]], etcd: Etcd, node_count: int) -> None:
+def measure_directory(bench: Bench, clusters: list[list[Nexa]], etcd: Etcd) -> None:
     def milliseconds(leader: Nexa, action: str, *arguments: object) -> float:
         times = []
         with NexaClient(f"nexadb://127.0.0.1:{leader.port}") as db:
@@ -86,10 +89,17 @@ def measure_directory(bench: Bench, clusters: list[list[Nexa]], etcd: Etcd, node
                 getattr(db.collection("orders", database=f"new{number}"), action)(*arguments)
                 times.append(1_000 * (time.monotonic() - begin))
         return statistics.median(times)
-    begin, before = time.monotonic(), etcd.processor_seconds()
+    create, locate = milliseconds(clusters[0][0], "insert_one", {"_id": 1}), milliseconds(clusters[1][0], "get", 1)
+    for number in range(LISTED_COUNT - len(clusters)):
+        for key, value in (("addresses", {"addresses": [f"db{number}-{each}.example.com:6970" for each in range(3)]}), ("draining", True)):
+            etcd.call("kv/put", key=base64.b64encode(f"/nexadb/of{len(clusters)}/directory/clusters/{number:032}/{key}".encode()).decode(),
+                      value=base64.b64encode(json.dumps(value).encode()).decode())
+    nodes = [node for cluster in clusters for node in cluster]
+    begin, before = time.monotonic(), (etcd.processor_seconds(), sum(node.cpu_seconds() for node in nodes))
     time.sleep(10 * bench.options.seconds)
-    idle = 100 * (etcd.processor_seconds() - before) / (time.monotonic() - begin) / node_count
-    bench.keep(create=milliseconds(clusters[0][0], "insert_one", {"_id": 1}), locate=milliseconds(clusters[1][0], "get", 1), idle=idle)
+    percent = 100 / (time.monotonic() - begin) / len(nodes)
+    bench.keep(create=create, locate=locate, etcd=percent * (etcd.processor_seconds() - before[0]),
+               node=percent * (sum(node.cpu_seconds() for node in nodes) - before[1]))
 
 
 def run(bench: Bench) -> bool:
@@ -101,13 +111,15 @@ def run(bench: Bench) -> bool:
     bench.part = "writes"
     how = asyncio.run(measure_writes(bench, groups))
     bench.part = "directory"
-    measure_directory(bench, groups[-1], etcd, sum(COUNTS) * bench.options.members)
+    for node in groups[0][0]:
+        node.node.kill()
+    measure_directory(bench, groups[-1], etcd)
     writes, costs = bench.results.where(part="writes"), bench.results.where(part="directory")
     shares = {count: writes.median("rate", clusters=count) / writes.median("rate", clusters=1) / count for count in COUNTS}
     bench.write(table(
         ["clusters", "documents/s", "of linear", "quota used by leaders"],
         ([count, f"{writes.median('rate', clusters=count):,.0f}", f"{shares[count]:.2f}", f"{writes.median('quota_used', clusters=count):.2f}"]
          for count in COUNTS), f"Writes at {SHARE:.0%} of a core for each node ({how})"))
-    bench.write(table(["first write, ms", "first read, ms", "etcd per idle node, % of a core"],
-                      [[f"{costs.median(name):.2f}" for name in ("create", "locate", "idle")]], "The directory"))
+    bench.write(table(["first write, ms", "first read, ms", "etcd per idle node, % of a core", "idle node, % of a core"],
+                      [[f"{costs.median(name):.2f}" for name in ("create", "locate", "etcd", "node")]], "The directory"))
     return not bench.quick and min(shares.values()) < 0.9

@@ -16,7 +16,7 @@ families=$(sed -n 's/^FAMILIES = //p' Tests/e2e/rig/differential/__init__.py | g
 upgrades=$(sed 's/.*/upgrade-&-build upgrade-&-run/' Tests/Released/releases.txt)
 # shellcheck disable=SC2206
 all=(swift-{1..3} end_to_end-{1..8} features-{1..3} clients-{python,javascript,go,java,rust} spark migrate $families
-    histories-{transaction,recovery-{directory,s3}} metamorphic-{1..10} work index_keys faults gray-{1,2} failovers
+    histories-{transaction,recovery-{directory,s3}} metamorphic-{1..10} work index_keys faults gray-{1,2} moves failovers
     busy-{1..3} requests-{1..4} memory-{1..3} {asan,tsan}-{build-{node,tests},{1..6},node} $fuzzers simulation-{1..20}
     $upgrades)
 
@@ -30,7 +30,7 @@ run() {
     local part=$1 suffix=${1#*-}
     case $part in
     swift-*) Tests/scripts/release.sh build --build-tests && Tests/scripts/shard.sh .build "$suffix" 3 ;;
-    end_to_end-*) e2e $(printf '%s\n' Tests/e2e/test_*.py | grep -v test_gray_rounds | sed -n "$suffix~8p" | grep -vE '_histories|metamorphic') ;;
+    end_to_end-*) e2e $(printf '%s\n' Tests/e2e/test_*.py | grep -v test_gray_rounds | sed -n "$suffix~8p" | grep -vE '_histories|metamorphic|move_faults') ;;
     metamorphic-*) NEXA_METAMORPHIC_ROUNDS=20 e2e Tests/e2e/test_metamorphic.py ;;
     histories-transaction) e2e Tests/e2e/test_transaction_histories.py ;;
     histories-recovery-*) e2e Tests/e2e/test_recovery_histories.py -k "${suffix#*-}" ;;
@@ -44,6 +44,7 @@ run() {
     index_keys) NEXA_PAIRS=${PAIRS:-10000000} swift_test --filter randomPairsStandAsTheirValuesDo ;;
     faults) NEXA_CHAOS_ROUNDS=10 e2e Tests/e2e/test_default_settings.py ;;
     gray-*) NEXA_GRAY_ROUNDS=${NEXA_GRAY_ROUNDS:-50} e2e Tests/e2e/test_gray_rounds.py ;;
+    moves) e2e -n 2 Tests/e2e/test_move_faults.py ;;
     failovers) NEXA_CHAOS_ROUNDS=17 e2e Tests/e2e/test_failover.py ;;
     upgrade-*-build) Tests/Released/build_release.sh "${suffix%-*}" ;;
     upgrade-*-run) Tests/Released/check.sh upgrade "${suffix%-*}" ;;

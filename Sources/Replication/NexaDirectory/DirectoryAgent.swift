@@ -31,6 +31,7 @@ package final class DirectoryAgent: Sendable {
 
     private struct Upkeep {
         var readAllAt: UInt64 = 0
+        var readClustersAt: UInt64 = 0
         var lease: (id: String, freeByteCount: UInt64)?
         var publishedVersion: UInt64?
     }
@@ -40,6 +41,8 @@ package final class DirectoryAgent: Sendable {
     private static let lookupNanoseconds: UInt64 = 1_000_000
     /// Between reads of all entries, so that each node reads about 100 per second.
     private static let nanosecondsPerEntry: UInt64 = 10_000_000
+    /// Likewise for the clusters. A claim reads them anew.
+    private static let nanosecondsPerCluster: UInt64 = 100_000_000
     private static let leaseSeconds: Int = 10
     private static let loops = MultiThreadedEventLoopGroup(numberOfThreads: 1)
 
@@ -158,7 +161,10 @@ package final class DirectoryAgent: Sendable {
 
     private func keepUp(_ upkeep: inout Upkeep, _ host: Host) {
         do throws(SharedRecordFailure) {
-            try readClusters()
+            if case let now = MonotonicClock.nanoseconds(), now >= upkeep.readClustersAt {
+                try readClusters()
+                upkeep.readClustersAt = now + UInt64(condition.withLock { cache.clusters.count }) * Self.nanosecondsPerCluster
+            }
             let own: DirectoryCluster? = host.leading()
             let listed: DirectoryCluster? = condition.withLock { own.flatMap { cache.clusters[$0.id] } }
             let original: DirectoryCluster? = listed.flatMap {
@@ -167,7 +173,7 @@ package final class DirectoryAgent: Sendable {
             if let own, original == nil, listed?.addresses != own.addresses || listed?.gateway != own.gateway {
                 try store.register(own)
                 // etcd may have lost its data.
-                upkeep.readAllAt = 0
+                (upkeep.readAllAt, upkeep.readClustersAt) = (0, 0)
             }
             if MonotonicClock.nanoseconds() >= upkeep.readAllAt { try readAll(&upkeep) }
             // A copy of a data directory has the id of the original, and must not get its clients.
@@ -186,6 +192,7 @@ package final class DirectoryAgent: Sendable {
             isLeased.store(own != nil, ordering: .relaxed)
             if failure.withLock({ exchange(&$0, with: nil) }) != nil { logger.notice("the directory is reachable") }
         } catch {
+            upkeep.readClustersAt = 0
             isLeased.store(false, ordering: .relaxed)
             guard failure.withLock({ exchange(&$0, with: error.reason) }) != error.reason else { return }
             logger.warning("the directory cannot be used", metadata: ["reason": "\(error.reason)"])
@@ -248,6 +255,7 @@ package final class DirectoryAgent: Sendable {
             return
         }
         upkeep.lease = (try store.reportRoom(free, of: own.id, forSeconds: Self.leaseSeconds), free)
+        upkeep.readClustersAt = 0
     }
 
     // MARK: Threads
