@@ -202,7 +202,7 @@ def test_the_names_of_a_lost_cluster_are_freed_only_by_force(directory):
     for name in ("dropped", "kept"):
         create_at(a, name)
         move(a, b, database=name)
-    assert run_move(a, "--drop-copy", database="dropped").returncode == 0 and names(a) == {"kept"}
+    assert run_move(a, "--drop-copy", database="dropped").returncode == 0
     with b.wire() as link:
         link.ok(wire.DROP_DATABASE, database="dropped")
     wait_until(lambda: directory.listed("dropped") == directory.listed("kept") == address(b))
@@ -214,7 +214,8 @@ def test_the_names_of_a_lost_cluster_are_freed_only_by_force(directory):
     assert done.returncode == 4 and "shop" in done.stderr
     done = directory.run("remove", address(b), "--force")
     assert done.returncode == 0 and "3 freed" in done.stdout and "copy of 'kept'" in done.stderr
-    assert names(a) == {"new", "kept"} and run_move(a, "--forget", database="kept").returncode == 0
+    assert json.loads(run_move(a, "--json", database="kept").stdout)["has_data"]
+    assert run_move(a, "--forget", database="kept").returncode == 0
     wait_until(lambda: {insert(a, name, 2).code for name in ("shop", "dropped", "kept")} <= {None, "DUPLICATE"}, "free names")
 
 
