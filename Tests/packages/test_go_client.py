@@ -16,7 +16,7 @@ module app
 go 1.19
 
 require (
-\t{MODULE} v1.0.0
+\t{MODULE} v1.1.0
 \t{LIBRARIES[0]} v5.3.5
 \t{LIBRARIES[1]} v2.0.0
 )

@@ -42,7 +42,7 @@ import (
 )
 
 // Version is the version of this package.
-const Version = "1.0.0"
+const Version = "1.1.0"
 
 // A Client is a set of connections to a node or a cluster. It is safe for concurrent use, and a
 // program needs only one. Every read observes the earlier writes of the same client.

@@ -6,7 +6,7 @@
 
   <groupId>io.nexadb</groupId>
   <artifactId>nexadb-client</artifactId>
-  <version>1.0.0</version>
+  <version>1.1.0</version>
   <name>NexaDB client</name>
   <description>The Java client for NexaDB, with blocking and CompletableFuture interfaces.</description>
   <licenses>

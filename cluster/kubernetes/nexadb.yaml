@@ -63,7 +63,7 @@ spec:
                   matchLabels: {app: nexadb}
       containers:
         - name: nexadb
-          image: nexadb:1.0.0
+          image: nexadb:1.1.0
           command: ["/bin/sh", "-ec"]
           args:
             - |

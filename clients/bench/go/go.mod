@@ -2,7 +2,7 @@ module nexadb.example/bench
 
 go 1.19
 
-require nexadb.example/nexadb v1.0.0
+require nexadb.example/nexadb v1.1.0
 
 require (
 	github.com/vmihailenco/msgpack/v5 v5.3.5 // indirect

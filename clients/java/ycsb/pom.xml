@@ -6,7 +6,7 @@
 
   <groupId>io.nexadb</groupId>
   <artifactId>nexadb-ycsb</artifactId>
-  <version>1.0.0</version>
+  <version>1.1.0</version>
   <name>NexaDB binding for YCSB</name>
 
   <properties>

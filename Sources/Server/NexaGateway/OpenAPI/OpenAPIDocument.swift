@@ -8,7 +8,7 @@ package enum OpenAPIDocument {
         "openapi":"3.1.0",
         "info":{
         "title":"NexaDB",
-        "version":"1.0.0",
+        "version":"1.1.0",
         "summary":"The HTTP/JSON gateway of a NexaDB node."},
         "servers":[{"url":"/"}],
         "security":[{},{"password":[]},{"bearer":[]},{"apiKey":[]}],

@@ -13,7 +13,7 @@ package struct NodeIdentity: Sendable, Equatable {
         self.version = version
     }
 
-    package static let currentVersion = "1.0.0"
+    package static let currentVersion = "1.1.0"
     package static let fileName = "node-id"
 
     /// The id kept in `directory`; drawn and written when there is none or it cannot be read.

@@ -72,7 +72,7 @@ from .types import ChangeEvent, Document, Highlight, Hit, HybridHit, Key, Page, 
 from .uri import ConnectionString, parse_uri
 from .vector import Vector
 
-__version__ = "2.0.0"
+__version__ = "2.1.0"
 
 __all__ = [
     "AsyncBulkWriter",
