@@ -25,6 +25,8 @@ struct Admission {
 
 final class Gateway: Sendable {
     let node: NodeContext
+    /// The port of the NEXA protocol as it was bound, which `--port 0` leaves to the system.
+    let nodePort: Int
     let pools: ConnectionPools
     private let hosts: HostCheck
     private let crossOrigin: CrossOrigin
@@ -33,6 +35,7 @@ final class Gateway: Sendable {
 
     init(_ node: NexaNode, listensOn host: String) async throws {
         self.node = node.context
+        nodePort = node.port
         pools = try await ConnectionPools(node)
         let configuration = node.context.configuration
         hosts = HostCheck(listensOn: host, allowedHosts: configuration.httpAllowedHosts)

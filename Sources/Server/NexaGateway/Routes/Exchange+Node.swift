@@ -42,12 +42,13 @@ extension Exchange {
                 ] + (healthProblem.map { [.init("reason", .string($0))] } ?? [])))
     }
 
-    /// Existing clients send this request first.
+    /// Existing clients send this request first. `port` and `tls` are those of the NEXA protocol.
     func status() -> Answer {
         Answer(
             value: .map([
                 .init("status", "ok"), .init("version", .string(node.identity.version)), .init("database", "NexaDB"),
                 .init("node_id", .string(node.identity.id)), .init("role", .string(role)),
+                .init("port", .int(Int64(session.nodePort))), .init("tls", .bool(node.tls != nil)),
             ]))
     }
 

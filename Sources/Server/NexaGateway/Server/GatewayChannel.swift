@@ -55,7 +55,7 @@ struct GatewayChannel: Sendable {
             idleTime: idle.isOff ? nil : .milliseconds(Int64(idle.milliseconds)))
         try pipeline.addHandler(codec)
         let access = NodeAccess(gateway.pools.pool(of: channel.eventLoop), channel.remoteAddress, codec.departure)
-        return Connection(session: HTTPSession(channel, node, access, buffers), codec: codec)
+        return Connection(session: HTTPSession(channel, node, nodePort: gateway.nodePort, access, buffers), codec: codec)
     }
 
     private static func time(_ milliseconds: UInt64) -> TimeAmount? {

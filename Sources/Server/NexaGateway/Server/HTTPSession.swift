@@ -10,6 +10,7 @@ import NexaWire
 final class HTTPSession: @unchecked Sendable {
     let channel: any Channel
     let node: NodeContext
+    let nodePort: Int
     let access: NodeAccess
     let buffers: SpareBuffers
     let state = ExchangeState()
@@ -17,9 +18,10 @@ final class HTTPSession: @unchecked Sendable {
     private var hostVersion: Int?
     private var keyBytes: [UInt8] = []
 
-    init(_ channel: any Channel, _ node: NodeContext, _ access: NodeAccess, _ buffers: SpareBuffers) {
+    init(_ channel: any Channel, _ node: NodeContext, nodePort: Int, _ access: NodeAccess, _ buffers: SpareBuffers) {
         self.channel = channel
         self.node = node
+        self.nodePort = nodePort
         self.access = access
         self.buffers = buffers
     }
