@@ -13,7 +13,18 @@ from rig.manual import Block, blocks, commands, run
 from rig.node import ROOT
 
 BENCHMARKS = "docs/reference/benchmarks.md"
+MONGODB = "docs/start/mongodb.md"
 NODE_OPTIONS = ("--http-port", "0")
+
+
+def example_of(page, text):
+    block, = [each for each in blocks(page) if text in each.source]
+    return block
+
+
+def test_the_example_of_the_native_client(node, tmp_path):
+    block = example_of(MONGODB, "NexaClient")
+    assert run(block, node, tmp_path) == block.output
 
 
 def test_the_load_generator_writes_only_documented_fields(node, tmp_path):
@@ -36,8 +47,7 @@ def test_the_migration_imports_each_collection_of_a_dump(node, tmp_path):
     keys = {"users": 1, "orders": 2}
     for name, key in keys.items():
         (dump / f"{name}.bson.gz").write_bytes(gzip.compress(bson(_id=int32(key))))
-    loop, = blocks("docs/start/mongodb.md")
-    run(loop, node, tmp_path)
+    run(example_of(MONGODB, "nexadb import"), node, tmp_path)
     for name, key in keys.items():
         run(Block("sh", f"nexadb export {name} {name}.jsonl --database shop", None), node, tmp_path)
         assert json.loads((tmp_path / f"{name}.jsonl").read_text())["_id"] == key
@@ -50,9 +60,9 @@ def test_the_migration_from_a_running_mongodb(node, tmp_path):
         shop = Client(server.socket, "shop")
         shop.command({"insert": "customers", "documents": [{"email": f"{number}@example.org"} for number in range(1000)]})
         shop.create_indexes([{"keys": {"email": 1}, "unique": True}], "customers")
-        dump = commands("docs/start/mongodb.md", "mongodump").replace("mongodump", f"{mongodump} --host 127.0.0.1:{server.socket.getpeername()[1]}")
+        dump = commands(MONGODB, "mongodump").replace("mongodump", f"{mongodump} --host 127.0.0.1:{server.socket.getpeername()[1]}")
         run(Block("sh", dump, None), node, tmp_path)
-    run(*blocks("docs/start/mongodb.md"), node, tmp_path)
+    run(example_of(MONGODB, "nexadb import"), node, tmp_path)
     assert run(Block("js", "use shop; db.customers.countDocuments({})", None), node, tmp_path).split()[-1] == "1000"
     with pytest.raises(AssertionError, match="index 'i0' is unique"):
         run(Block("js", 'use shop; db.customers.insert({"email": "7@example.org"})', None), node, tmp_path)
