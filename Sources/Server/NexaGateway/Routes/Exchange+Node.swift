@@ -49,6 +49,7 @@ extension Exchange {
                 .init("status", "ok"), .init("version", .string(node.identity.version)), .init("database", "NexaDB"),
                 .init("node_id", .string(node.identity.id)), .init("role", .string(role)),
                 .init("port", .int(Int64(session.nodePort))), .init("tls", .bool(node.tls != nil)),
+                .init("op_id_window_s", .int(Int64(node.configuration.operationWindow.milliseconds / 1_000))),
             ]))
     }
 
