@@ -1,4 +1,4 @@
-"""The examples of a migration and of the load generator run, and the index is complete."""
+"""The examples of a migration, the shell and the load generator run, and the index is complete."""
 import contextlib
 import gzip
 import json
@@ -27,6 +27,14 @@ def test_the_example_of_the_native_client(node, tmp_path):
     assert run(block, node, tmp_path) == block.output
 
 
+def test_the_scripts_of_the_shell(node, tmp_path):
+    for text in (".output", "begin"):
+        run(Block("sh", commands("docs/using/tools.md", text), None), node, tmp_path)
+    assert (tmp_path / "large.csv").read_text().split() == ["id,_id,total", "2,2,30"]
+    totals = 'use shop; db.orders.distinct("total"); db.refunds.distinct("amount")'
+    assert re.findall(r"\d+", run(Block("js", totals, None), node, tmp_path)) == ["10", "30", "2"]
+
+
 def test_the_load_generator_writes_only_documented_fields(node, tmp_path):
     example, = blocks(BENCHMARKS)
     run(example, node, tmp_path)
@@ -47,7 +55,7 @@ def test_the_migration_imports_each_collection_of_a_dump(node, tmp_path):
     keys = {"users": 1, "orders": 2}
     for name, key in keys.items():
         (dump / f"{name}.bson.gz").write_bytes(gzip.compress(bson(_id=int32(key))))
-    run(example_of(MONGODB, "nexadb import"), node, tmp_path)
+    run(example_of(MONGODB, "dump/shop"), node, tmp_path)
     for name, key in keys.items():
         run(Block("sh", f"nexadb export {name} {name}.jsonl --database shop", None), node, tmp_path)
         assert json.loads((tmp_path / f"{name}.jsonl").read_text())["_id"] == key
@@ -62,7 +70,7 @@ def test_the_migration_from_a_running_mongodb(node, tmp_path):
         shop.create_indexes([{"keys": {"email": 1}, "unique": True}], "customers")
         dump = commands(MONGODB, "mongodump").replace("mongodump", f"{mongodump} --host 127.0.0.1:{server.socket.getpeername()[1]}")
         run(Block("sh", dump, None), node, tmp_path)
-    run(example_of(MONGODB, "nexadb import"), node, tmp_path)
+    run(example_of(MONGODB, "dump/shop"), node, tmp_path)
     assert run(Block("js", "use shop; db.customers.countDocuments({})", None), node, tmp_path).split()[-1] == "1000"
     with pytest.raises(AssertionError, match="index 'i0' is unique"):
         run(Block("js", 'use shop; db.customers.insert({"email": "7@example.org"})', None), node, tmp_path)
