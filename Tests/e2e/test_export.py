@@ -139,6 +139,17 @@ def test_the_note_about_indexes_recreates_them(node, name):
         assert ran.returncode == 0 and definitions(client) == before, ran
 
 
+def test_the_note_about_before_images_turns_them_on(node, name):
+    insert(node, name, {"_id": "a"})
+    assert "before_images" not in export(node, name).stderr
+    with node.wire() as link:
+        link.ok(wire.ALTER_COLLECTION, collection=name, before_images=True)
+        said = export(node, name).stderr
+        link.ok(wire.ALTER_COLLECTION, collection=name, before_images=False)
+        ran = tool("shell", "--port", str(node.port), "-e", said[said.index("ALTER_COLLECTION"):])
+        assert ran.returncode == 0 and link.ok(wire.DESCRIBE_COLLECTION, collection=name)["before_images"], ran
+
+
 def test_backup_commands_check_before_they_change_anything(make_node, tmp_path):
     node, repository, target = make_node().start(), tmp_path / "repo", tmp_path / "target"
 

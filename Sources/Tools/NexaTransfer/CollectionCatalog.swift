@@ -11,6 +11,8 @@ package struct CollectionCatalog: Sendable {
     package let indexes: [MessagePackValue]
     /// The payload of the ALTER_COLLECTION request that sets the validator.
     package let validation: MessagePackValue?
+    /// The payload of the one that turns before-images on.
+    package let beforeImages: MessagePackValue?
     /// The length of the vectors in the field `vector`, if it is fixed.
     package let dimensions: Int64?
 
@@ -30,6 +32,7 @@ package struct CollectionCatalog: Sendable {
         }
         let validator = (options.mapValue ?? []).filter { $0.key == "validator" || $0.key == "validation_level" }
         validation = options["validator"] == nil ? nil : .map(target + validator)
+        beforeImages = options["before_images"] == true ? .map(target + [.init("before_images", true)]) : nil
         dimensions = options["dimensions"]?.intValue
     }
 }

@@ -9,10 +9,10 @@ extension CollectionCatalog {
         if let dimensions {
             notes.append("the option dimensions: \(dimensions) \(fate); the first vector that is imported sets it again")
         }
-        if let validation {
+        for case (let name, let change?) in [("the validator", validation), ("the option before_images", beforeImages)] {
             notes.append(
-                "the validator \(fate); to set it again after the import, run in nexadb shell:"
-                    + Self.statement("ALTER_COLLECTION", validation))
+                "\(name) \(fate); to set it again after the import, run in nexadb shell:"
+                    + Self.statement("ALTER_COLLECTION", change))
         }
         return notes
     }
