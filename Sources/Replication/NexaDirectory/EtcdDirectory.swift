@@ -109,7 +109,7 @@ package struct EtcdDirectory: Sendable {
 
     // MARK: etcd's JSON gateway
 
-    private struct Pair {
+    struct Pair {
         let key: String
         /// Null if it is not JSON.
         let value: MessagePackValue
@@ -124,7 +124,7 @@ package struct EtcdDirectory: Sendable {
         }
     }
 
-    private static func stored(_ pair: Pair) throws(SharedRecordFailure) -> StoredEntry {
+    static func stored(_ pair: Pair) throws(SharedRecordFailure) -> StoredEntry {
         guard let cluster = pair.value["cluster"]?.stringValue, let generation = pair.value["generation"]?.intValue,
             generation >= 0
         else { throw SharedRecordFailure("the key \(pair.key) does not hold an entry") }
@@ -138,12 +138,14 @@ package struct EtcdDirectory: Sendable {
             let page: MessagePackValue = try call(
                 "kv/range",
                 ["key": Self.text(start), "range_end": Self.text(prefix.dropLast() + "0"), "limit": .string("\(Self.pageCount)")])
+            let first: String = start
             for each in page["kvs"]?.arrayValue ?? [] {
                 let pair: Pair = try Pair(each)
                 guard try body(String(decoding: pair.key.utf8.dropFirst(prefix.utf8.count), as: UTF8.self), pair) else { return }
                 start = pair.key + "\0"
             }
             guard page["more"] == true else { return }
+            guard first.utf8.lexicographicallyPrecedes(start.utf8) else { throw SharedRecordFailure("not an etcd response") }
         }
     }
 

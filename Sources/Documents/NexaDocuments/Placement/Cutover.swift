@@ -36,7 +36,7 @@ extension Placement {
             throw Self.conflict("The database is being moved to \(peer.joined(separator: ",")): abort that move first", "moving")
         }
         var next: Placement = self
-        (next.phase, next.peer, next.ticket) = (.moving, target, ticket + 1)
+        (next.phase, next.peer, next.ticket) = (.moving, target, try nextTicket())
         if phase == .owner { next.move = next.ticket }
         return next
     }
@@ -74,7 +74,7 @@ extension Placement {
         if phase == .released { return self }
         guard !isImport else { throw Self.conflict("This cluster is the target: abort the move on its source", "importing") }
         var next: Placement = with(.owner)
-        next.ticket += 1
+        next.ticket = try nextTicket()
         return next
     }
 
@@ -137,6 +137,13 @@ extension Placement {
         var next: Placement = with(.released)
         (next.ticket, next.secret) = (source.ticket, "")
         return owned.isEmpty ? nil : next
+    }
+
+    /// A ticket arrives with an import, so it can be any that `MoveFields` reads. A node would not start
+    /// on a placement with a larger one.
+    private func nextTicket() throws(DocumentError) -> UInt64 {
+        guard ticket < MoveFields.numberMax else { throw DocumentError(.tooLarge, "The move's ticket cannot be incremented") }
+        return ticket + 1
     }
 
     private func with(_ phase: Phase) -> Placement {

@@ -5,6 +5,9 @@ import NexaWire
 /// Reads the maps that a move exchanges and stores. A field that is missing or has the wrong type is
 /// a BAD_REQUEST.
 package struct MoveFields {
+    /// Leaves room for arithmetic.
+    static let numberMax: UInt64 = (1 << 62) - 1
+
     package let map: MessagePackValue
 
     package init(_ map: MessagePackValue) { self.map = map }
@@ -25,9 +28,8 @@ package struct MoveFields {
         try read(name) { $0.mapValue == nil ? nil : MoveFields($0) }
     }
 
-    /// Below 2^62, so that it can be incremented.
     package func number(_ name: String) throws(DocumentError) -> UInt64 {
-        try read(name) { $0.intValue.flatMap { (0..<1 << 62).contains($0) ? UInt64($0) : nil } }
+        try read(name) { $0.intValue.flatMap { (0...Int64(Self.numberMax)).contains($0) ? UInt64($0) : nil } }
     }
 
     package func texts(_ name: String) throws(DocumentError) -> [String] {
