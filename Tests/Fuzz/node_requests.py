@@ -26,6 +26,9 @@ PATHS = FIELDS * 4 + ["a.b", "a.0", "tags.0", "tags.a", "c.a.b", "_id", "u", "e"
 RARE_PATHS = ["id", "_rev", "_created_at", "_updated_at", "vector", "vector.0", "e.1", "tags.255", "tags.65536", "tags.4294967296",
               "tags.9223372036854775807", "tags.99999999999999999999", "tags.-1", "a." * 98 + "a", "a..b", "", "x" * 70_000]
 KEYS = [f"k{number}" for number in range(40)] + ["\0", "\x7f", "\U0010ffff", "k\U0010ffff", "x" * 255, "x" * 256, "x" * 1024]
+TYPED_KEYS = [0, -1, 2**63 - 1, 2**64 - 1, 0.5, -0.0, 1e308, math.inf, True, False, b"", b"\xff" * 600, Timestamp(0, 1), Timestamp(-(2**63), 0),
+              {}, {"a": 1}, {"a": [math.nan] * 100}, {"a": {"b": None}}, {"a": "x" * 1000}]
+CHANGE_TYPES = ["insert", "update", "delete"]
 ZONES = ["UTC", "+23:59", "-23:59", "+99:99", "Europe/Berlin", "Pacific/Kiritimati", "America/St_Johns"]
 UNITS = ["year", "quarter", "month", "week", "day", "hour", "minute", "second", "millisecond"]
 METRICS = ["cosine", "dot", "l2"]
@@ -47,6 +50,8 @@ class Requests:
     def __init__(self, rng: random.Random):
         self.rng = rng
         self.pick = rng.choice
+        #: By field, what the node last returned. No random value could pass for one of these.
+        self.issued = {"owner": 0, "sequence": 0, "resume_token": b"", "snapshot": b""}
 
     def chance(self, probability: float) -> bool:
         return self.rng.random() < probability
@@ -109,7 +114,7 @@ class Requests:
         return self.pick(RARE_PATHS if self.chance(0.04) else PATHS)
 
     def key(self):
-        return self.pick(KEYS)
+        return self.pick(KEYS if self.chance(0.85) else TYPED_KEYS)
 
     def document(self):
         return {**self.optional(0.7, a=self.value, b=self.number, c=self.value, tags=self.array, at=self.date),
@@ -279,7 +284,7 @@ class Requests:
         return {"op": kind, "key": self.key(), **content, **self.optional(0.1, if_match=self.count, upsert=self.flag, filters=self.filter, collection=lambda: "two")}
 
     def by_filter(self):
-        result = {"filters": self.filter(), **self.optional(0.1, hint=self.hint, start_after=self.key)}
+        result = {"filters": self.filter(), **self.optional(0.1, hint=self.hint, start_after=self.key, any_order=self.flag)}
         if self.chance(0.3):
             return {**result, "many": True}
         return {**result, **self.optional(0.3, sort=self.sort, projection=self.projection), "return": self.pick(["count", "before", "after"])}
@@ -292,6 +297,29 @@ class Requests:
         expiry = self.optional(0.15, expire_after=lambda: self.pick([0, 3_155_760_000, self.count()]))
         return {**name, "keys": self.sort(), **expiry, **self.optional(0.2, unique=self.flag, sparse=self.flag, filters=self.filter, wait=self.flag)}
 
+    def token(self, field: str):
+        """The last one that the node issued, at times with a byte changed or cut off."""
+        token = self.issued[field]
+        place = self.rng.randint(0, len(token))
+        return token if self.chance(0.7) else token[:place] + self.pick([b"", b"\0", b"\x7f", b"\xff"]) + token[place + 1:]
+
+    def channel_batch(self):
+        items = self.one_of(lambda: {"operations": self.several(self.operation, 4, 0)}, lambda: {"documents": self.several(self.new_document, 4, 0)})
+        return {"collection": "one", "name": "c", "owner": self.issued["owner"], "sequence": self.issued["sequence"] + 1, "source_offset": self.string(), **items,
+                **self.optional(0.8, dead_letters=lambda: self.pick(["dead", "dead", "one", "two"])),
+                **self.optional(0.15, record_sizes=lambda: self.several(lambda: self.pick([1, 1, 2, self.count()])),
+                                rejected=lambda: self.several(lambda: {"record": self.value(), "error": self.string()})),
+                **self.optional(0.05, owner=self.count, sequence=self.count)}
+
+    def consumer(self):
+        return {"name": self.pick("ab"), **self.optional(0.5, resume_after=lambda: self.token("resume_token"))}
+
+    def subscription(self):
+        events = {self.pick(["fullDocument.", "fullDocumentBeforeChange.", "updateDescription.updatedFields."]) + self.path(): self.condition()}
+        return {"collection": self.pick(["one", "one", "two"]), **self.optional(0.5, filters=self.filter, projection=self.projection),
+                **self.optional(0.2, live=self.flag, event_filters=lambda: events, before_images=self.flag, heartbeat_ms=self.count,
+                                operations=lambda: self.several(lambda: self.pick(CHANGE_TYPES)), resume_after=lambda: self.token("resume_token"))}
+
     def request(self) -> tuple[str, dict]:
         upsert = self.optional(0.4, upsert=self.flag)
         revision = self.optional(0.1, if_match=self.count)
@@ -302,7 +330,8 @@ class Requests:
             (1, "QUERY_TOON", False, self.query), (0.2, "EXPORT_TOON", False, dict), (10, "VECTOR_SEARCH", True, self.search),
             (6, "COUNT", True, lambda: {"filters": self.filter(), **self.optional(0.7, hint=self.hint)}),
             (5, "DISTINCT", True, lambda: {"field": self.path(), **self.optional(0.4, filters=self.filter, limit=self.count, hint=self.hint)}),
-            (25, "AGGREGATE", False, lambda: {"pipeline": self.pipeline(), **self.optional(0.1, hint=self.hint, stream=self.flag, batch_size=self.count)}),
+            (25, "AGGREGATE", False, lambda: {"pipeline": self.pipeline(), **self.optional(
+                0.1, hint=self.hint, stream=self.flag, batch_size=self.count, any_order=self.flag)}),
             (1, "READ", True, lambda: {"key": self.key()}), (1, "MULTI_READ", True, lambda: {"keys": self.several(self.key, 5, 0)}),
             (4, "CREATE", True, lambda: {"data": self.new_document()}), (1, "DELETE", True, lambda: {"key": self.key(), **revision}),
             (10, "UPDATE", True, lambda: {"key": self.key(), "updates": self.update(), **upsert, **revision}),
@@ -322,10 +351,22 @@ class Requests:
                 self.pick(["enum", "minimum", "multipleOf", "maxLength", "pattern", "items", "required", "bsonType"]): self.value()}}}}])}),
             (0.3, "ALTER_INDEX", False, lambda: {"name": self.hint(), "expire_after": self.count()}), (0.1, "DESCRIBE_COLLECTION", False, dict),
             (0.1, "LIST_COLLECTIONS", False, dict), (0.1, "DROP_DATABASE", False, lambda: {"database": "other"}),
+            (0.5, "OPEN_CHANNEL", False, lambda: {"collection": "one", "name": "c"}), (4, "CHANNEL_WRITE", False, self.channel_batch),
+            (0.05, "DROP_CHANNEL", False, lambda: {"name": "c"}), (0.2, "LIST_CHANNELS", False, lambda: self.optional(0.5, limit=self.count)),
+            (0.4, "CREATE_CONSUMER", False, lambda: {**self.consumer(), **self.optional(0.3, live=self.flag)}),
+            (0.4, "ADVANCE_CONSUMER", False, lambda: {**self.consumer(), **self.optional(0.5, to_end=self.flag)}),
+            (0.2, "DROP_CONSUMER", False, lambda: {"name": self.pick("ab")}), (0.2, "LIST_CONSUMERS", False, dict),
+            (0.5, "LEASE_SNAPSHOT", False, lambda: self.optional(0.5, snapshot=lambda: self.token("snapshot"), name=self.string, lease_ms=self.count)),
+            (0.2, "ALTER_DATABASE", False, lambda: {"database": "other", "limits": self.optional(
+                0.3, max_stored_bytes=self.count, max_connections=self.count, max_streams=self.count, max_request_ms=self.count)}),
+            (0.2, "RENAME_DATABASE", False, lambda: {**dict(zip(["database", "to"], self.rng.sample(["other", "third"], 2), strict=True)),
+                                                     **self.optional(0.3, swap=self.flag, move_grants=self.flag)}),
         ]
         _, name, may_be_large, make = self.rng.choices(kinds, [kind[0] for kind in kinds])[0]
         large = 0.5 if name == "VECTOR_SEARCH" else 0.03 * may_be_large
         payload = {"collection": "large" if self.chance(large) else self.pick(["one", "one", "two"]), **make()}
+        if name.endswith(("_DATABASE", "_CONSUMER", "_CONSUMERS", "_SNAPSHOT")):
+            del payload["collection"]
         payload |= self.optional(0.02, database=lambda: "other", timeout_ms=self.count, max_staleness_ms=self.count, wtimeout_ms=self.count,
                                  w=lambda: self.pick(["majority", self.count()]), read_concern=lambda: self.pick(["committed", "linearizable"]),
                                  op_id=lambda: self.rng.randbytes(16) + self.pick([b"\0", b"\xff"]) * 8)

@@ -1,5 +1,6 @@
 """Sends well-formed random requests to a node that has indexes of every kind.
 
+Filtered change streams and live queries watch the same collections.
 The test fails on a crash, a request without a response, an error that blames the node, a count by
 an index that differs from a scan's, or a data directory that `nexadb check` rejects afterwards.
 Each run starts the ids of collections and indexes, and the log position, just below a byte carry.
@@ -24,6 +25,8 @@ from rig.node import tool_ok
 REQUEST_COUNT = scaled(1200, 2500, "NEXA_FUZZ_REQUESTS")
 # Random drops and deletes empty the small collections, so they are recreated this often.
 ROUND_REQUEST_COUNT = 400
+# The change streams are read and replaced this often.
+STREAM_REQUEST_COUNT = 50
 RESPONSE_SECONDS = 120
 NODE_FAULTS = {"INTERNAL", "CORRUPTION", "STORAGE_FAILED", "BAD_FRAME"}
 INDEXES = [
@@ -35,8 +38,10 @@ INDEXES = [
 class Fuzzer:
     def __init__(self, node, rng):
         self.node, self.rng, self.requests = node, rng, Requests(rng)
-        self.links = [node.wire(timeout=RESPONSE_SECONDS) for _ in range(2)]
+        self.links = [node.wire(timeout=RESPONSE_SECONDS) for _ in range(3)]
         self.links[1].connect(dialect="envelope", features=["op_id", "stream"])
+        self.links[2].connect(features=["op_id", "verbatim"])
+        self.watcher = node.wire(timeout=RESPONSE_SECONDS)
         self.recent = collections.deque(maxlen=3)
         self.outcomes = collections.Counter()
 
@@ -63,7 +68,29 @@ class Fuzzer:
             self.fail(f"the response is not valid MessagePack: {error!r}")
         if response.type == wire.ERROR and response.code in NODE_FAULTS:
             self.fail(response.value)
+        if response.type == wire.SUCCESS and name.endswith(("_CHANNEL", "CHANNEL_WRITE", "_CONSUMER", "_SNAPSHOT")):
+            self.requests.issued |= {field: response.value[field] for field in self.requests.issued if field in response.value}
         return response
+
+    def ask_watcher(self, name, payload):
+        """Reads the events that precede the response. Each must be valid MessagePack."""
+        self.recent.append((name, payload))
+        self.watcher.send(getattr(wire, name), payload, request_id=1)
+        while True:
+            try:
+                frame = self.watcher.recv()
+            except (TimeoutError, wire.Closed, ValueError) as error:
+                self.fail(f"the connection of the change streams has failed: {error!r}")
+            if frame.code in NODE_FAULTS:
+                self.fail(frame.value)
+            if frame.request_id == 1 and frame.type in (wire.SUCCESS, wire.ERROR):
+                return
+            self.outcomes["events"] += 1
+
+    def resubscribe(self):
+        self.ask_watcher("UNSUBSCRIBE_CHANGES", {})
+        for _ in range(6):
+            self.ask_watcher("SUBSCRIBE_CHANGES", self.requests.subscription())
 
     def require(self, name, /, **payload):
         response = self.send(name, payload)
@@ -96,6 +123,7 @@ class Fuzzer:
     def recreate_small(self):
         for collection, more in ("one", []), ("two", [{"keys": {"at": self.rng.choice([1, -1])}, "expire_after": 3_155_760_000}]):
             self.send("DROP_COLLECTION", {"collection": collection})
+            self.require("CREATE_COLLECTION", collection=collection, before_images=collection == "one")
             documents = [{"_id": key, **self.requests.document()} for key in KEYS]
             for document in documents:
                 document.pop("u", None)
@@ -105,6 +133,7 @@ class Fuzzer:
                 self.require("CREATE_INDEX", **payload)
                 self.scan_whole(payload)
             self.require("CREATE_INDEX", collection=collection, name="i9", keys=["a", "c.a", "tags"], text={"weights": {"a": 2}})
+        self.require("OPEN_CHANNEL", collection="one", name="c")
 
     def scan_whole(self, index):
         """Reads a new index from end to end, in both directions: its bounds depend on its id alone."""
@@ -158,6 +187,8 @@ def test_random_requests_do_not_break_the_node(make_node, rng, report, carry):
     for number in range(REQUEST_COUNT):
         if number % ROUND_REQUEST_COUNT == 0:
             fuzzer.recreate_small()
+        if number % STREAM_REQUEST_COUNT == 0:
+            fuzzer.resubscribe()
         fuzzer.step()
     assert node.stop() == 0, node.output()[-3000:]
     tool_ok("check", str(node.data))
