@@ -58,7 +58,7 @@ def test_the_imports_of_binary_formats(node, tmp_path):
     assert [ids(node, name) for name in ("users", "prices", "articles")] == [[7], ["mug"], ["Emma"]]
 
 
-@pytest.mark.parametrize("text, collection", [("--write-concern", "imported"), ("NexaClient", "events")])
+@pytest.mark.parametrize("text, collection", [("--write-concern", "imported"), ("channel.advance", "events")])
 def test_a_bulk_ingest_survives_the_death_of_the_leader(cluster, tmp_path, text, collection):
     c = cluster(3, "--http-port", "0")
     c.settle(c[0])
