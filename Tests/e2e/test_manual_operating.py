@@ -1,4 +1,5 @@
 """The examples of docs/operating run as printed, with loopback ports and directories in place of machines."""
+import json
 import re
 import shlex
 import shutil
@@ -134,10 +135,67 @@ def test_an_encrypted_backup_in_a_bucket(make_node, tmp_path):
         assert bucket.get("shop/NEXADB-BACKUPS").startswith(b"NXCRYPT\n")
 
 
-def test_the_first_users(make_node, tmp_path):
-    for user in ("ann", "app"):
+def test_users_keys_and_grants(make_node, tmp_path):
+    for user in ("ann", "app", "new"):
         (tmp_path / f"{user}.password").write_text(f"password of {user}\n")
-    bash(fenced("security")[0], tmp_path, {"NEXADB_PORT": str(make_node().start().port)})
+    examples = [block for block in fenced("security") if block.startswith("nexadb user ")]
+    bash("".join(examples) + "nexadb user list > users", tmp_path, {"NEXADB_PORT": str(make_node().start().port)})
+    roles = dict(line.split()[:2] for line in (tmp_path / "users").read_text().splitlines())
+    assert roles == {"ann": "admin", "app": "write_data", "reports": "read"}
+
+
+def test_an_audit_record(make_node, tmp_path):
+    (tmp_path / "nexadb.conf").write_text(fenced("audit", "ini")[0].replace("/var/log/nexadb", str(tmp_path)))
+    (tmp_path / "ann.password").write_text("password of ann\n")
+    (tmp_path / "app.password").write_text("password of app\n")
+    node = make_node("node", "--config", str(tmp_path / "nexadb.conf"), "--node-name", "db1").start()
+    node.wait_until(node.takes_writes, "the node to lead")
+    bash(fenced("security")[0] + "nexadb user role app read --database shop=read", tmp_path, {"NEXADB_PORT": str(node.port)})
+    assert node.stop() == 0
+    shown = json.loads(fenced("audit", "json")[0])
+    records = map(json.loads, (tmp_path / "audit.jsonl").read_text().splitlines())
+    record, = [each for each in records if each["event"] == shown["event"]]
+    assert record | {"time": shown["time"], "address": shown["address"]} == shown
+
+
+def start_archiving(make_node, directory: Path) -> Node:
+    """Starts a node that has one order in `shop`, and the repository `backups` with a backup."""
+    node = make_node("node", "--backup-repository", str(directory / "backups"), "--archive-interval", "100ms",
+                     "--backup-interval", "off").start()
+    with node.wire() as link:
+        assert link.ask(wire.CREATE, {"database": "shop", "collection": "orders", "data": {"total": 5}}).type == wire.SUCCESS
+    bash("nexadb backup create backups", directory, {"NEXADB_PORT": str(node.port)})
+    return node
+
+
+def test_restoring_a_moment(make_node, tmp_path):
+    variables = {"NEXADB_PORT": str(start_archiving(make_node, tmp_path).port)}
+    bash("".join(fenced("point-in-time-recovery", "bash")), tmp_path, variables)
+    bash("nexadb shell --database shop_copy -e 'db.orders.count()' | grep -x 1", tmp_path, variables)
+    assert list((tmp_path / "restored").glob("MANIFEST-*"))
+
+
+def test_a_tenant_is_created_restored_and_renamed(make_node, tmp_path):
+    for user in ("ann", "acme"):
+        (tmp_path / f"{user}.password").write_text(f"password of {user}\n")
+    variables = {"NEXADB_PORT": str(start_archiving(make_node, tmp_path).port)}
+    bash("nexadb user add ann --role admin --new-password-file ann.password", tmp_path, variables)
+    variables |= {"NEXADB_USER": "ann", "NEXADB_PASSWORD": "password of ann"}
+    create, restore, *others = fenced("tenants")
+    bash(create + "nexadb backup create backups --name before", tmp_path, variables)
+    bash("nexadb shell --database acme -e 'db.orders.insertOne({wrong: true})'", tmp_path, variables)
+    # The node is younger than ten minutes, so the backup stands for that moment.
+    bash(restore.replace("--to '10m ago'", "before") + "".join(others), tmp_path, variables)
+    for database, count in (("acme", 0), ("acme_damaged", 1)):
+        bash(f"nexadb shell --database {database} -e 'db.orders.count()' | grep -x {count}", tmp_path, variables)
+    assert list((tmp_path / "acme-data").glob("MANIFEST-*"))
+
+
+def test_a_write_with_less_durability(make_node, tmp_path):
+    node = make_node("node", "--http-port", "0").start()
+    example, = manual.blocks("docs/operating/durability.md")
+    manual.run(example, node, tmp_path)
+    bash("nexadb shell -e 'db.events.count()' | grep -x 1", tmp_path, {"NEXADB_PORT": str(node.port)})
 
 
 def test_the_settings_for_traces(tmp_path):
