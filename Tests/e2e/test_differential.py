@@ -28,5 +28,5 @@ def test_the_sample_has_every_fixed_case(family):
 
 
 def test_every_exemption_names_a_documented_difference():
-    rows = re.findall(r"^\| (.+?) \|", (ROOT / "docs/start/mongodb.md").read_text(), re.MULTILINE)
+    rows = re.findall(r"^- \*\*(.+?)\*\*", (ROOT / "docs/reference/mongodb.md").read_text(), re.MULTILINE)
     assert [each.row for family in FAMILIES.values() for each in family.EXEMPTIONS if each.row not in rows] == []

@@ -34,7 +34,7 @@ A family is a module of this package, named in `FAMILIES`, with:
 
     group(rng) -> Group           one collection and many operations on it
     FIXED: list[Case]             cases that every run and the recorded sample begin with
-    EXEMPTIONS: list[Exemption]   deliberate differences, each a row of docs/start/mongodb.md
+    EXEMPTIONS: list[Exemption]   deliberate differences, each an entry of docs/reference/mongodb.md
     SAMPLE: int                   how many random cases are recorded
     ordered(operation) -> bool    optional: whether the order of the result is specified
     normalize(case, outcome)      optional: the outcome without what neither server specifies

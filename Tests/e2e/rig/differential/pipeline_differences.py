@@ -1,4 +1,4 @@
-"""The deliberate differences of pipelines from MongoDB. Each names its row in docs/start/mongodb.md.
+"""The deliberate differences of pipelines from MongoDB. Each names its entry in docs/reference/mongodb.md.
 
 Most are stated as a rewrite: a pipeline that means in MongoDB what the original means in NexaDB.
 MongoDB runs that too, without its optimizer, and NexaDB must return exactly one of the outcomes.

@@ -1,4 +1,4 @@
-"""The deliberate differences of queries, each a row of docs/start/mongodb.md.
+"""The deliberate differences of queries, each an entry of docs/reference/mongodb.md.
 
 Most affect single documents. A rule says which, and the exemption holds only if the two results
 agree on all other documents.

@@ -1,4 +1,4 @@
-"""The deliberate differences of updates, each a row of docs/start/mongodb.md.
+"""The deliberate differences of updates, each an entry of docs/reference/mongodb.md.
 
 A refusal is exempt by its words together with the shape of the operation that the row describes.
 """
