@@ -25,15 +25,14 @@ def plain(markdown: str) -> str:
     return re.sub(r"\\(.)", r"\1", re.sub(r"\[([^\]]*)\]\([^)]*\)", r"\1", markdown)).replace("`", "")
 
 
-def sections(page: str, briefs: dict[str, str]):
-    """(heading, [(names, explanation)]) as the tables of the page have them. Where a table tells only what happens past a limit, the
-    limit itself is explained by the help of its flag."""
+def sections(page: str, settings: set[str]):
+    """(heading, [(names, explanation)]) as the tables of the page have them."""
     for heading, body in re.findall(r"^## (.*?)\n(.*?)(?=^## |\Z)", page, re.M | re.S):
         rows = []
         for line in body.splitlines():
             cells = [cell.strip() for cell in re.split(r"(?<!\\)\|", line)[1:-1]]
-            if len(cells) == 3 and (names := re.findall(r"`([a-z-]+)`", cells[0])) and set(names) <= set(briefs):
-                meaning = plain(cells[2]) if "| meaning |" in body else f"{briefs[names[0]]} When exceeded: {plain(cells[2])}"
+            if len(cells) == 3 and (names := re.findall(r"`([a-z-]+)`", cells[0])) and set(names) <= settings:
+                meaning = plain(cells[2])
                 # A value stays as it is written.
                 rows.append((names, meaning if cells[2].startswith("`") else meaning[:1].upper() + meaning[1:]))
         if rows:
@@ -43,10 +42,7 @@ def sections(page: str, briefs: dict[str, str]):
 def main(binary: str, folder: Path) -> int:
     printed = subprocess.run([binary, "serve", "--print-config"], capture_output=True, text=True, check=True, env={}).stdout
     defaults = dict(re.findall(r"^(\S+) *= (.*)$", printed, re.M))
-    serve = next(command for command in manual.described(binary)["subcommands"] if command["commandName"] == "serve")
-    helps = {name["name"]: argument.get("abstract", "") for argument in serve["arguments"] for name in argument.get("names", [])}
-    briefs = {name: re.sub(r" \(default: .*\)$", "", helps.get(name, "")) for name in defaults}
-    found = list(sections(PAGE.read_text(), briefs))
+    found = list(sections(PAGE.read_text(), set(defaults)))
     explained = [name for _, rows in found for names, _ in rows for name in names]
     if sorted(explained) != sorted(defaults):
         print(f"{PAGE.name} and the binary differ in these settings: {sorted(set(explained) ^ set(defaults))}", file=sys.stderr)
