@@ -1,7 +1,7 @@
 """Tells a stored `id` from the copy of `_id` that a response shows in a document without one.
 
 A row does not say which of them it has, but the document that it replaces does: see "Server fields"
-in docs/using/documents.md.
+in docs/reference/types.md.
 """
 
 from __future__ import annotations

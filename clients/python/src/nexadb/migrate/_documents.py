@@ -85,7 +85,7 @@ def _is_nan(value: object) -> bool:
 
 
 def _normalized(value: object, changes: set[str], depth: int) -> object:
-    """Equal numbers are one id, and have one stored form (docs/using/documents.md)."""
+    """Equal numbers are one id, and have one stored form (docs/reference/types.md)."""
     if isinstance(value, (dict, list)) and depth > _KEY_DEPTH_MAX:
         raise Unreadable(f"its _id has more than {_KEY_DEPTH_MAX} levels")
     if isinstance(value, dict):
