@@ -179,7 +179,7 @@ type Plan struct {
 	From string `nexadb:"from,key=FromValue"`
 	// The same key in its own type.
 	FromValue any `nexadb:"-"`
-	// The exclusive start of the key range, if that is not a string.
+	// Replaces from if the range starts just after this id, which is not a string.
 	After string `nexadb:"after,key=AfterValue"`
 	// The same key in its own type.
 	AfterValue any `nexadb:"-"`
@@ -187,7 +187,7 @@ type Plan struct {
 	Below string `nexadb:"below,key=BelowValue"`
 	// The same key in its own type.
 	BelowValue any `nexadb:"-"`
-	// The inclusive end of the key range, if that is not a string.
+	// Replaces below if the range ends with this id, which is not a string.
 	Through string `nexadb:"through,key=ThroughValue"`
 	// The same key in its own type.
 	ThroughValue any `nexadb:"-"`
@@ -199,7 +199,9 @@ type Plan struct {
 	Indexes []any `nexadb:"indexes,omitempty"`
 	// Whether the filter is evaluated on each document.
 	Filter bool `nexadb:"filter"`
-	// The source of the order: none, key, index, entries or memory.
+	// Where the order comes from: none (not requested), key or index (the order of the scan),
+	// entries (index entries are sorted before their documents are fetched) or memory (the matches
+	// are sorted).
 	Sort string `nexadb:"sort"`
 	// Several index scans are merged in that order.
 	Merge bool `nexadb:"merge,omitempty"`

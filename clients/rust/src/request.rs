@@ -69,7 +69,8 @@ builder! {
     sort(Document) = "sort";
     /// Inserts a document if none matches.
     upsert(bool) = "upsert";
-    /// As in QUERY. With a filter for one `_id` it only has to name an index.
+    /// As in QUERY. A filter for one `_id` needs no index, so the hint is then only checked to name
+    /// one.
     hint(&str) = "hint";
     /// The fields of the document that `return` asks for. No effect without one.
     projection(Document) = "projection";
@@ -90,7 +91,8 @@ builder! {
     DeleteByFilter, write;
     /// The sort order.
     sort(Document) = "sort";
-    /// As in QUERY. With a filter for one `_id` it only has to name an index.
+    /// As in QUERY. A filter for one `_id` needs no index, so the hint is then only checked to name
+    /// one.
     hint(&str) = "hint";
     /// The fields of the document that `return` asks for. No effect without one.
     projection(Document) = "projection";
@@ -136,7 +138,8 @@ builder! {
     Count, read;
     /// A filter.
     filter(Document) = "filters";
-    /// As in QUERY. Without a filter it only has to name an index.
+    /// As in QUERY. A count without a filter needs no index, so the hint is then only checked to
+    /// name one.
     hint(&str) = "hint";
     /// How strings are compared. Needs the feature `collation`.
     collation(Collation) = "collation";
@@ -399,8 +402,8 @@ builder! {
     CreateConsumer, write;
     /// The position of a new consumer. Default: now.
     resume_after(Binary) = "resume_after";
-    /// It serves a live query, and by default starts before the current matches. `CONFLICT` if it
-    /// was created without.
+    /// Makes it the consumer of a live query, which by default starts before the current matches.
+    /// `CONFLICT` if it exists and was created without `live`, because it would skip those matches.
     live(bool) = "live";
 }
 

@@ -202,8 +202,7 @@ enum RequestHelp {
             #"""
             UPDATE {"collection": "users", "key": "ann", "updates": {"$inc": {"age": 1}}}
                 Updates a document by its key and returns the result. An invalid update is
-                BAD_UPDATE, as is any operator on a version without operators. data is a
-                synonym of updates.
+                BAD_UPDATE. data is a synonym of updates.
             collection: string
                 The collection.
             key: key
@@ -296,7 +295,8 @@ enum RequestHelp {
             upsert?: bool
                 Inserts a document if none matches.
             hint?: string
-                As in QUERY. With a filter for one _id it only has to name an index.
+                As in QUERY. A filter for one _id needs no index, so the hint is then only
+                checked to name one.
             updates?: object | array<object>
                 Fields to set, update operators or a pipeline.
             data?: document
@@ -335,7 +335,8 @@ enum RequestHelp {
             sort?: Sort
                 The sort order.
             hint?: string
-                As in QUERY. With a filter for one _id it only has to name an index.
+                As in QUERY. A filter for one _id needs no index, so the hint is then only
+                checked to name one.
             return?: string
                 count, or before to return the document.
             projection?: Projection
@@ -404,7 +405,8 @@ enum RequestHelp {
             filters?: filter
                 A filter.
             hint?: string
-                As in QUERY. Without a filter it only has to name an index.
+                As in QUERY. A count without a filter needs no index, so the hint is then
+                only checked to name one.
             collation?: Collation
                 How strings are compared. Needs the feature collation.
             Also: database, after, wait_ms, max_staleness_ms, read_concern, timeout_ms.
@@ -1173,7 +1175,7 @@ enum RequestHelp {
             step: string
                 The name of the step.
             arguments?: object
-                Those of the step.
+                The arguments of the step.
             Also: durability, w, wtimeout_ms, timeout_ms.
             Permission: admin.
             """#
@@ -1187,7 +1189,7 @@ enum RequestHelp {
             step: string
                 The name of the step.
             arguments?: object
-                Those of the step.
+                The arguments of the step.
             entries?: bytes
                 The documents and channels of the step write.
             Also: durability, w, wtimeout_ms, timeout_ms.
@@ -1203,7 +1205,7 @@ enum RequestHelp {
             database: string
                 The database.
             secret: string
-                The one that the target has made for this cutover.
+                The secret that the target generated for this cutover.
             Permission: none.
             """#
         case "CONNECT":
@@ -1327,8 +1329,9 @@ enum RequestHelp {
             resume_after?: bytes
                 The position of a new consumer. Default: now.
             live?: bool
-                It serves a live query, and by default starts before the current matches.
-                CONFLICT if it was created without.
+                Makes it the consumer of a live query, which by default starts before the
+                current matches. CONFLICT if it exists and was created without live,
+                because it would skip those matches.
             Also: database, durability, w, wtimeout_ms, timeout_ms.
             Permission: write_data.
             """#
@@ -1342,8 +1345,9 @@ enum RequestHelp {
             resume_after?: bytes
                 The resume_token of the last processed event.
             to_end?: bool
-                Instead of resume_after: skips all events so far, also those that are
-                lost. A live query then starts again.
+                Instead of resume_after: moves the consumer to the end of the log, even if
+                its events are no longer retained. A live query then reads its matches
+                again.
             Also: database, durability, w, wtimeout_ms, timeout_ms.
             Permission: write_data.
             """#

@@ -7,7 +7,10 @@ public final class CountOptions extends Options {
     public CountOptions() {
     }
 
-    /** As in QUERY. Without a filter it only has to name an index. */
+    /**
+     * As in QUERY. A count without a filter needs no index, so the hint is then only checked to
+     * name one.
+     */
     public CountOptions hint(String value) {
         set("hint", value);
         return this;

@@ -14,8 +14,9 @@ public final class CreateConsumerOptions extends Options {
     }
 
     /**
-     * It serves a live query, and by default starts before the current matches. {@code CONFLICT} if
-     * it was created without.
+     * Makes it the consumer of a live query, which by default starts before the current matches.
+     * {@code CONFLICT} if it exists and was created without {@code live}, because it would skip
+     * those matches.
      */
     public CreateConsumerOptions live(boolean value) {
         set("live", value);

@@ -22,7 +22,10 @@ public final class UpdateByFilterOptions extends Options {
         return this;
     }
 
-    /** As in QUERY. With a filter for one {@code _id} it only has to name an index. */
+    /**
+     * As in QUERY. A filter for one {@code _id} needs no index, so the hint is then only checked to
+     * name one.
+     */
     public UpdateByFilterOptions hint(String value) {
         set("hint", value);
         return this;
