@@ -56,8 +56,8 @@ class Api:
 class Console:
     """A browser tab. `problems` collects console errors, CSP violations and foreign requests."""
 
-    def __init__(self, browser: Browser, node: Node, **context_options: object) -> None:
-        self.origin = f"http://127.0.0.1:{node.http_port}"
+    def __init__(self, browser: Browser, node: Node, scheme: str = "http", **context_options: object) -> None:
+        self.origin = f"{scheme}://127.0.0.1:{node.http_port}"
         self.problems: list[str] = []
         self.allowed: set[str] = set()
         self.context = browser.new_context(**{"viewport": DESKTOP, "reduced_motion": "reduce", **context_options})

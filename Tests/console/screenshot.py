@@ -26,7 +26,7 @@ def main() -> None:
         page.get_by_role("link", name="Query", exact=True).click()
         page.get_by_label("Filter").fill('{"category": "camping", "price": {"$lt": 95}}')
         page.get_by_label("Sort").fill('{"price": -1}')
-        page.get_by_label("Projection").fill('{"name": 1, "price": 1, "stock": 1, "tags": 1, "description": 1}')
+        page.get_by_label("Projection").fill('{"name": 1, "price": 1, "tags": 1, "description": 1}')
         console.button("Run").click()
         page.locator(".results td").first.wait_for()
         console.button("Explain").click()

@@ -41,12 +41,12 @@ TYPED = ('"z":1,"price":{"$numberDecimal":"19.90"},"ref":{"$oid":"57e193d7a9cc81
 UUID = "c8edabc3-f738-4ca3-b68d-ab92a91478a3"
 
 
-@pytest.mark.parametrize("key, old, new", [
-    ("7", '"19.90"', '"20.00"'), (f'{{"$uuid":"{UUID}"}}', '"a.b": null', '"a.b": 2')], ids=["update", "replacement"])
-def test_typed_values_and_ids_are_shown_and_survive_an_edit(console, api, name, key, old, new):
+@pytest.mark.parametrize("key, shown, old, new", [
+    ("7", "7", '"19.90"', '"20.00"'), (f'{{"$uuid":"{UUID}"}}', f'UUID("{UUID}")', '"a.b": null', '"a.b": 2')], ids=["update", "replacement"])
+def test_typed_values_and_ids_are_shown_and_survive_an_edit(console, api, name, key, shown, old, new):
     api("POST", f"/collections/{name}?keep_types=true", f'{{"_id":{key},{TYPED}}}')
-    editor = open_document(console, name, key)
-    for text in ('{"$numberDecimal":"19.90"}', '{"$oid":"57e193d7a9cc81b4027498b5"}'):
+    editor = open_document(console, name, shown)
+    for text in ('NumberDecimal("19.90")', 'ObjectId("57e193d7a9cc81b4027498b5")'):
         expect(console.page.get_by_role("cell", name=text, exact=True)).to_be_attached()
     replace(editor, old, new)
     save(console)

@@ -15,6 +15,12 @@ JSON_IDS = {
     "false": "boolean",
     '{"$date":"2026-11-22T14:22:46Z"}': "date",
 }
+#: How the ids above are shown, if not as their text.
+SHOWN = {
+    UUID: f'UUID("{UUID}")', OID: f'ObjectId("{OID}")', '{"$numberDecimal":"0.1"}': 'NumberDecimal("0.1")',
+    '{"b":"a+b&c","a":{"$oid":"' + OID + '"}}': f'{{"b":"a+b&c","a":ObjectId("{OID}")}}',
+    '{"$date":"2026-11-22T14:22:46Z"}': 'ISODate("2026-11-22T14:22:46Z")',
+}
 
 
 def insert(api, collection, documents):
@@ -40,7 +46,7 @@ def test_a_document_is_opened_saved_and_deleted_by_its_own_id(console, api, name
     assert stored(api, name) == [(typed, "saved"), (text, "twin")]
     page.get_by_role("row").filter(has_text="saved").get_by_role("button").click()
     console.button("Delete").click()
-    console.confirm(text)
+    console.confirm(SHOWN.get(text, text))
     expect(page.get_by_role("cell", name="saved")).to_have_count(0)
     assert stored(api, name) == [(text, "twin")]
 
@@ -53,7 +59,7 @@ def test_ids_of_all_types_are_paged_looked_up_and_inserted(console, api, name):
     for text in IDS:
         page.get_by_label("Open by _id").fill(text)
         page.keyboard.press("Enter")
-        expect(console.dialog.get_by_role("heading")).to_have_text(f"Document {text}")
+        expect(console.dialog.get_by_role("heading")).to_have_text(f"Document {SHOWN.get(text, text)}")
         page.keyboard.press("Escape")
         expect(page.locator("dialog")).to_have_count(0)
     console.button("Insert").click()
@@ -66,10 +72,10 @@ def test_an_id_is_listed_and_looked_up_as_json(console, api, name):
     insert(api, name, [{"_id": json.loads(text)} for text in JSON_IDS])
     page = console.open(f"#/d/default/c/{name}/documents").page
     for text in JSON_IDS:
-        expect(page.locator("tbody tr td:first-child").filter(has_text=text)).to_have_count(1)
+        expect(page.locator("tbody tr td:first-child").filter(has_text=SHOWN.get(text, text))).to_have_count(1)
         page.get_by_label("Open by _id").fill(text)
         page.keyboard.press("Enter")
-        expect(console.dialog.get_by_role("heading")).to_have_text(f"Document {text}")
+        expect(console.dialog.get_by_role("heading")).to_have_text(f"Document {SHOWN.get(text, text)}")
         page.keyboard.press("Escape")
         expect(page.locator("dialog")).to_have_count(0)
 
@@ -78,7 +84,7 @@ def test_a_hit_and_a_change_lead_to_their_own_document(console, api, name):
     insert(api, name, [{"_id": 7, "vector": [1, 0]}, {"_id": "7", "vector": [0, 1]}])
     api("POST", f"/collections/{name}/indexes", {"keys": "vector", "vector": {}})
     page = console.open(f"#/d/default/c/{name}/search").page
-    page.get_by_placeholder("the _id of a document").fill("7")
+    page.get_by_placeholder("the _id of a document").fill('"7"')
     console.button("Search").click()
     console.button("7").click()
     expect(console.dialog).to_contain_text("integer")
@@ -90,5 +96,5 @@ def test_a_hit_and_a_change_lead_to_their_own_document(console, api, name):
     console.open(f"#/d/default/c/{name}/changes")
     expect(page.get_by_text("Live", exact=True)).to_be_visible()
     insert(api, name, [{"_id": IDS[OID]}])
-    console.button(f'{{"$oid":"{OID}"}}').click()
+    console.button(SHOWN[OID]).click()
     expect(console.dialog).to_contain_text("objectId")

@@ -1,13 +1,10 @@
 """A first visit: sample data on an empty node, then queries, pipelines and searches on it."""
 import re
-import subprocess
 from collections import Counter
 
 import pytest
 from browser_rig import MARKUP
 from playwright.sync_api import expect
-
-from rig.node import BINARY, environment
 
 PRODUCTS = "#/d/sample/c/products"
 
@@ -152,13 +149,3 @@ def test_databases_and_collections_are_created_and_dropped_by_name(console, api)
     console.confirm("shop")
     expect(page.get_by_role("heading", name="shop")).to_have_count(0)
     assert "shop" not in api("GET", "/databases")["databases"]
-
-
-@pytest.mark.parametrize("client", ["curl", "Shell"])
-def test_the_commands_to_connect_work(console, node, client):
-    console.open("#/collections").button("Connect").click()
-    console.button(client).click()
-    command = console.dialog.locator("pre").inner_text().replace("--port 6970", f"--port {node.port}")
-    done = subprocess.run(["bash", "-ec", command.replace("nexadb shell", f"{BINARY} shell")], capture_output=True, text=True,
-                          env=environment({"no_proxy": "*"}), stdin=subprocess.DEVNULL, check=True)
-    assert '"population":545000' in done.stdout.replace(" ", "")

@@ -101,7 +101,7 @@ def test_a_read_only_user_gets_explanations_and_changes_only_their_password(tmp_
         console = make_console(node).open("#/d/default/c/c/indexes").log_in("rita", "old")
         main = console.page.locator("main")
         expect(main).to_contain_text(re.compile("needs write access.*m_1"))
-        expect(main.get_by_role("button")).to_have_count(0)
+        expect(main.get_by_role("button")).to_have_text(["Connect"])
 
         expect(console.open("#/slow").page.get_by_role("row").filter(has_text='{"n": ?}')).to_contain_text("needs write access")
         expect(console.button("Create index")).to_have_count(0)

@@ -110,7 +110,7 @@ def test_every_editor_takes_the_syntax_of_the_shell(console, api, name):
     console.dialog.get_by_label("Field 1", exact=True).fill("name")
     console.dialog.get_by_label("Partial filter").fill("{price: NumberDecimal('19.90')}")
     console.button("Create").click()
-    expect(page.get_by_text('where {"price": {"$numberDecimal": "19.90"}}')).to_be_visible()
+    expect(page.get_by_text('where {"price": NumberDecimal("19.90")}')).to_be_visible()
 
 
 class Single(float):

@@ -7,7 +7,12 @@ from browser_rig import Console as Tab
 from cells import WRITE, Cell
 from samples import Sample
 from store import Store
-from texts import Messages, Text, check_writes
+from texts import Messages, Text, check_writes, objects
+
+SHOW = """async (_, texts) => {
+    const { parse } = await import("./core/json.js"), { documentText } = await import("./core/notation.js");
+    return texts.map((text) => documentText(parse(text), "  "));
+}"""
 
 
 class Console:
@@ -20,7 +25,8 @@ class Console:
         return self.driver.evaluate("(driver, [name, values]) => driver[name](...values)", [function, list(arguments)])
 
     def print(self) -> str:
-        return self.call("show")
+        """The documents as the editor shows them."""
+        return "\n".join(self.driver.evaluate(SHOW, [text for text, _ in objects(self.call("show"))]))
 
     def count(self, conditions: dict[str, str]) -> tuple[dict[str, int], Messages]:
         results = self.call("count", "stored", conditions)

@@ -24,6 +24,9 @@ static const unsigned char file_core_lines_js[] = {
 static const unsigned char file_core_literals_js[] = {
 #embed "Assets/core/literals.js"
 };
+static const unsigned char file_core_notation_js[] = {
+#embed "Assets/core/notation.js"
+};
 static const unsigned char file_core_poll_js[] = {
 #embed "Assets/core/poll.js"
 };
@@ -111,6 +114,15 @@ static const unsigned char file_data_folds_js[] = {
 static const unsigned char file_data_hit_js[] = {
 #embed "Assets/data/hit.js"
 };
+static const unsigned char file_data_link_js[] = {
+#embed "Assets/data/link.js"
+};
+static const unsigned char file_data_many_change_js[] = {
+#embed "Assets/data/many/change.js"
+};
+static const unsigned char file_data_many_dialog_js[] = {
+#embed "Assets/data/many/dialog.js"
+};
 static const unsigned char file_data_pipeline_js[] = {
 #embed "Assets/data/pipeline.js"
 };
@@ -131,6 +143,9 @@ static const unsigned char file_data_sample_js[] = {
 };
 static const unsigned char file_data_search_js[] = {
 #embed "Assets/data/search.js"
+};
+static const unsigned char file_data_snippets_js[] = {
+#embed "Assets/data/snippets.js"
 };
 static const unsigned char file_data_task_js[] = {
 #embed "Assets/data/task.js"
@@ -255,6 +270,7 @@ static const nexa_console_asset assets[] = {
     {"core/json.js", file_core_json_js, sizeof file_core_json_js},
     {"core/lines.js", file_core_lines_js, sizeof file_core_lines_js},
     {"core/literals.js", file_core_literals_js, sizeof file_core_literals_js},
+    {"core/notation.js", file_core_notation_js, sizeof file_core_notation_js},
     {"core/poll.js", file_core_poll_js, sizeof file_core_poll_js},
     {"core/router.js", file_core_router_js, sizeof file_core_router_js},
     {"core/session.js", file_core_session_js, sizeof file_core_session_js},
@@ -284,6 +300,9 @@ static const nexa_console_asset assets[] = {
     {"data/files/writers.js", file_data_files_writers_js, sizeof file_data_files_writers_js},
     {"data/folds.js", file_data_folds_js, sizeof file_data_folds_js},
     {"data/hit.js", file_data_hit_js, sizeof file_data_hit_js},
+    {"data/link.js", file_data_link_js, sizeof file_data_link_js},
+    {"data/many/change.js", file_data_many_change_js, sizeof file_data_many_change_js},
+    {"data/many/dialog.js", file_data_many_dialog_js, sizeof file_data_many_dialog_js},
     {"data/pipeline.js", file_data_pipeline_js, sizeof file_data_pipeline_js},
     {"data/queries.js", file_data_queries_js, sizeof file_data_queries_js},
     {"data/query.js", file_data_query_js, sizeof file_data_query_js},
@@ -291,6 +310,7 @@ static const nexa_console_asset assets[] = {
     {"data/results.js", file_data_results_js, sizeof file_data_results_js},
     {"data/sample.js", file_data_sample_js, sizeof file_data_sample_js},
     {"data/search.js", file_data_search_js, sizeof file_data_search_js},
+    {"data/snippets.js", file_data_snippets_js, sizeof file_data_snippets_js},
     {"data/task.js", file_data_task_js, sizeof file_data_task_js},
     {"data/values.js", file_data_values_js, sizeof file_data_values_js},
     {"data/workbench.js", file_data_workbench_js, sizeof file_data_workbench_js},

@@ -19,12 +19,16 @@ export const connection = new EventTarget();
 
 /** A problem (RFC 9457), or the code UNREACHABLE with status 0 if there was no response. */
 export class ApiError extends Error {
-  /** @param {number} status @param {Record<string, any>} problem */
-  constructor(status, problem) {
+  /**
+   * @param {number} status @param {Record<string, any>} problem
+   * @param {string} [text] The problem as it was sent, in which no number is rounded.
+   */
+  constructor(status, problem, text = "") {
     super(describe(problem));
     this.status = status;
     this.code = String(problem.code ?? "");
     this.problem = problem;
+    this.text = text;
   }
 }
 
@@ -74,7 +78,7 @@ export async function request(method, path, options) {
       ...headers,
     },
   }));
-  const problem = response.ok ? {} : await response.json().catch(() => ({}));
+  const { problem, text } = await readProblem(response);
   // These statuses without a code come from a proxy in front of a dead node.
   if (response.status >= 502 && response.status <= 504 && !problem.code && !problem.status) {
     throw unreachable();
@@ -85,7 +89,18 @@ export async function request(method, path, options) {
     connection.dispatchEvent(new Event("unauthenticated"));
   }
   const detail = problem.reason ?? `The node responded with status ${response.status}.`;
-  throw new ApiError(response.status, { detail, ...problem });
+  throw new ApiError(response.status, { detail, ...problem }, text);
+}
+
+/** @param {Response} response @returns {Promise<{problem: Record<string, any>, text?: string}>} */
+async function readProblem(response) {
+  if (response.ok) return { problem: {} };
+  try {
+    const text = await response.text();
+    return { problem: JSON.parse(text), text };
+  } catch {
+    return { problem: {} };
+  }
 }
 
 /**

@@ -176,21 +176,24 @@ export function parse(text, relaxed = false) {
  * Also takes plain objects and numbers, and omits members that are undefined.
  * @param {unknown} value
  * @param {string} [indent] One level of indentation; none for compact text.
+ * @param {(value: object) => string | undefined} [spell] May return the text of an object.
  * @param {string} [margin]
  * @returns {string}
  */
-export function stringify(value, indent = "", margin = "\n") {
+export function stringify(value, indent = "", spell = undefined, margin = "\n") {
   if (value instanceof JsonNumber) return value.text;
   // The shell takes a raw U+FFFD for a sign of a wrong encoding.
   if (typeof value === "string" && value.includes("\ufffd")) return JSON.stringify(value).replaceAll("\ufffd", "\\ufffd");
   if (typeof value !== "object" || value === null) return JSON.stringify(value);
+  const spelled = spell?.(value);
+  if (spelled) return spelled;
   const inner = margin + indent, isArray = Array.isArray(value);
   const parts = isArray
-    ? value.map((item) => stringify(item, indent, inner))
+    ? value.map((item) => stringify(item, indent, spell, inner))
     : [...(value instanceof Map ? value : Object.entries(value))]
       .filter(([, item]) => item !== undefined)
       .map(([key, item]) =>
-        stringify(key) + (indent ? ": " : ":") + stringify(item, indent, inner)
+        stringify(key) + (indent ? ": " : ":") + stringify(item, indent, spell, inner)
       );
   if (value instanceof EscapedObject && parts.length) parts[0] = parts[0].replace(/^"\$/, '"\\u0024');
   const [open, close] = isArray ? "[]" : "{}";

@@ -60,7 +60,7 @@ export function patternJson(token) {
 }
 
 /** @param {number} count */
-const randomHex = (count) =>
+export const randomHex = (count) =>
   [...crypto.getRandomValues(new Uint8Array(count))].map((byte) => byte.toString(16).padStart(2, "0")).join("");
 
 let lastObjectId = 0n;

@@ -5,6 +5,7 @@
  * @property {string} name The page, or the tab if there is a collection.
  * @property {string} database Empty outside a collection.
  * @property {string} collection
+ * @property {string} query The text after the question mark.
  * @property {URLSearchParams} parameters
  */
 /**
@@ -15,21 +16,19 @@
 
 /** @returns {Route} */
 export function currentRoute() {
-  const [path, ...query] = location.hash.replace(/^#\/?/, "").split("?");
-  const parameters = new URLSearchParams(query.join("?"));
+  const [path, ...rest] = location.hash.replace(/^#\/?/, "").split("?");
+  const query = rest.join("?"), parameters = new URLSearchParams(query);
   const [, database = "", collection = "", tab] = /^d\/([^/]+)\/c\/([^/]+)\/?(.*)$/.exec(path) ?? [];
   const name = collection ? tab || "documents" : path || "collections";
-  return { name, database: decode(database), collection: decode(collection), parameters };
+  return { name, database: decode(database), collection: decode(collection), query, parameters };
 }
 
 /**
  * @param {{database: string, collection: string}} target
  * @param {string} [tab]
- * @param {Record<string, string>} [parameters]
  */
-export function collectionHref({ database, collection }, tab = "documents", parameters) {
-  const path = `#/d/${encodeURIComponent(database)}/c/${encodeURIComponent(collection)}/${tab}`;
-  return parameters ? `${path}?${new URLSearchParams(parameters)}` : path;
+export function collectionHref({ database, collection }, tab = "documents") {
+  return `#/d/${encodeURIComponent(database)}/c/${encodeURIComponent(collection)}/${tab}`;
 }
 
 /** Renders the current page again. */

@@ -6,6 +6,7 @@ import { fill, h } from "../core/dom.js";
 import { clip, formatTime, plural } from "../core/format.js";
 import { parse, stringify, toPlain } from "../core/json.js";
 import { streamLines } from "../core/lines.js";
+import { documentText } from "../core/notation.js";
 import { childController, poll } from "../core/poll.js";
 import { button } from "../ui/controls.js";
 import { badge, emptyState, errorNotice, notice, table } from "../ui/layout.js";
@@ -113,6 +114,6 @@ function summarize(event) {
     time: Number(event.get("timestamp")),
     id,
     // A slice would keep the whole string alive; a copy does not.
-    detail: [...clip((fields ? stringify(fields) : "") + others.join(""), 200)].join(""),
+    detail: [...clip((fields ? documentText(fields) : "") + others.join(""), 200)].join(""),
   };
 }

@@ -29,11 +29,11 @@ export default async function (page) {
   page.root.append(pageHeader("Collections", null, actions), outlet);
   const render = () => run(async (signal) => {
     fill(actions,
-      button("Connect", openConnect, { icon: "code" }),
+      button("Connect", () => openConnect(), { icon: "code" }),
       canWrite() && button("New database", createDatabase),
       writable().length > 0 &&
       button("New collection", () => createCollection(writable()), { icon: "plus", kind: "primary" }));
-    if (catalog.size <= 1 && ![...catalog.values()].flat().length) return [welcome(), connectCard()];
+    if (catalog.size <= 1 && ![...catalog.values()].flat().length) return [welcome(), await connectCard()];
     const cards = [];
     for (const [database, names] of catalog) cards.push(await databaseCard(page, database, names, signal));
     return [cards, h("p.muted.small",

@@ -1,62 +1,72 @@
-// Code that connects to this node, for each client. It never contains a password.
+// Shows the code that connects a client to this node, for a collection of the user's choice.
 
-import { fill, h } from "../core/dom.js";
-import { session } from "../core/session.js";
-import { copyButton, segmented } from "../ui/controls.js";
+import { fetchJson } from "../core/api.js";
+import { catalog } from "../core/catalog.js";
+import { fill, h, uniqueId } from "../core/dom.js";
+import { canWrite, session } from "../core/session.js";
+import { copyButton, field, input, segmented } from "../ui/controls.js";
 import { openDialog } from "../ui/dialog.js";
-import { card } from "../ui/layout.js";
+import { card, notice } from "../ui/layout.js";
+import { nameProblem, snippets } from "./snippets.js";
 
-function snippets() {
-  const { username } = session, isSecure = location.protocol === "https:";
-  const user = encodeURIComponent(username ?? "").replace(/'/g, "%27");
-  const address = `nexadb${isSecure ? "s" : ""}://${user && `${user}:PASSWORD@`}${location.hostname}:6970`;
-  const api = new URL("..", location.href).href;
-  const quoted = username ? `'${username.replace(/'/g, "'\\''")}'` : "";
-  const login = quoted && ` --user ${quoted}`;
-  return {
-    Python: `# In a checkout of NexaDB: pip install ./clients/python
-from nexadb import NexaClient
+/** @typedef {{database: string, collection: string}} Target */
 
-with NexaClient("${address}") as db:
-    db.create("cities", {"name": "Lisbon", "population": 545_000})
-    print(db.query("cities", {"population": {"$gt": 500_000}}))`,
-    JavaScript: `// In a checkout of NexaDB: npm install ./clients/javascript
-import { NexaClient } from "nexaclient";
+const TITLE = "Connect an application";
 
-const db = new NexaClient("${address}");
-await db.create("cities", { name: "Lisbon", population: 545_000 });
-console.log(await db.query("cities", { population: { $gt: 500_000 } }));
-await db.disconnect();`,
-    Swift: `// Depend on the product NexaClient of the NexaDB package.
-import NexaClient
+/** @param {Target} [target] */
+async function connectPanel(target) {
+  /** @type {{port: number, tls: boolean, role: string}} */
+  const { port, tls, role } = await fetchJson("GET", "/status");
+  const isFollower = role !== "single" && role !== "leader", { username } = session;
+  // The origin leaves out a user and password that the page's URL may have.
+  const api = new URL("..", location.origin + location.pathname).href;
+  const databases = h("datalist", { id: uniqueId() }, [...catalog.keys()].map((value) => h("option", { value })));
+  const collections = h("datalist", { id: uniqueId() });
+  const first = catalog.has("default") ? "default" : [...catalog.keys()][0] ?? "default";
+  const databaseInput = input({ value: target?.database ?? first, list: databases.id, oninput: draw });
+  const collectionInput = input({ value: target?.collection ?? "cities", list: collections.id, oninput: draw });
+  const code = h("pre.code.snippet", { tabindex: 0 }), notes = h("div.stack.tight");
+  let client = "Python";
 
-let db = try NexaClient("${address}")
-defer { db.close() }
-try await db.create("cities", ["name": "Lisbon", "population": 545_000])
-print(try await db.query("cities", ["population": ["$gt": 500_000]]))`,
-    curl: `curl${login} '${api}collections/cities?keep_types=true' \\
-  -H 'Content-Type: application/json' -d '{"name": "Lisbon", "population": 545000}'
-curl${login} -G ${api}collections/cities -d keep_types=true \\
-  --data-urlencode 'filter={"population": {"$gt": 500000}}'`,
-    Shell: `nexadb shell --keep-types --host ${location.hostname} --port 6970${isSecure ? " --tls" : ""}${login} \\
-  -e 'db.cities.insert({name: "Lisbon", population: 545000})' \\
-  -e 'db.cities.find({population: {$gt: 500000}})'`,
-  };
+  function programs() {
+    const database = databaseInput.value, collection = collectionInput.value;
+    // Example data goes into no existing collection. A follower's gateway takes no write.
+    const inserts = !catalog.get(database)?.includes(collection) && canWrite(database, collection) &&
+      !(isFollower && client === "curl");
+    return snippets({ host: location.hostname, port, tls, api, username, database, collection, inserts });
+  }
+
+  function draw() {
+    const problem = nameProblem(client, databaseInput.value, collectionInput.value);
+    const isCommand = client === "Shell" || client === "curl";
+    fill(collections, catalog.get(databaseInput.value)?.map((value) => h("option", { value })));
+    fill(code, !problem && programs()[client]);
+    code.hidden = Boolean(problem);
+    fill(notes, problem
+      ? notice("warn", problem)
+      : [
+        username && (isCommand ? "It asks for your password." : "Replace PASSWORD with yours, percent-encoded."),
+        client === "curl" ? api.startsWith("https:") && "With a private CA, add --cacert FILE."
+          : tls && "With a private CA, add ?tlsCAFile=FILE to the address.",
+        role !== "single" && (client === "curl" ? "Send writes to the leader's HTTP port."
+          : "The client discovers the leader from this node's address."),
+        client !== "curl" && `The node listens on port ${port}. Behind a proxy or a port mapping, the address may differ.`,
+      ].map((text) => text && h("p.muted.small", text)));
+  }
+
+  const clients = segmented("Client", Object.keys(programs()), client, (choice) => (client = choice, draw()));
+  clients.classList.add("wrapping");
+  draw();
+  return h("div.stack",
+    h("div.grid.names", field("Database", databaseInput), field("Collection", collectionInput)), databases, collections,
+    h("div.stack.tight",
+      h("div.row.nowrap", clients, h("span.grow"), copyButton(() => code.textContent ?? "", "Copy the code")),
+      code, notes));
 }
 
-function connectPanel() {
-  const all = snippets(), code = h("pre.code.snippet", { tabindex: 0 }, all.Python);
-  const names = /** @type {(keyof all)[]} */ (Object.keys(all));
-  return h("div.stack.tight",
-    h("div.row.nowrap", segmented("Client", names, "Python", (name) => fill(code, all[name])),
-      h("span.grow"), copyButton(() => code.textContent ?? "", "Copy the code")),
-    code,
-    location.port !== "6969" &&
-    h("p.muted.small", "6970 is the default port of the binary protocol. This node's may differ: see its start line."));
-}
+export const connectCard = async () => card({ title: TITLE }, h("div.card-body", await connectPanel()));
 
-export const connectCard = () => card({ title: "Connect an application" }, h("div.card-body", connectPanel()));
-
-export function openConnect() {
-  openDialog({ title: "Connect an application", wide: true, body: connectPanel() });
+/** @param {Target} [target] */
+export async function openConnect(target) {
+  openDialog({ title: TITLE, wide: true, body: await connectPanel(target) });
 }

@@ -5,6 +5,7 @@ import { ApiError, collectionPath, fetchExact, request, transfer, TYPED } from "
 import { fill, h } from "../core/dom.js";
 import { clip, formatBytes } from "../core/format.js";
 import { parse, stringify } from "../core/json.js";
+import { documentText, needsQuotes } from "../core/notation.js";
 import { canWriteDocuments } from "../core/session.js";
 import { button, copyButton } from "../ui/controls.js";
 import { confirmByName, openDialog } from "../ui/dialog.js";
@@ -35,16 +36,24 @@ export async function readDocument(page, id) {
 }
 
 /**
- * Returns the id that an input means: the string, unless no document has it and it spells an id.
+ * Returns the id that an input means. A text such as 7 can be a string or spell another id. If
+ * documents have both, it means the one that is shown as this text.
  * @param {Page} page @param {string} text
  */
 export async function findId(page, text) {
   const typed = typedId(text);
   if (typed === undefined) return text;
-  const response = await fetchExact("POST", collectionPath(page, "count"), { body: { filter: { _id: text } } });
-  if (Number(response.get("count"))) return text;
-  if (typed instanceof Error) throw typed;
-  return typed;
+  /** @param {Id} id */
+  const exists = async (id) =>
+    Number((await fetchExact("POST", collectionPath(page, "count"), { body: { filter: { _id: { $eq: id } } } })).get("count")) > 0;
+  if (!await exists(text)) {
+    if (typed instanceof Error) throw typed;
+    return typed;
+  }
+  if (typed instanceof Error || !needsQuotes(text)) return text;
+  // The node rejects a value such as ISODate("soon"), which is then only a string.
+  const isTyped = await exists(typed).catch((error) => error.status === 400 ? false : Promise.reject(error));
+  return isTyped ? typed : text;
 }
 
 /** @param {Page} page @param {Id} id @param {() => unknown} onChange */
@@ -58,12 +67,12 @@ export const openDocument = (page, id, onChange) =>
 /** @param {Page} page @param {Id} id @param {Version} base @param {() => unknown} onChange */
 function showDocument(page, id, base, onChange) {
   const query = addressOf(page, id), writable = canWriteDocuments(page), folds = new Folds();
-  const original = stringify(folds.fold(base.fields), "  ");
+  const original = documentText(folds.fold(base.fields), "  ");
   const editor = jsonEditor({ label: "Document", value: original, rows: 8, readOnly: !writable });
   const edited = () => folds.unfold(editor.object());
   const conflict = h("div.stack.tight"), facts = h("div.row.meta");
   const unfold = button("Unfold long fields", () => {
-    editor.setText(stringify(edited(), "  "));
+    editor.setText(documentText(edited(), "  "));
     unfold.remove();
   });
   const showFacts = () => fill(facts, [
@@ -105,7 +114,7 @@ function showDocument(page, id, base, onChange) {
     const mergeButton = button("Merge my changes into theirs", () => {
       /** @type {string[]} */
       const overlaps = [];
-      editor.setText(stringify(folds.fold(merge(base.fields, edited(), theirs.fields, overlaps)), "  "));
+      editor.setText(documentText(folds.fold(merge(base.fields, edited(), theirs.fields, overlaps)), "  "));
       base = theirs;
       showFacts();
       fill(conflict, overlaps.length
@@ -142,7 +151,8 @@ function showDocument(page, id, base, onChange) {
     mayClose: () => !writable || editor.text() === original || confirm("Discard your changes?"),
     actions: [
       writable && button("Delete", remove, { icon: "trash", kind: "ghost", iconOnly: true }),
-      copyButton(() => stringify(base.whole, "  "), "Copy the stored document"),
+      copyButton(() => documentText(base.whole, "  "), "Copy the stored document"),
+      copyButton(() => stringify(base.whole, "  "), "Copy as JSON", "code"),
       folds.size > 0 && unfold,
     ],
   });

@@ -37,5 +37,5 @@ export default function (page) {
   });
   page.root.append(results.element);
   if (writable) acceptDrops(page, (file) => openImport(page, reload, file));
-  return results.show((cursor, signal) => (count.reset(), source(cursor, signal)));
+  return results.show((...position) => (count.reset(), source(...position)));
 }

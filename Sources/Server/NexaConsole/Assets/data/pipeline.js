@@ -2,17 +2,17 @@
 
 import { emptyState } from "../ui/layout.js";
 import { fieldSampler } from "./editor/completion.js";
+import { jsonEditor } from "./editor/editor.js";
 import { exportButton } from "./files/export.js";
 import { pipelineSource } from "./queries.js";
 import { resultsView } from "./results.js";
-import { draftEditor, workbench } from "./workbench.js";
+import { workbench } from "./workbench.js";
 
 const TEMPLATE = '[\n  {"$match": {}},\n  {"$limit": 100}\n]';
 
 /** @param {import("../core/router.js").Page} page */
 export default function (page) {
-  const editor = draftEditor(page,
-    { label: "Stages", language: "pipeline", value: TEMPLATE, rows: 6, fields: fieldSampler(page) });
+  const editor = jsonEditor({ label: "Stages", language: "pipeline", value: TEMPLATE, rows: 6, fields: fieldSampler(page) });
   let shown = {};
   const results = resultsView(page, {
     tools: exportButton(page, "aggregate", () => shown),
@@ -20,7 +20,8 @@ export default function (page) {
     derived: true,
   });
   workbench(page, {
-    inputs: editor.element,
+    content: editor.element,
+    inputs: { stages: editor },
     body: () => ({ pipeline: editor.array() }),
     run: (body) => results.show(pipelineSource(page, shown = body)),
   });

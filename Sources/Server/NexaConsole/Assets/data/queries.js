@@ -12,7 +12,10 @@ import { streamLines } from "../core/lines.js";
  * @property {string | null} next The cursor of the next page.
  * @property {string} [note]
  */
-/** @typedef {(cursor: string | undefined, signal: AbortSignal) => Promise<Batch>} Source */
+/**
+ * @typedef {(cursor: string | undefined, signal: AbortSignal, offset?: number) => Promise<Batch>} Source
+ *   `offset` is the number of documents before the cursor.
+ */
 
 const PAGE_SIZE = 50;
 const ROWS_MAX = 1000;
@@ -21,19 +24,21 @@ const ROWS_LENGTH_MAX = 16 << 20;
 /**
  * Pages by cursor, so that a late page costs no more than the first. A page of large documents
  * shrinks until it fits a response.
- * @param {Page} page @param {object} query @param {number} [size]
+ * @param {Page} page @param {{limit?: number}} query Its limit is that of all pages together.
+ * @param {number} [size]
  * @returns {Source}
  */
 export function querySource(page, query, size = PAGE_SIZE) {
-  return async (cursor, signal) => {
-    for (let limit = size;; limit = Math.ceil(limit / 5)) {
+  return async (cursor, signal, offset = 0) => {
+    const remaining = (query.limit ?? Infinity) - offset;
+    for (let limit = Math.min(size, remaining);; limit = Math.ceil(limit / 5)) {
       try {
         const body = { ...query, limit, cursor };
         const response = await fetchExact("POST", collectionPath(page, "query"), { body, signal });
-        return /** @type {Batch} */ ({
-          documents: response.get("documents"),
-          next: response.get("next_cursor"),
-        });
+        const documents = /** @type {JsonObject[]} */ (response.get("documents"));
+        const next = /** @type {string | null} */ (response.get("next_cursor"));
+        return documents.length < remaining || !next ? { documents, next }
+          : { documents, next: null, note: "More match beyond the limit." };
       } catch (error) {
         if (limit === 1 || !(error instanceof ApiError && error.code === "RESULT_TOO_LARGE")) throw error;
       }

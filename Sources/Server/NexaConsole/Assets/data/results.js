@@ -3,6 +3,7 @@
 import { fill, h } from "../core/dom.js";
 import { clip, formatCount, formatDuration, plural } from "../core/format.js";
 import { JsonNumber, stringify } from "../core/json.js";
+import { documentText } from "../core/notation.js";
 import { stored } from "../core/session.js";
 import { button, copyButton, segmented } from "../ui/controls.js";
 import { openDialog } from "../ui/dialog.js";
@@ -47,7 +48,7 @@ export function resultsView(page, { tools, empty, derived }) {
       const { cursor, offset } = wanted[wanted.length - 1], start = performance.now();
       batch = undefined;
       fill(summary);
-      const { documents, note } = batch = await source(cursor, signal);
+      const { documents, note } = batch = await source(cursor, signal, offset);
       trail = wanted;
       following = { cursor: batch.next ?? undefined, offset: offset + documents.length };
       const range = trail.length > 1 || batch.next
@@ -71,7 +72,10 @@ export function resultsView(page, { tools, empty, derived }) {
       })
       : openDialog({
         title: "Row", wide: true, body: jsonBlock(document),
-        actions: copyButton(() => stringify(document, "  "), "Copy as JSON"),
+        actions: [
+          copyButton(() => documentText(document, "  "), "Copy the row"),
+          copyButton(() => stringify(document, "  "), "Copy as JSON", "code"),
+        ],
       });
     return h("button.link.mono", { onclick }, label);
   }

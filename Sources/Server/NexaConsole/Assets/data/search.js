@@ -9,10 +9,12 @@ import { field, input, segmented, select } from "../ui/controls.js";
 import { card, emptyState, notice } from "../ui/layout.js";
 import { findId, readDocument } from "./document.js";
 import { fieldSampler } from "./editor/completion.js";
+import { jsonEditor } from "./editor/editor.js";
 import { hit } from "./hit.js";
+import { controlInput } from "./link.js";
 import { taskRunner } from "./task.js";
 import { idText } from "./values.js";
-import { draftEditor, workbench } from "./workbench.js";
+import { workbench } from "./workbench.js";
 
 /** @typedef {import("../core/json.js").Json} Json */
 /** @typedef {{keys: [string, number][], text?: object, vector?: {metric: string}}} Index */
@@ -23,18 +25,17 @@ const MODES = ["Text", "Vector", "Hybrid"];
 export default async function (page) {
   /** @type {{indexes: Index[]}} */
   const { indexes } = await fetchJson("GET", collectionPath(page, "indexes"), { signal: page.signal });
+  // The form writes to the URL, which may belong to another page by now.
+  if (page.signal.aborted) return;
   const hasText = indexes.some((index) => index.text), vectorIndexes = indexes.filter((index) => index.vector);
   let mode = hasText || !vectorIndexes.length ? "Text" : "Vector";
-  /** @type {Json | undefined} The hit that was chosen. The input has its text, but not its type. */
-  let similar;
 
   const text = input({ type: "search", required: true, placeholder: 'words, "a phrase", -excluded, prefix*' });
   const vector = input({ required: true, placeholder: "[0.12, -0.4, …] or the _id of a document" });
   const path = input({ required: true, value: vectorIndexes[0]?.keys[0][0] ?? "vector", oninput: showHints });
   const metric = select(["cosine", "dot", "l2"], { value: vectorIndexes[0]?.vector?.metric, onchange: showHints });
   const limit = select(["10", "25", "100"]);
-  const filter = draftEditor(page,
-    { label: "Filter", language: "filter", placeholder: "{}", fields: fieldSampler(page) });
+  const filter = jsonEditor({ label: "Filter", language: "filter", placeholder: "{}", fields: fieldSampler(page) });
   const textRow = field("Text", text);
   const vectorRow = h("div.search-row", field("Vector", vector), field("Field", path), field("Metric", metric));
   const rows = h("div.stack"), hints = h("div.stack.tight"), modes = h("div");
@@ -44,6 +45,11 @@ export default async function (page) {
     mode = choice;
     fill(rows, mode !== "Vector" && textRow, mode !== "Text" && vectorRow);
     showHints();
+  }
+  /** @param {string} choice */
+  function chooseMode(choice) {
+    fill(modes, segmented("Kind of search", MODES, choice, setMode));
+    setMode(choice);
   }
   function showHints() {
     const link = () => h("p", h("a", { href: collectionHref(page, "indexes") }, "Show the indexes"));
@@ -58,7 +64,7 @@ export default async function (page) {
   /** A hybrid search takes no id, so it gets that document's vector. */
   async function target() {
     if (/^\s*\[/.test(vector.value)) return { vector: parse(vector.value, true) };
-    const id = idText(similar) === vector.value ? similar : await findId(page, vector.value);
+    const id = await findId(page, vector.value);
     if (mode === "Vector") return { like: id };
     /** @type {Json | undefined} */
     let value = (await readDocument(page, id)).fields;
@@ -75,10 +81,8 @@ export default async function (page) {
 
   /** @param {Json | undefined} id */
   function findSimilar(id) {
-    similar = id;
     vector.value = idText(id);
-    fill(modes, segmented("Kind of search", MODES, "Vector", setMode));
-    setMode("Vector");
+    chooseMode("Vector");
     form.requestSubmit();
     vector.focus();
   }
@@ -94,13 +98,28 @@ export default async function (page) {
         : emptyState("search", "Nothing found"));
   });
 
-  fill(modes, segmented("Kind of search", MODES, mode, setMode));
-  setMode(mode);
+  /** @param {HTMLInputElement | HTMLSelectElement} control @param {string} without The mode that hides it. */
+  const modeInput = (control, without) => ({ ...controlInput(control), text: () => mode === without ? "" : control.value });
+  chooseMode(mode);
   const form = workbench(page, {
-    inputs: [modes, hints, rows, h("div.search-row", filter.element, field("Limit", limit))],
+    content: [modes, hints, rows, h("div.search-row", filter.element, field("Limit", limit))],
+    inputs: {
+      mode: {
+        text: () => mode.toLowerCase(),
+        setText: (name) => chooseMode(name[0].toUpperCase() + name.slice(1)),
+        choices: MODES.map((name) => name.toLowerCase()),
+      },
+      text: modeInput(text, "Vector"),
+      vector: modeInput(vector, "Text"),
+      field: modeInput(path, "Text"),
+      metric: modeInput(metric, "Text"),
+      filter,
+      limit: controlInput(limit),
+    },
     submit: "Search",
     body,
     run,
   });
+  showHints();
   page.root.append(outlet);
 }

@@ -1,9 +1,10 @@
-// Shows JSON values: in a table cell, and as highlighted text. Long values are clipped.
+// Shows values in the shell's syntax: in a table cell, and as highlighted text. Long values are clipped.
 
 import { h } from "../core/dom.js";
 import { clip, formatBytes, formatCount, plural } from "../core/format.js";
-import { isWrapper, JsonNumber, parse, stringify } from "../core/json.js";
+import { EscapedObject, isWrapper, JsonNumber, parse, stringify } from "../core/json.js";
 import { TOKENS } from "../core/literals.js";
+import { briefText, constructorText, documentText, needsQuotes, shellText } from "../core/notation.js";
 
 /** @typedef {import("../core/json.js").Json} Json */
 
@@ -33,9 +34,9 @@ export function highlight(text) {
   return [...nodes, text.slice(end)];
 }
 
-/** @param {Json} value */
-export function jsonBlock(value) {
-  const text = stringify(value, "  "), hidden = text.length - BLOCK_LENGTH;
+/** @param {Json} document */
+export function jsonBlock(document) {
+  const text = documentText(document, "  "), hidden = text.length - BLOCK_LENGTH;
   return h("pre.code", highlight(clip(text, BLOCK_LENGTH)),
     hidden > 0 && h("span.muted", `\n(${formatCount(hidden)} more characters)`));
 }
@@ -95,19 +96,21 @@ export function idParameters(id) {
 }
 
 /**
- * Returns a UUID or an ObjectId that is given as `$ext` or `$binary` as `$uuid` or `$oid`, and other
- * values as they are.
+ * Replaces each UUID and ObjectId that is given as `$ext` or `$binary` by `$uuid` or `$oid`.
  * @param {Json} value
  * @returns {Json}
  */
-function namedId(value) {
-  const inner = value instanceof Map && value.size === 1 ? value.get("$ext") ?? value.get("$binary") : undefined;
+export function namedIds(value) {
+  if (Array.isArray(value)) return value.map(namedIds);
+  if (!(value instanceof Map) || value instanceof EscapedObject) return value;
+  if (!isWrapper(value)) return new Map([...value].map(([key, item]) => [key, namedIds(item)]));
+  const inner = value.size === 1 ? value.get("$ext") ?? value.get("$binary") : undefined;
   if (!(inner instanceof Map)) return value;
   const type = inner.get("type"), data = inner.get("data") ?? inner.get("base64");
   const code = type instanceof JsonNumber ? type.text : Number(inner.get("subType")) === 4 ? "96" : "";
   if (typeof data !== "string" || !["96", "97"].includes(code)) return value;
   const digits = [...atob(data)].map((byte) => byte.charCodeAt(0).toString(16).padStart(2, "0")).join("");
-  return new Map([[code === "96" ? "$uuid" : "$oid", digits]]);
+  return new Map([code === "96" ? ["$uuid", digits.replace(/^(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-")] : ["$oid", digits]]);
 }
 
 /**
@@ -120,15 +123,18 @@ export function typedId(text) {
   if (/^[\da-f]{24}$/i.test(text)) return new Map([["$oid", text]]);
   try {
     // The string 007 is not the integer 7.
-    const id = /^-?0\d|^-0$/.test(text) ? undefined : namedId(parse(text, true));
+    const id = /^-?0\d|^-0$/.test(text) ? undefined : namedIds(parse(text, true));
     return idType(id) && id;
   } catch (error) {
     return /^\s*(["'{]|(new )?\w+\()/.test(text) ? /** @type {Error} */ (error) : undefined;
   }
 }
 
-/** @param {Json | undefined} id */
-export const idText = (id) => idParameters(id)?.id ?? "";
+/**
+ * Returns an id as it is shown. `findId` reads it back.
+ * @param {Json | undefined} id
+ */
+export const idText = (id) => id === undefined ? "" : briefText(id);
 
 /** @param {Json | undefined} value */
 export const isVector = (value) =>
@@ -137,22 +143,20 @@ export const isVector = (value) =>
 /** @param {Json | undefined} value */
 export function cell(value) {
   if (value === undefined) return null;
-  if (value === "") return h("span.muted.mono", '""');
-  if (typeof value === "string") return clip(value, CELL_LENGTH);
+  if (typeof value === "string") {
+    const text = clip(value, CELL_LENGTH);
+    return needsQuotes(text) ? h("span.mono.json-string", clip(stringify(text), CELL_LENGTH)) : text;
+  }
   if (value instanceof JsonNumber) return h("span.mono.json-number", clip(value.text, CELL_LENGTH));
   if (value === null || typeof value === "boolean") return h("span.mono.json-literal", `${value}`);
-  const text = plainText(value), binary = unwrap(value, "$binary");
-  if (text) {
-    // The bare text would be read back as a string or a double.
-    const [key] = /** @type {Map<string, Json>} */ (value).keys();
-    return h("span.mono", h("span.muted", `{"${key}":"`), clip(text, CELL_LENGTH), h("span.muted", '"}'));
-  }
+  const call = constructorText(value), binary = unwrap(value, "$binary");
+  if (call) return h("span.mono", highlight(clip(call, CELL_LENGTH)));
   if (binary) return h("span.muted", `binary, ${formatBytes(Math.floor(binary.replace(/=/g, "").length * 0.75))}`);
   if (Array.isArray(value) && value.length > 4 && isVector(value)) {
     return h("span.muted", plural(value.length, "number"));
   }
-  return h("span.mono.muted", clip(stringify(value), CELL_LENGTH));
+  return h("span.mono.muted", clip(shellText(value), CELL_LENGTH));
 }
 
-/** @param {Json | undefined} id Unlike `cell`, it shows the content of binary data. */
-export const idCell = (id) => idType(id) === "binary" ? h("span.mono", clip(idText(id), CELL_LENGTH)) : cell(id);
+/** @param {Json | undefined} id Unlike `cell`, it shows the content of binary data, in the colour of its link. */
+export const idCell = (id) => idType(id) ? clip(idText(id), CELL_LENGTH) : cell(id);

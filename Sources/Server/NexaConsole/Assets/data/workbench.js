@@ -6,67 +6,58 @@ import { button } from "../ui/controls.js";
 import { icon } from "../ui/icons.js";
 import { card } from "../ui/layout.js";
 import { toastError } from "../ui/toast.js";
-import { jsonEditor } from "./editor/editor.js";
+import { linkInputs } from "./link.js";
 import { taskRunner } from "./task.js";
 
-/** @typedef {import("../core/router.js").Page} Page */
-
-/**
- * What was typed, kept while the console is open.
- * @type {Map<string, string>}
- */
-const drafts = new Map();
-
-/**
- * An editor whose text survives leaving the tab. A parameter of the route, such as `?filter=`,
- * fills it in but runs nothing.
- * @param {Page} page @param {import("./editor/editor.js").Options} options
- */
-export function draftEditor(page, options) {
-  const name = options.label.toLowerCase(), key = [page.database, page.collection, page.name, name].join("/");
-  const editor = jsonEditor({ ...options, value: page.parameters.get(name) ?? drafts.get(key) ?? options.value });
-  page.signal.addEventListener("abort", () => drafts.set(key, editor.text()));
-  return editor;
-}
+/** @typedef {import("../core/dom.js").Child} Child */
 
 /**
  * @template {object} Body
- * @param {Page} page
+ * @param {import("../core/router.js").Page} page
  * @param {object} options
- * @param {import("../core/dom.js").Child} options.inputs
+ * @param {Child} options.content
+ * @param {Record<string, import("./link.js").Input>} options.inputs What the URL keeps.
  * @param {() => Body | Promise<Body>} options.body The request; throws if an input is invalid.
- * @param {(body: Body) => unknown} options.run
+ * @param {(body: Body) => unknown} options.run It must not write, because a reload repeats it.
  * @param {string} [options.submit]
+ * @param {Child} [options.actions] More buttons, at the right of the footer.
  */
-export function workbench(page, { inputs, body, run, submit = "Run" }) {
+export function workbench(page, { content, inputs, body, run, submit = "Run", actions }) {
   const outlet = h("div.card-body"), runPlan = taskRunner(outlet, page.signal);
   const hide = button("Close the plan", () => plan.hidden = true, { icon: "close", kind: "ghost", iconOnly: true });
-  const plan = card({ title: "Plan", actions: hide }, outlet);
+  const plan = card({ title: "Plan", actions: hide }, outlet), problems = h("div.stack");
   plan.hidden = true;
   async function showPlan() {
     const request = await body();
+    if (page.signal.aborted) return;
+    link.keep(false);
     fill(outlet);
     plan.hidden = false;
     runPlan((signal) => explain(page.database, page.collection, request, signal));
   }
+  async function start() {
+    const request = await body();
+    // The URL may belong to another page by now.
+    if (page.signal.aborted) return;
+    link.keep(true);
+    plan.hidden = true;
+    run(request);
+  }
   /** @param {Event} event */
-  async function onsubmit(event) {
+  function onsubmit(event) {
     event.preventDefault();
-    try {
-      const request = await body();
-      plan.hidden = true;
-      run(request);
-    } catch (error) {
-      toastError(error);
-    }
+    start().catch(toastError);
   }
   const form = h("form.card", { onsubmit },
-    h("div.card-body.stack", inputs),
+    h("div.card-body.stack", content),
     h("div.card-footer",
       h("button.button.primary", icon("play"), submit),
       button("Explain", showPlan, { icon: "bolt" }),
       h("span.grow"),
-      h("span.muted.small.wide-only", h("kbd", "Ctrl Space"), " suggests  ·  ", h("kbd", "Ctrl Enter"), " runs")));
-  page.root.append(form, plan);
+      h("span.muted.small.wide-only", h("kbd", "Ctrl Space"), " suggests  ·  ", h("kbd", "Ctrl Enter"), " runs"),
+      actions));
+  page.root.append(problems, form, plan);
+  const link = linkInputs(page, inputs, problems);
+  if (link.runsAgain) start().catch(toastError);
   return form;
 }

@@ -144,7 +144,9 @@ export function keyedTable(label, columns, rows, key) {
 }
 
 /** These members hold users' values or ordered keys, which JSON.parse would round or reorder. */
-const EXACT_MEMBERS = ["stage", "bounds", "filters", "suggested_index"];
+const EXACT_MEMBERS = [
+  "stage", "bounds", "from", "after", "below", "through", "skip_to", "filters", "suggested_index",
+];
 
 /** @param {import("../core/json.js").Json} value @returns {unknown} */
 function plain(value) {

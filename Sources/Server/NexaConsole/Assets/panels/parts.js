@@ -1,7 +1,7 @@
 // Small views that several of the monitoring pages share.
 
 import { h } from "../core/dom.js";
-import { stringify } from "../core/json.js";
+import { shellText } from "../core/notation.js";
 import { collectionHref } from "../core/router.js";
 
 /** @typedef {import("../core/dom.js").Child} Child */
@@ -29,8 +29,8 @@ export const collectionLink = ({ database, collection }, tab) =>
     : h("span.name.muted", database);
 
 /**
- * JSON on one line, with spaces at which it can wrap.
+ * A value in the shell's syntax on one line, with spaces at which it can wrap.
  * @param {unknown} value
  */
 export const inlineJson = (value) =>
-  stringify(value, " ").replace(/([[{])\n *|\n *([\]}])/g, "$1$2").replace(/\n */g, " ");
+  shellText(value, " ").replace(/([[{])\n *|\n *([\]}])/g, "$1$2").replace(/\n */g, " ");

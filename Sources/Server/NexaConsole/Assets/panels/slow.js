@@ -4,13 +4,15 @@ import { h } from "../core/dom.js";
 import {
   clip, formatCompact, formatCount, formatDuration, formatTime, plural,
 } from "../core/format.js";
+import { JsonError, parse } from "../core/json.js";
 import { canWrite, isAdmin } from "../core/session.js";
+import { namedIds } from "../data/values.js";
 import { button, copyButton, segmented } from "../ui/controls.js";
 import { openDialog } from "../ui/dialog.js";
 import { badge, card, emptyState, loadingState, pageHeader } from "../ui/layout.js";
 import { toast } from "../ui/toast.js";
 import { fetchReport, keyedTable, live, update } from "./live.js";
-import { collectionLink, facts, meter, swatch } from "./parts.js";
+import { collectionLink, facts, inlineJson, meter, swatch } from "./parts.js";
 import { createSuggestedIndex, formatKeys, keyPairs } from "./suggestion.js";
 
 /**
@@ -169,6 +171,16 @@ function queryTable(queries) {
   ], queries, (query) => [query.id, query.time]);
 }
 
+/** @param {string} request JSON, unless the node has truncated it. */
+function requestText(request) {
+  try {
+    return inlineJson(namedIds(parse(request)));
+  } catch (error) {
+    if (error instanceof JsonError) return request;
+    throw error;
+  }
+}
+
 /** @param {Query} query */
 function showQuery(query) {
   const { request, shape, trace_id: trace, suggested_index: keys } = query;
@@ -180,7 +192,7 @@ function showQuery(query) {
       h("div.stack.tight", phaseBar(query, query.duration_ms),
         h("div.legend", PHASES.map(([key, name], index) => h("div.reading",
           swatch(index), h("span.muted", name), h("strong", formatDuration(query[key])))))),
-      (request ?? shape) && h("pre.code", request ?? shape),
+      (request ?? shape) && h("pre.code", request ? requestText(request) : shape),
       h("div.details", facts([
         ["Time", formatTime(query.time)],
         ["Collection", query.database && collectionLink(query)],

@@ -4,6 +4,7 @@ import { catalog, refreshCatalog } from "../core/catalog.js";
 import { fill, h } from "../core/dom.js";
 import { poll } from "../core/poll.js";
 import { collectionHref, currentRoute, reloadPage } from "../core/router.js";
+import { openConnect } from "../data/connect.js";
 import { pages, tabs } from "../routes.js";
 import { button } from "../ui/controls.js";
 import { icon } from "../ui/icons.js";
@@ -83,7 +84,7 @@ async function showPage(main, signal) {
 function collectionHeader(route) {
   return h("div.stack.tight",
     pageHeader([h("a.crumb", { href: "#/collections" }, route.database), h("span.crumb", " / "),
-      route.collection]),
+      route.collection], null, button("Connect", () => openConnect(route), { icon: "code", kind: "ghost" })),
     h("nav.tabs", { "aria-label": "Collection" }, tabs.map((tab) =>
       h("a", { href: collectionHref(route, tab.name), "aria-current": tab.name === route.name ? "page" : null },
         icon(tab.icon), tab.title))));

@@ -86,8 +86,8 @@ export function segmented(label, choices, chosen, onChange) {
   return h("div.segmented", { role: "group", "aria-label": label }, buttons);
 }
 
-/** @param {() => string} text @param {string} [label] */
-export function copyButton(text, label = "Copy") {
+/** @param {() => string} text @param {string} [label] @param {import("./icons.js").IconName} [name] */
+export function copyButton(text, label = "Copy", name = "copy") {
   const element = button(label, async () => {
     // The Clipboard API exists only on HTTPS and loopback.
     if (navigator.clipboard) await navigator.clipboard.writeText(text());
@@ -100,7 +100,7 @@ export function copyButton(text, label = "Copy") {
       element.focus();
     }
     element.replaceChildren(icon("check"));
-    setTimeout(() => element.replaceChildren(icon("copy")), 1500);
-  }, { icon: "copy", kind: "ghost", iconOnly: true });
+    setTimeout(() => element.replaceChildren(icon(name)), 1500);
+  }, { icon: name, kind: "ghost", iconOnly: true });
   return element;
 }

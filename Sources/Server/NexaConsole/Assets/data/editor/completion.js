@@ -3,13 +3,14 @@
 import { TOKENS } from "../../core/literals.js";
 import { querySource } from "../queries.js";
 
-/** @typedef {"filter" | "fields" | "pipeline"} Language */
+/** @typedef {"filter" | "fields" | "pipeline" | "update"} Language */
 
 /** @param {string} names */
 const operators = (names) => names.trim().split(/\s+/).map((name) => `$${name}`);
 
 const FILTER = operators(`eq ne gt gte lt lte in nin exists regex options not and or nor all size
   elemMatch type mod text search date`);
+const UPDATES = operators(`set unset inc mul min max rename currentDate push addToSet pull pullAll pop`);
 const STAGES = operators(`match group sort project limit skip unwind lookup count addFields set unset
   sample sortByCount bucket facet replaceRoot replaceWith textSearch vectorSearch hybridSearch`);
 const EXPRESSIONS = operators(`sum avg min max count first last push addToSet stdDevPop percentile add
@@ -55,6 +56,7 @@ export function suggest(text, caret, language, fields) {
   if (!isKey) {
     if (language === "pipeline" && !inFilter && prefix[0] === "$") names = fields.map((name) => `$${name}`);
   } else if (language === "fields") names = fields;
+  else if (language === "update") names = stack.length > 1 ? fields : [...UPDATES, ...fields];
   else if (language === "pipeline" && stack.length <= 2) names = STAGES;
   else names = [...fields, ...inFilter ? FILTER : EXPRESSIONS];
   const matches = names.filter((name) => name.toLowerCase().replace(/^\$/, prefix[0] === "$" ? "$" : "")

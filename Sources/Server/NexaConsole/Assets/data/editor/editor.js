@@ -1,6 +1,7 @@
 // An editor for values in the shell's syntax: a transparent text area over a highlighted copy of
 // its text. The copy gives the editor its height, and the positions of the caret and of an error.
 
+import { isAbort } from "../../core/api.js";
 import { fill, h, uniqueId } from "../../core/dom.js";
 import { JsonError, parse } from "../../core/json.js";
 import { SYNTAX } from "../../core/literals.js";
@@ -87,18 +88,22 @@ export function jsonEditor({ label, value = "", placeholder, rows = 1, readOnly,
    */
   const insert = (text) => document.execCommand("insertText", false, text);
 
-  function oninput() {
+  function redraw() {
     fill(problem);
     area.removeAttribute("aria-invalid");
     close();
     paint();
+  }
+
+  function oninput() {
+    redraw();
     if (language) complete(false);
   }
 
   /** @param {KeyboardEvent} event */
   function onkeydown(event) {
     const { key } = event, hasModifier = event.ctrlKey || event.metaKey;
-    if (event.isComposing || readOnly) return;
+    if (event.isComposing || area.readOnly) return;
     if (key === "Enter" && (hasModifier || rows === 1 && !offer && !event.shiftKey)) {
       close();
       area.form?.requestSubmit();
@@ -130,11 +135,11 @@ export function jsonEditor({ label, value = "", placeholder, rows = 1, readOnly,
     throw new DOMException(error.message, "AbortError");
   }
 
-  /** @param {string} open The bracket that the value must start with; no text is an empty value. */
-  function read(open) {
+  /** @param {...string} open The brackets that the value may start with; no text is an empty value. */
+  function read(...open) {
     const text = area.value, start = text.length - text.replace(new RegExp(SYNTAX.blank), "").length;
-    if (start === text.length && language) return open === "{" ? new Map() : [];
-    if (text[start] !== open) reject(new JsonError(`expected ${open}`, text, start));
+    if (start === text.length && language) return open[0] === "{" ? new Map() : [];
+    if (!open.includes(text[start])) reject(new JsonError(`expected ${open.join(" or ")}`, text, start));
     try {
       return parse(text, true);
     } catch (error) {
@@ -148,10 +153,21 @@ export function jsonEditor({ label, value = "", placeholder, rows = 1, readOnly,
     text: () => area.value,
     object: () => /** @type {import("../../core/json.js").JsonObject} */ (read("{")),
     array: () => /** @type {import("../../core/json.js").JsonArray} */ (read("[")),
+    value: () => /** @type {import("../../core/json.js").JsonObject | import("../../core/json.js").JsonArray} */ (read("{", "[")),
+    /** Marks a syntax error, if there is one. */
+    check() {
+      try {
+        read(language === "pipeline" ? "[" : "{");
+      } catch (error) {
+        if (!isAbort(error)) throw error;
+      }
+    },
+    /** @param {boolean} isReadOnly */
+    setReadOnly: (isReadOnly) => void (area.readOnly = isReadOnly),
     /** @param {string} text */
     setText(text) {
       area.value = text;
-      oninput();
+      redraw();
     },
     /** @param {number} [offset] */
     focus(offset = 0) {
