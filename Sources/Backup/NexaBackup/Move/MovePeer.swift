@@ -43,6 +43,7 @@ package final class MovePeer {
     private let topology: Topology
     private var connection: ClientConnection?
     private var suspect: Endpoint?
+    private var hasConnected: Bool = false
 
     private var side: String { type == .moveOut ? "source" : "target" }
 
@@ -55,6 +56,8 @@ package final class MovePeer {
 
     /// Those that were given, and those of the members.
     var addresses: MessagePackValue { .array(topology.endpoints.prefix(32).map { .string($0.description) }) }
+    /// Whether a node has ever responded, even one that knows no leader.
+    var wasReached: Bool { hasConnected || topology.isClustered }
     var frameByteCountMax: Int { Int(connection?.serverInfo["max_frame"]?.intValue ?? 16 << 20) }
 
     @discardableResult
@@ -75,7 +78,7 @@ package final class MovePeer {
     private func send(_ type: MessageType, _ request: MessagePackValue) throws(MoveError) -> MoveFields {
         do throws(ClientError) {
             let leader: ClientConnection = try connect()
-            connection = leader
+            (connection, hasConnected) = (leader, true)
             let reply: Reply = try leader.request(type, request)
             guard reply.type == .success else { throw .refused(Refusal(payload: reply.payload)) }
             return MoveFields(reply.payload)

@@ -40,8 +40,8 @@ package struct Mover {
         (self.source, self.patience, self.notify, self.isInterrupted) = (source, patience, notify, isInterrupted)
     }
 
-    package func status() throws(MoveError) -> Status {
-        let response: MoveFields = try source.run("status")
+    package func status(retries: Bool = true) throws(MoveError) -> Status {
+        let response: MoveFields = try retries ? read("status", from: source) : source.run("status")
         return Status(
             placement: try response.placement(), exists: response.flag("exists"), documentCount: try response.count("documents"))
     }
@@ -51,14 +51,14 @@ package struct Mover {
     ) throws(MoveError)
         -> Outcome
     {
-        let status: MoveFields = try source.run("status")
+        let status: MoveFields = try read("status", from: source)
         if let known = try status.placement(), known.phase == .released {
             guard
                 known.peerSecret.isEmpty == false
                     || target.addresses.arrayValue?.contains(where: { known.peer.contains($0.stringValue ?? "") }) == true
             else { throw .refused("the database has moved to \(known.peer.joined(separator: ",")): give that cluster as --host") }
         } else {
-            try target.run("check", ["source": status.map, "skips_users": .bool(skipsUserCheck)])
+            _ = try read("check", from: target, ["source": status.map, "skips_users": .bool(skipsUserCheck)])
         }
         var (copyCount, restarts, hasAdvanced) = (1, false, false)
         var (released, fencedAt): (Placement?, ContinuousClock.Instant?)
@@ -121,12 +121,36 @@ package struct Mover {
     /// - Parameter forgets: the source stops redirecting, too.
     package func dropCopy(_ released: Placement, target: MovePeer, forgets: Bool) throws(MoveError) {
         try adopt(released, on: target)
-        try source.run("drop", ["ticket": .uint(released.ticket), "forgets": .bool(forgets)])
+        try drop(released, forgets: forgets)
     }
 
     /// As `dropCopy`, for a target that is gone.
-    package func forget(_ released: Placement) throws(MoveError) {
-        try source.run("drop", ["ticket": .uint(released.ticket), "forgets": true])
+    package func forget(_ released: Placement) throws(MoveError) { try drop(released, forgets: true) }
+
+    private func drop(_ released: Placement, forgets: Bool) throws(MoveError) {
+        var attemptCount: Int = 0
+        try retrying { () throws(MoveError) -> Bool in
+            attemptCount += 1
+            do throws(MoveError) {
+                try source.run("drop", ["ticket": .uint(released.ticket), "forgets": .bool(forgets)])
+            } catch {
+                // An attempt whose response was lost has removed the placement.
+                guard forgets, attemptCount > 1, error.cause == "superseded" else { throw error }
+            }
+            return true
+        }
+    }
+
+    /// A step that changes nothing. It fails at once for a cluster that was never reached, whose
+    /// address may be mistyped.
+    private func read(_ step: String, from peer: MovePeer, _ arguments: MessagePackValue = [:]) throws(MoveError) -> MoveFields {
+        var response = MoveFields([:])
+        func wasReached() -> Bool { peer.wasReached }
+        try retrying(while: wasReached) { () throws(MoveError) -> Bool in
+            response = try peer.run(step, arguments)
+            return true
+        }
+        return response
     }
 
     /// Returns when the target became the owner.
@@ -143,7 +167,9 @@ package struct Mover {
     }
 
     /// Repeats `body` until it returns true, or has failed for `patience` without advancing.
-    private func retrying(hasAdvanced: () -> Bool = { false }, _ body: () throws(MoveError) -> Bool) throws(MoveError) {
+    private func retrying(
+        hasAdvanced: () -> Bool = { false }, while isRetried: () -> Bool = { true }, _ body: () throws(MoveError) -> Bool
+    ) throws(MoveError) {
         var (failingSince, lastMessage): (ContinuousClock.Instant?, String?)
         while true {
             do throws(MoveError) {
@@ -151,7 +177,7 @@ package struct Mover {
             } catch {
                 if hasAdvanced() { failingSince = nil }
                 let since: ContinuousClock.Instant = failingSince ?? .now
-                guard error.isTransient, .now - since < patience else { throw error }
+                guard error.isTransient, isRetried(), .now - since < patience else { throw error }
                 if isInterrupted() { throw .interrupted }
                 if exchange(&lastMessage, with: error.description) != error.description { notify("retrying: \(error)") }
                 if exchange(&failingSince, with: since) != nil { usleep(100_000) }

@@ -68,7 +68,7 @@ struct Move: ParsableCommand {
             try run(mover, options, line)
         } catch let error as MoveError {
             Console.complain(error.description)
-            if to != nil, !abort, let placement = try? mover.status().placement { explainRemainder(placement) }
+            if to != nil, !abort, let placement = try? mover.status(retries: false).placement { explainRemainder(placement) }
             guard case .node(let cause, _) = error else { throw ToolExit.failed }
             throw ToolExit.code(for: cause)
         }
