@@ -2,6 +2,7 @@
 import json
 import os
 import random
+import subprocess
 import time
 import uuid
 
@@ -12,7 +13,7 @@ from rig import wire
 from rig.changes import Watcher
 from rig.gateway import Http
 from rig.moves import Steps, address, image, move, phase, run_move
-from rig.node import tool, tool_ok
+from rig.node import BINARY, environment, tool, tool_ok
 from rig.tenants import PASSWORD, add_user, limit, log_in, secure
 from rig.transaction_link import FEATURES
 from rig.waiting import holds, wait_until
@@ -459,3 +460,36 @@ def test_users_move_with_their_grants_in_the_database_and_no_others(pair):
         new.ok(wire.ALTER_USER, username="clerk", databases={"depot": "read"})
         move(target, source, **ROOT)
         assert grants(old) == {"root": None, "app": {"other": "write"}, "anywhere": None}
+
+
+def test_a_key_that_the_new_owner_has_revoked_stays_revoked_when_the_database_returns(pair):
+    source, target = pair
+    with secure(source) as old, secure(target) as new:
+        revoked = old.ok(wire.CREATE_USER, username="app", password=PASSWORD, role="write", databases={"shop": "write"})["api_key"]
+        move(source, target, **ROOT)
+        current = new.ok(wire.ALTER_USER, username="app", new_api_key=True)["api_key"]
+        move(target, source, **ROOT)
+    for key, code in ((revoked, "UNAUTHENTICATED"), (current, None)):
+        with source.wire() as link:
+            assert link.ask(wire.CONNECT, {"api_key": key}).code == code
+
+
+@pytest.mark.parametrize("side", ["source", "target"])
+def test_a_move_that_starts_without_a_leader_waits_for_one(make_node, cluster, side):
+    cluster = cluster()
+    single, leader = make_node("single").start(), cluster.wait_leader()
+    with (leader if side == "source" else single).wire() as link:
+        link.ok(wire.BATCH_WRITE, ORDERS, documents=[{"_id": 1}], w="majority")
+    survivor = next(node for node in cluster.nodes if node is not leader)
+    stopped = [node for node in cluster.nodes if node is not survivor]
+    for node in stopped:
+        node.kill()
+    source, target = (survivor, single) if side == "source" else (single, survivor)
+    command = [BINARY, "move", "shop", "--host", address(source), "--to", address(target)]
+    with subprocess.Popen(command, stderr=subprocess.PIPE, text=True, env=environment()) as mover:
+        assert f"retrying: the {side}" in mover.stderr.readline()
+        for node in stopped:
+            node.start()
+        cluster.wait_leader()
+        assert mover.wait(90) == 0, mover.stderr.read()
+    assert ask(cluster.wait_leader() if side == "target" else single, wire.COUNT).value["count"] == 1

@@ -99,7 +99,11 @@ package struct MoveSchema {
             guard merges || known.createdAt == user.createdAt else {
                 throw conflict("The target has another account named '\(user.name)': --merge-users gives it the grants")
             }
-            if !known.databases.isEmpty { changes[user.name] = known.replacingGrants(in: database, by: user.databases) }
+            guard !known.databases.isEmpty else { continue }
+            // An account that was left here for this database alone has outdated credentials: a key
+            // that the last owner has revoked must not become valid again.
+            let isLeftover: Bool = returns && known.createdAt == user.createdAt && known.confined(to: database) == known
+            changes[user.name] = isLeftover ? user : known.replacingGrants(in: database, by: user.databases)
         }
         guard present.count + users.count(where: { present[$0.name] == nil }) <= User.countMax else {
             throw DocumentError(.tooLarge, "A node holds at most \(User.countMax) users")
