@@ -274,10 +274,12 @@ def test_the_tools_create_and_find_databases_on_any_cluster(directory, tmp_path)
         run(name, "shell", "-e", "begin", "-e", "db.c.insert({_id: 1})", "-e", "commit")
     for name in ("loaded1", "loaded2"):
         run(name, "import", "c", str(records))
-    run("default", "import", "c", str(records))
-    run("default", "backup", "create", backups, "--name", "only")
-    for name in ("restored1", "restored2"):
-        run("default", "backup", "restore", backups, "only", "--into", name)
+    # A restore goes to the cluster of its original, whichever has fewer databases, and can be swapped in.
+    for name in ("loaded1", "loaded2"):
+        run(name, "backup", "create", backups + name, "--name", "only")
+    for name in ("loaded2", "loaded1"):
+        run(name, "backup", "restore", backups + name, "only", "--into", copy := name.replace("loaded", "restored"))
+        run(copy, "shell", "-e", f'db.renameDatabase("{name}", {{swap: true}})')
     assert [sorted(name[:-1] for name in names(node)) for node in (first, second)] == [["loaded", "restored", "typed"]] * 2
     for name in names(second):
         assert json.loads(run(name, "export", "c", "-", "--format", "jsonl"))["_id"] == 1

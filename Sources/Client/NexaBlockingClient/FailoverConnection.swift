@@ -52,7 +52,7 @@ package final class FailoverConnection {
     package var endpoint: Endpoint { current.endpoint }
 
     /// Whether that node redirects the databases that it has never had.
-    var hasDirectory: Bool { current.serverInfo["directory"] == true }
+    package var hasDirectory: Bool { current.serverInfo["directory"] == true }
 
     /// The user has interrupted the last request.
     package var isCancelled: Bool { (lastUsed ?? self).current.isCancelled }

@@ -75,12 +75,14 @@ extension Executor {
     /// What the request needs if its database does not exist.
     func directoryNeed(of type: MessageType, _ session: Session) -> DirectoryCache.Need {
         let isPlaced: Bool = transactionNumber.flatMap { session.transactions?[$0] }?.isPlaced.load(ordering: .relaxed) ?? false
+        // A restored database is created on the cluster that the tool has chosen, beside its original.
+        let staysHere: Bool = isPlaced || session.features.contains(.restore)
         return switch type {
         case .delete, .deleteByFilter, .dropCollection, .dropDatabase, .dropIndex, .dropChannel, .renameCollection,
             .renameDatabase,
             .alterCollection, .alterIndex, .alterDatabase:
             .read
-        default: messages.isWrite(type) ? (isPlaced ? .createHere : .createAnywhere) : .read
+        default: messages.isWrite(type) ? (staysHere ? .createHere : .createAnywhere) : .read
         }
     }
 

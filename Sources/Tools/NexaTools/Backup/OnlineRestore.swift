@@ -53,7 +53,9 @@ struct OnlineRestore: ParsableArguments {
         let target: Selection =
             source.collection == nil
             ? Selection(database: into!, collection: nil) : Selection(database: intoDatabase ?? source.database, collection: into)
-        let connection: FailoverConnection = try FailoverConnection(topology, readsFromLeader: true, notify: Console.note)
+        let configured: FailoverConnection = try FailoverConnection(topology, readsFromLeader: true, notify: Console.note)
+        // A new database goes to the cluster of its original, so that the two can be swapped.
+        let connection: FailoverConnection = configured.hasDirectory ? try configured.locate(source.database) : configured
         var copy: CollectionCopy = try CollectionCopy(
             source, at: "\(position) \(noTtl)", to: target, over: connection, addsMissing: missingOnly)
         copy.createsTTLIndexes = !noTtl
