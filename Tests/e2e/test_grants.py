@@ -81,6 +81,31 @@ def test_fields_that_make_a_request_another_one_need_its_rights(shop):
     assert app.ask(wire.SUBSCRIBE_CHANGES, {}).code == "FORBIDDEN"
 
 
+def test_only_a_role_that_could_remove_a_validator_restores_past_it(shop):
+    node, admin, _ = shop
+    admin.ok(wire.ALTER_COLLECTION, collection="orders", validator={"$jsonSchema": {"required": ["n"]}})
+    add_user(admin, "editor", "write_data")
+    add_user(admin, "owner", databases={"shop": "write"})
+    times = dict.fromkeys(("_created_at", "_updated_at"), "2026-01-02T03:04:05.000000")
+    batch = {"collection": "orders", "operations": [{"op": "create", "stored": wire.pack({"_id": "k", **times})}]}
+    for user in ("app", "editor"):
+        with log_in(node, user, features=["restore"]) as link:
+            channel = {"name": user, "sequence": 1, "source_offset": "1", "owner": link.ok(wire.OPEN_CHANNEL, collection="orders", name=user)["owner"]}
+            for response in (link.ask(wire.BATCH_WRITE, batch), link.ask(wire.CHANNEL_WRITE, batch | channel)):
+                assert "the role write" in response.value["error"]
+    with log_in(node, "owner", features=["restore"]) as link:
+        link.ok(wire.BATCH_WRITE, batch)
+    assert admin.ok(wire.COUNT, collection="orders")["count"] == 4
+
+
+def test_a_change_of_role_says_that_it_lifts_the_restriction(shop):
+    def change(*arguments):
+        return tool_ok("user", "role", "app", "read", *arguments, "--port", str(shop[0].port), env={"NEXADB_USER": "root", "NEXADB_PASSWORD": PASSWORD}).stderr
+    assert "ALL" not in change("--database", "shop=read")
+    assert "now has the role read in ALL databases" in change()
+    assert "ALL" not in change()
+
+
 def test_other_collections_are_hidden(shop):
     _, admin, app = shop
     for name in ("orders", "secrets"):

@@ -179,7 +179,7 @@ package struct BatchWriter {
         switch operation.operation {
         case .create where operation.isStored:
             guard request.takesStored, options.transaction == nil else {
-                throw BatchOperation.bad("stored", "'stored' needs the feature \"restore\", and no transaction")
+                throw BatchOperation.bad("stored", "'stored' needs the feature \"restore\", the role write and no transaction")
             }
             (options.usesIDField, options.keepsCreationTime) = (false, true)
             let incoming: IncomingDocument = try IncomingDocument(operation.data, usesIDField: false)

@@ -5,6 +5,7 @@ import NexaAccess
 import NexaDocumentModel
 import NexaDocuments
 import NexaTransactions
+import NexaWire
 
 /// The layout of responses (docs/reference/protocol.md, "Two dialects").
 package enum Dialect: String, Sendable {
@@ -103,6 +104,14 @@ package struct Session: Sendable {
         if isUnlimited { return true }
         guard let user, user == principal?.user.name else { return false }
         return database.map { $0.isEmpty || visibility.shows($0) } ?? true
+    }
+
+    /// Whether a batch may have `stored` documents. They bypass validators, so they need the role that
+    /// could remove a validator.
+    func mayRestore(into database: UnsafeRawBufferPointer) -> Bool {
+        guard features.contains(.restore) else { return false }
+        let scope: Scope = .database(String(decoding: database, as: UTF8.self))
+        return isUnlimited || Authorization.decide(principal, .batchWrite, needs: .write, in: scope) == .allowed
     }
 
     var writer: ResponseWriter { ResponseWriter(dialect) }

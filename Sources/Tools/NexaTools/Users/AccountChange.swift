@@ -81,11 +81,12 @@ enum AccountChange {
             }
             return Outcome(message: "Password changed successfully for user '\(name)'")
         case .setRole(let name, let role, let databases):
+            let note: String = catalog.view.users[name]?.wideningNote(grants: databases, role: role) ?? ""
             _ = try catalog.changeUser(name) { user in
                 user.role = role
                 user.databases = databases
             }
-            return Outcome(message: "User '\(name)' changed successfully")
+            return Outcome(message: "User '\(name)' changed successfully" + note)
         case .newKey(let name, let lifetime, let overlap):
             let (key, now) = (APIKey(), WallClock.system.microseconds())
             _ = try catalog.changeUser(name) {

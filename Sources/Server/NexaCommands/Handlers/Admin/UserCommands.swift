@@ -110,7 +110,7 @@ struct UserCommands {
         let overlap = try request.seconds("api_key_overlap_s", hasNewKey: key != nil)
         try call.applyWriteConcern(fields, node)
         try refuseLockout(.alter(password: password, role: role), of: name)
-        let others: String = otherAccounts(of: name)
+        let others: String = before.wideningNote(grants: databases, role: role) + otherAccounts(of: name)
         let hash = password.map { PasswordHash(of: $0).text }
         let now = WallClock.system.microseconds()
         let lsn = try node.store.catalog.changeUser(name, durability: fields.catalogDurability(node)) { user in

@@ -57,7 +57,7 @@ struct BatchWriteCommand: RequestHandler {
             request.upserts = try fields.flag(.upsert)
             request.options = try writeOptions(call, session)
             request.operation = operation
-            request.takesStored = session.features.contains(.restore)
+            request.takesStored = session.mayRestore(into: database)
             let result = try BatchWriter(worker).write(request)
             try respond(result, collection, call, session, output)
             return .responded(hold: result.lsn, commitCount: 1)

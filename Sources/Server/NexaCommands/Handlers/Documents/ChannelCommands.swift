@@ -65,7 +65,7 @@ struct ChannelCommands: RequestHandler {
                 items: operations.map { .operations($0) } ?? .documents(documents ?? Self.noItems), database: database,
                 collection: collection)
             request.options = try writeOptions(call, session)
-            request.takesStored = session.features.contains(.restore)
+            request.takesStored = session.mayRestore(into: database)
             return try ChannelWriter(worker).write(batch, request)
         }
         let entries: [MessagePackValue.Entry] = Self.progress(result.record) + [.init("repeated", .bool(result.isRepeated))]
