@@ -62,7 +62,7 @@ def test_the_constructors_are_those_that_the_shell_prints(console, node, api, na
     finally:
         terminal.child.close(force=True)
     calls = re.findall(r'"\w+": [A-Z]\w+\(".*"\)', printed)
-    assert len(calls) >= 4
+    assert len(calls) == len(TYPED)
     text = open_document(console, name, "d").input_value()
     assert [call for call in calls if call not in text] == []
 

@@ -113,6 +113,9 @@ group_browser() {
     want chromium command -v chromium
 }
 
+# The tests of the Connect page run its Python code.
+group_console() { for group in browser python_client; do "group_$group"; done; }
+
 group_javascript() {
     want nodejs command -v node
     want npm command -v npm

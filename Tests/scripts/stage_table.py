@@ -98,7 +98,7 @@ REST = [
     Stage("migrate", ("clients/python/test-migrate.sh",), setup="python_client", programs=("micromamba",), slots=2),
     Stage("odms", ("clients/python/test-odms.sh",), setup="odms"),
     Stage("langchain", ("clients/python/test-langchain.sh",), setup="langchain"),
-    Stage("console", ("Tests/console/run.sh",), setup="browser", programs=("chromium",)),
+    Stage("console", ("Tests/console/run.sh",), setup="console", programs=("chromium",)),
     Stage("released-programs", ("Tests/Released/check.sh", "programs"),
           ("build", "client-go-build", "client-java-build", "client-rust-build"), "released_programs", ("npm",)),
     Stage("round-trips", ("Tests/roundtrip/run.sh",),

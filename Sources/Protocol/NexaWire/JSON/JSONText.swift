@@ -21,7 +21,8 @@ package enum JSONText {
         case named
         /// All types as `mongoexport` writes them: relaxed Extended JSON, version 2.
         case mongoDB
-        /// A `TypedValue` is a call such as `ObjectId("...")`, which is not JSON, but which the shell reads back.
+        /// A `TypedValue` or a timestamp is a call such as `ObjectId("...")`, which is not JSON, but
+        /// which the shell reads back.
         case constructors
     }
 
@@ -269,6 +270,7 @@ private struct Writer {
             if style.forms == .constructors { return append(string: typed.constructor) }
             try writeForm(typed.extendedJSON)
         } else if type == -1, let timestamp = Timestamp(body), !style.isExact || timestamp.hasPlainYear {
+            if style.forms == .constructors { return append(string: "ISODate(\"\(timestamp.text)\")") }
             openSingle("$date")
             append("\"")
             timestamp.writeText(into: output)
