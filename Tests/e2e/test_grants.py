@@ -81,6 +81,21 @@ def test_fields_that_make_a_request_another_one_need_its_rights(shop):
     assert app.ask(wire.SUBSCRIBE_CHANGES, {}).code == "FORBIDDEN"
 
 
+@pytest.mark.parametrize("kind, arguments", [
+    ("CREATE", [{}]), ("READ", [1]), ("UPDATE", [1, {"n": 5}]), ("DELETE", [1]), ("BATCH_WRITE", [[{}]]), ("MULTI_READ", [[1]]),
+    ("UPDATE_BY_FILTER", [{"n": 1}, {"n": 5}]), ("DELETE_BY_FILTER", [{"n": 1}]), ("QUERY", [{}]), ("COUNT", [{}]), ("DISTINCT", ["n", {}]),
+    ("VECTOR_SEARCH", [[1, 0], 1])])
+def test_a_handle_needs_the_grant_on_its_own_database_and_no_other(shop, kind, arguments):
+    node, admin, _ = shop
+    admin.ok(wire.CREATE, collection="orders", data={"vector": [1, 0]})
+    with log_in(node, "app", database="default", features=["compact"]) as link:
+        handle = link.ok(wire.BIND, database="shop", collection="orders")["handle"]
+        assert link.ask(getattr(wire, kind), [handle, *arguments]).type == wire.SUCCESS
+        admin.ok(wire.ALTER_USER, username="app", databases={"default": "write"})
+        for options in ([], [{"database": "default"}]):
+            assert link.ask(getattr(wire, kind), [handle, *arguments, *options]).code == "FORBIDDEN"
+
+
 def test_only_a_role_that_could_remove_a_validator_restores_past_it(shop):
     node, admin, _ = shop
     admin.ok(wire.ALTER_COLLECTION, collection="orders", validator={"$jsonSchema": {"required": ["n"]}})

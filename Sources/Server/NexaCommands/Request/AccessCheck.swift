@@ -101,7 +101,8 @@ struct AccessCheck {
             return (fields.asksForDatabases ? .node : .anyCollection(of: fields.requestedDatabase(session)), nil)
         case .createDatabase, .dropDatabase: return (.database(namedDatabase(session)), nil)
         case .create: return (try isSet(.createDatabase) ? .database(namedDatabase(session)) : scope(names), nil)
-        case .read, .update, .delete, .multiRead, .query, .count, .vectorSearch, .textSearch, .hybridSearch:
+        case .read, .update, .delete, .multiRead, .query, .count, .distinct, .updateByFilter, .deleteByFilter, .vectorSearch,
+            .textSearch, .hybridSearch:
             return (scope(names), nil)
         case .batchWrite where !fields.has(.operations): return (scope(names), nil)
         case .batchWrite:
@@ -111,8 +112,7 @@ struct AccessCheck {
             // These also take the name from the field `name`, and no handle.
             guard try !isSet(.getDatabaseStats), let (database, name) = try? fields.requiredCollection(session) else { break }
             return (.collection(database, name), nil)
-        case .distinct, .aggregate, .materialize, .explain, .splitPoints, .updateByFilter, .deleteByFilter, .bind,
-            .subscribeChanges,
+        case .aggregate, .materialize, .explain, .splitPoints, .bind, .subscribeChanges,
             .describeCollection, .alterCollection, .renameCollection, .createIndex, .alterIndex, .dropIndex, .listIndexes,
             .openChannel, .channelWrite, .dropChannel, .queryToon, .exportToon, .importToon, .buildHNSWIndex:
             let names: CollectionNames = names
