@@ -193,6 +193,13 @@ def test_the_listed_index_can_be_created_again(node, link):
     assert f"nexadb_text_index_uses_total{labels} {index['uses']}\n" in node.http("/metrics")[1]
 
 
+def test_the_order_of_its_fields_does_not_make_another_index(link):
+    same = {"name": "title_text_body_text", "keys": ["body", "title"], "text": {"weights": {"title": 3}}}
+    assert ask(link, wire.CREATE_INDEX, "wares", **same)["name"] == same["name"]
+    for other in ({"text": {"weights": {"body": 3}}}, {"keys": ["title"]}, {"text": same["text"] | {"language": "german"}}):
+        assert link.ask(wire.CREATE_INDEX, {"collection": "wares"} | same | other).code == "CONFLICT"
+
+
 def test_an_export_prints_a_statement_that_recreates_the_index(node, tmp_path):
     exported = tool("export", "wares", str(tmp_path / "wares.jsonl"), "--port", str(node.port))
     statement, = [line.strip() for line in exported.stderr.splitlines() if line.strip().startswith("CREATE_INDEX")]

@@ -85,7 +85,7 @@ extension TextIndexDefinition: CatalogIndexDefinition {
     package func relation(to index: any CatalogIndex) throws(DocumentError) -> IndexRelation {
         guard let index = index as? TextIndex else { return .unrelated }
         guard index.isKept else { return .supersedes }
-        if index.definition.with(.latest) == with(.latest) { return .equivalent }
+        if isEquivalent(to: index.definition) { return .equivalent }
         throw DocumentError(
             .conflict, "A collection has at most one text index: drop '\(index.name)' first",
             details: [.init("index", .string(index.name))])

@@ -48,6 +48,13 @@ package struct TextIndexDefinition: Sendable, Equatable {
         return definition
     }
 
+    /// Ignores the analyzer's version, and the order of the fields, as MongoDB does. It lists them sorted,
+    /// so a migrated index may have another order than the program that declares it.
+    func isEquivalent(to other: TextIndexDefinition) -> Bool {
+        name == other.name && schema.language == other.schema.language
+            && schema.fields.sorted { $0.path < $1.path } == other.schema.fields.sorted { $0.path < $1.path }
+    }
+
     /// `name`, `keys` and `text`, as the catalog stores them and CREATE_INDEX accepts them.
     package var entries: [MessagePackValue.Entry] {
         let weights: [MessagePackValue.Entry] = schema.fields.map { .init($0.path, .int(Int64($0.weight))) }
