@@ -25,7 +25,8 @@ package enum MoveError: Error, CustomStringConvertible {
 
     var isTransient: Bool {
         guard case .node(let error, _) = self else { return false }
-        if cause == "phase" { return true }
+        // A leader returns the last two while it steps down, in a switchover or after a disk error.
+        if ["phase", "READ_ONLY", "STORAGE_FAILED"].contains(cause) { return true }
         return [.unavailable, .notLeader, .connectionLost, .writeConcernTimeout, .overloaded].contains(FailureClass(error))
     }
 

@@ -49,7 +49,7 @@ struct MoveInCommand: RequestHandler {
         }
         if !step.arguments.flag("skips_users"), let problem = try loginProblem(source, view.users) {
             throw DocumentError(
-                .conflict, problem + ": change that, or pass --skip-user-check", details: [.init("reason", "users")])
+                .conflict, problem + ", or pass --skip-user-check", details: [.init("reason", "users")])
         }
         return step.reply(current, at: max(view.lsn, engine.visibleLSN))
     }
@@ -58,12 +58,13 @@ struct MoveInCommand: RequestHandler {
     private func loginProblem(_ source: MoveFields, _ users: UserTable) throws(DocumentError) -> String? {
         let isRequired: Bool = node.authenticator.isRequired
         guard isRequired == source.flag("requires_login") else {
-            return "Only the \(isRequired ? "target" : "source") requires a login"
+            return "Only the \(isRequired ? "target" : "source") requires a login: give both the same `auth`"
         }
         let missing: [String] = try source.texts("users").filter { users[$0] == nil }
         guard isRequired, !missing.isEmpty else { return nil }
         return
             "The target lacks accounts that may use the database: \(printable(missing.joined(separator: ", "), characterCountMax: 300))"
+            + ". Create them there"
     }
 
     private func begin(_ step: MoveStep) throws(DocumentError) -> Reply {

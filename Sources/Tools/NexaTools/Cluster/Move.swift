@@ -68,6 +68,9 @@ struct Move: ParsableCommand {
             try run(mover, options, line)
         } catch let error as MoveError {
             Console.complain(error.description)
+            if case .node(let cause, "target") = error, cause.code == "UNAUTHENTICATED", toPasswordFile == nil {
+                Console.note("if the target has other credentials than the source, pass --to-user and --to-password-file")
+            }
             if to != nil, !abort, let placement = try? mover.status(retries: false).placement { explainRemainder(placement) }
             guard case .node(let cause, _) = error else { throw ToolExit.failed }
             throw ToolExit.code(for: cause)
@@ -100,6 +103,7 @@ struct Move: ParsableCommand {
             try mover.dropCopy(released, target: target, forgets: forget)
             if forget, !json { return Console.say("this cluster has forgotten the database '\(database)'") }
             show(forget ? nil : released, hasCopy: false, isAbsent: forget)
+            if !json { Console.note("the source has dropped its copy, and goes on redirecting") }
         } else {
             let start: ContinuousClock.Instant = .now
             var hasLagged: Bool = false
