@@ -18,6 +18,13 @@ def printed(*arguments: str) -> dict[str, str]:
     return {name.strip(): value.strip() for name, value in (line.split("=", 1) for line in shown.stdout.splitlines())}
 
 
+def test_a_node_starts_beside_the_variables_that_the_manual_exports():
+    exported = {name for page in PAGES for line in re.findall(r"\bexport (.*)", page.read_text()) for name in re.findall(r"NEXADB_\w+", line)}
+    settings = {"NEXADB_" + name.upper().replace("-", "_") for name in printed()}
+    assert "NEXADB_URI" in exported
+    tool_ok("serve", "--print-config", env=dict.fromkeys(exported - settings, "1"))
+
+
 def documented() -> dict[str, str]:
     """Names and defaults of the tables of docs/reference/configuration.md; a row may have several of both."""
     found: dict[str, str] = {}

@@ -148,3 +148,9 @@ def test_the_node_gets_equalities_to_route_by_and_a_projection():
 def test_an_invalid_stage_is_refused(shop, stage, cause):
     with pytest.raises(OperationFailure, match=cause):
         shop.items.watch([stage])
+
+
+def test_a_token_of_mongodb_is_lost_history(shop):
+    with pytest.raises(OperationFailure, match="from MongoDB") as raised:
+        shop.items.watch(resume_after={"_data": "826B40F1C2000000012B0429296E1404"})
+    assert raised.value.code == 286

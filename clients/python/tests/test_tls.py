@@ -154,6 +154,13 @@ def test_a_client_shows_its_certificate(node, name, authority, ca_file, flavour,
         play(flavour, f"nexadbs://127.0.0.1:{proxy.port}", name, tls_ca_file=ca_file, **files)
 
 
+def test_a_combined_file_without_its_key_is_named(node, name, authority, ca_file, tmp_path):
+    path = str(tmp_path / "cert.pem")
+    authority.issue_cert("client@example.com").cert_chain_pems[0].write_to_path(path)
+    with pytest.raises(ConfigurationError, match="has no private key"):
+        play(FLAVOURS[0], f"nexadbs://127.0.0.1:{node.port}", name, tls_ca_file=ca_file, tls_cert_file=path, tls_key_file=path)
+
+
 @pytest.mark.parametrize("flavour", FLAVOURS)
 def test_a_node_without_tls_is_no_endless_wait(node, name, flavour):
     with pytest.raises(ServerSelectionError):

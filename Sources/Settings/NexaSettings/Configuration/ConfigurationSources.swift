@@ -68,7 +68,7 @@ package enum ConfigurationSources {
     /// Variables that are no settings of a node: the file's name, and what only the tools and scripts read.
     private static let otherVariables: Set<String> = [
         configVariable, "NEXADB_BIN", "NEXADB_HISTORY", "NEXADB_USER", "NEXADB_PASSWORD", "NEXADB_TLS", "NEXADB_TLS_AUTHORITY",
-        "NEXADB_TLS_CLIENT_CERT", "NEXADB_TLS_CLIENT_KEY",
+        "NEXADB_TLS_CLIENT_CERT", "NEXADB_TLS_CLIENT_KEY", "NEXADB_URI",
     ]
 
     /// All settings as a file that `merge` reads back.

@@ -167,6 +167,7 @@ def test_a_unique_index_that_only_mongodb_can_build_is_not_safe(migrate, source)
         (["--from", "{mongodb}", "--to", "{nexadb}", "typo"], "the source has no typo"),
         (["--from", "{mongodb}", "--to", "{nexadb}/other", "shop"], "databases keep their names"),
         (["--from", "{mongodb}", "--to", "{nexadb}", "admin"], "one of MongoDB's own databases"),
+        (["--from", "{mongodb}", "--to", "{nexadb}?tls=true&tlsCertificateKeyFile=/missing.pem", "shop"], "cannot be used (/missing.pem"),
         (["--from", "{mongodb}&colour=red", "--to", "{nexadb}", "shop"], "Unknown option"),
         (["--from", "mongodb://ann:secret/secret@127.0.0.1:1", "--to", "{nexadb}", "shop"], "escape the user and password"),
         (["--from", "{mongodb}", "--to", "{nexadb}", "mongodb://ann:secret@127.0.0.1:1"], "mongodb://***@127"),

@@ -166,7 +166,7 @@ struct SubscriptionCommands {
     private func start(in database: String?, isLive: Bool) throws(DocumentError) -> (StreamPosition, SubscriptionMachine.Trust) {
         let (log, after): (ChangeLog, LogPosition?) = (node.changes.log, try fields.token())
         let token: StreamPosition? = try fields.resumeToken()
-        if token != nil, after != nil { throw RequestFields.badResumeToken }
+        if token != nil, after != nil { throw DocumentError.badField(.resumeAfter, "'resume_after' cannot be used with 'after'") }
         if token?.scanKey != nil, !isLive {
             throw DocumentError.badField(.resumeAfter, "'resume_after' is the token of a live query, and needs 'live'")
         }
@@ -204,11 +204,10 @@ extension RequestFields {
     func resumeToken() throws(DocumentError) -> StreamPosition? {
         guard let raw = raw(.resumeAfter) else { return nil }
         var reader = MessagePackReader(raw)
-        guard let bytes = try? reader.readBinBytes(), let position = ResumeToken.decode(bytes) else { throw Self.badResumeToken }
+        guard let bytes = try? reader.readBinBytes(), let position = ResumeToken.decode(bytes) else {
+            throw DocumentError.badField(
+                .resumeAfter, "'resume_after' must be a resume_token that NexaDB has returned, unchanged")
+        }
         return position
-    }
-
-    fileprivate static var badResumeToken: DocumentError {
-        DocumentError.badField(.resumeAfter, "'resume_after' must be a resume_token and cannot be used with 'after'")
     }
 }

@@ -6,6 +6,7 @@ import logging
 import os
 import ssl
 import threading
+from pathlib import Path
 
 from ..errors import ConfigurationError
 from ..options import ClientOptions
@@ -83,6 +84,9 @@ class TlsFiles:
             context.check_hostname = False
             context.verify_mode = ssl.CERT_NONE
         if self._options.tls_cert_file is not None:
+            # OpenSSL would report a key that does not match.
+            if key_file == cert_file and b"PRIVATE KEY-----" not in Path(cert_file or "").read_bytes():
+                raise ValueError("the file has no private key: append it to the certificate")
             # Without a password, OpenSSL would prompt for one at the terminal.
             context.load_cert_chain(cert_file or "", key_file, password="" if is_reload else None)
         return context

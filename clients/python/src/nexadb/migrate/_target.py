@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import threading
 from typing import Any
 
@@ -43,6 +44,8 @@ def _is_transient(error: NexaError) -> bool:
 
 class Target:
     def __init__(self, uri: str, databases: list[str]):
+        # The application's connection string has PyMongo's name for a certificate with its key.
+        uri = re.sub(r"(?i)(?<=[?&])tlsCertificateKeyFile=([^&]*)", r"tlsCertFile=\1&tlsKeyFile=\1", uri)
         try:
             self._client = NexaClient(uri, verbatim=True)
         except ConfigurationError as error:

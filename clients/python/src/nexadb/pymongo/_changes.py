@@ -6,7 +6,7 @@ from bson import Timestamp
 
 from ..types import Document
 from ._commands import check_fields, document_in
-from ._errors import BAD_VALUE, NO_MATCHING_DOCUMENT, failure, unsupported
+from ._errors import BAD_VALUE, HISTORY_LOST, NO_MATCHING_DOCUMENT, failure, unsupported
 from ._event_filter import BEFORE, OPERATIONS, SUBJECT, EventFilter
 from ._event_projection import EventProjection
 from ._values import Decoder, pack
@@ -97,6 +97,10 @@ def _stages(pipeline: list[Document]) -> tuple[list[Document], list[EventProject
 def _position(options: Document) -> bytes | None:
     token = document_in(options, "resumeAfter") or document_in(options, "startAfter")
     try:
-        return bytes.fromhex(token["_data"]) if token else None
+        position = bytes.fromhex(token["_data"]) if token else None
     except (KeyError, TypeError, ValueError):
         raise failure(BAD_VALUE, f"{token!r} is not a resume token") from None
+    # MongoDB's tokens begin with its tag for a timestamp, and NexaDB's with a small version number.
+    if position and position[0] == 0x82:
+        raise failure(HISTORY_LOST, "the resume token is from MongoDB, whose history was not migrated: start a new stream without it")
+    return position
