@@ -6,7 +6,8 @@ import pytest
 
 from rig import wire
 from rig.cluster import SMALL, Cluster, ClusterNode, admin, create, ids
-from rig.node import Node, StartFailed, tool, tool_ok
+from rig.mistakes import copy_of, move, refusal, replace, revert_in_place, salvage_at
+from rig.node import Node, tool, tool_ok
 from rig.ports import free_ports
 from rig.waiting import holds
 
@@ -19,35 +20,6 @@ def write(node, *keys, w="majority"):
             create(link, "orders", key, options={"w": w})
 
 
-def copy_of(node, target: Path) -> Path:
-    """Leaves the node stopped."""
-    node.stop()
-    return shutil.copytree(node.data, target, ignore=shutil.ignore_patterns("ballast"))
-
-
-def replace(node, copy: Path):
-    shutil.rmtree(node.data)
-    shutil.copytree(copy, node.data)
-
-
-def revert_in_place(node, copy: Path):
-    """Like the snapshot of a volume, after which no file has another inode than it records."""
-    owner = (node.data / "owner").rename(node.data.with_suffix(".owner"))
-    replace(node, copy)
-    (node.data / "commit-point").unlink(missing_ok=True)
-    owner.replace(node.data / "owner")
-
-
-def move(c, *nodes):
-    """Gives stopped nodes new addresses, in the settings of all."""
-    for node, port in zip(nodes, free_ports(len(nodes)), strict=True):
-        old, node.fixed_port = node.address, port
-        node.advertised = node.address
-        for other in c.nodes:
-            other.options = [option.replace(old, node.address) for option in other.options]
-            other.follows = node.address if other.follows == old else other.follows
-
-
 def store_members(c):
     tool_ok("cluster", "remove", c[0].address, "--name", "n3")
     tool_ok("cluster", "add", c[0].address, "--name", "n3", "--address", c[2].address)
@@ -57,12 +29,6 @@ def store_members(c):
 def wait_healthy(c):
     c.wait(lambda: all(node.votes() for node in c.nodes) and admin(c[0], "cluster", "status").returncode == 0, "a healthy cluster", every=0.1)
     return c.wait_leader()
-
-
-def refusal(node) -> str:
-    with pytest.raises(StartFailed) as failed:
-        node.start()
-    return failed.value.output
 
 
 @pytest.fixture
@@ -148,12 +114,7 @@ def test_a_directory_that_a_release_wrote_alone_keeps_its_data_and_wins_no_elect
 
 
 def salvage(node, _):
-    """Damages the record of the write `kept`."""
-    [segment] = [path for path in (node.data / "wal").glob("*.wal") if b"kept" in path.read_bytes()]
-    with open(segment, "r+b") as file:
-        file.seek(segment.read_bytes().index(b"kept"))
-        file.write(b"lost")
-    assert "truncated the log" in tool_ok("check", "--salvage-log", str(node.data)).stdout
+    assert "truncated the log" in salvage_at(node, b"kept")
 
 
 def replace_by_release(node, copy):

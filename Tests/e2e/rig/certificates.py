@@ -33,6 +33,14 @@ class Authority:
                 str(certificate), "-days", str(days), f"-{digest}", "-extfile", str(extensions))
         return certificate, key
 
+    def renew(self, identity: tuple[Path, Path]) -> tuple[Path, Path]:
+        """A certificate for the key and names of one that any authority's `sign` has returned."""
+        old, key = identity
+        certificate = self.directory / f"{self.name}-{old.name}"
+        openssl("x509", "-req", "-in", str(old.with_suffix(".csr")), "-CA", str(self.ca), "-CAkey", str(self.key), "-CAcreateserial",
+                "-out", str(certificate), "-days", "2", "-extfile", str(old.with_suffix(".ext")))
+        return certificate, key
+
     def sign_from(self, name: str, start: float, seconds: int = 864_000) -> tuple[Path, Path]:
         """As `sign`, valid from `start` in Unix seconds. In OpenSSL 3.0 only `ca` takes a start date."""
         first, last = (time.strftime("%Y%m%d%H%M%SZ", time.gmtime(each)) for each in (start, start + seconds))

@@ -55,7 +55,7 @@ class Files:
 def reach(node: Node, client: Files) -> Node:
     """Makes `node.wire()`, and so the rig's own requests, use the client's present files and log in."""
     def connect(**options: float) -> wire.Wire:
-        link = wire.Wire(node.port, tls=client.context(), **options)
+        link = wire.Wire(node.port, host=node.ip, tls=client.context(), **options)
         link.ask(wire.CONNECT, {"dialect": "plain"})
         return link
     node.wire = connect

@@ -9,6 +9,13 @@
  *   PAGECACHE_SLOW     "all": every sync of the log takes 1 ms; "failure": the one that fails takes 10 ms
  *   PAGECACHE_LAZY     writing what is there already leaves a page as it is, for tests of the test: as if the process had only synced again
  *
+ * A test can also pick the moment, by creating one of these files in PAGECACHE_STATE. The call
+ * that fails removes it.
+ *
+ *   log-sync           fails the next fdatasync that has pages of a log segment to write
+ *   table-sync         fails the next such fdatasync of a table
+ *   table-write-back   fails the next sync_file_range of a table, and not the fdatasync after it
+ *
  * A written page is DIRTY. A sync makes it CLEAN, and a failed one LOST: reads show it, no sync writes it, and it is gone when the cache is.
  * All of it outlives the process, as the real cache does. Nothing is synced in earnest, and zeros take no space. rig/pagecache.py does what
  * happens while the process is down. */
@@ -33,7 +40,7 @@ struct followed {
     ino_t inode;
     uint8_t *pages;
     int disk;
-    int is_log;
+    int is_log, is_table;
 };
 
 static struct followed files[FILE_COUNT];
@@ -48,6 +55,7 @@ static ssize_t (*real_pwrite)(int, const void *, size_t, off_t);
 static int (*real_open)(const char *, int, ...);
 static int (*real_fdatasync)(int);
 static int (*real_fsync)(int);
+static int (*real_sync_file_range)(int, off64_t, off64_t, unsigned);
 static int (*real_fallocate)(int, off_t, off_t);
 
 __attribute__((constructor)) static void begin(void) {
@@ -55,6 +63,7 @@ __attribute__((constructor)) static void begin(void) {
     real_open = dlsym(RTLD_NEXT, "open");
     real_fdatasync = dlsym(RTLD_NEXT, "fdatasync");
     real_fsync = dlsym(RTLD_NEXT, "fsync");
+    real_sync_file_range = dlsym(RTLD_NEXT, "sync_file_range");
     real_fallocate = dlsym(RTLD_NEXT, "posix_fallocate");
     root = getenv("PAGECACHE_ROOT");
     state = getenv("PAGECACHE_STATE");
@@ -90,10 +99,13 @@ static void follow(int fd, const char *path, int is_new) {
         file->inode = status.st_ino;
         snprintf(name, sizeof name, "%s/%lu.pages", state, (unsigned long)status.st_ino);
         int pages = real_open(name, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+        int is_unknown = pages >= 0 && lseek(pages, 0, SEEK_END) == 0;
         if (pages < 0 || ftruncate(pages, PAGE_COUNT)) abort();
         file->pages = mmap(NULL, PAGE_COUNT, PROT_READ | PROT_WRITE, MAP_SHARED, pages, 0);
         if (file->pages == MAP_FAILED) abort();
         close(pages);
+        /* A file that was written without this library is on the disk. */
+        for (off_t i = 0; is_unknown && i * PAGE < status.st_size && i < PAGE_COUNT; i++) file->pages[i] = CLEAN | HAS_BYTES;
         snprintf(name, sizeof name, "%s/%lu.disk", state, (unsigned long)status.st_ino);
         file->disk = real_open(name, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
         if (file->disk < 0) abort();
@@ -104,6 +116,7 @@ static void follow(int fd, const char *path, int is_new) {
     }
     size_t length = strlen(path);
     file->is_log = length > 4 && !strcmp(path + length - 4, ".wal");
+    file->is_table = length > 4 && !strcmp(path + length - 4, ".sst");
     pthread_mutex_unlock(&lock);
 }
 
@@ -148,6 +161,24 @@ static int has_dirty_pages(const struct followed *file, off_t last) {
     return 0;
 }
 
+static int take_trigger(const char *trigger) {
+    char name[4096];
+    snprintf(name, sizeof name, "%s/%s", state, trigger);
+    return unlink(name) == 0;
+}
+
+int sync_file_range(int fd, off64_t offset, off64_t count, unsigned flags) {
+    pthread_mutex_lock(&lock);
+    struct followed *file = find(fd);
+    pthread_mutex_unlock(&lock);
+    if (!file || !file->is_table || !(flags & SYNC_FILE_RANGE_WAIT_AFTER) || !take_trigger("table-write-back"))
+        return real_sync_file_range(fd, offset, count, flags);
+    for (off_t i = offset / PAGE; i * PAGE < offset + count; i++)
+        if ((file->pages[i] & STATE) == DIRTY) file->pages[i] = LOST | HAS_BYTES;
+    errno = fail_number;
+    return -1;
+}
+
 int fdatasync(int fd) {
     pthread_mutex_lock(&lock);
     struct followed *file = find(fd);
@@ -157,7 +188,8 @@ int fdatasync(int fd) {
     if (fstat(fd, &status)) abort();
     off_t last = status.st_size / PAGE < PAGE_COUNT ? status.st_size / PAGE : PAGE_COUNT - 1;
     pthread_mutex_lock(&lock);
-    int fails = file->is_log && has_dirty_pages(file, last) && ++sync_count == fail_at;
+    int fails = file->is_log && has_dirty_pages(file, last) && (++sync_count == fail_at || take_trigger("log-sync"));
+    fails |= file->is_table && has_dirty_pages(file, last) && take_trigger("table-sync");
     pthread_mutex_unlock(&lock);
     const char *slow = getenv("PAGECACHE_SLOW");
     if (slow && file->is_log && strcmp(slow, "all") == 0) usleep(1000);

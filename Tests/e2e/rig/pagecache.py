@@ -35,6 +35,11 @@ class PageCache:
         return {"LD_PRELOAD": str(self.library), "PAGECACHE_ROOT": str(self.data), "PAGECACHE_STATE": str(self.state),
                 "PAGECACHE_FAIL": str(fail_at), "PAGECACHE_SEED": str(seed), **self.settings}
 
+    def arm(self, trigger: str) -> Path:
+        """Makes one call fail, as pagecache.c lists. The returned file exists until it has."""
+        (self.state / trigger).touch()
+        return self.state / trigger
+
     def drop(self) -> int:
         """The system gives up clean pages: what a failed sync had lost is gone now. Gives the number of such pages."""
         return self._revert(LOST, lambda: True)

@@ -12,7 +12,7 @@ from .node import tool, tool_ok
 from .workload import Workload
 
 
-def default_cluster(directory: Path, network: Network) -> Cluster:
+def default_cluster(directory: Path, network: Network | None) -> Cluster:
     """Three nodes whose only settings are their names, addresses and directories, and a scrub that
     does not make `Scene.corrupt` wait for a day."""
     c = Cluster(directory, network=network)

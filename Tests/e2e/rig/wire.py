@@ -82,8 +82,11 @@ def request(message_type: int, value, **options) -> bytes:
 class Wire:
     """One connection: `send` and `recv` apart, so that tests can pipeline, or `ask` for one of each."""
 
-    def __init__(self, port: int, timeout: float = RESPONSE_SECONDS, receive_buffer: int | None = None, tls=None, host: str = "127.0.0.1"):
+    def __init__(self, port: int, timeout: float = RESPONSE_SECONDS, receive_buffer: int | None = None, tls=None, host: str = "127.0.0.1",
+                 source: str | None = None):
         self.socket = socket.socket(socket.AF_INET, socket.SOCK_STREAM)
+        if source:
+            self.socket.bind((source, 0))
         if receive_buffer:
             self.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, receive_buffer)
         self.socket.settimeout(timeout)
