@@ -1,10 +1,11 @@
-// What arrives over HTTP: whole requests, their path, parameters, headers, tokens and body, and the
-// responses of etcd, S3 and a trace collector.
+// What arrives over HTTP: whole requests, their path, parameters, headers, tokens and body, also
+// compressed, and the responses of etcd, S3 and a trace collector.
 
 import HTTPTypes
 import NIOCore
 import NIOHTTP1
 import NexaCluster
+import NexaCompression
 import NexaServer
 import NexaTelemetry
 import NexaTransactions
@@ -36,6 +37,10 @@ public func fuzzHTTP(_ data: UnsafePointer<UInt8>, _ count: Int) -> CInt {
         _ = (Acceptance(text).quality(of: "application/json"), EntityTag.Condition(text), Preference(text))
         _ = HostCheck(listensOn: "127.0.0.1", allowedHosts: ["db.example"]).accepts(text)
         _ = (TraceContext(traceparent: input.bytes), PositionToken(text: text))
+        if let position = UploadPosition(offset: text) { precondition(UploadPosition(offset: position.offset) == position) }
+    case "z":
+        inflate(input.bytes, GzipDecoder())
+        inflate(input.bytes, ZstdDecoder(windowLogMax: 23, advice: ""))
     case "i":
         _ = (IDType.allCases.map { $0.key(input.text) }, AmbiguousID(input.text, keepsTypes: true))
     case "c":
@@ -80,6 +85,18 @@ public func fuzzHTTP(_ data: UnsafePointer<UInt8>, _ count: Int) -> CInt {
     default: return -1
     }
     return 0
+}
+
+/// A step that neither consumes nor produces would make the reader of a body spin.
+private func inflate(_ body: UnsafeRawBufferPointer, _ codec: any DecompressionCodec) {
+    var (rest, room, byteCount) = (body, [UInt8](repeating: 0, count: 4096), 0)
+    while !rest.isEmpty, byteCount < 1 << 20 {
+        let step = room.withUnsafeMutableBytes { codec.decompress(rest, into: $0) }
+        guard step.fault == nil else { return }
+        precondition(step.consumed + step.produced > 0)
+        rest = UnsafeRawBufferPointer(rebasing: rest[step.consumed...])
+        byteCount += step.produced
+    }
 }
 
 private struct HealthyFollower: AdminSource {

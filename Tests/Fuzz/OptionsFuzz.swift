@@ -3,6 +3,7 @@
 
 import ArgumentParser
 import NexaBlockingClient
+import NexaDocumentModel
 import NexaIndexes
 import NexaShellText
 import NexaStorage
@@ -69,8 +70,18 @@ private func readRequest(_ letter: Unicode.Scalar, _ payload: UnsafeRawBufferPoi
         _ = NormalizedQuery(QueryParts(fields)).map { ($0.text, $0.advice?.text) }
         let user = try UserRequest(payload)
         _ = (try? user.username(), try? user.password("password"), try? user.databases(for: user.role() ?? .read))
-        let options = try CollectionOptions(fields, payload, known: CollectionOptions.settingFields + ["to", "drop_target"])
-        _ = (try? options.validator(replacing: nil), try? options.renameTarget(from: "d"))
+        let known = CollectionOptions.settingFields + ["to", "drop_target", "swap", "move_grants"]
+        let options = try CollectionOptions(fields, payload, known: known)
+        _ = (try? options.settings(replacing: CollectionSettings()), try? options.renameTarget(from: "d"))
+        _ = try? options.databaseRename()
+        _ = findValue("limits", in: payload).map { try? TenantLimits(requested: MessagePackValue(decoding: $0)) }
+        if let token = findValue("snapshot", in: payload).flatMap({ try? SnapshotToken(field: $0) }) {
+            precondition(
+                MessagePackValue.binary(token.encoded).encoded().withUnsafeBytes { try? SnapshotToken(field: $0) } == token)
+        }
+        if let records = findValue("record_sizes", in: payload).flatMap({ try? SourceRecords(sizes: $0, itemCount: 6) }) {
+            precondition((0..<6).allSatisfy { records.record(of: $0).contains($0) })
+        }
     }
 }
 

@@ -82,7 +82,7 @@ private final class Store {
             let validator = try Validator(["$jsonSchema": MessagePackValue(decoding: bytes)])
             let document = try worker.read(things, key: Self.bytes("k"), at: .max, mayBlock: true, transaction: nil)!
             try validator?.check(document, replacing: nil, worker.budget)
-        case "p": _ = try PagePosition(bytes, of: 1, valueCount: 2)
+        case "p": _ = try PagePosition(bytes, valueCount: 2) { $0 == 1 }
         default: break
         }
     }

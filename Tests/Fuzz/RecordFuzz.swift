@@ -1,6 +1,6 @@
 // What a node or a witness stores besides documents: catalog records, text index manifests, vector
-// centroids, remembered results, rollback files and cluster state. Also requests to a witness,
-// sealed frames and the bounds of an index scan.
+// centroids, remembered results, channels, rollback files and cluster state. Also requests to a
+// witness, sealed frames, the bounds of an index scan and the times in a TTL index.
 
 import CSupport
 import Logging
@@ -27,6 +27,8 @@ public func fuzzRecord(_ data: UnsafePointer<UInt8>, _ count: Int) -> CInt {
     case "t": try? readTextManifest(input.packed)
     case "v": try? readCentroids(input.packed)
     case "o": input.packed.withUnsafeBytes(readOutcome)
+    case "n": roundTrip(input.array, { try? ChannelRecord(decoding: $0) }, \.encoded)
+    case "z": readTime(input.bytes)
     case "r": try? readRollbackFile(input.array)
     case "h": roundTrip(sealed("NXCOORD\n", input.array), CoordinationFile.decode, CoordinationFile.encode)
     case "s":
@@ -101,6 +103,7 @@ private func put(_ value: [UInt8], as key: [UInt8]) {
 
 private func readCatalogRecord(_ value: UnsafeRawBufferPointer) {
     roundTrip(Array(value), { User(name: "u", storedValue: $0) }, \.storedValue)
+    roundTrip(Array(value), { (try? MessagePackValue(decoding: $0)).flatMap(RecallRecord.init) }, { $0.stored.encoded() })
     _ = CatalogRecord.bytes(of: 1).withUnsafeBytes { CatalogLoader.collection(id: $0, value: value, namedAt: 1)?.options }
     for method in methods.all {
         for id in [indexID, .max] {
@@ -110,6 +113,14 @@ private func readCatalogRecord(_ value: UnsafeRawBufferPointer) {
             index.removeKeys(from: WriteBatch(reserve: 256))
         }
     }
+}
+
+/// A TTL index finds an expired string by the prefix that its layout gives for its time.
+private func readTime(_ text: UnsafeRawBufferPointer) {
+    guard let (date, offset) = Timestamp.parse(text), let layout = TimeLayout(text, offset: offset ?? 0) else { return }
+    let prefix = layout.prefix(at: date.seconds)
+    // The sweep asks only for the prefixes of the present.
+    if (0..<1 << 33).contains(date.seconds) { precondition(text.starts(with: prefix.utf8)) }
 }
 
 private func readTextManifest(_ value: [UInt8]) throws {
