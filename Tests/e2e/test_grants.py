@@ -89,7 +89,7 @@ def test_a_handle_needs_the_grant_on_its_own_database_and_no_other(shop, kind, a
     node, admin, _ = shop
     admin.ok(wire.CREATE, collection="orders", data={"vector": [1, 0]})
     with log_in(node, "app", database="default", features=["compact"]) as link:
-        handle = link.ok(wire.BIND, database="shop", collection="orders")["handle"]
+        handle = link.ok(wire.BIND, database="shop", collection="orders")
         assert link.ask(getattr(wire, kind), [handle, *arguments]).type == wire.SUCCESS
         admin.ok(wire.ALTER_USER, username="app", databases={"default": "write"})
         for options in ([], [{"database": "default"}]):

@@ -10,7 +10,7 @@ import pytest
 import trustme
 from faces import FLAVOURS, client
 
-from nexadb import AsyncNexaClient, ServerSelectionError
+from nexadb import AsyncNexaClient, ConfigurationError, ServerSelectionError
 
 
 @pytest.fixture(scope="module")
