@@ -1,16 +1,11 @@
 """What a collection must contain, by the manual. Documents are never changed in place."""
-import random
-import uuid
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field, replace
-from datetime import UTC, datetime
-from decimal import Decimal
+from datetime import UTC, datetime, timedelta
 
-from nexadb import ObjectId
+from .keys import Key
 
-Key = int | str | uuid.UUID | ObjectId
-PAST, FUTURE = datetime(2001, 1, 1, tzinfo=UTC), datetime(2201, 1, 1, tzinfo=UTC)
-WORDS = [first + second for first in ("bak", "dol", "fim", "gur", "hex") for second in ("ab", "ok", "ip", "um")]
+NAMES = ("a", "b", "c")
 CASELESS = {"locale": "en", "strength": 2}
 VALIDATOR = {"$jsonSchema": {"required": ["n"], "properties": {"n": {"minimum": 0}}}}
 #: Every collection has these. They change the results of writes.
@@ -23,6 +18,7 @@ INDEXES = {
     "compound": {"keys": {"n": 1, "price": -1}},
     "multikey": {"keys": "tags"},
     "partial": {"keys": "price", "filters": {"n": {"$gte": 20}}},
+    "unusual": {"keys": {"rank": 1, "owner.$id": 1}},
     "geo": {"keys": {"place": "2dsphere"}},
     "text": {"keys": "body", "text": True},
     "vector": {"keys": "embedding", "vector": {"metric": "l2", "dimensions": 8}},
@@ -37,6 +33,9 @@ class Refusal(Exception):
 class Collection:
     documents: dict[Key, dict] = field(default_factory=dict)
     is_validated: bool = False
+    #: The records that its ingest channel has committed, and how many of them were dead letters.
+    offset: int = 0
+    rejected: int = 0
 
     def copy(self) -> "Collection":
         return replace(self, documents=dict(self.documents))
@@ -45,15 +44,16 @@ class Collection:
         return {key: each for key, each in self.documents.items() if predicate(each)}
 
     def is_duplicate(self, new: dict) -> bool:
-        login = new.get("login", "").lower()
-        return bool(login and self.where(lambda old: old.get("login", "").lower() == login and old["_id"] != new["_id"]))
+        login, key = new.get("login", "").lower(), Key(new["_id"])
+        return bool(login and self.where(lambda old: old.get("login", "").lower() == login and not key.is_of(old)))
 
     def put(self, new: dict, must_be_new: bool = False) -> None:
+        key = Key(new["_id"])
         faults = {"BAD_REQUEST": self.is_validated and new["n"] < 0,
-                  "DUPLICATE": self.is_duplicate(new) or (must_be_new and new["_id"] in self.documents)}
+                  "DUPLICATE": self.is_duplicate(new) or (must_be_new and key in self.documents)}
         if any(faults.values()):
             raise Refusal(*(code for code in faults if faults[code]))
-        self.documents[new["_id"]] = new
+        self.documents[key] = new
 
     def expire(self, key: Key) -> None:
         """At the end of the request that wrote the key."""
@@ -62,55 +62,23 @@ class Collection:
 
 
 def stored(document: dict) -> dict:
-    return {name: value for name, value in document.items() if name not in ("id", "_created_at", "_updated_at")}
+    """Without the server's fields. A document's own `id` stays."""
+    omitted = ("_created_at", "_updated_at", "id" if document.get("id") == document.get("_id") else "")
+    return {name: value for name, value in document.items() if name not in omitted}
 
 
 def differences(found: Iterable[dict], expected: dict[Key, dict]) -> list[tuple[dict | None, dict | None]]:
-    actual = {each["_id"]: stored(each) for each in found}
+    actual = {Key(each["_id"]): stored(each) for each in found}
     return [(actual.get(key), expected.get(key)) for key in actual | expected if actual.get(key) != expected.get(key)]
 
 
+def assert_same(found: Iterable[dict], expected: dict[Key, dict], context: object = "") -> None:
+    documents = list(found)
+    wrong = differences(documents, expected)
+    assert not wrong and len(documents) == len(expected), f"{context}: {len(wrong)} differ; found and expected: {str(wrong[:2])[:2000]}"
+
+
 def is_expired(document: dict) -> bool:
-    return document.get("expires", FUTURE) != FUTURE
-
-
-def key_of(number: int) -> Key:
-    """Every type of id, each beside the string that spells it."""
-    base = number // 6
-    key = (base - 5, uuid.UUID(int=base << 100), ObjectId(f"{base:024x}"))[number % 3]
-    return str(key) if number % 2 else key
-
-
-def valid_document(rng: random.Random, key: Key) -> dict:
-    return {"_id": key, "n": rng.randrange(40), "price": Decimal(rng.randrange(5000)) / 100, "tags": rng.sample(range(30), rng.randrange(3)),
-            "body": " ".join(rng.choices(WORDS, k=rng.randint(1, 3))), "place": [rng.randrange(-179, 180), rng.randrange(-80, 80)],
-            "embedding": [float(rng.randrange(100)) for _ in range(8)], "padding": rng.randbytes(20_000 if rng.random() < 0.005 else 20)}
-
-
-def any_fields(rng: random.Random) -> dict:
-    """Some are invalid, duplicate or expired."""
-    special = {"n": -1, "login": f"{rng.choice(['ann', 'ANN'])}{rng.randrange(30)}", "expires": rng.choice([PAST, FUTURE, FUTURE])}
-    return {name: value for name, value in special.items() if rng.random() < (0.08 if name == "n" else 0.3)}
-
-
-def condition(rng: random.Random, key: Key) -> tuple[dict, Callable[[dict], bool], dict]:
-    """A filter, its predicate, and the options that lead to its index."""
-    n, price, x = rng.randrange(40), Decimal(rng.randrange(50)), rng.randrange(-170, 160) + 0.5
-    return rng.choice([
-        ({"n": n, "price": {"$gt": price}}, lambda d: d["n"] == n and d["price"] > price, {"hint": "compound"}),
-        ({"tags": n}, lambda d: n in d["tags"], {"hint": "multikey"}),
-        ({"n": {"$gte": 30}, "price": {"$lt": price / 4}}, lambda d: d["n"] >= 30 and d["price"] < price / 4, {"hint": "partial"}),
-        ({"login": f"Ann{n}"}, lambda d: d.get("login", "").lower() == f"ann{n}", {"collation": CASELESS}),
-        ({"expires": {"$gte": PAST}}, lambda d: "expires" in d, {"hint": "ttl"}),
-        ({"place": {"$geoWithin": {"$box": [[x, -60.5], [x + 15, 60.5]]}}}, lambda d: x < d["place"][0] < x + 15 and abs(d["place"][1]) < 61, {}),
-        ({"$or": [{"_id": key}, {"tags": n}, {"n": n}]}, lambda d: d["_id"] == key or n in d["tags"] or d["n"] == n, {}),
-        ({"n": n}, lambda d: d["n"] == n, {"hint": "none"}),
-    ])
-
-
-def live_condition(rng: random.Random) -> tuple[dict, Callable[[dict], bool]]:
-    """Most match many documents. A live query takes no collation."""
-    n = rng.randrange(10, 30)
-    filters, predicate, options = condition(rng, key_of(n))
-    wide = [({"n": {"$lt": n}}, lambda d: d["n"] < n), ({"tags": {"$gte": n}}, lambda d: max(d["tags"], default=0) >= n), ({}, lambda _: True)]
-    return rng.choice(wide + [(filters, predicate)] * 2 * ("collation" not in options))
+    """Or about to be. All other documents outlive the run by hours."""
+    expires = document.get("expires")
+    return bool(expires) and (datetime.fromisoformat(expires) if isinstance(expires, str) else expires) < datetime.now(UTC) + timedelta(minutes=1)

@@ -1,16 +1,18 @@
-"""Filtered streams, live queries and named consumers, each checked against what it must deliver."""
+"""Change streams, live queries and named consumers, each checked against what it must deliver."""
+import collections
 import random
+from collections.abc import Callable
+from datetime import UTC, datetime, timedelta
 
 import nexadb
 
 from ..changes import LiveCopy
-from . import model
+from . import model, samples
+from .application import Application, anywhere
+from .keys import Key
 
 PATIENCE_MS = 60_000
-
-
-def anywhere(rng: random.Random, collection: nexadb.Collection) -> nexadb.Collection:
-    return collection.with_options(read_preference=rng.choice(["primary", "secondaryPreferred"]))
+CONSUMER = "copy"
 
 
 class FilteredStream:
@@ -28,24 +30,26 @@ class FilteredStream:
 
 
 class LiveQuery:
-    """Keeps a copy of a random query's result. A named consumer saves it with each acknowledgement."""
+    """Keeps a copy of a random query's result. A named consumer saves it with each
+    acknowledgement."""
 
     def __init__(self, rng: random.Random, collection: nexadb.Collection, consumer: str | None = None, after: tuple[int, int] | None = None) -> None:
         self.rng, self.collection, self.consumer = rng, collection, consumer
-        self.filters, self.predicate = model.live_condition(rng)
+        self.filters, self.predicate = samples.live_condition(rng)
         self.copy, self.saved = LiveCopy(), LiveCopy()
-        self.open(after=after)
+        self.open(anywhere(rng, collection) if consumer or after else collection, after=after)
 
-    def open(self, **start: object) -> None:
-        self.stream = anywhere(self.rng, self.collection).watch(filters=self.filters, live=True, consumer=self.consumer, **start)
+    def open(self, collection: nexadb.Collection, **start: object) -> None:
+        self.stream = collection.watch(filters=self.filters, live=True, consumer=self.consumer, **start)
         self.stream.open()
 
     def restart(self) -> None:
-        """Discards the events that are buffered, and a consumer also those that it has not acknowledged."""
+        """Discards the events that are buffered, and a consumer also those that it has not
+        acknowledged."""
         self.stream.close()
         if self.consumer:
             self.copy = self.saved.copy()
-        self.open(resume_after=None if self.consumer else self.stream.resume_token)
+        self.open(anywhere(self.rng, self.collection), resume_after=None if self.consumer else self.stream.resume_token)
 
     def acknowledge(self) -> None:
         self.stream.ack()
@@ -53,16 +57,16 @@ class LiveQuery:
 
     def take(self, timeout_ms: int) -> bool:
         if change := self.stream.next(timeout_ms):
-            self.copy.change(change.operation, change.key, change.document, change.before)
+            self.copy.change(change.operation, Key(change.key), change.document, change.before)
         return bool(change)
 
     def take_initial(self, count_max: int) -> None:
         for _ in range(self.rng.randint(1, count_max)):
             assert self.copy.is_ready or self.take(PATIENCE_MS), f"no `ready` for {self.filters}"
 
-    def catch_up(self, target: model.Collection) -> None:
+    def catch_up(self, app: Application) -> None:
         """Reads until the copy equals the model. Expired documents may await their delete."""
-        expected = target.where(self.predicate)
+        expected = app.model.get(self.collection.name, model.Collection()).where(self.predicate)
         while True:
             while self.take(0):
                 pass
@@ -70,3 +74,108 @@ class LiveQuery:
             if self.copy.is_ready and not wrong:
                 return
             assert self.take(PATIENCE_MS), f"{self.collection.name} {self.filters}: found and expected: {str(wrong[:2])[:2000]}"
+
+
+class Mirror:
+    """The collections as the database's change stream describes them."""
+
+    def __init__(self, app: Application) -> None:
+        self.collections: dict[str, dict[Key, dict]] = collections.defaultdict(dict)
+        #: The contents of collections that are about to come from another database, which has no
+        #: events here.
+        self.arriving: dict[str, dict[Key, dict]] = {}
+        self.stream = app.db.watch(read_preference="nearest")
+        self.stream.open()
+
+    def apply(self, change: nexadb.ChangeEvent) -> None:
+        documents = self.collections[change.collection]
+        if change.operation == "renameCollection":
+            # The user cannot see the other database, so a collection from there is renamed to
+            # itself.
+            source, target = change.collection, change.to[1]
+            del self.collections[source]
+            assert not self.collections[target], change
+            self.collections[target] = self.arriving.pop(target, {}) if source == target or source.startswith("tmp.swap.") else documents
+        elif change.operation == "dropCollection":
+            documents.clear()
+        elif change.operation == "dropDatabase":
+            assert not any(self.collections.values()), change
+        else:
+            old = documents.pop(Key(change.key), None)
+            assert (old is None) == (change.operation == "insert") and (change.before == old or change.collection not in model.NAMES), (change, old)
+            if change.operation != "delete":
+                documents[Key(change.key)] = change.document
+
+
+class Streams:
+    def __init__(self, app: Application, mirror: Mirror) -> None:
+        #: Its use depends on when events arrive, so it must not decide the steps.
+        self.rng, first = random.Random(app.rng.random()), app.db.collection(model.NAMES[0])
+        self.mirror = mirror
+        self.filtered = FilteredStream(self.rng, first, mirror.stream.resume_token)
+        self.consumer = LiveQuery(self.rng, first, consumer=CONSUMER)
+        self.live = self.live_query(app, first.name)
+        #: Read a little at a time, so that writes and faults occur before it is ready.
+        self.starting = self.live_query(app, first.name)
+
+    def live_query(self, app: Application, name: str) -> LiveQuery:
+        """A follower may not have the collection yet. During a move a position may be the wrong
+        cluster's, so it asks the leader."""
+        return LiveQuery(self.rng, app.db.collection(name), after=None if app.is_moving else app.db.position)
+
+    def backfill(self, app: Application, name: str) -> None:
+        """Continues the newer live query on any node. Once it is ready, it replaces the older
+        one."""
+        if self.rng.random() < 0.7:
+            self.starting.restart()
+        self.starting.take_initial(app.key_count // 5)
+        if self.starting.copy.is_ready:
+            self.live.stream.close()
+            self.live = self.starting
+            self.starting = self.live_query(app, name)
+
+    def acknowledge(self, app: Application, name: str) -> None:
+        """The consumer restarts from its stored position, which may be before `ready`."""
+        self.consumer.take_initial(app.key_count // 5)
+        self.consumer.acknowledge()
+        self.consumer.catch_up(app)
+        if self.rng.random() < 0.3:
+            self.consumer.stream.close()
+            assert {each["name"] for each in app.db.list_consumers()} - {"nexadb.move"} == {CONSUMER}
+            app.db.drop_consumer(CONSUMER)
+            self.consumer = LiveQuery(self.rng, app.db.collection(name), consumer=CONSUMER)
+            return
+        if self.rng.random() < 0.6:
+            self.consumer.acknowledge()
+        self.consumer.restart()
+
+    def follow(self, app: Application, _: str = "") -> None:
+        """The change stream, up to a marker, yields the model. Expired documents may await their
+        delete."""
+        app.db.collection("marker").put(0, {"value": (value := app.rng.random())})
+        self.consume(lambda: self.mirror.collections["marker"].get(Key(0), {}).get("value") == value)
+        for name in model.NAMES:
+            documents = (each for each in self.mirror.collections[name].values() if not model.is_expired(each))
+            model.assert_same(documents, app.model.get(name, model.Collection()).documents, name)
+        self.live.catch_up(app)
+
+    def expire(self, app: Application, name: str) -> None:
+        """A document is deleted when its time has come, in whichever zone that is written, and so
+        are all that expired before."""
+        time = datetime.now(UTC) + timedelta(milliseconds=100)
+        new = samples.valid_document(app.rng, key := app.key()) | {"expires": app.rng.choice([time, samples.in_any_zone(app.rng, time)])}
+        app.db.collection(name).put(key.argument, new)
+        app.model[name].documents.pop(key, None)
+        self.follow(app)
+        self.consume(lambda: key not in self.mirror.collections[name])
+        assert datetime.now(UTC) >= time
+        for other in model.NAMES:
+            for expired in [key for key, each in self.mirror.collections[other].items() if model.is_expired(each)]:
+                self.consume(lambda: expired not in self.mirror.collections[other])
+
+    def consume(self, is_done: Callable[[], bool]) -> None:
+        while not is_done():
+            change = self.mirror.stream.next(PATIENCE_MS)
+            assert change, "no change event in a minute"
+            self.filtered.expect(change)
+            self.mirror.apply(change)
