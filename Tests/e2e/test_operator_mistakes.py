@@ -261,6 +261,16 @@ def test_a_member_that_has_moved_counts_once_it_is_readdressed(cluster):
     write(c.wait(lambda: next(filter(Node.takes_writes, c.nodes[1:]), None), "a leader"), "b")
 
 
+def test_a_member_that_has_moved_finds_the_leader_through_a_follower(cluster):
+    c = cluster(3)
+    c.switchover()
+    c[2].stop()
+    move(c, c[2])
+    c[2].start()
+    tool_ok("cluster", "readdress", c[0].address, "--name", "n3", "--address", c[2].address)
+    wait_healthy(c)
+
+
 def test_an_operator_gives_up_a_member_for_which_a_newcomer_waits(cluster):
     c = cluster(3, "--failover", "off")
     write(c[0], "a")

@@ -37,6 +37,13 @@ extension ReplicaNode {
             following.detour = (nil, now + setup.options.deadAfter)
         }
         guard let due = following.detour?.probeAt, now >= due, let leader else { return }
+        // The response to a probe goes to the member's address, which a node that has moved does not
+        // have until the leader readdresses it. The leader does that only for its own follower.
+        if following.detour?.since == nil, configuration.member(setup.id)?.address != setup.address,
+            leader.address != following.address
+        {
+            return follow(leader.address, into: &effects)
+        }
         following.detour?.probeAt = now + setup.options.deadAfter
         probe(leader.node, into: &effects)
     }
