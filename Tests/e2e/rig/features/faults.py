@@ -88,8 +88,7 @@ class Faults(Scene):
         node.start()
 
     def repair_log(self, node: ClusterNode) -> None:
-        """The repair must discard committed records. It finds none if a flush has just covered
-        them."""
+        """Repeats itself if the damaged segment has just become obsolete, and needs no repair."""
         while True:
             self.wait_write(text := self.rng.randbytes(16), w=3)
             self.wait_write(w=3)
