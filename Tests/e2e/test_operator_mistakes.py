@@ -9,6 +9,7 @@ from rig.cluster import SMALL, Cluster, ClusterNode, admin, create, ids
 from rig.mistakes import copy_of, move, refusal, replace, revert_in_place, salvage_at
 from rig.node import Node, tool, tool_ok
 from rig.ports import free_ports
+from rig.scene import flush
 from rig.waiting import holds
 
 MAJORITY = {"w": "majority"}
@@ -259,6 +260,20 @@ def test_a_member_that_has_moved_counts_once_it_is_readdressed(cluster):
     wait_healthy(c)
     c[0].kill()
     write(c.wait(lambda: next(filter(Node.takes_writes, c.nodes[1:]), None), "a leader"), "b")
+
+
+@pytest.mark.parametrize("later", [(), ("d",)], ids=["idle", "writing"])
+def test_a_member_rejoins_after_a_salvage_of_records_that_its_tables_have(cluster, later):
+    c = cluster(3)
+    write(c[0], "a", "kept", "b", w=3)
+    flush(c[2])
+    write(c[0], *later, w=3)
+    c[2].kill()
+    salvage(c[2], None)
+    c[2].start()
+    wait_healthy(c)
+    write(c[0], "z", w=3)
+    assert ids(c[2], "orders") == ["a", "b", *later, "kept", "z"]
 
 
 def test_a_member_that_has_moved_finds_the_leader_through_a_follower(cluster):

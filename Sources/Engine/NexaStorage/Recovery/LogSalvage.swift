@@ -71,9 +71,10 @@ package enum LogSalvage {
                 end = readable
                 isLinked = true
             } else {
-                end = LogEnd(
-                    segmentID: 0, offset: 0, lsn: evidence.flushedLSN, chain: readable?.chain ?? LogChain.start,
-                    epoch: readable?.epoch ?? 0)
+                // The chain at the tables' end is lost with the records, unless the manifest has it.
+                // `LogChain.start` then stands for an unknown one.
+                let chain = evidence.mark.flatMap { $0.lsn == evidence.flushedLSN ? $0.chain : nil } ?? LogChain.start
+                end = LogEnd(segmentID: 0, offset: 0, lsn: evidence.flushedLSN, chain: chain, epoch: readable?.epoch ?? 0)
                 isLinked = false
             }
             segmentID = isLinked ? end.segmentID + 1 : max(ids.max() ?? 0, evidence.walLow, evidence.mark?.segmentID ?? 0) + 1

@@ -39,9 +39,8 @@ extension ReplicaNode {
         guard let due = following.detour?.probeAt, now >= due, let leader else { return }
         // The response to a probe goes to the member's address, which a node that has moved does not
         // have until the leader readdresses it. The leader does that only for its own follower.
-        if following.detour?.since == nil, configuration.member(setup.id)?.address != setup.address,
-            leader.address != following.address
-        {
+        // Its own settings may name the new address already, so the sign of a move is its suspension.
+        if following.detour?.since == nil, vote.standing == .suspended, leader.address != following.address {
             return follow(leader.address, into: &effects)
         }
         following.detour?.probeAt = now + setup.options.deadAfter

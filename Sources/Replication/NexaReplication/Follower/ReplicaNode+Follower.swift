@@ -3,6 +3,7 @@
 // upstream responds with a stream, a truncation or a snapshot.
 
 import NexaSystem
+import NexaWAL
 import NexaWire
 
 extension ReplicaNode {
@@ -210,7 +211,8 @@ extension ReplicaNode {
         case .snapshot:
             let common = log.history.commonPoint(end: log.end, other: welcome.history, otherEnd: welcome.end)
             guard common >= log.committed else { return refuseTruncation(welcome, at: common, into: &effects) }
-            if welcome.reason == HelloDecision.SnapshotReason.chain.rawValue {
+            // A salvaged log may have lost its chain, which is no evidence of another history.
+            if welcome.reason == HelloDecision.SnapshotReason.chain.rawValue, log.chain != LogChain.start {
                 markLogAsForeign(into: &effects)
                 if following.isDiverged { return refuseTruncation(welcome, at: 0, into: &effects) }
             }
