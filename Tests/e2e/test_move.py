@@ -474,6 +474,29 @@ def test_a_key_that_the_new_owner_has_revoked_stays_revoked_when_the_database_re
             assert link.ask(wire.CONNECT, {"api_key": key}).code == code
 
 
+@pytest.mark.parametrize("start", ["resume_after", "after"])
+def test_a_follower_that_has_missed_a_move_sends_a_stream_elsewhere(make_node, cluster, start):
+    c, other = cluster(), make_node("other").start()
+    assert insert(c[0], 1, w=3).type == wire.SUCCESS
+    if start == "after":
+        move(c[0], other)
+        c.wait_caught_up(c[2])
+    c[2].stop()
+    if start == "resume_after":
+        move(c[0], other)
+    move(other, c[0])
+    begun = ask(c[0], wire.SUBSCRIBE_CHANGES).value
+    position = {start: begun["resume_token"] if start == "resume_after" else [begun["epoch"], begun["lsn"]]}
+    for node in c.nodes[:2]:
+        node.freeze()
+    c[2].follows = None
+    refused = ask(c[2].start(), wire.SUBSCRIBE_CHANGES, **position)
+    assert refused.code == "STALE_READ"
+    for node in c.nodes[:2]:
+        node.thaw()
+    wait_until(lambda: ask(c[2], wire.SUBSCRIBE_CHANGES, **position).type == wire.SUCCESS, "the follower to catch up")
+
+
 @pytest.mark.parametrize("side", ["source", "target"])
 def test_a_move_that_starts_without_a_leader_waits_for_one(make_node, cluster, side):
     cluster = cluster()

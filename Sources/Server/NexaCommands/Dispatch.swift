@@ -123,9 +123,9 @@ extension Executor {
             return try SnapshotCommands(node: node).run(call, payload, output) { respondNotFound(call, lsn: 0, output) }
         case .snapshotHash: return .continuing(SnapshotHash(node.store))
         case .subscribeChanges:
-            if node.directory != nil {
-                try checkDirectory(forSubscriptionTo: subscriptions.changeFilter(session).database, &call)
-            }
+            let database: String? = try subscriptions.changeFilter(session).database
+            try checkArrival(forSubscriptionTo: database)
+            if node.directory != nil { try checkDirectory(forSubscriptionTo: database, &call) }
             return try subscriptions.subscribe(payload, session)
         case .unsubscribeChanges: return try subscriptions.unsubscribe()
         case .createConsumer, .advanceConsumer, .dropConsumer:

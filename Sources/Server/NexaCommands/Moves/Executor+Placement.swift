@@ -5,6 +5,7 @@ import NexaAccess
 import NexaCluster
 import NexaDocumentModel
 import NexaDocuments
+import NexaStorage
 import NexaSystem
 import NexaWire
 
@@ -48,6 +49,19 @@ extension Executor {
         }
         if placement.phase == .ready, let wait = try park(&call, forAtMost: Self.readyNanosecondsMax) { throw wait }
         throw redirect(database, placement)
+    }
+
+    /// A follower that has not reached the start of a stream may have missed a move to its cluster. It
+    /// would then refuse the token or redirect the client, and neither is retried.
+    func checkArrival(forSubscriptionTo database: String?) throws(DocumentError) {
+        guard let database, !replicationState.leads else { return }
+        let (known, token): (Placement?, StreamPosition?) = (catalog.view.placement(of: database), try fields.resumeToken())
+        let (isOwner, after): (Bool, LogPosition?) = (known?.servesReads ?? true, try fields.token())
+        let isRefused: Bool = token.map { isOwner && $0.generation > known?.generation ?? 0 } ?? !isOwner
+        guard isRefused, let start = token?.log.record ?? after, start.lsn > engine.visibleLSN else { return }
+        throw DocumentError(
+            .staleRead, "Database '\(database)' may have moved to this cluster, and this node has not received it yet",
+            details: [.init("retryable", .bool(true))])
     }
 
     /// Returns the error that executes a write again after it has met a fence.
