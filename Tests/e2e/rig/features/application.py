@@ -170,7 +170,7 @@ class Application:
 
     def tool(self, cluster: str, *arguments: object, code: int = 0, meanwhile: Callable[[], object] | None = None) -> str:
         """Runs a command against a cluster, and returns its output. It is repeated if its one
-        address or etcd is down."""
+        address or etcd is down, or if it reports that the leader's disk has failed."""
         def idle() -> None:
             self.pulse()
             note("waiting")
@@ -184,7 +184,7 @@ class Application:
                 process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=environment(self.site.tool_variables()))
             while process.poll() is None:
                 (meanwhile or idle)()
-            if process.returncode != UNREACHABLE:
+            if process.returncode != UNREACHABLE and not (process.returncode == 1 and "nexadb: STORAGE_FAILED" in path.read_text()):
                 break
         assert process.returncode == code, f"{command} exited with {process.returncode}:\n{path.read_text()}"
         return path.read_text()
