@@ -53,8 +53,8 @@ def test_requests_and_large_answers(secured, authority):
 
 def test_certificates_of_the_documented_recipe_are_taken_by_strict_clients(make_node, tmp_path):
     blocks = re.findall(r"```sh\n(.*?)```", (ROOT / "docs/operating/security.md").read_text(), re.S)
-    recipe, = [block for block in blocks if "openssl req" in block]
-    made = subprocess.run(["bash", "-ec", recipe], cwd=tmp_path, capture_output=True, text=True, timeout=30)
+    of_nodes, of_clients = [block for block in blocks if "openssl req" in block]
+    made = subprocess.run(["bash", "-ec", of_nodes + of_clients], cwd=tmp_path, capture_output=True, text=True, timeout=30)
     assert made.returncode == 0, made.stderr
     node = make_node("node", *options((tmp_path / "node.pem", tmp_path / "node.key"))).start()
     context = ssl.create_default_context(cafile=tmp_path / "ca.pem")
@@ -62,6 +62,10 @@ def test_certificates_of_the_documented_recipe_are_taken_by_strict_clients(make_
     for name in ("127.0.0.1", "localhost", "db1"):
         handshake(node.port, context, name=name).close()
     assert tool("ping", "--port", str(node.port), "--tls-ca", str(tmp_path / "ca.pem")).returncode == 0
+    mutual = make_node("mutual", *options((tmp_path / "node.pem", tmp_path / "node.key")), "--tls-ca", str(tmp_path / "ca.pem")).start()
+    ping = ("ping", "--port", str(mutual.port), "--tls-ca", str(tmp_path / "ca.pem"))
+    assert tool(*ping).returncode != 0
+    assert tool(*ping, "--tls-cert", str(tmp_path / "app.pem"), "--tls-key", str(tmp_path / "app.key")).returncode == 0
 
 
 def test_by_name_as_well_as_by_address(secured, authority):
