@@ -56,7 +56,11 @@ class Target:
             raise BadUsage(f"--to names the database {options.database}, but databases keep their names")
         if options.w not in (None, "majority") or options.durability == "os" or options.read_preference != "primary":
             raise BadUsage("--to cannot weaken w or durability, or have a read preference: a failover must not lose a checkpoint")
-        self._client.connect()
+        try:
+            self._client.connect()
+        except ConfigurationError as error:
+            # The TLS files are read only now.
+            raise BadUsage(f"--to: {error}") from None
 
     def close(self) -> None:
         self._closed.set()
