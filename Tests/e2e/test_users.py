@@ -1,4 +1,5 @@
 """Users, end to end: the command that makes them, existing clients that log in, what is refused, restarts and followers."""
+import shutil
 import time
 
 import pytest
@@ -184,6 +185,20 @@ def test_a_follower_knows_the_users_and_forgets_them_with_its_leader(guarded_clu
             wait_until(lambda: other.ask(wire.QUERY, {"collection": "c"}).code == "UNAUTHENTICATED")
         with as_user(follower) as other:
             assert other.ask(wire.CREATE_USER, {"username": "x", "password": "x"}).code == "NOT_LEADER"
+
+
+def test_a_member_with_an_empty_disk_does_not_call_a_password_wrong(guarded_cluster):
+    leader, follower = guarded_cluster(2, with_members=False).nodes
+    follower.kill()
+    shutil.rmtree(follower.data)
+    follower.options = [*follower.options, "--auth", "on"]
+    leader.freeze()
+    with follower.start().wire() as link:
+        assert link.ask(wire.CONNECT, ADMIN).code == "OVERLOADED"
+    leader.thaw()
+    wait_until(lambda: knows(follower, ADMIN["username"], ADMIN["password"]))
+    with follower.wire() as link:
+        assert link.ask(wire.CONNECT, ADMIN | {"password": "wrong"}).code == "UNAUTHENTICATED"
 
 
 def test_nodes_log_in_to_each_other_and_change_roles(guarded_cluster, secrets):

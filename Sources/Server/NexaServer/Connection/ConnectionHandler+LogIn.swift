@@ -7,6 +7,7 @@
 
 import NIOCore
 import NexaAccess
+import NexaCluster
 import NexaCommands
 import NexaDocumentModel
 import NexaDocuments
@@ -64,7 +65,13 @@ extension ConnectionHandler {
         case .wait(let until): wait(attempt, until)
         case .refused(let error):
             end(attempt)
-            refuse(error, requestID: attempt.requestID)
+            // A member with an empty disk knows no account until it has caught up. A client that
+            // believed its refusal would give up instead of asking the other members.
+            let lacksUsers: Bool = loop.node.store.catalog.view.users.isEmpty && !loop.node.replicationState.leads
+            let early = DocumentError(
+                .overloaded, "This node cannot verify the login: it has received no users from a leader",
+                details: [.init("retryable", .bool(true))])
+            refuse(lacksUsers ? early : error, requestID: attempt.requestID)
             if isReserved { drain() }
         case .accepted(let principal) where isReserved && !ReserveClaim.admits(principal.user.role):
             end(attempt)

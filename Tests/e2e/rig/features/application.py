@@ -144,7 +144,7 @@ class Application:
         return wait_until(lambda: self.admins[cluster].status()["replication"].get("leader"), f"a leader of {cluster}")
 
     def log_in(self, link: wire.Wire, **fields: object) -> None:
-        """By default with the certificate. A member with an empty disk has no users yet."""
+        """By default with the certificate. A member that is catching up may lack the user."""
         response = ask(link, wire.CONNECT, dialect="plain", database=self.database, **fields)
         if response.code == "UNAUTHENTICATED":
             raise Unavailable(response.value)
