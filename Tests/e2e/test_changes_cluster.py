@@ -4,7 +4,9 @@ import threading
 import time
 from functools import partial
 
-from rig import wire
+import pytest
+
+from rig import pagecache, wire
 from rig.background import Background
 from rig.changes import Watcher, ended, finish, replay, stored, write_at_random
 from rig.cluster import PATIENT
@@ -165,3 +167,22 @@ def test_the_death_of_the_leader_breaks_no_stream(cluster, rng):
     with leader.wire() as link:
         finish(link, "mortal")
     assert replay(follower.wait_end()).of("mortal") == stored(leader, "mortal")
+
+
+@pagecache.needs_compiler
+@pytest.mark.parametrize("leads", [True, False], ids=["leader", "follower"])
+def test_a_member_whose_log_has_failed_ends_its_streams(cluster, tmp_path, leads):
+    c = cluster(3)
+    victim = c[2]
+    cache = pagecache.PageCache(pagecache.build(tmp_path), victim.data, tmp_path / "cache")
+    victim.stop()
+    victim.env = (victim.env or {}) | cache.environment(0, 1)
+    victim.start()
+    c.wait_caught_up(victim)
+    if leads:
+        c.wait(lambda: victim.takes_writes() or tool("switchover", c.wait_leader().address, "--to", victim.name).returncode == 0, "the switchover")
+    with Watcher(victim, heartbeat_ms=100) as watcher, c.wait_leader().wire() as link:
+        cache.arm("log-sync")
+        link.ask(wire.CREATE, {"collection": "c", "data": {}})
+        end = watcher.wait_end(30)
+        assert (end.code, end.value["reason"]) == ("SUBSCRIPTION_LOST", "stale")

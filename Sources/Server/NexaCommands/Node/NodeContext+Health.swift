@@ -26,7 +26,9 @@ extension NodeContext {
 
     /// Neither a wrong clock, which is corrected, nor a vote that does not count affects a read.
     private var keepsUp: Bool {
-        replicationState.status?.problems.allSatisfy { problem in
+        // A node whose log has failed receives nothing more, but its replication reports no problem.
+        if logHasFailed { return false }
+        return replicationState.status?.problems.allSatisfy { problem in
             switch problem {
             case .clockSkew, .notAdmitted: true
             default: false
