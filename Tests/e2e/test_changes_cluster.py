@@ -186,3 +186,6 @@ def test_a_member_whose_log_has_failed_ends_its_streams(cluster, tmp_path, leads
         link.ask(wire.CREATE, {"collection": "c", "data": {}})
         end = watcher.wait_end(30)
         assert (end.code, end.value["reason"]) == ("SUBSCRIPTION_LOST", "stale")
+    with victim.wire() as link:
+        refused = link.ask(wire.SUBSCRIBE_CHANGES, {"resume_after": end.value["resume_token"]})
+        assert (refused.code, refused.value["reason"]) == ("STALE_READ", "stale")

@@ -123,6 +123,12 @@ extension Executor {
             return try SnapshotCommands(node: node).run(call, payload, output) { respondNotFound(call, lsn: 0, output) }
         case .snapshotHash: return .continuing(SnapshotHash(node.store))
         case .subscribeChanges:
+            // The reason sends clients to the leader, whatever their read preference.
+            guard !node.logHasFailed || !node.isStaleFollower else {
+                throw DocumentError(
+                    .staleRead, "The log of this node has failed, so it receives no more changes",
+                    details: [.init("reason", "stale"), .init("retryable", .bool(true))])
+            }
             let database: String? = try subscriptions.changeFilter(session).database
             try checkArrival(forSubscriptionTo: database)
             if node.directory != nil { try checkDirectory(forSubscriptionTo: database, &call) }

@@ -61,7 +61,7 @@ extension Executor {
         guard isRefused, let start = token?.log.record ?? after, start.lsn > engine.visibleLSN else { return }
         throw DocumentError(
             .staleRead, "Database '\(database)' may have moved to this cluster, and this node has not received it yet",
-            details: [.init("retryable", .bool(true))])
+            details: [.init("reason", "stale"), .init("retryable", .bool(true))])
     }
 
     /// Returns the error that executes a write again after it has met a fence.
