@@ -170,8 +170,8 @@ def test_the_death_of_the_leader_breaks_no_stream(cluster, rng):
 
 
 @pagecache.needs_compiler
-@pytest.mark.parametrize("leads", [True, False], ids=["leader", "follower"])
-def test_a_member_whose_log_has_failed_ends_its_streams(cluster, tmp_path, leads):
+@pytest.mark.parametrize("leads, fields", [(True, {"heartbeat_ms": 100}), (False, {})], ids=["leader", "follower"])
+def test_a_member_whose_log_has_failed_ends_its_streams(cluster, tmp_path, leads, fields):
     c = cluster(3)
     victim = c[2]
     cache = pagecache.PageCache(pagecache.build(tmp_path), victim.data, tmp_path / "cache")
@@ -181,7 +181,7 @@ def test_a_member_whose_log_has_failed_ends_its_streams(cluster, tmp_path, leads
     c.wait_caught_up(victim)
     if leads:
         c.wait(lambda: victim.takes_writes() or tool("switchover", c.wait_leader().address, "--to", victim.name).returncode == 0, "the switchover")
-    with Watcher(victim, heartbeat_ms=100) as watcher, c.wait_leader().wire() as link:
+    with Watcher(victim, **fields) as watcher, c.wait_leader().wire() as link:
         cache.arm("log-sync")
         link.ask(wire.CREATE, {"collection": "c", "data": {}})
         end = watcher.wait_end(30)

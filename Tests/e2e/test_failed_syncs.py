@@ -11,6 +11,7 @@ import shutil
 import pytest
 
 from rig import wire
+from rig.changes import Watcher
 from rig.node import StartFailed
 from rig.pagecache import PageCache, build, needs_compiler
 from rig.scale import scaled
@@ -132,3 +133,45 @@ def test_a_node_that_only_syncs_again_is_caught(make_node, tmp_path, library, rn
     with pytest.raises((AssertionError, StartFailed), match="are lost|is damaged"):
         for number in range(200):
             witness.run_round(number)
+
+
+CHANGES = {
+    "insert": (wire.CREATE, {"collection": "c", "data": {"n": 2}}),
+    "new collection": (wire.CREATE, {"collection": "new", "data": {}}),
+    "drop": (wire.DROP_COLLECTION, {"collection": "other"}),
+    "rename": (wire.RENAME_COLLECTION, {"collection": "other", "to": "renamed"}),
+    "index": (wire.CREATE_INDEX, {"collection": "other", "keys": {"n": 1}}),
+}
+JOIN = {"$lookup": {"from": "other", "localField": "n", "foreignField": "n", "as": "joined"}}
+READS = [
+    (wire.READ, {"key": "a"}), (wire.MULTI_READ, {"keys": ["a"]}), (wire.QUERY, {"filters": {"n": 1}}), (wire.COUNT, {}),
+    (wire.DISTINCT, {"field": "n"}), (wire.AGGREGATE, {"pipeline": [JOIN]}), (wire.LIST_INDEXES, {}),
+    (wire.COLLECTION_STATS, {}), (wire.DESCRIBE_COLLECTION, {}), (wire.LIST_CHANNELS, {}),
+]
+
+
+@needs_compiler
+@pytest.mark.parametrize("change", CHANGES)
+def test_no_read_waits_for_a_log_that_has_failed(make_node, tmp_path, library, change):
+    node = make_node()
+    cache = PageCache(library, node.data, tmp_path / "cache")
+    node.env = cache.environment(0, 1)
+    with node.start().wire() as link:
+        for collection in ("c", "other"):
+            assert link.ask(wire.CREATE, {"collection": collection, "data": {"_id": "a", "n": 1}}).type == wire.SUCCESS
+        cache.arm("log-sync")
+        assert link.ask(*CHANGES[change]).code == "STORAGE_FAILED"
+    allowed = {None} if change == "insert" else {None, "STORAGE_FAILED", "NO_SUCH_COLLECTION"}
+    requests = [(kind, fields | {"collection": name}) for kind, fields in READS for name in ("c", "other")]
+    requests += [(kind, {}) for kind in (wire.LIST_COLLECTIONS, wire.LIST_DATABASES, wire.GET_DATABASE_STATS,
+                                         wire.LIST_CONSUMERS, wire.LIST_USERS, wire.STATUS)]
+    for kind, fields in requests:
+        with node.wire() as link:
+            assert link.ask(kind, fields).code in allowed, (kind, fields)
+    with node.wire() as link:
+        assert link.ask(wire.READ, {"collection": "c", "key": "a"}).type == wire.SUCCESS
+    with Watcher(node, collection="c", live=True) as watcher:
+        if change == "insert":
+            assert [event["operationType"] for event in watcher.count(2)] == ["insert", "ready"]
+        else:
+            assert watcher.wait_end().code == "STORAGE_FAILED"

@@ -90,6 +90,25 @@ struct SubscriptionMachineTests {
         #expect(script.tick(0, oldest: 7) == .none)
     }
 
+    @Test func aLiveQueryThatWaitsForItsSnapshotStaysIdleUntilTheCommit() {
+        let position = Self.at(5, scanKey: [1])
+        let script = Script(position)
+        #expect(script.poll(9) == .offload)
+        script.machine.returned(hasEvents: true)
+        #expect(script.sent(position, .waiting(12)) == .wake(at: 12))
+        #expect(!script.machine.canAdvance(committed: 11))
+        #expect(script.machine.canAdvance(committed: 12))
+        #expect(script.machine.logFailed(isStale: false) == .fail)
+    }
+
+    @Test func aFailedLogEndsAStreamOnlyOnAMemberThatHasSentAll() {
+        let script = Script(Self.at(5))
+        #expect(script.machine.logFailed(isStale: true) == .none)
+        #expect(script.sent(Self.at(9), .caughtUp) == .none)
+        #expect(script.machine.logFailed(isStale: false) == .none)
+        #expect(script.machine.logFailed(isStale: true) == .end(.stale))
+    }
+
     @Test func aStaleNodeSendsNoHeartbeat() {
         let script = Script(Self.at(5), heartbeat: 500)
         #expect(script.sent(Self.at(5), .caughtUp) == .none)

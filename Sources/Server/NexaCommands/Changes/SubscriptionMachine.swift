@@ -71,6 +71,8 @@ package struct SubscriptionMachine {
         case wake(at: LSN)
         case heartbeat
         case end(SubscriptionEnd)
+        /// End with STORAGE_FAILED.
+        case fail
     }
 
     /// A new subscription may have been opened before the node learned of its leader.
@@ -81,6 +83,8 @@ package struct SubscriptionMachine {
     package private(set) var position: StreamPosition
     package private(set) var trust: Trust
     private var isBehind = false
+    /// The record that it last waited for.
+    private var awaitedLSN: LSN = 0
     private let heartbeatMilliseconds: UInt64?
     /// In milliseconds of the loop's clock.
     private let openedAt: UInt64
@@ -92,6 +96,10 @@ package struct SubscriptionMachine {
     }
 
     package mutating func wake() { if state == .idle { state = .ready } }
+
+    /// Whether a turn could advance it. A turn that cannot would keep it in the pool at every tick,
+    /// where it gets no heartbeat and is not ended.
+    package func canAdvance(committed: LSN) -> Bool { max(position.log.nextLSN, awaitedLSN) <= committed }
 
     /// `hasRecord`: whether a committed record of this node has that epoch.
     package mutating func poll(canSend: Bool, committed: LSN, hasRecord: (LogPosition) -> Bool) -> Action {
@@ -160,10 +168,17 @@ package struct SubscriptionMachine {
         return .heartbeat
     }
 
+    /// Nothing is committed after a failure of the WAL. A member sends the client elsewhere, even
+    /// without heartbeats. A live query that waits for its snapshot to commit would never be ready.
+    package func logFailed(isStale: Bool) -> Action {
+        guard state == .idle else { return .none }
+        return isStale ? .end(.stale) : position.scanKey != nil ? .fail : .none
+    }
+
     package mutating func end() { state = .ended }
 
     private mutating func sleep(until lsn: LSN) -> Action {
-        state = .idle
+        (state, awaitedLSN) = (.idle, lsn)
         return .wake(at: lsn)
     }
 }

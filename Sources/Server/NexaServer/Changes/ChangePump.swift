@@ -205,6 +205,9 @@ final class ChangePump {
         case .wake(let lsn): feed.wake(subscription.route, at: lsn)
         case .heartbeat: subscription.writer.write(marker: "heartbeat", at: subscription.machine.position, to: output)
         case .end(let reason): end(subscription, reason)
+        case .fail:
+            let message: String = "The log could not be written, so the initial matches of a live query cannot be committed"
+            end(subscription, with: DocumentError(.storageFailed, message))
         }
     }
 
@@ -311,7 +314,7 @@ final class ChangePump {
     func tick(_ now: UInt64) {
         guard !subscriptions.isEmpty, connection.machine.phase == .open else { return }
         let facts: ChangeScheduler.Facts = loop.changes.facts()
-        for subscription in subscriptions where subscription.machine.position.log.nextLSN <= facts.committed || !isAccessCurrent {
+        for subscription in subscriptions where subscription.machine.canAdvance(committed: facts.committed) || !isAccessCurrent {
             subscription.machine.wake()
         }
         if !isScheduled { pump() }
@@ -327,6 +330,7 @@ final class ChangePump {
                 subscription.machine.tick(
                     now, canSend: canSend, committed: facts.committed, oldestLSN: facts.oldestLSN, isStale: facts.isStale),
                 subscription)
+            if loop.node.logHasFailed { perform(subscription.machine.logFailed(isStale: facts.isStale), subscription) }
         }
         connection.flushEvents()
     }

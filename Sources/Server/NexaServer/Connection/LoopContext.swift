@@ -123,7 +123,8 @@ final class LoopContext {
             if index < connections.count { connections[index].tick(now) }
             index -= 1
         }
-        if node.replication != nil { releaseHeldResponses(isWake: false) }
+        // A failed WAL wakes nobody again, but a later response can depend on its last records.
+        if node.replication != nil || node.logHasFailed { releaseHeldResponses(isWake: false) }
         changes.endTick(port)
         tickCount &+= 1
         let generation: UInt64 = node.engine.pinGeneration
