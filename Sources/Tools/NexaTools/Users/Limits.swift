@@ -51,7 +51,8 @@ struct Limits: ParsableCommand {
     func run() throws {
         let changes = try changes()
         try ToolExit.guarded {
-            let connection = try node.connectForAccounts()
+            // The request replaces all limits, so those that stay must be current.
+            let connection = try node.connectForAccounts(readsFromLeader: !changes.isEmpty)
             let described: MessagePackValue? =
                 subject == .database
                 ? try connection.request(.getDatabaseStats, ["database": .string(name), "scan": false]).payload

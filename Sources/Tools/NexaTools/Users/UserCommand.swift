@@ -50,8 +50,10 @@ struct UserPlace: ParsableArguments {
 }
 
 extension NodeOptions {
-    func connectForAccounts() throws -> ClientConnection {
-        try ClientConnection.open(endpoint(), clientOptions(name: "nexadb-user").askingForPassword())
+    /// A change that a follower refuses goes to the leader. One that was sent is not repeated.
+    func connectForAccounts(readsFromLeader: Bool = false) throws -> FailoverConnection {
+        let topology = try Topology([endpoint()], clientOptions(name: "nexadb-user").askingForPassword())
+        return try FailoverConnection(topology, readsFromLeader: readsFromLeader, notify: Console.note)
     }
 }
 
