@@ -15,7 +15,7 @@ from rig import wire
 from rig.certificates import Authority, options
 from rig.cluster import Cluster, create
 from rig.manual import security_blocks
-from rig.node import BINARY, ROOT, StartFailed, environment, metric, tool
+from rig.node import BINARY, ROOT, StartFailed, environment, metric, tool, tool_ok
 from rig.waiting import wait_until
 
 ANN = {"username": "ann", "password": "ann pw"}
@@ -290,8 +290,28 @@ def test_a_node_refuses_to_start_with_settings_that_cut_it_off(cluster, tmp_path
         node.start()
     assert "requires TLS: set replication-tls" in refused_start_without(second, "--replication-tls")
     assert "certificate verify failed" in refused_start(second, "--replication-tls-ca", str(Authority(tmp_path, "other").ca))
-    restart(second, *options(authority.sign("misnamed", "DNS:db2")))
-    group.wait(lambda: "subjectAltName lacks IP:127.0.0.1" in second.output(), "error about the own certificate")
+    misnamed = options(authority.sign("misnamed", "DNS:db2"))
+    assert "does not name 127.0.0.1" in refused_start(second, *misnamed)
+    group.kill()
+    second.options += misnamed
+    second.start()
+    wait_until(lambda: "subjectAltName lacks IP:127.0.0.1" in second.output(), "error about the own certificate")
+
+
+def test_a_node_refuses_to_start_if_the_members_could_not_connect_to_it(cluster, tmp_path):
+    """Its own connections work, so it would follow, and a rolling restart would go on."""
+    root, other = Authority(tmp_path), Authority(tmp_path, "other")
+    issuer = Authority(tmp_path, "issuer", root)
+    certificate, key = issuer.sign("node")
+    certificate.write_text(certificate.read_text() + issuer.ca.read_text())
+    group = cluster(3, *options((certificate, key)), "--tls-mode", "allow", "--replication-tls", "--replication-tls-ca", str(root.ca))
+    third = group[2]
+    assert "tls-ca here must include the CA of the members" in refused_start(third, "--tls-ca", str(other.ca))
+    assert "lacks the extended key usage serverAuth" in refused_start(third, *options(root.sign("client", usages="clientAuth")))
+    assert "unable to get local issuer" in refused_start(third, *options(other.sign("stranger")))
+    assert "certificate has expired" in refused_start(third, *options(root.sign("expired", days=-1)))
+    third.options += ["--tls-ca", str(root.ca)]
+    third.start()
 
 
 def refused_start_without(node, flag: str) -> str:
@@ -301,3 +321,18 @@ def refused_start_without(node, flag: str) -> str:
     output = refused_start(node)
     node.options = before
     return output
+
+
+def test_users_and_limits_are_changed_through_a_follower(cluster, tmp_path):
+    group = cluster(3, "--auth", "transitional", "--failover", "off")
+    leader, follower, _ = group.nodes
+    (password := tmp_path / "password").write_text(ANN["password"])
+    through, ann = ("--host", follower.address), {"NEXADB_USER": "ann", "NEXADB_PASSWORD": ANN["password"]}
+    tool_ok("user", "add", "ann", "--role", "admin", "--new-password-file", str(password), *through)
+    group.wait_caught_up(follower)
+    tool_ok("user", "add", "app", "--role", "write", "--new-password-file", str(password), *through, env=ann)
+    tool_ok("limits", "user", "app", "--streams", "7", *through, env=ann)
+    tool_ok("limits", "user", "app", "--connections", "9", *through, env=ann)
+    with leader.wire() as link:
+        link.connect(**ANN)
+        assert link.ask(wire.LIST_USERS, {}).value["users"]["app"]["limits"] == {"max_streams": 7, "max_connections": 9}

@@ -32,6 +32,11 @@ package struct ClientTLS: Sendable {
         checksName = !isInsecure
     }
 
+    /// Why a server at `host` with this chain would be refused, as the end of "the certificate ...".
+    package func refusal(ofServer chain: CertificateChain, at host: String?) -> String? {
+        chain.refusal(by: context.current, isServer: true, host: host)
+    }
+
     /// Adds the first handler of a connection to `host`, which is a name or an address.
     package func addHandler(to channel: any Channel, host: String) throws {
         // TLS sends only names to the server, not addresses, and without the dot at the end of an absolute name.

@@ -52,6 +52,13 @@ package final class ServerTLS: Sendable {
     /// Of the certificate in the chain that expires first.
     package var validity: CertificateValidity? { context.current.validity }
 
+    package var chain: CertificateChain { context.current.ownChain }
+
+    /// Why a client with this chain would be refused, as the end of "the certificate ...".
+    package func refusal(ofClient chain: CertificateChain) -> String? {
+        chain.refusal(by: context.current, isServer: false, host: nil)
+    }
+
     /// The connections that were served without TLS.
     package var plaintextConnections: (open: Int, accepted: Int) { plaintextCount.withLockedValue { $0 } }
 

@@ -26,6 +26,8 @@ final class TLSContext: @unchecked Sendable {
     let pointer: OpaquePointer
     /// Of the certificate in the own chain that expires first; nil without an identity.
     private(set) var validity: CertificateValidity?
+    /// Empty without an identity.
+    private(set) var ownChain = CertificateChain()
 
     /// Where Debian, Red Hat, SUSE and others keep the authorities that they trust.
     private static let systemBundles = [
@@ -92,6 +94,7 @@ final class TLSContext: @unchecked Sendable {
                 index == 0
                 ? SSL_CTX_use_certificate(pointer, certificate) == 1 : nexa_ssl_add_chain_certificate(pointer, certificate) == 1
             guard isTaken else { throw TLSFailure("\(chain.setting): \(chain.path) is refused: \(ErrorQueue.takeReason())") }
+            ownChain.append(certificate)
             if let own = CertificateValidity(certificate), own.notAfter < validity?.notAfter ?? .max { validity = own }
         }
         try key.withPrivateKey { privateKey throws(TLSFailure) in

@@ -30,7 +30,7 @@ extension ConnectionHandler {
         if let fields = try? MessagePackValue(decoding: hello), let peer = MemberAccess(connect: fields) {
             authenticator.members.record(peer)
             if fields["check"] == .bool(true) {
-                MemberCheck.respond(to: peer, loop.node, into: machine.responses.bytes)
+                MemberCheck.respond(to: peer, fields, loop.node, into: machine.responses.bytes)
                 machine.drain()
                 return
             }

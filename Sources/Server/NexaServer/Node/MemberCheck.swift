@@ -2,8 +2,11 @@
 /// both directions. A rolling restart with settings that do not then ends at its first node, while
 /// the others still have a quorum.
 ///
-///     CONNECT {purpose: "replication", check: true, name, auth, username, password}
-///     SUCCESS {name, auth, username, replication_tls, can_log_in}, and the connection is closed
+///     CONNECT {purpose: "replication", check: true, name, auth, username, password, chain, host}
+///     SUCCESS {name, auth, username, replication_tls, can_log_in, chain, chain_refusal}
+///
+/// The connection is then closed. Its handshake tests one direction. For the other, each side
+/// verifies the other's certificate chain as it would if the member had connected.
 ///
 /// A node of a release without the check responds as to any replication CONNECT. A member that does
 /// not respond in time counts for nothing.
@@ -31,6 +34,8 @@ struct MemberCheck: Sendable {
     }
 
     private static let timeout: TimeAmount = .seconds(2)
+    /// A longer chain is not checked, so that the CONNECT stays within its size limit.
+    private static let chainByteCountMax: Int = ReplicationService.connectByteCountMax / 2
 
     private let node: NodeContext
     private let own: MemberAccess
@@ -106,7 +111,10 @@ struct MemberCheck: Sendable {
     }
 
     /// Writes the response to the check of `peer`, which has passed this node's log-in.
-    static func respond(to peer: MemberAccess, _ node: NodeContext, into output: OutputBytes) {
+    static func respond(to peer: MemberAccess, _ request: MessagePackValue, _ node: NodeContext, into output: OutputBytes) {
+        let refusal: String? = chain(in: request).flatMap {
+            node.replication?.tls?.refusal(ofServer: $0, at: request["host"]?.stringValue)
+        }
         let own: MemberAccess? = node.authenticator.members.own
         let role: Role? = own?.user.flatMap { node.store.catalog.view.users[$0]?.role }
         let canLogIn: Bool = role.map { $0 == .replication || $0 == .admin } ?? (own?.hasCredentials(of: peer) == true)
@@ -116,9 +124,20 @@ struct MemberCheck: Sendable {
             .init("auth", .string(node.configuration.authentication.rawValue)),
             .init("username", own?.user.map { .string($0) } ?? .null),
             .init("replication_tls", .bool(node.configuration.replicationTLS)), .init("can_log_in", .bool(canLogIn)),
-            .init("certificate", .bool(own?.usesCertificate == true)),
+            .init("certificate", .bool(own?.usesCertificate == true)), .init("chain", chain(of: node)),
+            .init("chain_refusal", refusal.map { .string($0) } ?? .null),
         ]).encode(into: output)
         output.endFrame(mark)
+    }
+
+    private static func chain(of node: NodeContext) -> MessagePackValue {
+        guard let bytes = node.tls?.chain.bytes, bytes.count <= chainByteCountMax else { return .null }
+        return .binary(bytes)
+    }
+
+    private static func chain(in fields: MessagePackValue) -> CertificateChain? {
+        guard case .binary(let bytes)? = fields["chain"] else { return nil }
+        return CertificateChain(bytes: bytes)
     }
 
     // MARK: Verdicts
@@ -159,6 +178,12 @@ struct MemberCheck: Sendable {
         if dialsTLS, node.tls == nil { return "connects with TLS: set tls-cert and tls-key here" }
         if !dialsTLS, node.tls?.allowsPlaintext == false {
             return "connects without TLS: set tls-mode allow here until every member has replication-tls"
+        }
+        if dialsTLS, let refusal = Self.chain(in: fields).flatMap({ node.tls?.refusal(ofClient: $0) }) {
+            return "has a certificate that \(refusal); tls-ca here must include the CA of the members"
+        }
+        if let refusal = fields["chain_refusal"]?.stringValue {
+            return "refuses the certificate of this node, which \(refusal); check its replication-tls-ca, and tls-cert here"
         }
         if node.authenticator.isRequired, fields["certificate"] == .bool(true), !node.configuration.tlsLogin {
             return "logs in by its certificate: set tls-login here"
@@ -208,6 +233,12 @@ struct MemberCheck: Sendable {
         ]
         if let user = own.user { fields.append(.init("username", .string(user))) }
         if let password = own.password { fields.append(.init("password", .string(String(decoding: password, as: UTF8.self)))) }
+        if let member = members.first(where: { $0.name == own.name }) {
+            // A member that has moved must start before its stored address can be changed.
+            let address: String = node.configuration.advertisedAddress ?? member.address
+            fields.append(.init("chain", Self.chain(of: node)))
+            if let (host, _) = ClusterMember.hostAndPort(address) { fields.append(.init("host", .string(host))) }
+        }
         let output = OutputBytes(capacity: 256)
         let mark = output.beginFrame(.connect)
         MessagePackValue.map(fields).encode(into: output)
