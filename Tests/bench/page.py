@@ -1,6 +1,6 @@
 """Runs the benchmarks that docs/reference/benchmarks.md reports, and writes their figures into it.
 
-It takes about two hours on an idle machine. A run that has finished is kept in .bench/page, so the
+It takes over two hours on an idle machine. A run that has finished is kept in .bench/page, so the
 command continues where it was interrupted; it starts again if the node or the machine has changed.
 The page's prose is written by hand: only what stands between `<!-- NAME -->` and `<!-- end -->` is
 replaced. A smoke run writes a copy of the page into the output directory. A baseline appears only
@@ -43,13 +43,22 @@ RUNS = {
     "http": ("http --only equal", ""),
     "import": ("import", ""),
     "streams": ("streams", ""),
+    "tenants": ("tenants", ""),
     "lag": ("replication --only lag", "--seconds 2"),
     "replicas": ("replicas", ""),
+    "moves": ("moves", ""),
+    "clusters": ("clusters", ""),
     "clients": ("", ""),
+    "channels": ("", ""),
 }
 #: The runs that a baseline joins.
 PAIRED = ("mixed", "shapes", "reports", "cached", "key-value", "vectors", "text")
 OPTIONS = [options.subset("--only", RUNS, "the runs to make now; the page is written once all exist"), options.BASELINE]
+
+
+def channels() -> str:
+    """The program exits with 1 if a ratio is low, which the page then shows."""
+    return subprocess.run([sys.executable, ROOT / "clients/bench/channels.py", "--pairs", "7"], stdout=subprocess.PIPE, text=True).stdout
 
 
 def measure(bench: Bench, name: str) -> dict:
@@ -57,6 +66,8 @@ def measure(bench: Bench, name: str) -> dict:
     given = bench.options
     if name == "clients":
         return {"versions": [], "results": [] if bench.quick else page_tables.client_rates(execute("make", "-s", "-C", ROOT, "bench-clients"))}
+    if name == "channels":
+        return {"versions": [], "results": [] if bench.quick else page_tables.channel_rates(channels())}
     benchmark, *arguments = RUNS[name][0].split()
     arguments += ["--quick"] if bench.quick else RUNS[name][1].split()
     if given.baseline and name in PAIRED:

@@ -16,6 +16,9 @@ from deployed_report import TARGET_MS, Step, best
 from report import Results, divide, figure, mebibytes, number, ratio, table
 
 SECTION = re.compile(r"^<!-- ([a-z-]+) -->\n(.*?)^<!-- end -->$", re.MULTILINE | re.DOTALL)
+CLIENTS = {"python": "Python", "javascript": "JavaScript", "swift": "Swift", "go": "Go", "java": "Java", "rust": "Rust"}
+FLOODS = {"scans": "scans of 100,000 documents", "batches": "batches of 1,000 documents", "index builds": "index builds",
+          "streams": "cursors over 100,000 documents", "change streams": "writes that all its connections watch"}
 SUITES = {"joins": "joins of two to eight collections", "wide": "groups and filters over 105 fields", "nested": "groups over nested events"}
 
 
@@ -46,6 +49,15 @@ def client_rates(output: str) -> list[dict]:
             {"client": "JavaScript", "connections": 1, "rate": next(each["value"] for each in scripted if each["name"] == "get, 256 in flight, median")},
             {"client": "Swift", "connections": 1, "rate": found(r"^get, 256 in flight +([\d,]+) 1/s")},
             *({"client": name.title(), "connections": 4, "rate": found(rf"^{name} +([\d,]+)")} for name in ("go", "java", "rust"))]
+
+
+def channel_rates(output: str) -> list[dict]:
+    """From the output of clients/bench/channels.py, which must have every client."""
+    rows = {name: [float(each.replace(",", "")) for each in figures]
+            for name, *figures in re.findall(r"^(\w+) +([\d,]+) +([\d,]+) +([\d.]+)", output, re.MULTILINE)}
+    if missing := CLIENTS.keys() - rows.keys():
+        raise OSError(f"channels.py has not measured {', '.join(sorted(missing))}:\n{output}")
+    return [{"client": title, **dict(zip(("plain", "channel", "ratio"), rows[name], strict=True))} for name, title in CLIENTS.items()]
 
 
 def peer(results: Results, name: str) -> str:
@@ -201,6 +213,41 @@ def clients(results: Results) -> list[str]:
     return table(["client", "connections", "reads/s"], ([each["client"], each["connections"], figure(each["rate"])] for each in results))
 
 
+def channels(results: Results) -> list[str]:
+    return table(["client", "bulk writer, documents/s", "channel, documents/s", "ratio"], (
+        [each["client"], figure(each["plain"]), figure(each["channel"]), figure(each["ratio"], ".2f")] for each in results))
+
+
+def tenants(results: Results) -> list[str]:
+    def flood(kind: str, runs: Results) -> list[str]:
+        (few, many), busiest = (runs.median("all", connections=count) for count in counts), runs.where(connections=counts[1])
+        return [FLOODS[kind], figure(few, ".1f"), figure(many, ".1f"), figure(divide(many, few), ".1f"), figure(busiest.median("read"), ".1f")]
+
+    counts, searches = sorted(results.distinct("connections", part="floods")), results.where(part="searches")
+    return [*table(["the idle node, % of a core", "resident, MiB"], (
+                [figure(each["percent"], ".1f"), figure(each["resident_mebibytes"])] for each in results.where(part="idle"))),
+            *table(["the other tenant's requests", *(f"p99 beside {count}, ms" for count in counts), "factor", f"p99 of reads beside {counts[1]}, ms"], (
+                flood(kind, runs) for (kind,), runs in results.groups("kind").items())),
+            *table(["search", *(f"{count:,} tenants, CPU µs" for count in searches.distinct("tenants"))], (
+                [name, *map(figure, runs.values("microseconds"))] for (name,), runs in searches.groups("search").items()))]
+
+
+def moves(results: Results) -> list[str]:
+    return table(["documents", "collections", "members of each cluster", "move, s", "pause, ms", "longest write, ms", "errors"], (
+        [figure(each["documents"]), figure(each["collections"]), each["members"], figure(each["seconds"], ".1f"),
+         *(figure(each[field]) for field in ("pause", "longest", "errors"))] for each in results))
+
+
+def clusters(results: Results) -> list[str]:
+    single = results.median("rate", clusters=1)
+    costs = {"create": "the first write of a new database, ms", "locate": "a client's first read of a database through another cluster, ms",
+             "node": "an idle node with 100 clusters listed, % of a core", "etcd": "etcd for each such node, % of a core"}
+    return [*table(["clusters", "documents/s", "of linear"], (
+                [count, figure(runs.median("rate")), figure(runs.median("rate") / single / count, ".2f")]
+                for (count,), runs in results.groups("clusters").items())),
+            *table(["cost of the directory", "result"], ([title, number(results.median(field))] for field, title in costs.items()))]
+
+
 def streams(results: Results) -> list[str]:
     def row(subscribers: int, cell: Results) -> list[str]:
         rates, delays = cell.where(part="throughput"), cell.where(part="latency")
@@ -218,7 +265,8 @@ def streams(results: Results) -> list[str]:
 TABLES: dict[str, Callable[[Results], list[str]]] = {
     "deployed": deployed, "mixed": mixed, "shapes": shapes, "reports": reports, "cached": documents, "small-cache": documents, "growth": growth,
     "values": values, "indexes": indexes, "key-value": key_value, "engine": engine, "transactions": transactions, "vectors": vectors, "text": text,
-    "http": http, "import": imports, "streams": streams, "lag": lag, "replicas": replicas, "clients": clients}
+    "http": http, "import": imports, "streams": streams, "tenants": tenants, "lag": lag, "replicas": replicas, "moves": moves,
+    "clusters": clusters, "clients": clients, "channels": channels}
 
 
 def sections(runs: dict[str, Results]) -> dict[str, list[str]]:

@@ -1,6 +1,8 @@
 """The generated parts of the page of benchmarks."""
 import sys
 
+import pytest
+
 from rig.node import ROOT
 
 sys.path.append(str(ROOT / "Tests/bench"))
@@ -23,3 +25,10 @@ def test_results_replace_only_their_section_and_reach_the_chart():
     assert text.startswith("Before.\n<!-- cached -->\n\n| workload |") and text.endswith("| by key | 2,000 | 4.00 | 900 | **0.90** |\n\n<!-- end -->\nAfter.\n")
     assert unused == ["lag"]
     assert headline.ratios(text) == {"MongoDB 7.0, queries": [4, 0.9]}
+
+
+def test_the_rates_of_channels_need_every_client():
+    lines = [f"{name:10}    225,510  1,259,415           1.17   0.90   1.50" for name in page_tables.CLIENTS]
+    assert page_tables.channel_rates("\n".join(lines))[0] == {"client": "Python", "plain": 225_510, "channel": 1_259_415, "ratio": 1.17}
+    with pytest.raises(OSError, match="has not measured rust"):
+        page_tables.channel_rates("\n".join([*lines[:-1], "rust       skipped: no cargo"]))
