@@ -99,6 +99,23 @@ def test_a_time_that_the_clock_showed_twice_is_refused_with_both_positions(lab, 
     assert lab.choices(twice) == [first, second]
 
 
+@pytest.mark.parametrize("takes_backup", [False, True])
+def test_a_restore_has_no_later_write_if_the_clock_went_back_a_little(lab, takes_backup):
+    start = time.time()
+    wait_until(lambda: time.time() > start + 2, "a time that is well after the first backup")
+    _, target = lab.write("b")
+    with Link(lab.node) as link:
+        link.put("c", "c", n=1)
+        lab.knobs[1] = -1
+    wait_restorable(lab.node)
+    lab.write("d")
+    if takes_backup:
+        lab.repository.ok("create", "--port", lab.node.port)
+    wait_until(lambda: time.time() - 1 > target + 0.2, "that time again")
+    lab.write("e")
+    assert not lab.steps() and lab.restored("--to", moment(target)) == "ab"
+
+
 def test_a_node_that_starts_or_is_restored_after_a_jump_can_be_restored_to_a_time(lab):
     lab.set_clock(YEAR)
     lsn, _ = lab.write("b")

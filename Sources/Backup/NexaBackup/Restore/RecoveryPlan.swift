@@ -136,6 +136,13 @@ package struct RecoveryPlan: Sendable {
         BackupManifest, LSN
     ) {
         let backup: BackupManifest = try base(named: name) { period.precedes($0, time) }
+        // If the clock went back by less than a step, this backup may have a later write.
+        if name == nil, let older = reader.timeline.backups.last(where: { period.precedes($0, time - ClockStep.tolerance) }),
+            older.lsn < backup.lsn, let lsn = try TimeSearch(for: time, in: period, after: older.lsn, reader).run(),
+            lsn < backup.lsn
+        {
+            return (try base(named: nil) { $0.lsn <= lsn }, lsn)
+        }
         let search = TimeSearch(for: time, in: period, after: backup.lsn, reader)
         if let lsn = try search.run() { return (backup, lsn) }
         if search.end == period.end.lsn { return (backup, search.end) }

@@ -10,6 +10,8 @@ import NexaWAL
 struct TimeSearch {
     /// A write may be dated this long before it is committed, as in a transaction.
     private static let commitDelayMax: Int64 = 600_000_000
+    /// Bounds the cost of `firstSpan` in a dense archive.
+    private static let extraSegmentCountMax: Int = 16
 
     private let reader: LogReader
     private let time: Int64
@@ -29,7 +31,7 @@ struct TimeSearch {
 
     /// Nil if no write up to `end` is later.
     func run() throws(BackupError) -> LSN? {
-        var first: Int = try reader.firstSpan(of: spans, after: time - period.slack)
+        var first: Int = try firstSpan()
         var stride: Int = 1
         while first < spans.count {
             let scan: Scan = try scan(from: first)
@@ -45,6 +47,14 @@ struct TimeSearch {
             return later.lsn - 1
         }
         return nil
+    }
+
+    /// A clock that goes back by less than `ClockStep.tolerance` leaves no step, but a segment can
+    /// then be dated that much earlier than its records.
+    private func firstSpan() throws(BackupError) -> Int {
+        let end: Int = try reader.firstSpan(of: spans, after: time - period.slack)
+        let start: Int = max(0, end - Self.extraSegmentCountMax)
+        return try start + reader.firstSpan(of: Array(spans[start..<end]), after: time - period.slack - ClockStep.tolerance)
     }
 
     private typealias Dated = (lsn: LSN, time: Int64)
