@@ -107,8 +107,8 @@ def test_a_restore_has_no_later_write_if_the_clock_went_back_a_little(lab, takes
     with Link(lab.node) as link:
         link.put("c", "c", n=1)
         lab.knobs[1] = -1
-    wait_restorable(lab.node)
-    lab.write("d")
+    for key in "dd":
+        lab.write(key)
     if takes_backup:
         lab.repository.ok("create", "--port", lab.node.port)
     wait_until(lambda: time.time() - 1 > target + 0.2, "that time again")
