@@ -30,6 +30,8 @@ package final class AuditLog: @unchecked Sendable {
     private var (reopens, isStopping, hasEnded) = (false, false, false)
     private var rateLimit = AuditRateLimit()
     private var file: AuditFile
+    /// Nil once it has been joined.
+    private var thread: NexaThread?
 
     /// Nil without `audit-log`. Not a throwing initializer, on which the optimizer of Swift 6.3.1
     /// crashes because of the `Atomic`.
@@ -46,7 +48,7 @@ package final class AuditLog: @unchecked Sendable {
     private init(_ file: AuditFile, _ configuration: ServerConfiguration, node: String, logger: Logger) {
         (collections, isRequired) = (configuration.auditedCollections, configuration.isAuditRequired)
         (self.file, self.node, self.logger) = (file, node, logger)
-        _ = NexaThread(name: "nexa-audit") { [self] in run() }
+        thread = NexaThread(name: "nexa-audit") { [self] in run() }
     }
 
     /// The last write has failed, or the queue is half full.
@@ -84,13 +86,15 @@ package final class AuditLog: @unchecked Sendable {
 
     /// Writes what is queued. A pipe that nobody reads delays this by at most two seconds.
     package func stop() {
-        condition.withLock {
+        let ended: NexaThread? = condition.withLock {
             isStopping = true
             condition.broadcast()
             let deadline: UInt64 = MonotonicClock.nanoseconds() + 2_000_000_000
             while !hasEnded, MonotonicClock.nanoseconds() < deadline { _ = condition.wait(nanoseconds: Self.pauseNanoseconds) }
             if !hasEnded { logger.error("the audit log is blocked, and its last records are lost") }
+            return hasEnded ? thread.take() : nil
         }
+        ended?.join()
     }
 
     private func run() {
