@@ -223,7 +223,8 @@ class Run:
     def pages(self, case: Query, ways: list[Way], reference: Way) -> None:
         """Each page comes from another configuration. Without a sort, pages are ordered by `_id`."""
         operation = unlimited(case.operation)
-        expected = self.ask({"sort": {"_id": 1}, **operation}, reference)
+        # A collation would change an explicit sort by `_id`, but not the order of the reference's scan.
+        expected = self.ask(operation if "collation" in operation else {"sort": {"_id": 1}, **operation}, reference)
         if "error" in expected:
             return
         size = self.rng.randint(1, len(expected["result"]) // self.rng.choice([2, 3, 50]) + 1)
