@@ -44,7 +44,8 @@ run() {
     index_keys) NEXA_PAIRS=${PAIRS:-10000000} swift_test --filter randomPairsStandAsTheirValuesDo ;;
     faults) NEXA_CHAOS_ROUNDS=10 e2e Tests/e2e/test_default_settings.py ;;
     gray-*) NEXA_GRAY_ROUNDS=${NEXA_GRAY_ROUNDS:-50} e2e Tests/e2e/test_gray_rounds.py ;;
-    moves-*) e2e -n 2 Tests/e2e/test_move_faults.py -k "$(seq -s '] or ' $((suffix - 1)) 2 9)]" ;;
+    # One round at a time: on saturated cores the mover does not catch up with the workload.
+    moves-*) e2e Tests/e2e/test_move_faults.py -k "$(seq -s '] or ' $((suffix - 1)) 2 9)]" ;;
     failovers) NEXA_CHAOS_ROUNDS=17 e2e Tests/e2e/test_failover.py ;;
     upgrade-*-build) Tests/Released/build_release.sh "${suffix%-*}" ;;
     upgrade-*-run) Tests/Released/check.sh upgrade "${suffix%-*}" ;;
