@@ -16,7 +16,7 @@ families=$(sed -n 's/^FAMILIES = //p' Tests/e2e/rig/differential/__init__.py | g
 upgrades=$(sed 's/.*/upgrade-&-build upgrade-&-run/' Tests/Released/releases.txt)
 # shellcheck disable=SC2206
 all=(swift-{1..3} end_to_end-{1..8} features-{1..3} clients-{python,javascript,go,java,rust} spark migrate $families
-    histories-{transaction,recovery-{directory,s3}} metamorphic-{1..10} work index_keys faults gray-{1,2} moves-{1,2} failovers
+    histories-{transaction,recovery-{directory,s3}} metamorphic-{1..10} work index_keys faults gray-{1,2} moves-{1..5} failovers
     busy-{1..3} requests-{1..4} memory-{1..3} {asan,tsan}-{build-{node,tests},{1..6},node} $fuzzers simulation-{1..20}
     $upgrades)
 
@@ -45,7 +45,7 @@ run() {
     faults) NEXA_CHAOS_ROUNDS=10 e2e Tests/e2e/test_default_settings.py ;;
     gray-*) NEXA_GRAY_ROUNDS=${NEXA_GRAY_ROUNDS:-50} e2e Tests/e2e/test_gray_rounds.py ;;
     # One round at a time: on saturated cores the mover does not catch up with the workload.
-    moves-*) e2e Tests/e2e/test_move_faults.py -k "$(seq -s '] or ' $((suffix - 1)) 2 9)]" ;;
+    moves-*) e2e Tests/e2e/test_move_faults.py -k "$(seq -s '] or ' $((suffix - 1)) 5 9)]" ;;
     failovers) NEXA_CHAOS_ROUNDS=17 e2e Tests/e2e/test_failover.py ;;
     upgrade-*-build) Tests/Released/build_release.sh "${suffix%-*}" ;;
     upgrade-*-run) Tests/Released/check.sh upgrade "${suffix%-*}" ;;
