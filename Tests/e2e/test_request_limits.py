@@ -1,9 +1,11 @@
 """Long requests end with their client, their deadline or a kill, and take turns for work memory."""
+import collections
 import socket
 
 import pytest
 
 from rig import wire
+from rig.background import Background
 from rig.certificates import Authority
 from rig.transaction_link import Link
 from rig.waiting import wait_until
@@ -58,6 +60,34 @@ def test_request_timeout_ends_a_stream_that_produces_nothing_but_not_one_that_is
         for _ in range(6):
             chunk = link.recv()
             assert chunk.type == wire.STREAM_CHUNK and chunk.value["documents"], chunk
+
+
+def test_request_timeout_ends_a_stream_that_new_connections_keep_from_the_pool(make_node):
+    with make_node("node") as node, node.wire() as link:
+        load_pairs(link)
+    node, others = make_node("node", "--request-timeout", "1s", "--workers", "1").start(), collections.deque()
+
+    def flood():
+        while not background.done.is_set():
+            others.append(node.wire())
+            others[-1].send(wire.AGGREGATE, ENDLESS)
+            if len(others) > 200:
+                others.popleft().close()
+        for other in others:
+            other.close()
+
+    with node.wire() as link:
+        sparse = [{"$unwind": "$a"}, {"$unwind": "$b"}, {"$match": {"b": 0}}, {"$project": {"_id": 0, "none": 1}}]
+        link.send(wire.AGGREGATE, {"collection": "pairs", "pipeline": sparse, "stream": True, "batch_size": 100_000})
+        stream = link.recv().value["stream"]
+        with node.wire() as observer:
+            wait_until(lambda: [each["state"] for each in operations(observer)] == ["idle"], "the end of its first credit")
+        with (background := Background(flood)):
+            wait_until(lambda: len(others) >= 200, "a long queue")
+            link.send(wire.CURSOR_CREDIT, {"stream": stream, "credit": 10_000})
+            while (response := link.recv()).type == wire.STREAM_CHUNK:
+                pass
+    assert response.code == "TIMEOUT", response
 
 
 def test_a_short_query_passes_many_endless_ones(make_node):

@@ -134,6 +134,8 @@ package final class PoolTask: @unchecked Sendable {
     package func enterPool() {
         state.move(to: .inPool)
         meter.endWait()
+        // Only its deadline bounds a job's time in the queue, where new connections go first.
+        if isStream { resumeClock() }
         if submittedAt == 0 { submittedAt = MonotonicClock.nanoseconds() }
         operation?.update { $0.state = .queued }
     }
