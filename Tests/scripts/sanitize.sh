@@ -26,7 +26,7 @@ tsan) mkdir -p "$out" && clang -O2 -fPIC -c Tests/Sanitizers/runtime.c -o "$out/
 *) echo "usage: sanitize.sh asan|tsan|ubsan [build-node | build-tests | node | SHARD COUNT]" >&2; exit 64 ;;
 esac
 # The whole build takes longer than a part of the soak may, so the node can be built first.
-if [ "${2:-}" = build-node ]; then flags+=(--product nexadb); else flags+=(--build-tests); fi
+if [[ ${2:-} == *node ]]; then flags+=(--product nexadb); else flags+=(--build-tests); fi
 NEXA_DYNAMIC_RUNTIME=1 Tests/scripts/release.sh build --scratch-path "$out" "${flags[@]}"
 
 # Reports are judged by their files, because tests kill their nodes and discard the output.
