@@ -7,6 +7,7 @@ The others are recognized by an error message.
 import math
 import re
 import sys
+from itertools import takewhile
 
 from . import Case, Exemption, compare
 from .query_exemptions import SORT_RULES, disorders
@@ -14,7 +15,9 @@ from .query_exemptions import SORT_RULES, disorders
 DATE_PARTS = ["$year", "$month", "$dayOfMonth", "$dayOfWeek", "$dayOfYear", "$hour", "$minute", "$second", "$millisecond"]
 DATE_OPERATORS = [*DATE_PARTS, "$dateTrunc", "$dateToString"]
 WHITE_SPACE = "\0\t\n\v\f\r \x85\xa0\u1680\u2028\u2029\u202f\u205f\u3000" + "".join(map(chr, range(0x2000, 0x200B)))
+ONE_TO_ONE = {"$set", "$addFields", "$project", "$unset", "$lookup", "$replaceRoot", "$replaceWith"}
 OPTIMIZER = "errors in unused expressions"
+EMPTY_ARRAY = "a faulty expression for a field within an empty array"
 
 
 def rewritten(value, rule):
@@ -169,16 +172,27 @@ def filtered_roots(pipeline: list) -> list:
 
 
 def filtered_early(pipeline: list) -> list:
-    """A condition that moves before a `$set` of other fields spares it the rows that do not match."""
+    """A stage is spared the rows removed by a `$skip`, `$limit` or condition that moves before it."""
     stages = []
     for stage in reversed(pipeline):
         fields = stage.get("$set") or stage.get("$addFields")
         later = stages[0].get("$match") if stages else None
-        stages.insert(0, stage)
+        slices = [*takewhile(lambda each: "$skip" in each or "$limit" in each, stages)] if ONE_TO_ONE & {*stage} else []
+        stages.insert(len(slices), stage)
         if isinstance(fields, dict) and isinstance(later, dict):
             roots = {path.split(".")[0] for path in fields}
             stages.insert(0, {"$match": {path: condition for path, condition in later.items()
                                          if not path.startswith("$") and path.split(".")[0] not in roots}})
+    return stages
+
+
+def evaluated_once(pipeline: list) -> list:
+    """Evaluates the expression of each dotted path also for rows in which the path meets an empty array."""
+    stages = []
+    for stage in pipeline:
+        fields = stage.get("$set") or stage.get("$addFields") or stage.get("$project")
+        nested = [each for path, each in fields.items() if "." in path and isinstance(each, dict)] if isinstance(fields, dict) else []
+        stages += [*({"$match": {"$expr": {"$type": [each]}}} for each in nested), stage]
     return stages
 
 
@@ -205,8 +219,11 @@ def alternatives(pipeline: list, outcome: dict, run) -> dict[str, dict]:
     if steps and repr(final := run(pipeline)) != repr(plain):
         found[next((row for row, step in steps.items() if rows(run(step)) == rows(final)), [*steps][-1])] = final
     early = filtered_early(pipeline)
-    if len(early) > len(pipeline) and OPTIMIZER not in found and "error" in run(pipeline) and "result" in (spared := run(early)):
+    if repr(early) != repr(pipeline) and OPTIMIZER not in found and "error" in run(pipeline) and "result" in (spared := run(early)):
         found[OPTIMIZER] = spared
+    eager = evaluated_once(pipeline)
+    if len(eager) > len(pipeline) and "error" in (failed := run(eager)) and "result" in run(pipeline):
+        found[EMPTY_ARRAY] = failed
     return found
 
 
@@ -331,7 +348,7 @@ def percentile_bug(case: Case, mongodb: dict, _) -> bool:
 
 
 EXEMPTIONS = [
-    *map(alternative, [OPTIMIZER, *REWRITES]),
+    *map(alternative, [OPTIMIZER, EMPTY_ARRAY, *REWRITES]),
     *map(sort_order, SORT_RULES),
     accepted("forms of stages", "'boundaries' option to \\$bucket must have the same type|count field cannot be '_id'"),
     accepted("sort by several arrays", "cannot sort with keys that are parallel arrays"),
