@@ -113,7 +113,9 @@ done
 
 # Without this, Swift's own handler takes the trap and libFuzzer writes no failing input.
 export SWIFT_BACKTRACE=enable=no
-export ASAN_OPTIONS=detect_leaks=0
+# ASan keeps every distinct allocation stack, and in Swift code it sees nearly one new stack per
+# input, which reaches the RSS limit within minutes. Run a target on a finding to get the stacks.
+export ASAN_OPTIONS=detect_leaks=0:malloc_context_size=0
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT
 failed=0
