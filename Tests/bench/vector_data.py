@@ -104,7 +104,9 @@ def embeddings(name: str, output: pathlib.Path) -> pathlib.Path:
     from sentence_transformers import SentenceTransformer
 
     model, prefix = MODELS[name]
-    vectors = SentenceTransformer(model, model_kwargs={"dtype": torch.bfloat16}).encode([prefix + text for text in texts], batch_size=128)
+    # Without hardware support, bfloat16 is emulated and slower than float32.
+    dtype = torch.bfloat16 if "bf16" in pathlib.Path("/proc/cpuinfo").read_text() else torch.float32
+    vectors = SentenceTransformer(model, model_kwargs={"dtype": dtype}).encode([prefix + text for text in texts], batch_size=128)
     path.parent.mkdir(exist_ok=True)
     np.save(draft := path.with_suffix(".new.npy"), vectors.astype(np.float32))
     return draft.replace(path)
