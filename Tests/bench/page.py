@@ -1,6 +1,6 @@
 """Runs the benchmarks that docs/reference/benchmarks.md reports, and writes their figures into it.
 
-It takes over two hours on an idle machine. A run that has finished is kept in .bench/page, so the
+It takes about three hours on an idle machine. A run that has finished is kept in .bench/page, so the
 command continues where it was interrupted; it starts again if the node or the machine has changed.
 The page's prose is written by hand: only what stands between `<!-- NAME -->` and `<!-- end -->` is
 replaced. A smoke run writes a copy of the page into the output directory. A baseline appears only
