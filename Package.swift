@@ -191,15 +191,7 @@ let benchmarks: [Target] =
             linkerSettings: staticRuntime)
     ]
 
-/// The Swift programs of Tests/Released. Like applications, they see only `public` declarations and
-/// may have warnings. The stage `released-programs` sets NEXA_RELEASED_PROGRAMS.
-let releasedPrograms: [Target] = (Context.environment["NEXA_RELEASED_PROGRAMS"] == nil ? [] : ["6027095e"]).map {
-    .executableTarget(
-        name: "released-\($0)", dependencies: ["NexaClientTLS"], path: "Tests/Released/\($0)/programs/swift",
-        packageAccess: false, swiftSettings: [.unsafeFlags(["-Onone"])])
-}
-
-let client = toolsClient + (hasClient ? publicClient + [quickstart] + benchmarks + releasedPrograms : [])
+let client = toolsClient + (hasClient ? publicClient + [quickstart] + benchmarks : [])
 
 let documents = folder(
     "Documents",
