@@ -6,5 +6,7 @@ cd "$(dirname "$0")/../.."
 Tests/scripts/setup.sh debian
 # Quickly packed, and larger for that.
 export DPKG_DEB_COMPRESSOR_LEVEL=0
+# The result must not depend on what Debian has published today, so these packages are not for shipping.
+export PATH=$PWD/Tests/packages/offline:$PATH PACKAGE_FOLDER=$PWD/.build/packages-quick
 cluster/packaging/package.sh debian archive chart server
 exec .venv-e2e/bin/python -m pytest -q -c Tests/e2e/pytest.ini Tests/packages/test_{contents,server_contents,sbom}.py

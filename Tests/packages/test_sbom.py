@@ -133,3 +133,11 @@ def test_an_sbom_that_is_added_to_a_wheel_is_recorded(tmp_path):
         assert wheel.read("a-1.dist-info/sboms/a.cdx.json") == b""
         assert wheel.read("a-1.dist-info/RECORD").decode().splitlines() == [
             "a-1.dist-info/sboms/a.cdx.json,sha256=47DEQpj8HBSa-_TImW-5JCeuQeRkm5NMpJWZG3hSuFU,0", "a-1.dist-info/RECORD,,"]
+
+
+@pytest.mark.parametrize(("variable", "cause"), [("APT_NEWER", "is linked, and 99 is available"), ("APT_UNLISTED", "is in none of apt's lists")])
+def test_a_library_that_may_lack_an_update_stops_the_packaging(build, variable, cause):
+    variables = os.environ | {"PATH": f"{ROOT}/Tests/packages/offline:{os.environ['PATH']}", variable: "libssl-dev"}
+    done = subprocess.run([GENERATOR, "server", build, "1.2.3"], capture_output=True, text=True, timeout=120, env=variables)
+    reason, = (line for line in done.stderr.splitlines() if line.startswith("  "))
+    assert (done.returncode, done.stdout) == (1, "") and reason.startswith("  libssl-dev") and reason.endswith(cause)

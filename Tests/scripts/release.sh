@@ -23,6 +23,10 @@ for name in liblz4 libxxhash libargon2 liburing re2 libssl libcrypto libstdc++ z
     description=$(pkg-config --variable=pcfiledir "$name" 2>/dev/null || true)/$name.pc
     [ ! -e "$description" ] || sed "s,^libdir=.*,libdir=$libraries," "$description" >"$libraries/$name.pc"
 done
+# SwiftPM does not notice an upgraded archive, and dpkg gives it the time at which Debian built it.
+archives=$(find -L "$libraries" -name 'lib*.a' -printf '%f %s %T@\n' | sort)
+if [ -e "$libraries/archives" ] && [ "$archives" != "$(<"$libraries/archives")" ]; then rm -f .build/release/nexadb; fi
+echo "$archives" >"$libraries/archives"
 export PKG_CONFIG_PATH=$libraries${PKG_CONFIG_PATH:+:$PKG_CONFIG_PATH}
 # What `nexadb --version` tells; outside a checkout NEXA_COMMIT may say it.
 commit=$(git describe --always --abbrev=12 --dirty=-changed --exclude='*' 2>/dev/null || true)

@@ -1,8 +1,11 @@
 """The components that are linked statically into the binary, read from its build folder.
 
 A library that is missing from the tables here stops the packaging, so none is left out silently.
+So does one that has a pending update: users cannot update a library that is linked statically.
 """
+import functools
 import json
+import os
 import platform
 import re
 import shutil
@@ -59,6 +62,26 @@ def dpkg_query(*arguments: str) -> str:
     return subprocess.run(["dpkg-query", *arguments], capture_output=True, text=True).stdout if shutil.which("dpkg-query") else ""
 
 
+@functools.cache
+def owner(archive: Path) -> str:
+    """The Debian package that installed it, or an empty string."""
+    return dpkg_query("--search", str(archive.resolve())).partition(": ")[0]
+
+
+def pending_update(archive: Path) -> str | None:
+    """Why the package of an archive may lack a fix. Any newer version counts, because a point
+    release moves security updates into the main suite."""
+    package = owner(archive)
+    if not package:
+        return None
+    policy = subprocess.run(["apt-cache", "policy", package], stdout=subprocess.PIPE, text=True, check=True,
+                            env=os.environ | {"LC_ALL": "C"}).stdout
+    if not re.search(r" Packages$", policy, re.M):
+        return f"{package} is in none of apt's lists"
+    installed, candidate = (re.search(rf"^ *{name}: (\S+)", policy, re.M)[1] for name in ("Installed", "Candidate"))
+    return None if installed == candidate else f"{package} {installed} is linked, and {candidate} is available"
+
+
 def distribution() -> tuple[str, str]:
     release = platform.freedesktop_os_release()
     return release["ID"], release.get("VERSION_ID", "unstable")
@@ -67,8 +90,8 @@ def distribution() -> tuple[str, str]:
 def c_library(archive: Path) -> Component:
     """Debian's security advisories name source packages, so a library from Debian has that name."""
     library = LIBRARIES.get(archive.stem) or sys.exit(f"sbom.py: add {archive.stem} to LIBRARIES in {__file__}")
-    if owner := dpkg_query("--search", str(archive.resolve())).partition(": ")[0]:
-        name, version = dpkg_query("--show", "--showformat=${source:Package} ${source:Version}", owner).split()
+    if package := owner(archive):
+        name, version = dpkg_query("--show", "--showformat=${source:Package} ${source:Version}", package).split()
         vendor, release = distribution()
         url = purl(f"deb/{vendor}/{name}", version, arch="source", distro=f"{vendor}-{release}")
     else:
@@ -84,7 +107,11 @@ def c_library(archive: Path) -> Component:
 
 def c_libraries(build: Path) -> Iterator[Component]:
     binary = build / "release/nexadb"
-    for archive in sorted((build / "libraries").glob("lib*.a")):
+    archives = sorted((build / "libraries").glob("lib*.a"))
+    if pending := sorted({reason for archive in archives if (reason := pending_update(archive))}):
+        sys.exit("sbom.py: statically linked libraries may lack security fixes:\n" + "".join(f"  {reason}\n" for reason in pending)
+                 + "Run apt-get update and apt-get upgrade, and then make package")
+    for archive in archives:
         # The SBOM would claim security fixes that the binary lacks.
         if binary.exists() and archive.stat().st_mtime > binary.stat().st_mtime:
             sys.exit(f"sbom.py: {archive.resolve()} is newer than {binary}: remove the binary and run make build")
