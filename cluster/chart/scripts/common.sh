@@ -7,6 +7,8 @@ ordinals=(0 1 2 3 4 5 6)
 
 host() { echo "$RELEASE-$1.$DOMAIN"; }
 
+has_service() { getent hosts "$(host "$1")" >/dev/null; }
+
 fail() {
     echo "$*" >&2
     exit 1

@@ -11,8 +11,6 @@ change() {
 
 remove() { await "member $1 to leave" change "is not a member" remove --name "$RELEASE-$1"; }
 
-has_service() { getent hosts "$(host "$1")" >/dev/null; }
-
 # lists NAME TABLE: whether a row begins with NAME.
 lists() { [[ $'\n'$2 == *$'\n'"$1 "* ]]; }
 

@@ -8,7 +8,7 @@ draft=$volume/draft
 
 restore() { TMPDIR=$volume nexadb backup restore "$1" "$draft" "${@:2}" ${KEY_FILE:+--key-file "$KEY_FILE"}; }
 
-# Whether members 1 and 2 respond, and no member has data. Silence proves nothing: this member may
+# Whether every other member responds, and none has data. Silence proves nothing: this member may
 # have lost its volume while the others are down.
 is_new_cluster() {
     local ordinal metrics
@@ -16,7 +16,7 @@ is_new_cluster() {
         if metrics=$(get "$(host "$ordinal")" /metrics); then
             [[ $metrics == *$'\nnexadb_wal_end_lsn 0\n'* ]] || return
         else
-            ((ordinal > 2)) || return
+            ((ordinal > 2)) && ! has_service "$ordinal" || return
         fi
     done
 }
@@ -62,7 +62,7 @@ reload_certificates() {
 touch /tmp/starting
 rm -rf "$draft"
 if [ ! -e "$data" ] && [ "$HOSTNAME" = "$RELEASE-0" ]; then
-    await "a leader, or for members 1 and 2 of a new cluster" can_join_or_bootstrap
+    await "a leader, or for all members of a new cluster" can_join_or_bootstrap
     [ -n "$leader" ] || bootstrap
 elif [ ! -e "$data" ] && [ "$1" = replica ]; then
     await "a leader" find_leader
