@@ -4,7 +4,9 @@
 Everything is done on copies: folders of a node that was stopped and of one that was killed, two backups, and the nodes of a cluster.
 From a19e035b on also a store with indexes, a cluster with changed members, and one with a witness.
 From 1f8f6491 on also WAL archives and page tokens.
+From 96abe11c on also tenants, moved databases, and members that know their directories.
 """
+import contextlib
 import json
 import os
 import shutil
@@ -16,7 +18,7 @@ from pathlib import Path
 import check_indexed
 import node as nodes
 import wire
-from features import archive, pages
+from features import archive, moves, pages, tenants
 from node import Node, Report, extract, tool
 
 if len(sys.argv) != 3:
@@ -195,32 +197,62 @@ def check_majority_write(report: Report, leader: Node, members: list[Node], docu
         report.equal([one["_id"] for one in found], [*documents, "later"], f"{name}: documents of {running.data.name}")
 
 
+def is_admitted(running: Node) -> bool:
+    """By its standing in the file `coordination`: see CoordinationFile.swift."""
+    return (running.data / "coordination").read_bytes()[31] >> 6 in (0, 2)
+
+
+def readmit(report: Report, members: list[Node], name: str) -> None:
+    """By the file `owner`, a member knows that its unpacked directory is a copy. It does not start
+    alone, and is suspended until all members have run together."""
+    alone = Node(members[0].binary, members[0].data)
+    try:
+        with alone:
+            report.check(False, f"{name}: a member starts without its cluster")
+    except nodes.rig_node.StartFailed as error:
+        report.check("nexadb cluster detach" in error.output, f"{name}: a member that starts alone: {error}")
+    with contextlib.ExitStack() as stack:
+        for running in members:
+            stack.enter_context(running)
+        nodes.wait(lambda: any(running.takes_writes() for running in members), "a leader of the copies")
+        nodes.wait(lambda: all(is_admitted(running) for running in members), "readmission")
+        for running in members:
+            report.check("the data directory is a copy" in running.output(), f"{name}: {running.data.name} was not suspended")
+            report.equal(running.stop(), 0, f"{name}: exit code of {running.data.name}")
+
+
 def check_members(report: Report, binary: str, folder: Path):
     """n2 and n3 elect a leader without n1, although the setting `members` does not name n3."""
     cluster, expected = extract(RELEASE / "members.tar.gz", folder), CONTENT["members"]
     ports = expected["ports"]
-    with (nodes.lock_ports(ports), nodes.grown_member(binary, cluster, ports, 1) as n2,
-          nodes.grown_member(binary, cluster, ports, 2) as n3):
-        nodes.wait(lambda: 200 in (n2.http("/leader")[0], n3.http("/leader")[0]), "a leader")
-        leader = n2 if n2.http("/leader")[0] == 200 else n3
-        check_majority_write(report, leader, [n2, n3], expected["documents"], "members")
-        with nodes.grown_member(binary, cluster, ports, 0) as n1:
-            check_majority_write(report, leader, [n1], expected["documents"], "members")
+    n1, n2, n3 = (nodes.grown_member(binary, cluster, ports, index) for index in range(3))
+    with nodes.lock_ports(ports):
+        if (cluster / "n1/owner").exists():
+            readmit(report, [n1, n2, n3], "members")
+        with n2, n3:
+            leader = nodes.wait(lambda: next((each for each in (n2, n3) if each.takes_writes()), None), "a leader")
+            check_majority_write(report, leader, [n2, n3], expected["documents"], "members")
+            with n1:
+                check_majority_write(report, leader, [n1], expected["documents"], "members")
 
 
 def check_witnessed(report: Report, binary: str, folder: Path):
-    """The witness returns the stored record, and the only voter in it commits alone."""
+    """The witness returns the stored record, and the only voter in it commits alone. A voter that
+    knows that it is a copy needs the other member."""
     cluster, expected = extract(RELEASE / "witnessed.tar.gz", folder), CONTENT["witnessed"]
     ports = nodes.free_ports(2)
     with nodes.Witness(binary, cluster / "witness") as witness:
         with wire.Wire(witness.port) as link:
             record = link.ask(wire.SHARED_RECORD, {"name": "default"})
         report.equal((record["version"], record["value"].hex()), (expected["version"], expected["value"]), "witness: record")
+        is_copy = (cluster / "n1/owner").exists()
         with nodes.witnessed_member(binary, cluster, ports, 0, witness) as leader:
-            nodes.wait(leader.takes_writes, "a leader")
-            check_majority_write(report, leader, [leader], expected["documents"], "witness")
+            if not is_copy:
+                nodes.wait(leader.takes_writes, "a leader")
+                check_majority_write(report, leader, [leader], expected["documents"], "witness")
             with nodes.witnessed_member(binary, cluster, ports, 1, witness) as follower:
-                check_majority_write(report, leader, [follower], expected["documents"], "witness")
+                nodes.wait(leader.takes_writes, "a leader")
+                check_majority_write(report, leader, [leader, follower], expected["documents"], "witness")
 
 
 def check_indexes(report: Report, binary: str, folder: Path) -> None:
@@ -238,6 +270,14 @@ def check_pages(report: Report, binary: str, folder: Path) -> None:
     pages.check(report, binary, folder / "pages", CONTENT["pages"])
 
 
+def check_tenants(report: Report, binary: str, folder: Path) -> None:
+    tenants.check(report, binary, extract(RELEASE / "tenants.tar.gz", folder), CONTENT["tenants"])
+
+
+def check_moves(report: Report, binary: str, folder: Path) -> None:
+    moves.check(report, binary, extract(RELEASE / "moves.tar.gz", folder), CONTENT["moves"])
+
+
 def check_part(report: Report, name: str, part, *arguments):
     """Runs one part; what ends it early is one failure, and the others still run."""
     try:
@@ -253,7 +293,8 @@ def main(binary: str) -> int:
             check_part(report, stage, check_store, report, binary, extract(RELEASE / name, folder), stage, stage)
         check_part(report, "backups", check_backups, report, binary, folder)
         for name, part in (("cluster", check_cluster), ("members", check_members), ("witnessed", check_witnessed),
-                           ("indexed", check_indexes), ("archives", check_archives), ("pages", check_pages)):
+                           ("indexed", check_indexes), ("archives", check_archives), ("pages", check_pages),
+                           ("tenants", check_tenants), ("moves", check_moves)):
             if name in CONTENT:
                 check_part(report, name, part, report, binary, folder)
     finally:

@@ -21,7 +21,7 @@ import make_indexed
 import node as nodes
 import wire
 from features import archive as wal_archive
-from features import pages, text
+from features import moves, pages, tenants, text
 from node import Node, tool
 from wire import Raw, pack
 
@@ -34,7 +34,7 @@ USERS = {  # name: password, role, databases
 }
 WORDS = "anchor basin cedar delta ember fjord glade harbor inlet jetty knoll lagoon marsh notch oasis prairie quay ridge summit tarn".split()
 #: The paths of the containers in content.json that have a line per item.
-MULTILINE = re.compile(r"|/(users|repeats|indexed|pages|changes(/events)?|archives(/[^/]+)?"
+MULTILINE = re.compile(r"|/(users|repeats|indexed|pages|changes(/events)?|archives(/[^/]+)?|(tenants|moves)(/[^/]+)?"
                        r"|stages(/item(/collections)?)?)")
 
 
@@ -335,7 +335,7 @@ def create(running: Node, keys: list[str], **options):
             link.ask(wire.CREATE, {"collection": "shared", "data": {"_id": key}, **options})
 
 
-def archive_cluster(folder: Path, out: Path):
+def archive_nodes(folder: Path, out: Path):
     for log in folder.glob("*.log"):
         log.unlink()
     archive(f"{folder.name}.tar.gz", folder, out)
@@ -364,7 +364,7 @@ def make_cluster(binary: str, work: Path, out: Path) -> dict:
             nodes.wait(lambda: list((folder / "n1/rollback").glob("*.nxr")), "a rollback file")
             old.stop()
         new.stop()
-    archive_cluster(folder, out)
+    archive_nodes(folder, out)
     return {"documents": ["after1", "after2", "both1", "both2"], "cut": ["alone1", "alone2", "alone3"]}
 
 
@@ -382,7 +382,7 @@ def make_members(binary: str, work: Path, out: Path) -> dict:
         create(leader, ["after"], w=3, wtimeout_ms=20_000)
         for running in (n3, n2, leader):
             assert running.stop() == 0
-    archive_cluster(folder, out)
+    archive_nodes(folder, out)
     return {"ports": ports, "documents": ["after", "before"]}
 
 
@@ -398,7 +398,7 @@ def make_witnessed(binary: str, work: Path, out: Path) -> dict:
         follower.kill()
         create(leader, ["alone"], w="majority", wtimeout_ms=25_000)
         assert leader.stop() == 0 and witness.stop() == 0
-    archive_cluster(folder, out)
+    archive_nodes(folder, out)
     # Magic, version, value, checksum: see WitnessRecords.swift.
     record = (folder / "witness/default.record").read_bytes()
     return {"documents": ["alone", "both"], "version": int.from_bytes(record[8:16], "little"), "value": record[16:-8].hex()}
@@ -432,6 +432,9 @@ def main(binary: str, out: Path):
                     "archives": wal_archive.make(binary, work / "archives"),
                     "pages": pages.make(binary, work / "pages")}
         archive("archives.tar.gz", work / "archives", out)
+        for name, feature in (("tenants", tenants), ("moves", moves)):
+            content[name] = feature.make(binary, work / name)
+            archive_nodes(work / name, out)
         (out / "content.json").write_text(content_text(content) + "\n")
     finally:
         shutil.rmtree(work)

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import node as nodes
 import wire
-from features import FEATURES, Probed, between, catalog, collation, covered, geo, text, transactions, typed
+from features import FEATURES, Probed, between, catalog, collation, covered, geo, keys, text, transactions, typed
 from node import Node, tool
 
 CITIES = ["Oslo", "Rome", "Lima", "\u00c5re", "Kyiv"]
@@ -206,7 +206,7 @@ def probe_writes(store: Store) -> None:
 def make(binary: str, data: Path) -> list[dict]:
     with Node(binary, data) as running, wire.Wire(running.port, timeout=120, features=FEATURES) as link:
         store = Store(running, link)
-        parts = [part.fill(store) for part in (text, geo, collation, typed, covered, catalog, transactions)]
+        parts = [part.fill(store) for part in (text, geo, collation, typed, keys, covered, catalog, transactions)]
         fill_tables(store)
         for part in parts:
             next(part)

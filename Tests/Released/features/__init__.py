@@ -5,8 +5,10 @@ from the documents that were written, or spelled out; none is copied from a node
 to the indexed store has `fill(store)`, a generator: it yields when its tables are complete, and
 what it writes afterwards is only in the log when the node is killed.
 """
+import contextlib
+
 import wire
-from node import Node
+from node import Node, Report, short
 
 #: The features of CONNECT that probes need.
 FEATURES = ["op_id", "transactions", "collation"]
@@ -15,7 +17,7 @@ FEATURES = ["op_id", "transactions", "collation"]
 class Probed:
     """A node that is being filled, and the probes so far."""
 
-    def __init__(self, node: Node, link: wire.Wire) -> None:
+    def __init__(self, node: Node | None = None, link: wire.Wire | None = None) -> None:
         self.node, self.link = node, link
         self.probes: list[dict] = []
 
@@ -38,6 +40,35 @@ class Probed:
             "plan": {"index": index}, "documents_examined": between(0, examined_max or len(keys))})
 
 
+class Sessions:
+    """Lists of probes, each for a connection of its own."""
+
+    def __init__(self) -> None:
+        self.opened: list[Probed] = []
+
+    def open(self, login: dict, expected: dict | None = None) -> Probed:
+        """The first probe is the CONNECT, which must succeed unless `expected` says otherwise."""
+        session = Probed()
+        session.probe("login", wire.CONNECT, None, {"client": "check_data", "features": ["op_id"], **login},
+                      expected or {"features": ["op_id"]})
+        self.opened.append(session)
+        return session
+
+    def probes(self) -> list[list[dict]]:
+        return [session.probes for session in self.opened]
+
+
+def check_sessions(report: Report, port: int, sessions: list[list[dict]], name: str) -> None:
+    """Earlier connections stay open, so that their streams count toward limits."""
+    with contextlib.ExitStack() as stack:
+        for number, probes in enumerate(sessions):
+            link = stack.enter_context(wire.Wire(port))
+            for probe in probes:
+                _, response = link.call(probe["type"], wire.Raw(bytes.fromhex(probe["payload"])))
+                report.check(contains(response, probe["expected"]),
+                             f"{name}, session {number}: {probe['what']}: {short(probe['expected'])} is not in {response}")
+
+
 def between(low: float, high: float) -> dict:
     return {"$between": [low, high]}
 
@@ -48,9 +79,9 @@ def exactly(document: dict) -> dict:
 
 
 def shown(value: object) -> object:
-    """A value as a probe expects it. JSON has no ext values, so these are their canonical text."""
-    is_ext = isinstance(value, wire.msgpack.ExtType)
-    return wire.text(wire.Extension(value)) if is_ext else value
+    """A value as a probe expects it. JSON has no ext or binary values, so these are their canonical text."""
+    is_opaque = isinstance(value, wire.msgpack.ExtType | wire.msgpack.Timestamp | bytes)
+    return wire.text(wire.unpack(wire.pack(value))) if is_opaque else value
 
 
 def contains(found: object, expected: object) -> bool:
@@ -66,6 +97,6 @@ def contains(found: object, expected: object) -> bool:
         case list():
             return (isinstance(found, list) and len(found) == len(expected)
                     and all(map(contains, found, expected)))
-    if isinstance(found, wire.Extension):
+    if isinstance(found, wire.Extension | bytes):
         return wire.text(found) == expected
     return type(found) is type(expected) and found == expected
