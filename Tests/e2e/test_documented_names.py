@@ -8,7 +8,8 @@ import pytest
 
 from rig.node import ROOT, tool_ok
 
-PAGES = sorted([ROOT / "README.md", *(ROOT / "docs").rglob("*.md")])
+# The changelog also names what is gone.
+PAGES = sorted({ROOT / "README.md", *(ROOT / "docs").rglob("*.md")} - {ROOT / "docs/CHANGELOG.md"})
 # What the pages call besides nexadb takes flags of its own.
 OTHERS = re.compile(r"\b(openssl|curl|docker|podman|redis|systemctl|useradd|kubectl|strace|pytest|pip|npm|node|gcc|swift|make|python3?)\b")
 
