@@ -11,7 +11,7 @@
 const net = require('node:net');
 const { ConfigurationError } = require('./errors');
 const { DEFAULT_PORT } = require('./wire/protocol');
-const { readOption } = require('./options');
+const { readOption, usesTLS } = require('./options');
 const { NAME } = require('./names');
 
 const INSECURE = 'tlsInsecure: certificates are not verified';
@@ -53,8 +53,7 @@ function parseAddress(given) {
 
   const warnings = [];
   const options = readOptions(query, warnings);
-  if (name === 'nexadbs' && options.tls === false) throw new ConfigurationError('nexadbs:// and tls=false contradict each other');
-  return { hosts, username, password, database, tls: name === 'nexadbs' || options.tls === true, options, warnings };
+  return { hosts, username, password, database, tls: usesTLS(options, name === 'nexadbs'), options, warnings };
 }
 
 function readUser(text) {

@@ -1,13 +1,11 @@
 'use strict';
 
-/** Checks the operations of a batch and converts them to the fields of the protocol. */
+/** Converts the operations of a batch to the fields of the protocol, and its failures to errors. */
 
-const { types } = require('node:util');
 const { checkMap, checkKey } = require('./names');
 const { checkOptions, checkRevision } = require('./request');
 const { checkFilter, checkUpdate } = require('./filter');
-const { ValidationError } = require('./errors');
-const { StoredForm } = require('./msgpack/storedform');
+const { ValidationError, BulkWriteError, errorFromAnswer } = require('./errors');
 
 /** The names that the node accepts for the key of an operation. */
 const KEY_NAMES = ['key', 'document_id', '_id', 'id'];
@@ -42,15 +40,32 @@ function toOperation(operation, ignoreUndefined) {
   return rest;
 }
 
-/** Returns the document with another key, or without a key if it is undefined. */
-function withKey(document, key) {
-  if (types.isMap(document)) {
-    const same = new Map(document).set('_id', key);
-    if (key === undefined) same.delete('_id');
-    return same;
-  }
-  const fields = typeof document.toJSON === 'function' ? document.toJSON() : document;
-  return StoredForm.inherit({ ...fields, _id: key }, fields);
+/** An entry of `BulkWriteError.errors`. @param {number} index @param {NexaError} cause */
+function failureOf(index, cause) {
+  return { index, code: cause.code, message: cause.message, outcome: cause.outcome, cause };
 }
 
-module.exports = { toOperation, withKey };
+/** The failed items in the response to a batch that is not atomic. */
+function failuresOf(answer) {
+  return (answer.errors ?? []).map(({ index, ...refusal }) => failureOf(index, errorFromAnswer(refusal)));
+}
+
+/**
+ * The error of a call of which some items failed.
+ * @param {object[]} errors of `failureOf` @param {object} result @param {boolean} hasWritten
+ */
+function partialFailure(errors, result, hasWritten) {
+  const [{ index, message, cause }] = errors;
+  const outcome = hasWritten || errors.some((error) => error.outcome !== 'none') ? 'unknown' : 'none';
+  const others = errors.length > 1 ? `, and at least ${errors.length - 1} more` : '';
+  return new BulkWriteError(`Item ${index} failed${others}: ${message}`, { errors, result, cause, outcome });
+}
+
+/** Returns the response to a batch, or throws if an item has failed. */
+function checkBatch(answer) {
+  const errors = failuresOf(answer);
+  if (errors.length > 0) throw partialFailure(errors, answer, answer.count > 0);
+  return answer;
+}
+
+module.exports = { toOperation, failureOf, failuresOf, partialFailure, checkBatch };

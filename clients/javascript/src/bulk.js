@@ -8,20 +8,25 @@
  * Items are encoded at once, so later changes to a document have no effect. Items are numbered from `startAt`. All items before
  * `checkpoint` are acknowledged, so an interrupted import can continue there. Every failed item is passed to `onError`, and
  * `flush` and `close` throw a `BulkWriteError`.
+ *
+ * Batches in flight can overtake each other, on the node and by retries. Two of them therefore never
+ * share a key, and none is sent after one with an unknown outcome, which may still be applied.
  */
 
 const { Encoder } = require('./msgpack/encoder');
-const { toOperation } = require('./batch');
+const { toOperation, failureOf, failuresOf, partialFailure } = require('./batch');
+const { KeySet } = require('./keyset');
 const { checkMap, checkKey } = require('./names');
 const { limitArguments, warnIgnored } = require('./ignored');
 const { none, noOptions, checkOptions } = require('./request');
-const { BulkWriteError, OverloadedError, ClosedError, ValidationError } = require('./errors');
+const { NexaError, OverloadedError, ClosedError, ValidationError } = require('./errors');
 
 const defaults = { batchSize: 1000, batchBytes: 1 << 20, flushMS: 20, concurrency: 2, ordered: false, startAt: 0 };
 const BULK_OPTIONS = [...Object.keys(defaults), 'onError'];
 /** The number of errors kept for the `BulkWriteError`. Further errors are only counted and passed to `onError`. */
 const ERRORS_KEPT = 1000;
 const OVERLOAD_ATTEMPTS = 10;
+const NOT_TRIED = Object.freeze(new NexaError('The writer has stopped at an earlier failure', { code: 'NOT_TRIED' }));
 
 /** Repeats `send` with growing pauses while the node is overloaded, which means that it has written nothing. */
 async function whileOverloaded(send) {
@@ -42,10 +47,12 @@ class BulkWriter {
   #options;
   #encoder = new Encoder(4096);
   #batch = [];
+  #batchKeys = new KeySet();
   #batchBytes = 0;
   #timer = null;
   #queue = [];
-  #running = 0;
+  /** The keys of each batch in flight. */
+  #running = new Set();
   #room = [];
   #idle = [];
   #next;
@@ -121,6 +128,7 @@ class BulkWriter {
     this.#encoder = encoder;
     if (this.#batchBytes + bytes.length > this.#options.batchBytes) this.#dispatch();
     this.#batch.push({ number: this.#next++, bytes, hasGuard: checked.filters !== undefined });
+    this.#batchKeys.add(checked);
     this.#batchBytes += bytes.length;
     if (this.#batch.length >= this.#options.batchSize) this.#dispatch();
     else if (this.#timer === null) this.#timer = setTimeout(() => this.#dispatch(), this.#options.flushMS);
@@ -133,20 +141,14 @@ class BulkWriter {
   /** Sends all items and waits for their responses. Rejects with a `BulkWriteError` if items failed since the last call. */
   async flush() {
     this.#dispatch();
-    while (this.#running > 0 || this.#queue.length > 0) {
+    while (this.#running.size > 0 || this.#queue.length > 0) {
       await new Promise((resolve) => {
         this.#idle.push(resolve);
       });
     }
     const { result } = this;
     if (this.#errors.length === 0) return result;
-    const errors = this.#errors.splice(0);
-    throw new BulkWriteError(
-      `${errors.length === ERRORS_KEPT ? `${ERRORS_KEPT} items or more` : `${errors.length} items`} failed, the first (number ${
-        errors[0].index
-      }): ${errors[0].message}`,
-      { errors, result, cause: errors[0].cause },
-    );
+    throw partialFailure(this.#errors.splice(0), result, result.acknowledged > 0);
   }
 
   /** Calls `flush`; after this, no items can be added. */
@@ -161,7 +163,7 @@ class BulkWriter {
     clearTimeout(this.#timer);
     this.#batch = [];
     this.#queue = [];
-    while (this.#running > 0) {
+    while (this.#running.size > 0) {
       await new Promise((resolve) => {
         this.#idle.push(resolve);
       });
@@ -173,58 +175,54 @@ class BulkWriter {
     clearTimeout(this.#timer);
     this.#timer = null;
     if (this.#batch.length === 0) return;
-    this.#queue.push(this.#batch);
+    this.#queue.push({ items: this.#batch, keys: this.#batchKeys });
     this.#batch = [];
+    this.#batchKeys = new KeySet();
     this.#batchBytes = 0;
     this.#pump();
   }
 
   #pump() {
-    while (this.#running < this.#options.concurrency && this.#queue.length > 0) {
-      const batch = this.#queue.shift();
-      this.#running++;
-      this.#write(batch).then(() => {
-        this.#running--;
+    while (this.#running.size < this.#options.concurrency && this.#queue.length > 0) {
+      const { items, keys } = this.#queue[0];
+      if ([...this.#running].some((other) => other.overlaps(keys))) return;
+      this.#queue.shift();
+      this.#running.add(keys);
+      this.#write(items).then(() => {
+        this.#running.delete(keys);
         this.#pump();
         if (this.#queue.length < this.#options.concurrency) { for (const resolve of this.#room.splice(0)) resolve(); }
-        if (this.#running === 0 && this.#queue.length === 0) { for (const resolve of this.#idle.splice(0)) resolve(); }
+        if (this.#running.size === 0 && this.#queue.length === 0) { for (const resolve of this.#idle.splice(0)) resolve(); }
       });
     }
   }
 
   /** Sends one batch and records the result of each item; never rejects. */
   async #write(batch) {
-    if (this.#hasStopped) return this.#note(batch, new Map());
+    if (this.#hasStopped) return batch.forEach(({ number }) => this.#fail(number, NOT_TRIED));
+    const { ordered } = this.#options;
+    let failures;
     try {
-      const options = { ordered: this.#options.ordered, hasGuards: batch.some(({ hasGuard }) => hasGuard) };
+      const options = { ordered, hasGuards: batch.some(({ hasGuard }) => hasGuard) };
       const answer = await whileOverloaded(() => this.#send(batch.map(({ bytes }) => bytes), options));
-      return this.#note(batch, new Map((answer.errors ?? []).map((error) => [error.index, error])));
+      failures = new Map(failuresOf(answer).map(({ index, cause }) => [index, cause]));
     } catch (error) {
-      return this.#note(batch, null, error);
+      this.#hasStopped ||= ordered || error.outcome === 'unknown';
+      return batch.forEach(({ number }) => this.#fail(number, error));
     }
+    batch.forEach(({ number }, index) => {
+      const error = failures.get(index) ?? (ordered && this.#hasStopped ? NOT_TRIED : null);
+      if (error === null) return this.#settle(number);
+      this.#hasStopped ||= ordered;
+      this.#fail(number, error);
+    });
   }
 
-  #note(batch, failures, batchError) {
-    batch.forEach(({ number }, index) => {
-      const failure = failures === null ? { code: batchError.code, error: batchError.message } : failures.get(index);
-      if (failure === undefined && !this.#hasStopped) {
-        this.#acknowledged++;
-        this.#settle(number);
-        return;
-      }
-      const told = failure ?? { code: 'NOT_TRIED', error: 'An earlier item of an ordered writer failed' };
-      if (this.#options.ordered) this.#hasStopped = true;
-      this.#failed++;
-      const error = {
-        index: number,
-        code: told.code,
-        message: told.error,
-        outcome: batchError?.outcome ?? 'none',
-        cause: batchError,
-      };
-      if (this.#errors.length < ERRORS_KEPT) this.#errors.push(error);
-      this.#tell(error);
-    });
+  #fail(number, error) {
+    const failure = failureOf(number, error);
+    this.#failed++;
+    if (this.#errors.length < ERRORS_KEPT) this.#errors.push(failure);
+    this.#tell(failure);
   }
 
   #tell(error) {
@@ -238,8 +236,9 @@ class BulkWriter {
     }
   }
 
-  /** Moves the checkpoint past all consecutive acknowledged items. */
+  /** Counts an acknowledged item, and moves the checkpoint past all consecutive ones. */
   #settle(number) {
+    this.#acknowledged++;
     if (number !== this.#checkpoint) {
       this.#settled.add(number);
       return;

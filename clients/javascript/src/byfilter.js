@@ -5,10 +5,11 @@
  *
  * Changing many documents can take several requests. When the time of a request is over, the node returns how far it came, and
  * the next request continues there. Each request is a separate write with its own `timeoutMS`, so the operation finishes even
- * with very many documents.
+ * with very many documents. It times out if its position does not advance for that long.
  */
 
-const { ServerError, ProtocolError, CancelledError, NexaError } = require('./errors');
+const { encode } = require('./msgpack');
+const { ServerError, ProtocolError, CancelledError, TimeoutError, NexaError } = require('./errors');
 const { checkText } = require('./names');
 const { checkUpdate } = require('./filter');
 const { toSort } = require('./sort');
@@ -20,16 +21,18 @@ const { Type } = require('./wire/protocol');
  */
 const PART_MS = 50;
 const WHOLE_MS = 0x7fff_ffff;
-/** If a node does not know these requests, they are not tried again for this time. */
-const OLDER_FOR_MS = 60_000;
 
 class ByFilter {
   #read;
   #write;
-  #olderUntil = 0;
+  #timeoutMS;
 
-  /** @param {Function} read @param {Function} write the client's functions for sending requests */
-  constructor(read, write, isTransaction = false) {
+  /**
+   * @param {Function} read @param {Function} write the client's functions for sending requests
+   * @param {() => number} timeoutMS the client's time limit
+   */
+  constructor(read, write, timeoutMS, isTransaction) {
+    this.#timeoutMS = timeoutMS;
     this.isTransaction = isTransaction;
     this.#read = read;
     this.#write = write;
@@ -52,10 +55,14 @@ class ByFilter {
   async changeAll(name, collection, filter, change, { startAfter, signal, ...options }) {
     const part = { startAfter, partMS: signal && !this.isTransaction ? PART_MS : WHOLE_MS };
     const total = { matched: 0, modified: 0, upsertedId: null };
+    const timeoutMS = (options.timeoutMS ?? this.#timeoutMS()) || Infinity;
+    let advancedAt = performance.now();
     const count = (told) => {
       total.matched += told.deleted ?? told.matched ?? told.modified;
       total.modified += told.deleted ?? told.modified;
-      if (told.next !== undefined) part.startAfter = told.next;
+      if (told.next === undefined) return;
+      if (part.startAfter === undefined || !encode(told.next).equals(encode(part.startAfter))) advancedAt = performance.now();
+      part.startAfter = told.next;
     };
     for (;;) {
       try {
@@ -67,6 +74,7 @@ class ByFilter {
         total.upsertedId = answer.upserted_id ?? null;
         if (answer.done) return total;
         if (answer.next === undefined) throw new ProtocolError(`The node stopped ${name} without returning its position`);
+        if (performance.now() - advancedAt >= timeoutMS) throw new TimeoutError(`${name} made no progress for ${timeoutMS} ms`);
       } catch (error) {
         if (this.isTransaction) throw error;
         // If the update is invalid for a document, the error contains the number of documents that were changed before.
@@ -96,18 +104,6 @@ class ByFilter {
     return { documents: answer.documents, next: answer.next ?? null };
   }
 
-  /** Returns the result of `ask`, or of `older` if the node does not know the request (with its error as the argument). */
-  async orElse(ask, older) {
-    if (performance.now() < this.#olderUntil) return older({});
-    try {
-      return await ask();
-    } catch (error) {
-      if (error.code !== 'UNKNOWN_TYPE') throw error;
-      this.#olderUntil = performance.now() + OLDER_FOR_MS;
-      return older(error);
-    }
-  }
-
   #change(name, collection, filter, change, given, part) {
     const { returnDocument, sort, projection, upsert, hint, collation, anyOrder, ...options } = given;
     const type = change === null ? Type.DELETE_BY_FILTER : Type.UPDATE_BY_FILTER;
@@ -132,12 +128,16 @@ class ByFilter {
   }
 }
 
-/** Adds to an error how many documents were changed before it. */
+/**
+ * Adds to an error how many documents were changed before it. It gets no `startAfter` if the last
+ * request may have been applied, because resuming there would change its documents twice.
+ */
 function midway(error, { matched: count, modified }, place) {
   if (!(error instanceof NexaError) || (count === 0 && error.outcome === 'none')) return error;
   error.message += `; ${error.outcome === 'none' ? '' : 'at least '}${count} documents were changed before that`;
+  if (count > 0) Object.assign(error, { changedCount: count, modifiedCount: modified });
+  if (error.outcome === 'none') error.startAfter = place;
   error.outcome = 'unknown';
-  if (count > 0) Object.assign(error, { changedCount: count, modifiedCount: modified, startAfter: place });
   return error;
 }
 
@@ -146,4 +146,4 @@ function tooOld(what) {
   return new ServerError(`The node is too old for ${what}`, { code: 'UNKNOWN_TYPE' });
 }
 
-module.exports = { ByFilter, tooOld };
+module.exports = { ByFilter };

@@ -9,9 +9,10 @@
 
 const { EventEmitter } = require('node:events');
 const { parseAddress, readHost, formatHost, INSECURE } = require('./address');
-const { defaults, checkReadPreference, checkOptions: checkClientOptions } = require('./options');
+const { defaults, usesTLS, checkReadPreference, checkOptions: checkClientOptions } = require('./options');
 const { targetsOf, greetingOf, tlsSettings, warnUnused } = require('./settings');
 const { limitArguments, warnIgnored, warnOptions, warnSurplus, warnUnlessObject } = require('./ignored');
+const { encode, decode } = require('./msgpack');
 const { toSort } = require('./sort');
 const { Dispatcher } = require('./dispatcher');
 const { WITHOUT_DATABASE } = require('./router');
@@ -19,7 +20,7 @@ const { Operation } = require('./operation');
 const { RequestWriter, none, noOptions, readOptions, writeOptions, checkOptions, checkTimeout, checkRevision } = require(
   './request',
 );
-const { toOperation } = require('./batch');
+const { toOperation, checkBatch } = require('./batch');
 const { checkUpdate, checkConditions } = require('./filter');
 const { Type } = require('./wire/protocol');
 const { WITHOUT_COLLECTION, STRICT } = require('./wire/messages');
@@ -36,7 +37,7 @@ const { BulkWriter, BULK_OPTIONS } = require('./bulk');
 const { ChannelWriter, CHANNEL_OPTIONS, channelSettings } = require('./channel');
 const { traceparentOf } = require('./traceparent');
 const { Attempt, runTransaction, checkStatement, TRANSACTION_OPTIONS } = require('./attempt');
-const { Transaction, TransactionCollection, refuseOthers } = require('./transaction');
+const { Transaction, TransactionCollection } = require('./transaction');
 const { MovedError, ValidationError } = require('./errors');
 
 /** How often a request that names two databases follows the first. */
@@ -66,7 +67,12 @@ class NexaClient extends EventEmitter {
   constructor(address = {}, options = none) {
     super();
     const isScoped = address instanceof Attempt;
-    this.#byFilter = new ByFilter((...request) => this.#read(...request), (...request) => this.#write(...request), isScoped);
+    this.#byFilter = new ByFilter(
+      (...request) => this.#read(...request),
+      (...request) => this.#write(...request),
+      () => this.options.timeoutMS,
+      isScoped,
+    );
     if (isScoped) {
       this.#attempt = address;
       this.#writer = options.#writer;
@@ -81,16 +87,17 @@ class NexaClient extends EventEmitter {
     const { uri, host, port, hosts, username, password, apiKey, database, ...rest } = given;
     const parsed = uri === undefined ? null : parseAddress(uri);
     const checked = checkClientOptions(rest);
-    this.options = Object.freeze({ ...defaults, ...parsed?.options, ...checked });
+    // `tlsInsecure: false` only repeats the default, so it does not ask for TLS.
+    const tls = usesTLS({ ...parsed?.options, ...checked, tlsInsecure: checked.tlsInsecure || undefined }, parsed?.tls === true);
+    this.options = Object.freeze({ ...defaults, ...parsed?.options, ...checked, tls });
     this.warnings = [...(parsed?.warnings ?? [])];
     if (checked.tlsInsecure && !parsed?.options.tlsInsecure) this.warnings.push(INSECURE);
     this.#targets = targetsOf({ host, port, hosts }, parsed);
     this.database = database ?? parsed?.database ?? 'default';
     checkName(this.database, 'database');
-    const isTLS = checked.tls ?? parsed?.tls ?? false;
     this.#settings = {
       ...this.options,
-      tls: isTLS ? tlsSettings(this.options) : null,
+      tls: this.options.tls ? tlsSettings(this.options) : null,
       greeting: greetingOf(this.options, this.database, {
         username: username ?? parsed?.username,
         password: password ?? parsed?.password,
@@ -271,7 +278,8 @@ class NexaClient extends EventEmitter {
    * @param {string | object[]} collection the collection, or operations that contain their own
    * @param {object[]} items documents, or operations `{op: 'create' | 'put' | 'update' | 'delete', ...}` with
    * `{operations: true}`
-   * @returns {Promise<{ids: Key[], count: number, errors?: {index: number, code: string, error: string}[]}>}
+   * @returns {Promise<{ids: Key[], count: number}>} rejects with a `BulkWriteError` if an item of a
+   * batch that is not atomic fails
    */
   batchWrite(collection, items, options = none) {
     if (Array.isArray(collection)) {
@@ -294,7 +302,7 @@ class NexaClient extends EventEmitter {
         writer.documents(items.map(toDocument));
       }
       writer.atomic(options.atomic).ordered(options.ordered);
-    });
+    }).then(checkBatch);
   }
 
   /**
@@ -614,19 +622,19 @@ class NexaClient extends EventEmitter {
   createUser(username, password, options = none) {
     return this.#write('createUser', Type.CREATE_USER, undefined, options, ['role', 'databases', 'apiKeyTTLSeconds'], (writer) => {
       writer.username(checkText(username, 'username')).password(checkText(password, 'password'));
-      writer.role(options.role).databases(options.databases).apiKeyTtlS(options.apiKeyTTLSeconds);
+      writer.role(options.role).databases(checkGrants(options.databases)).apiKeyTtlS(options.apiKeyTTLSeconds);
     });
   }
 
   /**
-   * Changes all given properties in one write: the role, the databases that the user can access (`{}`: all), the password, or
-   * the API key (`newAPIKey`). Only this response contains the new key.
+   * Changes all given properties in one write: the role, the databases that the user can access (or `allDatabases`), the
+   * password, or the API key (`newAPIKey`). Only this response contains the new key.
    */
   alterUser(username, options = none) {
-    const known = ['role', 'databases', 'newPassword', 'newAPIKey', 'apiKeyTTLSeconds', 'apiKeyOverlapSeconds'];
+    const known = ['role', 'databases', 'allDatabases', 'newPassword', 'newAPIKey', 'apiKeyTTLSeconds', 'apiKeyOverlapSeconds'];
     return this.#write('alterUser', Type.ALTER_USER, undefined, options, known, (writer) => {
-      writer.username(checkText(username, 'username')).role(options.role).databases(options.databases);
-      writer.newPassword(options.newPassword).newApiKey(options.newAPIKey);
+      writer.username(checkText(username, 'username')).role(options.role).databases(checkGrants(options.databases));
+      writer.allDatabases(options.allDatabases).newPassword(options.newPassword).newApiKey(options.newAPIKey);
       writer.apiKeyTtlS(options.apiKeyTTLSeconds).apiKeyOverlapS(options.apiKeyOverlapSeconds);
     });
   }
@@ -906,7 +914,7 @@ limitArguments(NexaClient, {
       materialize channel dropChannel`,
   4: 'update hybridSearch explainHybridSearch',
 });
-refuseOthers(NexaClient);
+Transaction.refuseOthers(NexaClient);
 
 if (Symbol.asyncDispose) {
   NexaClient.prototype[Symbol.asyncDispose] = function dispose() {
@@ -928,6 +936,13 @@ function writeQuery(writer, filters, options) {
 
 function toDocument(document) {
   return checkMap(document, 'A document');
+}
+
+/** A node of release 1.1.0 takes an empty map for all databases, and encoding omits undefined entries. */
+function checkGrants(databases) {
+  if (databases === undefined || databases === null) return databases;
+  if (Object.keys(decode(encode(checkMap(databases, 'The option databases')))).length > 0) return databases;
+  throw new ValidationError('databases must name at least one database', { details: { field: 'databases' } });
 }
 
 function checkSignal(signal) {

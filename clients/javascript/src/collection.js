@@ -4,19 +4,16 @@
  * A collection with an API similar to MongoDB's drivers.
  *
  * Writes by a filter change the first matching document, or all of them. Changing one document is atomic; `updateMany` and
- * `deleteMany` are not atomic as a whole. For nodes that are too old for these requests, `findfirst.js` is used.
+ * `deleteMany` are not atomic as a whole.
  */
 
-const { types } = require('node:util');
-const { checkName, checkMap, checkKey, checkText } = require('./names');
-const { checkFilter, checkTarget, checkUpdate, updatesOf, keyOf, requestKeyOf } = require('./filter');
+const { checkName, checkKey, checkText } = require('./names');
+const { checkFilter, checkTarget, checkUpdate, updatesOf, replacementOf, requestKeyOf } = require('./filter');
 const { readOptions, writeOptions, checkOptions, checkObject } = require('./request');
 const { ValidationError } = require('./errors');
 const { limitArguments, warnOptions, warnUnlessObject } = require('./ignored');
-const { withKey } = require('./batch');
-const { toWrite, isByKey, toItem, writeEach } = require('./bulkwrite');
-const { tooOld } = require('./byfilter');
-const { FindFirst, refusedByAll } = require('./findfirst');
+const { toWrite, writeEach } = require('./bulkwrite');
+const { changeEach } = require('./changeeach');
 
 const BY_KEY = 'the _id selects the document';
 const RESULT_OPTIONS = ['returnDocument', 'projection'];
@@ -26,13 +23,11 @@ class Collection {
   #client;
   #common;
   #byFilter;
-  #older;
 
   constructor(client, name, { database } = {}, byFilter) {
     this.#client = client;
     this.#byFilter = byFilter;
     this.name = checkName(name);
-    this.#older = new FindFirst(client, name);
     this.#common = database === undefined ? {} : { database };
   }
 
@@ -151,47 +146,31 @@ class Collection {
     filter = checkTarget(filter, 'updateOne', options);
     const updates = updatesOf(update);
     const key = requestKeyOf(filter, options);
-    if (key !== undefined && !options.upsert && options.collation === undefined) {
-      // The fastest request for one document. It writes even if nothing changes.
-      const { sort, upsert, hint, collation, anyOrder, ...common } = checkObject(options);
-      if (sort !== undefined || hint !== undefined || anyOrder !== undefined) {
-        warnOptions('updateOne', options, ['sort', 'hint', 'anyOrder'], BY_KEY);
-      }
+    if (key !== undefined && 'ifMatch' in checkObject(options) && !options.upsert && options.collation === undefined) {
+      // Only a request by key takes a revision. It writes even if nothing changes.
+      const { sort, upsert, hint, collation, anyOrder, ...common } = options;
+      warnOptions('updateOne', options, ['sort', 'hint', 'anyOrder'], BY_KEY);
       const count = await this.#client.update(this.name, key, updates, this.#with(common)) === null ? 0 : 1;
       return withModified({ matchedCount: count, upsertedId: null }, count);
     }
+    if (key !== undefined) checkKey(key, '_id');
     warnOptions('updateOne', options, RESULT_OPTIONS, NO_DOCUMENT);
-    return this.#byFilter.orElse(
-      async () => resultOf(await this.#byFilter.changeOne('updateOne', this.name, filter, { updates }, this.#with(options))),
-      () => this.#older.updateOne(filter, updates, this.#with(options)),
-    );
+    return resultOf(await this.#byFilter.changeOne('updateOne', this.name, filter, { updates }, this.#with(options)));
   }
 
   async updateMany(filter, update, options = {}) {
     filter = checkTarget(filter, 'updateMany', options);
     const updates = checkUpdate(updatesOf(update), options.ignoreUndefined === true);
-    const { matched, modified, upsertedId } = await this.#changeAll('updateMany', filter, { updates }, options, (key) => {
-      return { op: 'update', key: { _id: key }, updates };
-    });
+    const { matched, modified, upsertedId } = await this.#updateAll(filter, updates, this.#with(options));
     return withModified(options.upsert ? { matchedCount: matched, upsertedId } : { matchedCount: matched }, modified);
   }
 
   /** Replaces a whole document. */
   async replaceOne(filter, document, options = {}) {
     filter = checkTarget(filter, 'replaceOne', options);
-    checkMap(document, 'The document of replaceOne');
-    const ownKey = types.isMap(document) ? document.get('_id') : document._id;
-    // The request has no way to set the key of a new document without also changing the key of an existing one.
-    if (options.upsert && ownKey !== undefined && keyOf(filter) === undefined) {
-      warnOptions('replaceOne', options, ['hint'], 'an upsert of a document with its own _id chooses the index itself');
-      return this.#older.replaceOne(filter, document, this.#with(options));
-    }
+    const change = { data: replacementOf(document, 'replaceOne') };
     warnOptions('replaceOne', options, RESULT_OPTIONS, NO_DOCUMENT);
-    const change = { data: withKey(document, undefined) };
-    return this.#byFilter.orElse(
-      async () => resultOf(await this.#byFilter.changeOne('replaceOne', this.name, filter, change, this.#with(options))),
-      () => this.#older.replaceOne(filter, document, this.#with(options)),
-    );
+    return resultOf(await this.#byFilter.changeOne('replaceOne', this.name, filter, change, this.#with(options)));
   }
 
   async deleteOne(filter, options = {}) {
@@ -205,20 +184,16 @@ class Collection {
       return { deletedCount: await this.#client.delete(this.name, key, this.#with(common)) ? 1 : 0 };
     }
     warnOptions('deleteOne', options, RESULT_OPTIONS, NO_DOCUMENT);
-    return this.#byFilter.orElse(async () => {
-      const { deleted } = await this.#byFilter.changeOne('deleteOne', this.name, filter, null, this.#with(options));
-      return { deletedCount: deleted };
-    }, () => this.#older.deleteOne(filter, this.#with(options)));
+    const { deleted } = await this.#byFilter.changeOne('deleteOne', this.name, filter, null, this.#with(options));
+    return { deletedCount: deleted };
   }
 
   /** Without arguments, it deletes all documents; a filter that is undefined is an error. */
   async deleteMany(...given) {
     const [target, options = {}] = given.length === 0 ? [{}] : given;
     const filter = checkTarget(target, 'deleteMany', options);
-    return {
-      deletedCount:
-        (await this.#changeAll('deleteMany', filter, null, options, (key) => ({ op: 'delete', key: { _id: key } }))).matched,
-    };
+    const { matched } = await this.#byFilter.changeAll('deleteMany', this.name, filter, null, this.#with(options));
+    return { deletedCount: matched };
   }
 
   /**
@@ -232,7 +207,7 @@ class Collection {
 
   async findOneAndReplace(filter, document, options = {}) {
     filter = checkTarget(filter, 'findOneAndReplace', options);
-    const change = { data: withKey(checkMap(document, 'The document of findOneAndReplace'), undefined) };
+    const change = { data: replacementOf(document, 'findOneAndReplace') };
     return this.#findAndChange('findOneAndReplace', filter, change, options);
   }
 
@@ -243,15 +218,15 @@ class Collection {
   }
 
   /**
-   * Executes `insertOne`, `updateOne`, `updateMany`, `replaceOne`, `deleteOne` and `deleteMany` operations. If all name their
-   * document by `_id`, and without `byFilter`, they are one batch, in which further conditions are a guard.
+   * Executes `insertOne`, `updateOne`, `updateMany`, `replaceOne`, `deleteOne` and `deleteMany`
+   * operations in order. Rejects with a `BulkWriteError` if any of them fails.
    */
   async bulkWrite(operations, options = {}) {
     checkOptions(options, writeOptions, ['ordered', 'byFilter']);
-    const { ordered = true, byFilter = false, ...common } = this.#with(options);
+    const { ordered = true, byFilter: _, ...common } = this.#with(options);
+    warnOptions('bulkWrite', options, ['byFilter'], 'every operation selects by its filter');
     const writes = operations.map((operation) => toWrite(operation, options));
-    if (byFilter || !writes.every(isByKey)) return writeEach(this.#client, this.#byFilter, this.name, writes, ordered, common);
-    return this.#client.batchWrite(this.name, writes.map(toItem), { ...common, operations: true, atomic: false, ordered });
+    return writeEach(this.#client, this.#byFilter, this.name, writes, ordered, common);
   }
 
   /** A writer that sends many documents in batches. */
@@ -367,26 +342,18 @@ class Collection {
   }
 
   /**
-   * If the update is invalid for a document, or the node is too old, the remaining documents are changed one by one. Then an
+   * If the update is invalid for a document, the remaining documents are changed one by one. Then an
    * error affects only its document, and the `BulkWriteError` contains all errors.
    */
-  #changeAll(name, filter, change, options, toOperation) {
-    const all = this.#with(options);
-    return this.#byFilter.orElse(async () => {
-      try {
-        return await this.#byFilter.changeAll(name, this.name, filter, change, all);
-      } catch (error) {
-        if (error.code !== 'BAD_UPDATE' || this.#byFilter.isTransaction) throw error;
-        if (error.details.id === undefined) throw refusedByAll(error);
-        // An operation by key has no collation.
-        if (options.collation !== undefined) throw error;
-        return this.#older.changeEach(filter, all, toOperation, error);
-      }
-    }, (error) => {
-      if (options.upsert) throw tooOld(`${name} with upsert`);
-      if (options.collation !== undefined) throw tooOld('a collation');
-      return this.#older.changeEach(filter, all, toOperation, error);
-    });
+  async #updateAll(filter, updates, options) {
+    try {
+      return await this.#byFilter.changeAll('updateMany', this.name, filter, { updates }, options);
+    } catch (error) {
+      if (error.code !== 'BAD_UPDATE' || this.#byFilter.isTransaction) throw error;
+      // Without `id`, the update itself is invalid. An operation by key has no collation.
+      if (error.details.id === undefined || options.collation !== undefined) throw error;
+      return changeEach(this.#client, this.name, filter, updates, options, error);
+    }
   }
 }
 

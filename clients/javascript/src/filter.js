@@ -54,8 +54,8 @@ function checkStages(stages, ignoreUndefined) {
 }
 
 /**
- * The fields to replace, the operators or the stages. `{$set: fields}` without other operators is sent as fields, which
- * old nodes also support.
+ * The fields to replace, the operators or the stages. `$set` is never reduced to its operand, which
+ * may be a user's data: the node would run the operators in it.
  */
 function updatesOf(given) {
   if (Array.isArray(given)) return given;
@@ -68,8 +68,12 @@ function updatesOf(given) {
     throw new ValidationError(`An update must have either operators or fields to set, not both: ${names.join(', ')}`);
   }
   if ('$set' in update) checkMap(update.$set, 'The $set of an update');
-  const isPlain = count === 1 && '$set' in update && !Object.keys(update.$set).some((name) => name.includes('.'));
-  return isPlain ? update.$set : update;
+  return update;
+}
+
+/** The document that replaces another. @param {string} method */
+function replacementOf(document, method) {
+  return checkMap(typeof document?.toJSON === 'function' ? document.toJSON() : document, `The replacement of ${method}`);
 }
 
 /** Checks a value of any shape that contains conditions, and returns it. */
@@ -135,4 +139,4 @@ function requestKeyOf(filter, options) {
   return options?.withRevision || 'ifMatch' in Object(options) ? { _id: key } : undefined;
 }
 
-module.exports = { checkFilter, checkTarget, checkUpdate, checkConditions, updatesOf, keyOf, requestKeyOf };
+module.exports = { checkFilter, checkTarget, checkUpdate, checkConditions, updatesOf, replacementOf, requestKeyOf };

@@ -2,7 +2,7 @@
 
 /** The indexes of a collection, and query plans. */
 
-const { ValidationError } = require('./errors');
+const { UnknownOutcomeError, ValidationError } = require('./errors');
 const { checkMap, checkText } = require('./names');
 const { warnOptions } = require('./ignored');
 const { toSort } = require('./sort');
@@ -36,8 +36,8 @@ class Indexes {
   /**
    * Creates an index, or returns it if the same index exists.
    *
-   * Resolves when the index is built, however long that takes. With `wait: false`, or after the `timeoutMS` of the call, it
-   * returns an index with the `state` 'building', and the node continues to build.
+   * Resolves when the index is built, however long that takes. The node continues to build after the
+   * `timeoutMS` of the call, which is an error, and with `wait: false`, which returns the `state` 'building'.
    * @returns {Promise<object>} the index as in `list`
    */
   async create(
@@ -74,7 +74,10 @@ class Indexes {
         writer.text(text === true ? {} : text || undefined);
         operation.partMS = WAIT_MS;
       });
-      if (index.state !== 'building' || !wait || options.timeoutMS > 0) return index;
+      if (index.state !== 'building' || !wait) return index;
+      if (options.timeoutMS > 0) {
+        throw new UnknownOutcomeError(`The index ${index.name} was not built in time; the node continues`, { timeout: true });
+      }
     }
   }
 

@@ -8,6 +8,7 @@ const { suggestion } = require('./spelling');
 
 const TIME_MAX = 2_147_483_647;
 const READ_PREFERENCES = ['primary', 'primaryPreferred', 'secondary', 'secondaryPreferred', 'nearest'];
+const TLS_OPTIONS = ['tlsCAFile', 'tlsCertFile', 'tlsKeyFile', 'tlsServerName', 'tlsInsecure'];
 
 const whole = (low, high) => ({ kind: 'whole', low, high });
 const time = whole(0, TIME_MAX);
@@ -152,10 +153,21 @@ function checkOptions(given) {
   return options;
 }
 
+/**
+ * Whether connections use TLS. Any of its options turns it on, because whoever sets one expects
+ * that the password is encrypted.
+ * @param {object} options without defaults @param {boolean} isRequired by the address
+ */
+function usesTLS(options, isRequired) {
+  const reason = TLS_OPTIONS.find((name) => options[name] !== undefined) ?? (isRequired ? 'an address with TLS' : undefined);
+  if (options.tls === false && reason !== undefined) throw new ConfigurationError(`tls=false contradicts ${reason}`);
+  return options.tls === true || reason !== undefined;
+}
+
 /** Warns about the read preference of a call if it is none of the modes. */
 function checkReadPreference(preference) {
   if (preference === undefined || preference === null || READ_PREFERENCES.includes(preference)) return;
   warnIgnored('An unknown readPreference', `any node may serve the read; use one of ${READ_PREFERENCES.join(', ')}`);
 }
 
-module.exports = { defaults, readOption, checkOptions, checkReadPreference, unknownOption };
+module.exports = { defaults, usesTLS, readOption, checkOptions, checkReadPreference, unknownOption };

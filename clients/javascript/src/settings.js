@@ -81,9 +81,6 @@ function warnUnused(address, options, settings) {
   warnUnlessObject(call, options);
   if (given?.hosts !== undefined) warnOptions(call, given, ['host', 'port'], 'hosts replaces it');
   if (settings.greeting.username === undefined) warnOptions(call, given, ['password'], 'there is no username');
-  if (settings.tls !== null) return;
-  const files = ['tlsCAFile', 'tlsCertFile', 'tlsKeyFile', 'tlsServerName'];
-  warnOptions(call, settings, settings.tlsInsecure ? [...files, 'tlsInsecure'] : files, 'TLS is off; set tls: true');
 }
 
 module.exports = { warnUnused, targetsOf, greetingOf, tlsSettings };

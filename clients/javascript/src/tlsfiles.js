@@ -10,9 +10,11 @@
 const { X509Certificate, createPrivateKey } = require('node:crypto');
 const { readFileSync, statSync } = require('node:fs');
 const path = require('node:path');
-const { createSecureContext } = require('node:tls');
+const { createSecureContext, DEFAULT_CIPHERS } = require('node:tls');
 const { ConfigurationError } = require('./errors');
 
+/** OpenSSL's security level 2 refuses RSA keys below 2,048 bits and signatures with SHA-1. */
+const CIPHERS = `${DEFAULT_CIPHERS}:@SECLEVEL=2`;
 const CERTIFICATE = /-----BEGIN (?:TRUSTED |X509 )?CERTIFICATE-----[^-]+-----END [^-]+-----/g;
 
 /** @param {string | undefined} file */
@@ -101,7 +103,7 @@ class TlsFiles {
       if (cert !== undefined && !new X509Certificate(cert).checkPrivateKey(createPrivateKey(key))) {
         throw new Error(`${keyFile} is not the key of ${certFile}`);
       }
-      return createSecureContext({ minVersion: 'TLSv1.3', ca, cert, key });
+      return createSecureContext({ minVersion: 'TLSv1.3', ciphers: CIPHERS, ca, cert, key });
     } catch (cause) {
       throw new ConfigurationError(`Cannot use ${this.#files.filter(Boolean).join(', ')}: ${cause.message}`, { cause });
     }

@@ -11,6 +11,8 @@ const { ServerError } = require('./errors');
 
 const READS = ['get', 'getMany', 'query', 'find', 'count', 'aggregate', 'explain', 'collection', 'db'];
 const WRITES = ['create', 'update', 'delete', 'batchWrite'];
+/** Methods that a transaction lacks, and whose refusal is a failed write. */
+const REFUSED_WRITE = /^(create|alter|rename|drop|delete|change|materialize|bulk|channel|transaction)/;
 const COLLECTION_WRITE = /^(insert|update|replace|delete|findOneAnd|bulkWrite)/;
 
 class Transaction {
@@ -35,6 +37,20 @@ class Transaction {
       };
     }
   }
+
+  /** Gives the handle the client's remaining methods, which fail with UNSUPPORTED. */
+  static refuseOthers(Client) {
+    for (const [name, { value }] of Object.entries(Object.getOwnPropertyDescriptors(Client.prototype))) {
+      if (typeof value !== 'function' || name in this.prototype) continue;
+      this.prototype[name] = function refuse() {
+        const what = name === 'transaction' ? 'Another transaction' : name;
+        const error = new ServerError(`${what} cannot be part of a transaction`, { code: 'UNSUPPORTED' });
+        if (REFUSED_WRITE.test(name)) this.#attempt.failure ??= error;
+        if (name === 'watch' || name === 'bulk') throw error;
+        return Promise.reject(error);
+      };
+    }
+  }
 }
 
 class TransactionCollection extends Collection {
@@ -54,17 +70,4 @@ class TransactionCollection extends Collection {
   }
 }
 
-/** Gives the handle the client's remaining methods, which fail with UNSUPPORTED. */
-function refuseOthers(Client) {
-  for (const [name, { value }] of Object.entries(Object.getOwnPropertyDescriptors(Client.prototype))) {
-    if (typeof value !== 'function' || name in Transaction.prototype) continue;
-    Transaction.prototype[name] = () => {
-      const what = name === 'transaction' ? 'Another transaction' : name;
-      const error = new ServerError(`${what} cannot be part of a transaction`, { code: 'UNSUPPORTED' });
-      if (name === 'watch' || name === 'bulk') throw error;
-      return Promise.reject(error);
-    };
-  }
-}
-
-module.exports = { Transaction, TransactionCollection, refuseOthers };
+module.exports = { Transaction, TransactionCollection };

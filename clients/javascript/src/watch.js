@@ -6,7 +6,7 @@
  * A change stream has its own connection: if changes are read slowly, only this socket is paused. If the connection or the node
  * fails, or the node ends the subscription, the stream continues on any suitable node after the last received event, without
  * missing or repeating one. It fails only if its position is in no log any more, if access is denied, or if no node is found
- * within `resumeTimeoutMS`.
+ * within `resumeTimeoutMS`. Opening it is an operation like any other, which ends at `timeoutMS`.
  */
 
 const { Connection } = require('./connection');
@@ -18,12 +18,14 @@ const { Type } = require('./wire/protocol');
 const { backOff } = require('./topology/selection');
 const { limitArguments, warnOptions } = require('./ignored');
 const { checkReadPreference } = require('./options');
-const { checkOptions } = require('./request');
+const { checkOptions, checkTimeout } = require('./request');
 const errors = require('./errors');
 
 /** The number of buffered events at which the socket is paused, and below which it is resumed. */
 const BUFFER_HIGH = 1000;
 const BUFFER_LOW = 200;
+/** A longer delay would make `setTimeout` fire at once. */
+const TIMER_MS_MAX = 0x7fff_ffff;
 const HEARTBEAT_MS = 5_000;
 const SILENCE_MS = 4 * HEARTBEAT_MS;
 const WATCH_MS = 500;
@@ -45,6 +47,7 @@ const known = new Set([
   'readPreference',
   'database',
   'signal',
+  'timeoutMS',
   'resumeTimeoutMS',
 ]);
 /** Errors after which another node or a later attempt would also fail. */
@@ -57,6 +60,7 @@ const final = new Set([
   'CONFLICT',
   'BAD_PAYLOAD',
   'TOO_LARGE',
+  'RESULT_TOO_LARGE',
   'UNSUPPORTED',
   'UNKNOWN_TYPE',
   'CONFIGURATION',
@@ -88,6 +92,9 @@ class ChangeStream {
   #watchdog = null;
   #retryTimer = null;
   #answerTimer = null;
+  #openTimer = null;
+  /** Why the last attempt to subscribe failed. */
+  #lastError;
   #attempt = 0;
   /** The last node had stopped receiving changes. The read preference might select it again. */
   #wasStale = false;
@@ -113,6 +120,7 @@ class ChangeStream {
     checkReadPreference(options.readPreference);
     if (options.resumeAfter !== undefined) warnOptions('watch', options, ['startAfter'], 'resumeAfter replaces it');
     this.#selection = encodeSelection(options, (options.ignoreUndefined ?? settings.ignoreUndefined) === true);
+    const timeoutMS = checkTimeout(options.timeoutMS ?? settings.timeoutMS);
     const { consumer, database } = options;
     if (consumer !== undefined) {
       checkText(consumer, 'consumer');
@@ -140,6 +148,7 @@ class ChangeStream {
       this.#fail(new errors.CancelledError('The change stream was cancelled', { cause: options.signal.reason }));
     options.signal?.addEventListener('abort', this.#onAbort, { once: true });
     this.#lostAt = performance.now();
+    if (timeoutMS > 0) this.#openTimer = setTimeout(() => this.#timeOut(timeoutMS), Math.min(timeoutMS, TIMER_MS_MAX));
     if (options.signal?.aborted) this.#onAbort();
     else this.#connect();
   }
@@ -306,6 +315,8 @@ class ChangeStream {
       return this.#fail(new errors.ServerError(message, { code: 'UNSUPPORTED' }));
     }
     clearTimeout(this.#answerTimer);
+    clearTimeout(this.#openTimer);
+    this.#state = 'open';
     this.#attempt = 0;
     this.#historyLost = null;
     this.#asked.clear();
@@ -368,6 +379,8 @@ class ChangeStream {
       return this.#connect(target);
     }
     if (final.has(error.code) || error instanceof errors.ClosedError) return this.#fail(error);
+    if (this.#state === 'starting' && error instanceof errors.ServerSelectionError) return this.#fail(error);
+    this.#lastError = error;
     this.#wasStale = error.details?.reason === 'stale';
     if (this.#attempt === 0) this.#lostAt = performance.now();
     if (performance.now() - this.#lostAt > this.#options.resumeTimeoutMS) return this.#fail(error);
@@ -388,7 +401,14 @@ class ChangeStream {
     return this.#cluster !== null;
   }
 
+  #timeOut(timeoutMS) {
+    const cause = this.#lastError ?? this.#cluster?.topology.describe().find(({ error }) => error !== null)?.error;
+    const reason = cause === undefined ? '' : `: ${cause.message}`;
+    this.#fail(new errors.TimeoutError(`The change stream was not opened within ${timeoutMS} ms${reason}`, { cause }));
+  }
+
   #end(error) {
+    clearTimeout(this.#openTimer);
     this.#settleReady.reject(error);
     this.#options.signal?.removeEventListener('abort', this.#onAbort);
     this.#release(error);

@@ -46,6 +46,24 @@ describe('a node that asks for a log-in', () => {
     assert.ok(performance.now() - started < 15_000);
   });
 
+  it('refuses grants that are empty, or would be once they are encoded', async () => {
+    for (const databases of [{}, new Map(), { shop: undefined }]) {
+      const refusal = { name: 'ValidationError', details: { field: 'databases' } };
+      await assert.rejects(admin.createUser('cid', 'pw of cid', { databases }), refusal);
+      await assert.rejects(admin.alterUser('cid', { databases }), refusal);
+    }
+  });
+
+  it('lifts a restriction only by allDatabases', async () => {
+    const { api_key: apiKey } = await admin.createUser('dora', 'pw of dora', { role: 'write', databases: { shop: 'write' } });
+    const read = () => client({ apiKey, database: 'shop' }).get('c', 'k', { database: 'other' });
+    await admin.alterUser('dora', { role: 'read' });
+    await assert.rejects(read(), PermissionError);
+    await admin.alterUser('dora', { allDatabases: true });
+    assert.equal(await read(), null);
+    await admin.deleteUser('dora');
+  });
+
   it('knows users by password, by address and by key, and what they may do', async () => {
     await admin.create('c', { _id: 'k' });
     const { api_key: apiKey } = await admin.createUser('bob', 'pw of bob', { role: 'read' });

@@ -4,7 +4,7 @@
 
 const { describe, it, before, after } = require('node:test');
 const assert = require('node:assert/strict');
-const { NexaClient, ValidationError } = require('..');
+const { NexaClient, BulkWriteError, ValidationError } = require('..');
 const { startNode } = require('./support/node');
 const { scripted, clientOf } = require('./support/scene');
 
@@ -35,24 +35,34 @@ const writes = [
 const stored = async (name) => Object.fromEntries((await db.query(name, {})).map(({ _id, n }) => [_id, n]));
 const counts = (result) => ['inserted', 'matched', 'modified', 'deleted', 'upserted'].map((name) => result[`${name}Count`]);
 const failures = ({ errors }) => errors.map(({ index, code }) => `${index} ${code}`);
+const failureOf = (call) => call.then(assert.fail, (error) => (error instanceof BulkWriteError ? error : assert.fail(error)));
 
-describe('bulkWrite by filter', () => {
+describe('bulkWrite', () => {
   it('stops at the first failure', async () => {
-    const result = await db.collection('ordered').bulkWrite(writes);
-    assert.deepEqual([counts(result), failures(result)], [[3, 2, 2, 0, 0], ['4 DUPLICATE']]);
+    const error = await failureOf(db.collection('ordered').bulkWrite(writes));
+    assert.deepEqual([counts(error.result), failures(error), error.outcome], [[3, 2, 2, 0, 0], ['4 DUPLICATE'], 'unknown']);
     assert.deepEqual(await stored('ordered'), { a: 2, b: 2, c: 'text' });
   });
 
   it('continues if it is not ordered', async () => {
-    const result = await db.collection('unordered').bulkWrite(writes, { ordered: false });
-    assert.deepEqual([counts(result), failures(result)], [[3, 3, 3, 1, 1], ['4 DUPLICATE', '5 BAD_UPDATE']]);
+    const error = await failureOf(db.collection('unordered').bulkWrite(writes, { ordered: false }));
+    const { result } = error;
+    assert.deepEqual([counts(result), failures(error)], [[3, 3, 3, 1, 1], ['4 DUPLICATE', '5 BAD_UPDATE']]);
     assert.deepEqual([result.upsertedIds, result.ids, result.count], [{ 6: 'd' }, ['a', 'b', 'c'], 8]);
     assert.deepEqual(await stored('unordered'), { b: 7, c: 'text', d: 5 });
   });
 
-  it('takes operations by key with byFilter, where a missing document is no error', async () => {
-    const result = await db.collection('keys').bulkWrite([writes[8], writes[6]], { byFilter: true });
-    assert.deepEqual([counts(result), result.errors], [[0, 0, 0, 0, 1], undefined]);
+  it('treats a filter by key like any other', async () => {
+    for (const field of ['_id', 'name']) {
+      const result = await db.collection(`by${field}`).bulkWrite([
+        { deleteOne: { filter: { [field]: 'a' } } },
+        { updateOne: { filter: { [field]: 'a' }, update: { $set: { n: 1 } } } },
+        { updateOne: { filter: { [field]: 'a' }, update: { $set: { n: 1 } }, upsert: true } },
+        { updateOne: { filter: { [field]: 'a' }, update: { $set: { n: 1 } } } },
+        { updateOne: { filter: { [field]: 'a', n: 2 }, update: { $set: { n: 3 } } } },
+      ]);
+      assert.deepEqual(counts(result), [0, 1, 0, 0, 1]);
+    }
   });
 
   it('checks all operations before the first write', async () => {

@@ -5,7 +5,6 @@
 const { describe, it } = require('node:test');
 const assert = require('node:assert/strict');
 const { ServerError } = require('..');
-const { Type } = require('../src/wire/protocol');
 const { scripted, clientOf } = require('./support/scene');
 
 /** A collection on a node that sends these responses in order; those with a `code` are errors. */
@@ -51,6 +50,12 @@ describe('a change of many documents', () => {
     assert.equal(node.requests.at(-1).value.start_after, 'b');
   });
 
+  it('offers no position to resume at if its last request may have been applied', async () => {
+    const { users } = await answering({ matched: 2, modified: 2, done: false, next: 'b' }, { code: 'WRITE_CONCERN_TIMEOUT' });
+    const error = await users.updateMany({}, { $inc: { n: 1 } }).catch((reason) => reason);
+    assert.deepEqual([error.outcome, error.changedCount, error.startAfter], ['unknown', 2, undefined]);
+  });
+
   it('ends behind the part in which it was given up, and does nothing more', async () => {
     const controller = new AbortController();
     const node = await scripted((request) => {
@@ -70,23 +75,11 @@ describe('a change of many documents', () => {
 });
 
 describe('an older node', () => {
-  it('gets an update in the steps that it knows, and is not asked twice', async () => {
-    const node = await scripted((request) => {
-      if (request.type === Type.UPDATE) node.success(request, { _id: 'a', id: 'a' });
-      else node.error(request, 'UNKNOWN_TYPE');
-    });
-    const users = clientOf(node, 20_000).collection('users');
-    for (let i = 0; i < 2; i++) {
-      assert.deepEqual(await users.updateOne({ _id: 'a' }, { n: 1 }, { upsert: true }), { matchedCount: 1, upsertedId: null });
-    }
-    assert.deepEqual(node.requests.map(({ type }) => type), [Type.UPDATE_BY_FILTER, Type.UPDATE, Type.UPDATE]);
-  });
-
   const calls = {
     findOneAndUpdate: (users) => users.findOneAndUpdate({}, { n: 1 }),
     findOneAndDelete: (users) => users.findOneAndDelete({}),
     distinct: (users) => users.distinct('name'),
-    'updateMany with upsert': (users) => users.updateMany({}, { n: 1 }, { upsert: true }),
+    updateMany: (users) => users.updateMany({}, { n: 1 }),
   };
   for (const [name, call] of Object.entries(calls)) {
     it(`is named as the reason by ${name}`, async () => {

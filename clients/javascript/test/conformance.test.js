@@ -4,7 +4,9 @@
 
 const { describe, it, before, after } = require('node:test');
 const assert = require('node:assert/strict');
-const { spawn } = require('node:child_process');
+const { spawn, execFileSync } = require('node:child_process');
+const { mkdtempSync, rmSync } = require('node:fs');
+const { tmpdir } = require('node:os');
 const { createInterface } = require('node:readline');
 const path = require('node:path');
 const { setTimeout: sleep } = require('node:timers/promises');
@@ -17,7 +19,8 @@ const folder = path.join(root, 'clients/conformance');
 const load = (name) => require(path.join(folder, name));
 
 /** Whether the error has the class that the test case names. */
-function isKind(error, kind) {
+function isKind(error, kind = 'Nexa') {
+  if (kind === 'IncompleteWrite') return error.changedCount > 0;
   const Class = nexaclient[`${kind}Error`];
   assert.ok(Class, `the client has no ${kind}Error`);
   return error instanceof Class;
@@ -84,6 +87,10 @@ async function run(db, steps, saved) {
         assert.ok(isKind(error, failure.kind), `${error.name} (${error.message}) is no ${failure.kind}`);
         if (failure.code !== undefined) assert.equal(error.code, failure.code);
         if (failure.mentions !== undefined) assert.ok(error.message.includes(failure.mentions), error.message);
+        if (failure.result !== undefined) {
+          const result = { ...(step.op === 'bulkWrite' ? countsOf(error.result) : error.result), errors: error.errors };
+          assert.ok(holds(result, failure.result, saved), show(result));
+        }
         return true;
       });
       continue;
@@ -128,9 +135,16 @@ async function perform(db, step, value, saved) {
         ordered: value('ordered'),
       });
     case 'bulk': {
-      const bulk = db.bulk(collection);
-      for (const document of value('documents')) await bulk.insert(document);
+      const bulk = db.bulk(collection, 'batchSize' in step ? { batchSize: step.batchSize } : {});
+      for (const document of value('documents') ?? []) await bulk.insert(document);
+      for (let i = 0; i < (step.times ?? 1); i++) for (const operation of value('operations') ?? []) await bulk.add(operation);
       return (await bulk.flush()).acknowledged;
+    }
+    case 'bulkWrite': {
+      const operations = value('operations').map(({ op, data, filters, updates }) => ({
+        [op]: op === 'insertOne' ? { document: data } : { filter: filters, ...(updates && { update: updates }) },
+      }));
+      return countsOf(await db.collection(collection).bulkWrite(operations, { ordered: step.ordered }));
     }
     case 'vectorSearch':
       return db.vectorSearch(collection, value('vector'), {
@@ -167,6 +181,10 @@ async function perform(db, step, value, saved) {
     default:
       return changeByFilter(db.collection(collection), step, value);
   }
+}
+
+function countsOf(result) {
+  return Object.fromEntries(['inserted', 'matched', 'modified', 'deleted'].map((name) => [name, result[`${name}Count`]]));
 }
 
 async function watch(db, step, value, saved) {
@@ -276,7 +294,7 @@ describe('a hostile other side', { concurrency: 2 }, () => {
 
   async function attempt(
     db,
-    { op, kinds = [], mentions = '', answered, within, take, expect },
+    { op, kinds = [], mentions = '', answered, within, take, expect, progress },
     nextID,
     { readPreference = 'primary' },
   ) {
@@ -306,6 +324,12 @@ describe('a hostile other side', { concurrency: 2 }, () => {
         case 'deleteMany':
           result = (await db.collection('c').deleteMany({})).deletedCount;
           break;
+        case 'bulk': {
+          const bulk = db.bulk('c', { batchSize: 1 });
+          for (const v of ['first', 'second']) await bulk.put({ _id: 'k', v });
+          result = (await bulk.flush()).acknowledged;
+          break;
+        }
         default:
           throw new Error(`this runner does not know ${op}`);
       }
@@ -318,6 +342,7 @@ describe('a hostile other side', { concurrency: 2 }, () => {
     if (failure !== undefined) {
       assert.ok(kinds.some((kind) => isKind(failure, kind)), `${failure.stack} is none of ${kinds}`);
       assert.ok(failure.message.includes(mentions), failure.message);
+      if (progress !== undefined) assert.equal(failure.changedCount, progress);
     } else if (expect !== undefined) {
       assert.equal(result, expect);
     } else if (op === 'find') {
@@ -329,14 +354,32 @@ describe('a hostile other side', { concurrency: 2 }, () => {
   }
 });
 
-/** `hostile.py SCENARIO` as a child process. */
+it('a weak certificate is refused', async (t) => {
+  const directory = mkdtempSync(path.join(tmpdir(), 'nexa-'));
+  t.after(() => rmSync(directory, { recursive: true }));
+  execFileSync(path.join(folder, 'tls_files.sh'), [directory]);
+  async function get(name, serverSelectionTimeoutMS) {
+    const other = await new Hostile('good', `${directory}/${name}`).start();
+    const db = new NexaClient(`nexadb://127.0.0.1:${other.ports[0]}`, {
+      tlsCAFile: `${directory}/${name}/ca.pem`,
+      serverSelectionTimeoutMS,
+    });
+    return await db.get('c', 'k').finally(() => Promise.all([db.disconnect(), other.stop()]));
+  }
+  assert.equal((await get('new', 30_000)).id, 'k');
+  for (const name of ['short-key', 'short-ca-key', 'sha1']) {
+    await assert.rejects(get(`weak/${name}`, 1500), { code: 'SERVER_SELECTION' }, name);
+  }
+});
+
+/** `hostile.py SCENARIO [DIR]` as a child process. */
 class Hostile {
-  constructor(scenario) {
+  constructor(...scenario) {
     this.scenario = scenario;
   }
 
   async start() {
-    this.process = spawn(python, ['-I', path.join(folder, 'hostile.py'), this.scenario], { stdio: ['pipe', 'pipe', 'inherit'] });
+    this.process = spawn(python, ['-I', path.join(folder, 'hostile.py'), ...this.scenario], { stdio: ['pipe', 'pipe', 'inherit'] });
     this.lines = createInterface({ input: this.process.stdout })[Symbol.asyncIterator]();
     const { value } = await this.lines.next();
     this.ports = value.split(' ').slice(1);

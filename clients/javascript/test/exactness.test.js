@@ -92,20 +92,12 @@ describe('the conditions of a write', () => {
     assert.equal(node.accepted, 0);
   });
 
-  const guarded = [{ updateOne: { filter: { _id: 'mug', stock: { $gte: 1 } }, update: { $inc: { stock: -1 } } } }];
-
-  it('in bulkWrite are a guard', async () => {
-    const node = await scripted((request, node) => node.success(request, { ids: ['mug'], count: 1 }));
-    await clientOf(node, 20_000).collection('products').bulkWrite(guarded);
-    assert.deepEqual(node.requests[0].value.operations, [
-      { op: 'update', key: 'mug', filters: { stock: { $gte: 1 } }, updates: { $inc: { stock: -1 } } },
-    ]);
-  });
-
   it('are not sent to a node that would ignore them', async () => {
     const node = await scripted(ok, { features: ['request_id', 'op_id'] });
-    const products = clientOf(node, 20_000).collection('products');
-    await assert.rejects(products.bulkWrite(guarded), { code: 'UNSUPPORTED', outcome: 'none' });
+    const db = clientOf(node, 20_000);
+    const products = db.collection('products');
+    const guarded = [{ op: 'delete', collection: 'products', key: 'mug', filters: { stock: 0 } }];
+    await assert.rejects(db.batchWrite(guarded), { code: 'UNSUPPORTED', outcome: 'none' });
     const bulk = products.bulk();
     await bulk.delete('mug', { filters: { stock: 0 } });
     await assert.rejects(bulk.close(), (error) => error.errors[0].code === 'UNSUPPORTED');

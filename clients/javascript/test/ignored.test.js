@@ -64,7 +64,7 @@ const EXAMPLES = {
     updateMany: [[FILTER, FILTER, O]],
     distinct: [['n', FILTER, O]],
     insertMany: [[[FILTER], O]],
-    bulkWrite: [[[{ deleteOne: { filter: KEY } }], O], [[{ insertOne: { document: {} } }, { deleteOne: { filter: FILTER } }], O]],
+    bulkWrite: [[[{ insertOne: { document: {} } }, { deleteOne: { filter: FILTER } }], O]],
     createIndexes: [[[{ key: FILTER }], O]],
     'indexExists rename': [['n', O]],
     'estimatedDocumentCount dropIndexes describe alter drop stats': [[O]],
@@ -231,8 +231,8 @@ for (const [className, method] of CALLS) {
     const observe = await observer(className, method);
     const ignored = [];
     for (const example of examples) {
-      // The second form of these calls implies the option.
-      const implied = example === examples[1] ? { batchWrite: 'operations', bulkWrite: 'byFilter' }[method] : undefined;
+      // The second form of this call implies the option.
+      const implied = example === examples[1] && method === 'batchWrite' ? 'operations' : undefined;
       const filled = (options) => example.map((value) => (value === O ? options : value));
       const plain = await observe(filled({}));
       assert.deepEqual([plain.error, plain.warnings], [undefined, []]);
@@ -260,8 +260,6 @@ it('the constructor warns about an argument that another one overrides or makes 
     [[uri, { uri }], /option uri/],
     [[{ hosts: ['localhost'], port: 1 }], /option port/],
     [[{ password: 'secret' }], /option password/],
-    [[`${uri}/?tlsCAFile=ca.pem`], /option tlsCAFile.*TLS is off/],
-    [[{ tlsInsecure: true }], /option tlsInsecure/],
   ];
   for (const [given, expected] of cases) {
     emitted.clear();
@@ -281,7 +279,7 @@ it('an option that another one overrides or makes inapplicable causes one warnin
     [() => items.createIndex('n', { filters: FILTER, partialFilterExpression: KEY }), /partialFilterExpression/],
     [() => items.bulk({ ordered: true, concurrency: 4 }), /concurrency/],
     [() => items.watch({ resumeAfter: Buffer.of(1), startAfter: [1, 1] }), /startAfter/],
-    [() => items.bulkWrite([{ updateOne: { filter: KEY, update: FILTER, sort: 'n' } }]), /sort of updateOne in bulkWrite/],
+    [() => items.bulkWrite([], { byFilter: true }), /byFilter/],
     [() => items.updateOne(FILTER, FILTER, { returnDocument: 'after' }), /returnDocument of updateOne/],
     [() => items.findOne(FILTER, { readPreference: 'Primary' }), /unknown readPreference/],
     [() => items.find().sort('n', 'down'), /direction/],

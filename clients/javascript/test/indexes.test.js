@@ -34,7 +34,7 @@ describe('an index', () => {
     const building = { name: 'email_1', state: 'building' };
     const { node, users } = await answering(building, building);
     assert.equal((await users.createIndex('email', { wait: false })).state, 'building');
-    assert.equal((await users.createIndex('email', { timeoutMS: 10_000 })).state, 'building');
+    await assert.rejects(users.createIndex('email', { timeoutMS: 10_000 }), { code: 'UNKNOWN_OUTCOME', timeout: true });
     assert.deepEqual(node.requests.map(({ value }) => value.wait), [false, undefined]);
     assert.ok(node.requests[1].value.timeout_ms <= 9_000, 'there is time left for the answer');
   });

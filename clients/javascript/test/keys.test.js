@@ -54,15 +54,14 @@ it('a key keeps its type in requests, results and events', async () => {
   assert.equal((await things.bulkWrite(KEYS.map((_id) => ({ deleteOne: { filter: { _id } } })))).deletedCount, KEYS.length);
 });
 
-it('bulkWrite stops at a missing document only if all keys are strings, integers, UUIDs or ObjectIds', async () => {
+it('bulkWrite continues after a missing document, whatever the type of its key', async () => {
   const things = db.collection('listed');
   const write = (_id) =>
     things.bulkWrite([{ deleteOne: { filter: { _id } } }, { updateOne: { filter: { _id }, update: { n: 1 }, upsert: true } }]);
-  for (const _id of ['7', 7, new UUID(), new ObjectId(OID)]) assert.equal((await write(_id)).errors[0].code, 'CONFLICT');
-  assert.equal(await db.count('listed'), 0);
-  for (const _id of [0.5, new Decimal128('0.1'), { a: 1 }, Buffer.from('7'), true, new Date(1), KEYS.at(-1)]) {
-    const { errors, deletedCount, upsertedIds } = await write(_id);
-    assert.deepEqual([errors, deletedCount, upsertedIds], [undefined, 0, { 1: _id }]);
+  const others = [0.5, new Decimal128('0.1'), { a: 1 }, Buffer.from('7'), true, new Date(1), KEYS.at(-1)];
+  for (const _id of ['7', 7, new UUID(), new ObjectId(OID), ...others]) {
+    const { deletedCount, upsertedIds } = await write(_id);
+    assert.deepEqual([deletedCount, upsertedIds], [0, { 1: _id }]);
   }
 });
 
@@ -94,7 +93,7 @@ it('a bulk writer and a replacement keep keys of all types', async () => {
     await writer.update(given(_id), { $inc: { n: 1 } });
   }
   await writer.flush();
-  for (let left = KEYS.length; left > 0; left--) await things.replaceOne({ n: 2 }, { _id: 'unused', n: 3 }, { upsert: true });
+  for (let left = KEYS.length; left > 0; left--) await things.replaceOne({ n: 2 }, { n: 3 }, { upsert: true });
   assert.deepEqual(idsOf(await things.find({ n: 3 }).toArray()), KEYS);
   for (const _id of KEYS) await writer.delete(given(_id));
   await writer.close();

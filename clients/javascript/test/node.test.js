@@ -268,6 +268,34 @@ describe('collections', () => {
     assert.deepEqual((await tools.findOne({ _id: 'axe' })).tags, []);
   });
 
+  it('take the operand of $set only as paths', async () => {
+    const accounts = db.collection('accounts');
+    const ann = { _id: 'ann' };
+    await accounts.insertOne({ ...ann, credit: 5 });
+    const injected = { $inc: { credit: 100 } };
+    for (const $set of [injected, new Map(Object.entries(injected)), { toJSON: () => injected }]) {
+      await assert.rejects(accounts.updateOne(ann, { $set }), ValidationError);
+    }
+    await accounts.updateOne(ann, { $set: new Map([['home.town', 'Graz']]) });
+    const { credit, home } = await accounts.findOne(ann);
+    assert.deepEqual([credit, home], [5, { town: 'Graz' }]);
+  });
+
+  it('keep the key of a replacement, or refuse it', async () => {
+    const keyed = db.collection('keyed');
+    await keyed.findOneAndReplace({ n: 1 }, { _id: 'a', n: 1 }, { upsert: true });
+    assert.equal((await keyed.replaceOne({ n: 2 }, { _id: 'b', n: 2 }, { upsert: true })).upsertedId, 'b');
+    await assert.rejects(keyed.replaceOne({ n: 1 }, { _id: 'c', n: 3 }), { code: 'BAD_UPDATE' });
+    assert.deepEqual((await db.query('keyed')).map(({ _id, n }) => [_id, n]), [['a', 1], ['b', 2]]);
+  });
+
+  it('count a document as modified only if it changes', async () => {
+    const lamps = db.collection('lamps');
+    await lamps.insertOne({ _id: 'desk', watts: 5 });
+    const set = async (watts) => (await lamps.updateOne({ _id: 'desk' }, { $set: { watts } })).modifiedCount;
+    assert.deepEqual([await set(5), await set(7)], [0, 1]);
+  });
+
   it('refuse updates that make no sense', async () => {
     for (const update of [{ $add: { age: 1 } }, { $set: { a: 1 }, b: 2 }, { $inc: { name: 1 } }, { $set: { _id: 'x' } }]) {
       await assert.rejects(users().updateOne({ _id: 'anna' }, update), ValidationError);
@@ -312,7 +340,7 @@ describe('collections', () => {
 
   it('replace a missing document in bulkWrite only with upsert', async () => {
     const replace = (more) => users().bulkWrite([{ replaceOne: { filter: { _id: 'gone' }, replacement: { n: 1 }, ...more } }]);
-    assert.equal((await replace({})).errors[0].code, 'CONFLICT');
+    assert.equal((await replace({})).matchedCount, 0);
     assert.equal(await users().findOne({ _id: 'gone' }), null);
     assert.equal((await replace({ upsert: true })).count, 1);
     assert.equal((await users().deleteOne({ _id: 'gone' })).deletedCount, 1);

@@ -4,7 +4,7 @@
 
 const { describe, it, before, after } = require('node:test');
 const assert = require('node:assert/strict');
-const { NexaClient, BulkWriteError, DuplicateKeyError, ValidationError, bigintsAsText } = require('..');
+const { NexaClient, DuplicateKeyError, ValidationError, bigintsAsText } = require('..');
 const { startNode } = require('./support/node');
 
 let node;
@@ -141,7 +141,7 @@ describe('a write of many documents', () => {
   it('tells what else goes wrong', async () => {
     await fill('refused', 3);
     await assert.rejects(db.collection('refused').updateMany({}, { vector: [1, 2], $x: 1 }), ValidationError);
-    await assert.rejects(db.collection('refused').updateMany({}, { _id: 'other' }), BulkWriteError);
+    await assert.rejects(db.collection('refused').updateMany({}, { _id: 'other' }), ValidationError);
   });
 });
 

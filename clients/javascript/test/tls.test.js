@@ -130,6 +130,20 @@ describe('TLS', () => {
     await db.disconnect();
   });
 
+  it('is turned on by each of its options, which contradict tls: false', async () => {
+    const own = { tlsCertFile: files.other, tlsKeyFile: files.otherKey };
+    for (const options of [{ tlsCAFile: files.cert }, own, { tlsServerName: 'localhost' }, { tlsInsecure: true }]) {
+      const refusal = { code: 'CONFIGURATION', message: new RegExp(Object.keys(options)[0]) };
+      assert.equal(new NexaClient(options).options.tls, true);
+      assert.throws(() => new NexaClient({ ...options, tls: false }), refusal);
+      assert.throws(() => new NexaClient('nexadb://localhost/?tls=false', options), refusal);
+    }
+    assert.throws(() => new NexaClient('nexadbs://localhost', { tls: false }), ConfigurationError);
+    assert.equal(new NexaClient({ tlsInsecure: false }).options.tls, false);
+    const db = new NexaClient(`nexadb://${proxy.address}`, { tlsCAFile: files.cert });
+    await db.ping().finally(() => db.disconnect());
+  });
+
   it('says which file it cannot read', () => {
     assert.throws(
       () => new NexaClient('nexadbs://localhost/?tlsCAFile=/nowhere/ca.pem'),

@@ -120,13 +120,50 @@ describe('a transaction', () => {
     assert.deepEqual([await db.count('none'), relay.all('ABORT').length, relay.all('COMMIT')], [0, endings.length, []]);
   });
 
+  it('commits nothing after any kind of write has failed, whatever the function does with the error', async () => {
+    const db = clientOf(node, BUDGET_MS);
+    await db.create('failing', { _id: 'taken', n: 'text' });
+    const [taken, invalid] = [{ _id: 'taken' }, { $inc: { n: 1 } }];
+    const writes = [
+      (items) => items.insertOne(taken),
+      (items) => items.insertMany([{}, taken]),
+      (items) => items.updateOne(taken, invalid),
+      (items) => items.updateMany(taken, invalid),
+      (items) => items.findOneAndUpdate(taken, invalid),
+      (items) => items.replaceOne(taken, 7),
+      (items) => items.deleteOne(undefined),
+      (items) => items.deleteMany({ n: undefined }),
+      (items) => items.bulkWrite([{ insertOne: { document: {} } }, { insertOne: { document: taken } }], { ordered: false }),
+      (items) => items.bulkWrite([{ updateOne: { filter: taken, update: invalid } }]),
+      (_, tx) => tx.batchWrite('failing', [{}, taken], { atomic: false }),
+      (_, tx) => tx.transaction(() => {}),
+      (items) => items.materialize([{ $out: 'other' }]),
+      (items) => items.createIndex('n'),
+      (items) => items.drop(),
+      (items) => items.channel('main'),
+      async (items) => items.bulk(),
+    ];
+    for (const write of writes) {
+      for (const isAwaited of [true, false]) {
+        const ended = db.transaction(async (tx) => {
+          const items = tx.collection('failing');
+          await items.insertOne({});
+          const caught = write(items, tx).catch(() => {});
+          if (isAwaited) await caught;
+        });
+        await assert.rejects(ended, { code: 'TRANSACTION_ABORTED' }, String(write));
+      }
+    }
+    assert.equal(await db.count('failing'), 1);
+  });
+
   it('refuses misuse by name', async () => {
     const db = clientOf(node, BUDGET_MS);
     const [handle, cursor] = await db.transaction(async (tx) => {
       const items = tx.collection('misuse');
-      const calls = [() => tx.transaction(() => {}), () => tx.status(), () => items.createIndex('n'), () => items.textSearch('a')];
+      const calls = [() => tx.status(), () => items.textSearch('a')];
       for (const call of calls) await assert.rejects(call, /cannot be part of a transaction/);
-      for (const call of [() => items.watch(), () => items.bulk()]) assert.throws(call, { code: 'UNSUPPORTED' });
+      assert.throws(() => items.watch(), { code: 'UNSUPPORTED' });
       await assert.rejects(tx.get('misuse', 'a', { readConcern: 'committed' }), /readConcern/);
       await items.insertMany(Array.from({ length: 20 }, () => ({})));
       const open = items.find({}, { batchSize: 2 });

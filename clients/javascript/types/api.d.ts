@@ -519,13 +519,13 @@ export type BatchOperation<T = AnyDocument> = { collection?: string } & (
 export interface BatchResult<K = string> {
   ids: K[];
   count: number;
-  /** The failed operations, if the batch was not atomic. */
+  /** The failed operations. Only the `result` of a `BulkWriteError` has them. */
   errors?: { index: number; code: string; error: string }[];
 }
 
 export interface UserRights {
   role?: 'admin' | 'write' | 'read' | 'replication';
-  /** The only databases that the user can access; an empty object: all. */
+  /** The only databases that the user can access, at least one. */
   databases?: Record<string, 'read' | 'write'>;
 }
 
@@ -739,7 +739,7 @@ export class NexaClient {
   /** Starts a manual compaction on one node, by default the leader; with `operation` and `node` of the result, polls it. */
   compact(options?: Pick<CommonOptions, 'signal' | 'timeoutMS' | 'traceparent'> & { node?: string; database?: string; collection?: string; operation?: number }): Promise<Compaction>;
   createUser(username: string, password: string, options?: WriteOptions & UserRights & { apiKeyTTLSeconds?: number }): Promise<AnyDocument>;
-  alterUser(username: string, options?: WriteOptions & UserRights & { newPassword?: string; newAPIKey?: boolean; apiKeyTTLSeconds?: number; apiKeyOverlapSeconds?: number }): Promise<AnyDocument>;
+  alterUser(username: string, options?: WriteOptions & UserRights & { allDatabases?: boolean; newPassword?: string; newAPIKey?: boolean; apiKeyTTLSeconds?: number; apiKeyOverlapSeconds?: number }): Promise<AnyDocument>;
   deleteUser(username: string, options?: WriteOptions): Promise<AnyDocument | null>;
   listUsers(options?: ReadOptions): Promise<AnyDocument>;
   changePassword(username: string, newPassword: string, options?: WriteOptions): Promise<AnyDocument | null>;
@@ -860,15 +860,15 @@ type DistinctValue<T, P extends string> = string extends keyof T ? any
 
 type Target<T> = { filter: Filter<T>; hint?: string; collation?: Collation };
 
-/** The counts are absent if the operations were sent as one batch by key. Otherwise `ids` are those of the inserts. */
+/** `ids` are the keys of the inserts, and `count` is the number of operations that succeeded. */
 export interface BulkWriteResult<K = string> extends BatchResult<K> {
-  insertedCount?: number;
-  matchedCount?: number;
-  modifiedCount?: number;
-  deletedCount?: number;
-  upsertedCount?: number;
+  insertedCount: number;
+  matchedCount: number;
+  modifiedCount: number;
+  deletedCount: number;
+  upsertedCount: number;
   /** By the index of the operation. */
-  upsertedIds?: Record<number, K>;
+  upsertedIds: Record<number, K>;
 }
 
 export type BulkWriteOperation<T = AnyDocument> =
@@ -929,7 +929,7 @@ export interface BulkOptions extends Omit<WriteOptions, 'signal'> {
   batchBytes?: number;
   /** The longest time that the first item of a batch waits, in milliseconds (20). */
   flushMS?: number;
-  /** The number of batches in flight (2); always 1 with `ordered`. */
+  /** The number of batches in flight (2), which never share a key; always 1 with `ordered`. */
   concurrency?: number;
   /** Writes the items in order and stops at the first failure (false). */
   ordered?: boolean;
@@ -1042,6 +1042,8 @@ export interface WatchOptions<T = any> {
   signal?: AbortSignal;
   /** How long the stream looks for a node before it fails (60,000). */
   resumeTimeoutMS?: number;
+  /** The time limit of opening the stream; by default that of the client. */
+  timeoutMS?: number;
 }
 
 export interface ConsumerOptions extends WriteOptions {
@@ -1204,8 +1206,9 @@ export class NexaError extends Error {
   /** `none`: nothing was changed. `unknown`: a write may or may not have been executed. */
   readonly outcome: 'none' | 'unknown';
   readonly cause?: unknown;
-  /** If `updateMany` or `deleteMany` stopped before the end: the number of changed documents, and the key of the last one. */
+  /** If `updateMany` or `deleteMany` stopped before the end: the number of changed documents. */
   readonly changedCount?: number;
+  /** The key of the last one. Absent if the last request may have been applied. */
   readonly startAfter?: any;
   /** How many of `changedCount` differ from before. */
   readonly modifiedCount?: number;
@@ -1242,4 +1245,5 @@ export class TransactionLostError extends TransactionError {}
 export class TransactionAbortedError extends TransactionError {}
 export class TransactionTimeoutError extends TransactionError {}
 export class TransactionTooLargeError extends TransactionError {}
-export class BulkWriteError extends NexaError { readonly errors: BulkItemError[]; readonly result: BulkResult }
+/** `result` is that of the call: it has the fields of a `BulkResult`, a `BulkWriteResult` or a `BatchResult`. */
+export class BulkWriteError extends NexaError { readonly errors: BulkItemError[]; readonly result: BulkResult & Omit<BulkWriteResult, 'errors'> }

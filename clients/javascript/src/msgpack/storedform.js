@@ -35,12 +35,6 @@ class StoredForm extends Identity {
     return new StoredForm(container, { floats, names });
   }
 
-  /** Returns the new object `copy`, with the form of `original`. */
-  static inherit(copy, original) {
-    const form = Object(original) === original ? StoredForm.of(original) : null;
-    return form === null ? copy : new StoredForm(copy, form);
-  }
-
   static of(container) {
     return #form in container ? container.#form : null;
   }

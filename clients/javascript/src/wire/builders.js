@@ -373,6 +373,7 @@ class AlterUserBuilder extends Builder {
   username(value) { this.writer.text('username', value); return this; }
   role(value) { this.writer.value('role', value); return this; }
   databases(value) { this.writer.value('databases', value); return this; }
+  allDatabases(value) { this.writer.value('all_databases', value); return this; }
   newPassword(value) { this.writer.value('new_password', value); return this; }
   newApiKey(value) { this.writer.value('new_api_key', value); return this; }
   apiKeyTtlS(value) { this.writer.value('api_key_ttl_s', value); return this; }
