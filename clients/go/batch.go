@@ -83,13 +83,17 @@ type BatchResult struct {
 // Batch applies up to 100,000 operations in one request, all or none of them.
 //
 // With WithAtomic(false) it stops at the first failure, and with WithOrdered(false) as well it
-// continues. If operations failed, the error is ErrIncompleteWrite and the result lists them.
-func (c *Collection[T]) Batch(ctx context.Context, ops []Op, opts ...Option) (BatchResult, error) {
-	batch, err := result[BatchResult](ctx, c.request(CommandBatchWrite).setOperations(ops).with(opts))
-	if err == nil {
-		err = incomplete(int64(len(batch.Errors)), batch.Errors)
+// continues. If operations failed, the error is ErrIncompleteWrite and the result lists them. In a
+// transaction, the first failure is the error and aborts it.
+func (c *Collection[T]) Batch(ctx context.Context, ops []Op, opts ...Option) (batch BatchResult, err error) {
+	defer c.tx.hold(&err)()
+	batch, err = result[BatchResult](ctx, c.request(CommandBatchWrite).setOperations(ops).with(opts))
+	if err != nil || len(batch.Errors) == 0 {
+		return batch, err
+	} else if first := batch.Errors[0]; c.tx != nil {
+		return BatchResult{}, codeError(first.Code, "operation %d: %s", first.Index, first.Error)
 	}
-	return batch, err
+	return batch, incomplete(int64(len(batch.Errors)), batch.Errors)
 }
 
 func incomplete(count int64, failures []BatchError) error {

@@ -75,18 +75,15 @@ var operationErrors = []string{
 //
 // Other options, such as WithWriteConcern, apply to every request. So does Config.Timeout, unless
 // ctx has a deadline.
-func (c *Collection[T]) BulkWrite(ctx context.Context, models []WriteModel, opts ...Option) (BulkWriteResult, error) {
-	total := BulkWriteResult{InsertedIDs: map[int64]any{}, UpsertedIDs: map[int64]any{}}
+func (c *Collection[T]) BulkWrite(ctx context.Context, models []WriteModel, opts ...Option) (total BulkWriteResult, err error) {
+	defer c.tx.hold(&err)()
+	total = BulkWriteResult{InsertedIDs: map[int64]any{}, UpsertedIDs: map[int64]any{}}
 	isOrdered := find(opts, "ordered") != false
 	_, opts = partition(opts, "ordered")
 	if err := c.checkModels(models, opts); err != nil {
-		if c.tx != nil {
-			c.tx.fail(err, true)
-		}
 		return total, err
 	}
 	for total.Acknowledged < int64(len(models)) && !(isOrdered && len(total.Errors) > 0) {
-		var err error
 		if rest := models[total.Acknowledged:]; rest[0].command == 0 {
 			err = c.insertModels(ctx, rest, isOrdered, opts, &total)
 		} else {

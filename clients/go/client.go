@@ -120,6 +120,9 @@ func (c *Client) Ping(ctx context.Context, opts ...Option) error {
 // Do sends any request that has one response, and decodes that into result unless it is nil. The
 // request reference lists the fields. Node selection, retries and defaults are as for other calls.
 // A command that this package does not know is sent unchecked to the leader, and never retried.
+//
+// A batch with a failed operation, and a write by filter that stopped early, fill result and return
+// ErrIncompleteWrite.
 func (c *Client) Do(ctx context.Context, command Command, fields M, result any, opts ...Option) error {
 	names := make([]string, 0, len(fields))
 	for name := range fields {
@@ -141,12 +144,33 @@ func (c *Client) Do(ctx context.Context, command Command, fields M, result any, 
 	r.returnsDocument = fields["return"] != nil
 	r.hasGuard = command == CommandBatchWrite && fields["operations"] != nil
 	payload, err := r.with(opts).do(ctx)
-	if err != nil || result == nil {
+	if err != nil {
 		return err
-	} else if err := codec.Decode(payload, result); err != nil {
-		return newError(ErrDecode, "the response to %s", r.spec.name).because(err)
 	}
-	return nil
+	if result != nil {
+		err = codec.Decode(payload, result)
+	}
+	if failure := unfinished(command, payload); failure != nil || err == nil {
+		return failure
+	}
+	return newError(ErrDecode, "the response to %s", r.spec.name).because(err)
+}
+
+// unfinished returns an error if a successful response reports that a part of a write is missing.
+func unfinished(command Command, payload []byte) error {
+	if command != CommandBatchWrite && command != CommandUpdateByFilter && command != CommandDeleteByFilter {
+		return nil
+	}
+	var response struct {
+		Errors []BatchError `nexadb:"errors"`
+		Done   *bool        `nexadb:"done"`
+	}
+	if err := decodeResponse(payload, &response); err != nil {
+		return err
+	} else if response.Done != nil && !*response.Done {
+		return newError(ErrIncompleteWrite, `the node stopped early: continue after the response's "next"`)
+	}
+	return incomplete(int64(len(response.Errors)), response.Errors)
 }
 
 func (c *Client) request(command Command) *request {

@@ -78,6 +78,7 @@ type Config struct {
 	RetryWrites bool // retryWrites, true
 	Compress    bool // compress=lz4
 
+	// Each of these fields turns TLS on.
 	TLS         bool   // tls, or the scheme nexadbs
 	TLSCAFile   string // tlsCAFile; empty for the system's trust store
 	TLSCertFile string // tlsCertFile
@@ -95,7 +96,23 @@ type Config struct {
 	// effect, and about heartbeats that fail to advance a consumer. The default is log.Printf.
 	Logf func(format string, args ...any)
 
-	tlsFiles *tlsFiles
+	tlsFiles   *tlsFiles
+	refusesTLS bool // the connection string has tls=false
+}
+
+// tlsSetting returns the name of a setting that needs TLS, or "".
+func (c *Config) tlsSetting() string {
+	switch {
+	case c.TLSCAFile != "":
+		return "tlsCAFile"
+	case c.TLSCertFile != "":
+		return "tlsCertFile"
+	case c.TLSInsecure:
+		return "tlsInsecure"
+	case c.TLSConfig != nil:
+		return "TLSConfig"
+	}
+	return ""
 }
 
 // hasCredentials reports whether a new connection may log in.
@@ -139,8 +156,10 @@ func (c *Config) validate() error {
 		problem = "a duration is negative"
 	case (c.TLSCertFile == "") != (c.TLSKeyFile == ""):
 		problem = "tlsCertFile and tlsKeyFile must be given together"
-	case (c.TLSCAFile != "" || c.TLSCertFile != "" || c.TLSInsecure) && (!c.TLS || c.TLSConfig != nil):
-		problem = "tlsCAFile, tlsCertFile and tlsInsecure need nexadbs:// or tls=true, and no TLSConfig"
+	case (c.TLSCAFile != "" || c.TLSCertFile != "" || c.TLSInsecure) && c.TLSConfig != nil:
+		problem = c.tlsSetting() + " cannot be combined with TLSConfig"
+	case c.refusesTLS && !c.TLS && c.tlsSetting() != "":
+		problem = "tls=false contradicts " + c.tlsSetting()
 	default:
 		return nil
 	}
@@ -152,6 +171,7 @@ func (c Config) resolve() (*Config, error) {
 	if err := c.validate(); err != nil {
 		return nil, err
 	}
+	c.TLS = c.TLS || c.tlsSetting() != ""
 	var err error
 	if c.Hosts, err = parseHosts(c.Hosts); err != nil || !c.TLS || c.TLSConfig != nil {
 		return &c, err

@@ -41,6 +41,7 @@ var kinds = map[string]error{
 	"NotLeader": ErrNotLeader, "Overloaded": ErrOverloaded, "TooLarge": ErrTooLarge, "Server": ErrServer,
 	"TransactionAborted": ErrTransactionAborted, "HistoryLost": ErrHistoryLost,
 	"Closed": ErrClosed, "ChannelFenced": ErrChannelFenced, "ChannelGap": ErrChannelGap,
+	"BulkWrite": ErrIncompleteWrite, "IncompleteWrite": ErrIncompleteWrite,
 }
 
 func TestURIs(t *testing.T) {
@@ -117,9 +118,18 @@ func (r runner) steps(steps any) {
 		step := object(each)
 		result, err := r.perform(step)
 		if want := object(step["error"]); want != nil {
-			fails(r.t, err, kinds[text(want["kind"])], text(want["mentions"]))
+			kind := kinds[text(want["kind"])]
+			if want["kind"] == nil && err != nil {
+				kind = err.(*Error).Kind
+			} else if kind == nil {
+				r.t.Fatalf("%s returned %v, want the error %v", step["op"], err, want)
+			}
+			fails(r.t, err, kind, text(want["mentions"]))
 			if want["code"] != nil {
 				equal[any](r.t, asError(err).Code, want["code"])
+			}
+			if want["result"] != nil && !holds(r.value(want["result"]), generic(result)) {
+				r.t.Fatalf("%s failed with the result %v, want %v", step["op"], result, want["result"])
 			}
 			continue
 		}
@@ -421,12 +431,9 @@ func (r runner) perform(written M) (any, error) {
 	case "batch":
 		return batch(c, step, opts)
 	case "bulk":
-		writer := c.BulkWriter()
-		for _, document := range list(step["documents"]) {
-			ok(r.t, writer.Insert(ctx, object(document)))
-		}
-		result, err := writer.Flush(ctx)
-		return result.Written, err
+		return bulk(c, step)
+	case "bulkWrite":
+		return bulkWrite(c, step, opts)
 	case "vectorSearch":
 		if like, has := step["like"]; has {
 			return c.VectorSearchLike(ctx, text(like), opts...)
@@ -541,12 +548,7 @@ func pages(c *Collection[M], filter M, size int, opts []Option) (any, error) {
 	return all, nil
 }
 
-func batch(c *Collection[M], step M, opts []Option) (result BatchResult, err error) {
-	var documents []M
-	for _, document := range list(step["documents"]) {
-		documents = append(documents, object(document))
-	}
-	var ops []Op
+func operations(step M) (ops []Op) {
 	for _, each := range list(step["operations"]) {
 		op := object(each)
 		key, opts := text(op["key"]), stepOptions(op)
@@ -555,13 +557,52 @@ func batch(c *Collection[M], step M, opts []Option) (result BatchResult, err err
 			"update": UpdateOp(key, object(op["updates"]), opts...), "delete": DeleteOp(key, opts...),
 		}[op["op"]])
 	}
-	if step["documents"] != nil {
-		result, err = c.InsertMany(ctx, documents, opts...)
-	} else {
-		result, err = c.Batch(ctx, ops, opts...)
+	return ops
+}
+
+func batch(c *Collection[M], step M, opts []Option) (BatchResult, error) {
+	if step["documents"] == nil {
+		return c.Batch(ctx, operations(step), opts...)
 	}
-	if errors.Is(err, ErrIncompleteWrite) {
-		err = nil
+	var documents []M
+	for _, document := range list(step["documents"]) {
+		documents = append(documents, object(document))
 	}
-	return result, err
+	return c.InsertMany(ctx, documents, opts...)
+}
+
+// bulk gets a batch size by flushing, because a BulkWriter has a fixed one.
+func bulk(c *Collection[M], step M) (any, error) {
+	var ops []Op
+	for _, document := range list(step["documents"]) {
+		ops = append(ops, InsertOp(document))
+	}
+	for i := 0; step["operations"] != nil && i < integer(step["times"]); i++ {
+		ops = append(ops, operations(step)...)
+	}
+	writer := c.BulkWriter()
+	for i, op := range ops {
+		err := writer.Add(ctx, op)
+		if size := step["batchSize"]; err == nil && size != nil && (i+1)%integer(size) == 0 {
+			_, err = writer.Flush(ctx)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	result, err := writer.Flush(ctx)
+	return result.Written, err
+}
+
+func bulkWrite(c *Collection[M], step M, opts []Option) (any, error) {
+	var models []WriteModel
+	for _, each := range list(step["operations"]) {
+		op := object(each)
+		models = append(models, map[any]WriteModel{
+			"insertOne": InsertOneModel(op["data"]), "deleteOne": DeleteOneModel(object(op["filters"])),
+			"updateOne": UpdateOneModel(object(op["filters"]), object(op["updates"])),
+		}[op["op"]])
+	}
+	r, err := c.BulkWrite(ctx, models, opts...)
+	return M{"inserted": r.Inserted, "matched": r.Matched, "modified": r.Modified, "deleted": r.Deleted, "errors": r.Errors}, err
 }

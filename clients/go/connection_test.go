@@ -200,7 +200,6 @@ func TestSecretsAreNotPrinted(t *testing.T) {
 		t.Fatal(printed)
 	}
 	fails(t, errOf(NewClient(&Config{})), ErrConfig, "ParseConfig")
-	fails(t, errOf(ParseConfig("nexadb://localhost?tlsCAFile=ca.pem")), ErrConfig, "nexadbs")
 }
 
 // selfSigned writes a certificate for 127.0.0.1 and its key.

@@ -124,6 +124,7 @@ type Cursor[T any] struct {
 	unread  []codec.Raw
 	current T
 	err     error
+	isCut   bool // it was closed before its end
 }
 
 func openCursor[T any](ctx context.Context, r *request) *Cursor[T] {
@@ -144,8 +145,12 @@ func openCursor[T any](ctx context.Context, r *request) *Cursor[T] {
 }
 
 // Next advances to the next document, and reports whether there is one. Check Err after the last.
+// On a cursor that was closed before its end, Next fails with ErrClosed.
 func (c *Cursor[T]) Next() bool {
 	s := c.stream
+	if c.isCut && c.err == nil {
+		c.err = errCursorClosed
+	}
 	for c.err == nil && len(c.unread) == 0 && !s.isOver {
 		s.r.deadline = s.r.client.deadline(c.ctx)
 		if c.unread, c.err = s.next(c.ctx); c.err != nil && s.r.tx != nil {
@@ -174,6 +179,7 @@ func (c *Cursor[T]) Err() error { return c.err }
 
 // Close releases the cursor on the node. It may be called more than once.
 func (c *Cursor[T]) Close() {
+	c.isCut = c.isCut || len(c.unread) > 0 || !c.stream.isOver
 	c.stream.close()
 	c.unread = nil
 }

@@ -56,6 +56,7 @@ func dial(ctx context.Context, config *Config, address string) (net.Conn, *nodeI
 	}
 	if settings != nil {
 		settings = settings.Clone()
+		settings.VerifyConnection = refuseWeakChains(settings.VerifyConnection)
 		if settings.ServerName == "" {
 			settings.ServerName, _, _ = net.SplitHostPort(address)
 		}

@@ -55,10 +55,15 @@ func playHostile(t *testing.T, c M) {
 	for _, each := range list(c["steps"]) {
 		step := object(each)
 		started := time.Now()
-		result, err := runner{t: t, client: client}.perform(M{
+		arguments := M{
 			"op": step["op"], "collection": "c", "key": "k", "data": M{"n": 1}, "field": "n", "take": step["take"],
 			"filters": M{},
-		})
+		}
+		if step["op"] == "bulk" {
+			put := func(v string) M { return M{"op": "put", "key": "k", "data": M{"v": v}} }
+			arguments["operations"], arguments["times"], arguments["batchSize"] = []any{put("first"), put("second")}, 1, 1
+		}
+		result, err := runner{t: t, client: client}.perform(arguments)
 		if took := time.Since(started); took > time.Duration(integer(step["within"]))*time.Millisecond {
 			t.Errorf("%s took %v", step["op"], took)
 		}
@@ -71,6 +76,9 @@ func playHostile(t *testing.T, c M) {
 				}
 			}
 			fails(t, err, kind, text(step["mentions"]))
+			if step["progress"] != nil {
+				equal(t, integer(result), integer(step["progress"]))
+			}
 		case step["answered"] == true:
 			equal(t, object(result)["_id"], "k")
 			// A late or repeated response would have an id that is not new. Ids restart with a connection.

@@ -90,7 +90,8 @@ func (c *Collection[T]) DeleteMany(ctx context.Context, filter M, opts ...Option
 }
 
 // modifyMany continues a write that the node has interrupted, for example for a failover.
-func (c *Collection[T]) modifyMany(ctx context.Context, opts []Option, build func() *request) (total WriteResult, _ error) {
+func (c *Collection[T]) modifyMany(ctx context.Context, opts []Option, build func() *request) (total WriteResult, failure error) {
+	defer c.tx.hold(&failure)()
 	deadline := c.client.deadline(ctx)
 	reserve := responseTime(time.Until(deadline))
 	total.NextValue = find(opts, "start_after")

@@ -151,8 +151,17 @@ func (r *request) add(name string, value any) *request {
 		r.reject("the filter is nil or not an object; M{} matches all documents")
 	} else if (name == "data" || name == "updates") && !codec.IsObject(r.body[start:]) {
 		r.reject("%s must be a struct or a map, and not nil", name)
+	} else if name == "databases" && r.err == nil && grantsNothing(r.body[start:]) {
+		r.reject("databases is nil or empty: a restricted user needs at least one grant")
 	}
 	return r
+}
+
+// grantsNothing reports whether encoded grants are null or empty. A node takes null for no
+// restriction.
+func grantsNothing(encoded []byte) bool {
+	var grants M
+	return codec.Decode(encoded, &grants) == nil && len(grants) == 0
 }
 
 var (

@@ -50,13 +50,17 @@ type script struct {
 	// passesAll also hands the test STATUS and PING.
 	passesAll    bool
 	hasDirectory bool
+	dialDeadline atomic.Pointer[time.Time] // of the latest dial that had one
 }
 
 func play(t *testing.T, hostsAndOptions string) *script {
 	t.Parallel()
 	s := &script{t: t, calls: make(chan *call, 100)}
 	s.items = NewCollection[item](open(t, "nexadb://"+hostsAndOptions, func(config *Config) {
-		config.DialContext = func(_ context.Context, _, address string) (net.Conn, error) {
+		config.DialContext = func(ctx context.Context, _, address string) (net.Conn, error) {
+			if deadline, ok := ctx.Deadline(); ok {
+				s.dialDeadline.Store(&deadline)
+			}
 			client, server := net.Pipe()
 			go s.serve(server, strings.Split(address, ":")[0])
 			return client, nil

@@ -1,6 +1,8 @@
 package nexadb
 
 import (
+	"bufio"
+	"crypto/tls"
 	"fmt"
 	"os"
 	"os/exec"
@@ -79,4 +81,47 @@ func TestTLSCertificateIsTheLogin(t *testing.T) {
 		equal(t, try(open(t, uriWithTLS(user+address, folder)).ListUsers(ctx))(t)["app"].Role, RoleAdmin)
 	}
 	fails(t, errOf(open(t, uriWithTLS("app:wrong@"+address, folder)).ListUsers(ctx)), ErrAuthentication)
+}
+
+// serveTLS returns the address of a mock node with the certificate of a folder, however weak.
+func serveTLS(t *testing.T, folder string) string {
+	peer := exec.Command("python3", "-I", "-S", "../conformance/hostile.py", "good", folder)
+	input, output := must(peer.StdinPipe()), must(peer.StdoutPipe())
+	ok(t, peer.Start())
+	t.Cleanup(func() {
+		input.Close()
+		_ = peer.Process.Kill()
+		_ = peer.Wait()
+	})
+	return "127.0.0.1:" + strings.Fields(try(bufio.NewReader(output).ReadString('\n'))(t))[1]
+}
+
+func TestTLSSettingsTurnTLSOn(t *testing.T) {
+	t.Parallel()
+	_, directory := nodeWithTLSFiles(t)
+	uri := "nexadb://" + serveTLS(t, directory+"/new")
+	for name, change := range map[string]func(*Config){
+		"tlsCAFile":   func(c *Config) { c.TLSCAFile = directory + "/new/ca.pem" },
+		"tlsInsecure": func(c *Config) { c.TLSInsecure, c.Logf = true, t.Logf },
+		"TLSConfig":   func(c *Config) { c.TLSConfig = &tls.Config{InsecureSkipVerify: true} },
+	} {
+		try(NewCollection[M](open(t, uri, change), "c").Get(ctx, "k"))(t)
+		plain := try(ParseConfig(uri + "?tls=false"))(t)
+		change(plain)
+		fails(t, errOf(NewClient(plain)), ErrConfig, "tls=false", name)
+	}
+}
+
+func TestWeakCertificatesAreRefused(t *testing.T) {
+	t.Parallel()
+	_, directory := nodeWithTLSFiles(t)
+	for name, reason := range map[string]string{"short-key": "1024 bits", "short-ca-key": "1024 bits", "sha1": "SHA1"} {
+		folder := directory + "/weak/" + name
+		client := open(t, "nexadb://"+serveTLS(t, folder)+"?serverSelectionTimeoutMS=100&tlsCAFile="+folder+"/ca.pem")
+		eventually(t, "the handshake to fail for "+name, func() bool {
+			err := client.Ping(ctx)
+			fails(t, err, ErrServerSelection)
+			return strings.Contains(err.Error(), reason)
+		})
+	}
 }

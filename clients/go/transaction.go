@@ -227,6 +227,25 @@ func (tx *Tx) fail(err error, isWrite bool) {
 	}
 }
 
+// hold makes a write of several steps one statement: the attempt cannot commit before release is
+// called, nor after that if *err is set. Outside a transaction, tx is nil.
+func (tx *Tx) hold(err *error) (release func()) {
+	if tx == nil {
+		return func() {}
+	}
+	tx.mu.Lock()
+	defer tx.mu.Unlock()
+	tx.running++
+	return func() {
+		if *err != nil {
+			tx.fail(*err, true)
+		}
+		tx.mu.Lock()
+		defer tx.mu.Unlock()
+		tx.running--
+	}
+}
+
 // run makes the only attempt of a statement.
 func (tx *Tx) run(ctx context.Context, r *request, attempt func(*conn) error) (err error) {
 	tx.mu.Lock()

@@ -18,8 +18,8 @@ import (
 //
 //	nexadb://[user[:password]@]host[:port][,host[:port]...][/database][?option=value[&...]]
 //
-// The scheme nexadbs enables TLS, the default port is 6970, and Config lists the options. An error
-// never contains the password.
+// The scheme nexadbs and each TLS option enable TLS, the default port is 6970, and Config lists the
+// options. An error never contains the password.
 func ParseConfig(uri string) (*Config, error) {
 	c := &Config{
 		AppName: "nexadb-go", Timeout: 30 * time.Second, ServerSelectionTimeout: 10 * time.Second,
@@ -140,7 +140,10 @@ func (c *Config) options() map[string]any {
 }
 
 func (c *Config) parseOptions(query string) error {
-	options, needsTLS := c.options(), c.TLS
+	options, reasonForTLS := c.options(), ""
+	if c.TLS {
+		reasonForTLS = "nexadbs://"
+	}
 	var known, seen []string
 	for name := range options {
 		known = append(known, name)
@@ -158,7 +161,9 @@ func (c *Config) parseOptions(query string) error {
 		case text == "":
 			return newError(ErrConfig, "%s has no value", name)
 		}
-		seen = append(seen, name)
+		if seen = append(seen, name); reasonForTLS == "" && name != "tls" && strings.HasPrefix(name, "tls") {
+			reasonForTLS = name
+		}
 		text, err := unescape(text, name)
 		if err != nil {
 			return err
@@ -166,9 +171,10 @@ func (c *Config) parseOptions(query string) error {
 			return newError(ErrConfig, "%s must be %s", name, valid)
 		}
 	}
-	if needsTLS && !c.TLS {
-		return newError(ErrConfig, "tls=false contradicts nexadbs://")
+	if c.refusesTLS = contains(seen, "tls") && !c.TLS; c.refusesTLS && reasonForTLS != "" {
+		return newError(ErrConfig, "tls=false contradicts %s", reasonForTLS)
 	}
+	c.TLS = c.TLS || reasonForTLS != ""
 	return nil
 }
 

@@ -41,7 +41,7 @@ type Change[T any] struct {
 	KeyValue   any    // the key in its own type
 	// ToDatabase and ToCollection are the new names after a rename.
 	ToDatabase, ToCollection string
-	// Document is the result of an insert or update. It is nil if the event would exceed a frame.
+	// Document is the result of an insert or update.
 	Document      *T
 	UpdatedFields M        // the top-level fields that an update changed
 	RemovedFields []string // and those that it removed
@@ -116,7 +116,8 @@ type historySearch struct {
 	waited   time.Duration // for the current node, in attempts that their context interrupted
 }
 
-// Watch subscribes to the changes of the collection from now on.
+// Watch subscribes to the changes of the collection from now on. The deadline of ctx, or else
+// Config.Timeout, bounds this call and not the stream.
 //
 // Options: WithFilter, WithProjection, WithLive, WithBeforeImages, WithOperations,
 // WithReadPreference, and WithResumeAfter or WithConsumer.
@@ -139,6 +140,12 @@ func watch[T any](ctx context.Context, r *request, opts []Option) (*ChangeStream
 	}
 	if r.set("heartbeat_ms", heartbeatInterval.Milliseconds()).with(opts); r.err != nil {
 		return nil, r.err
+	}
+	if deadline := r.client.deadline(ctx); !deadline.IsZero() {
+		// One deadline covers the consumer and every node that is asked.
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithDeadline(ctx, deadline)
+		defer cancel()
 	}
 	live, _ := partition(opts, "live")
 	projection, _ := find(opts, "projection").(M)
@@ -272,7 +279,8 @@ func decodeEvent(f frame, kind byte, event *changeEvent) error {
 
 // Next waits for the next change, until ctx is done; Config.Timeout does not apply. The stream
 // remains usable after that, and after ErrDecode, which skips the change. Other errors end it, such
-// as ErrHistoryLost if no reachable node has its position in the log any more.
+// as ErrHistoryLost if no reachable node has its position in the log any more, or ErrTooLarge for a
+// change that exceeds a frame.
 func (s *ChangeStream[T]) Next(ctx context.Context) (Change[T], error) {
 	for s.err == nil {
 		var event changeEvent
