@@ -2,6 +2,7 @@ package io.nexadb;
 
 import io.nexadb.errors.DuplicateKeyException;
 import io.nexadb.errors.IncompleteWriteException;
+import io.nexadb.errors.ServerException;
 import io.nexadb.errors.TooLargeException;
 import io.nexadb.options.AggregateOptions;
 import io.nexadb.options.AlterCollectionOptions;
@@ -169,7 +170,10 @@ public final class AsyncCollection<T> {
         return insertMany(documents, new BatchWriteOptions());
     }
 
-    /** Inserts documents in one request. If it is not atomic, the result lists the failures. */
+    /**
+     * Inserts documents in one request. If it is not atomic, failures end in a
+     * {@link io.nexadb.errors.BatchWriteException}, and the other inserts remain.
+     */
     public CompletableFuture<BatchResult> insertMany(List<? extends T> documents, BatchWriteOptions options) {
         return batch(() -> fields(options).append("documents", each("documents", documents, Mapper::toNewDocument)));
     }
@@ -179,7 +183,10 @@ public final class AsyncCollection<T> {
         return write(writes, new BatchWriteOptions());
     }
 
-    /** Applies writes in one request. If it is not atomic, the result lists the failures. */
+    /**
+     * Applies writes in one request. If it is not atomic, failures end in a
+     * {@link io.nexadb.errors.BatchWriteException}, and the other writes remain.
+     */
     public CompletableFuture<BatchResult> write(List<Write> writes, BatchWriteOptions options) {
         return batch(() -> fields(options).append("operations", each("writes", writes, Write::toFields)));
     }
@@ -400,14 +407,21 @@ public final class AsyncCollection<T> {
      * timeout as long as the node responds; cancelling ends the wait, not the build.
      */
     public CompletableFuture<Document> createIndex(Sort keys, CreateIndexOptions options) {
-        return Futures.call(() -> {
+        return scope.hold(() -> {
             Document fields = fields(options).append("keys", Arguments.present("keys", keys).toPairs());
             boolean waits = !Boolean.FALSE.equals(fields.get("wait"));
             Document encoded = Request.snapshot(fields);
             return Futures.repeat(() -> scope.run(RequestType.CREATE_INDEX, () -> new Document(encoded),
-                    frame -> Optional.of(frame.document())
+                    frame -> Optional.of(requireUsable(frame.document()))
                             .filter(it -> !waits || !"building".equals(it.get("state")))));
         });
+    }
+
+    private static Document requireUsable(Document index) {
+        if ("failed".equals(index.get("state"))) {
+            throw new ServerException("the build of index " + index.get("name") + " failed: " + index.get("error"));
+        }
+        return index;
     }
 
     /** Sets the TTL of an index on one field, in seconds, without rebuilding it. */
@@ -483,13 +497,13 @@ public final class AsyncCollection<T> {
     }
 
     ChannelWriter<T> channel(String channel, ChannelOptions options) {
-        scope.requireNoTransaction("a channel");
+        scope.requireNoTransaction("a channel", true);
         Arguments.present("options", options);
         return new ChannelWriter<>(new ChannelWindow(scope, name, channel), options);
     }
 
     BulkWriter<T> bulkWriter() {
-        scope.requireNoTransaction("a bulk writer");
+        scope.requireNoTransaction("a bulk writer", true);
         return new BulkWriter<>(this);
     }
 
@@ -498,7 +512,8 @@ public final class AsyncCollection<T> {
     }
 
     private CompletableFuture<BatchResult> batch(Supplier<Document> fields) {
-        return scope.run(RequestType.BATCH_WRITE, fields, frame -> frame.document().as(BatchResult.class));
+        return scope.hold(() -> scope.run(RequestType.BATCH_WRITE, fields,
+                frame -> BatchResult.of(frame.document(), scope.transaction() != null)));
     }
 
     private CompletableFuture<Optional<T>> findAndModify(

@@ -14,6 +14,7 @@ import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
 import java.util.function.Function;
+import java.util.function.Supplier;
 import java.util.stream.Stream;
 
 /**
@@ -139,13 +140,26 @@ public final class AsyncDatabase {
     /**
      * Sends any request, with the usual routing and retries. The fields are those of the request
      * reference; the client adds the timeout, the concerns and the {@code op_id}. Returns the
-     * decoded response, usually a {@link Document}, or null for NOT_FOUND.
+     * decoded response, usually a {@link Document}, or null for NOT_FOUND. A batch with a failed
+     * write, and a write by filter that stopped early, fail as they do in a collection's methods.
      */
     public CompletableFuture<Object> command(RequestType type, Map<String, ?> fields) {
         if (type == null || RESERVED.contains(type)) {
             return Futures.failed(new ValidationException(type + " cannot be sent as a command"));
         }
-        return scope.run(type, () -> checked(type, fields), frame -> frame.isFound() ? frame.value() : null);
+        Supplier<CompletableFuture<Object>> request =
+                () -> scope.run(type, () -> checked(type, fields), frame -> response(type, frame));
+        return type.isWrite() ? scope.hold(request) : request.get();
+    }
+
+    private Object response(RequestType type, Frame frame) {
+        Object value = frame.isFound() ? frame.value() : null;
+        if (type == RequestType.BATCH_WRITE) {
+            BatchResult.of(Frame.expect(value, Document.class), scope.transaction() != null);
+        } else if (type == RequestType.UPDATE_BY_FILTER || type == RequestType.DELETE_BY_FILTER) {
+            ManyWrite.requireDone(Frame.expect(value, Document.class));
+        }
+        return value;
     }
 
     /** The node would ignore an unknown or null field, and treat an empty name as the default. */
@@ -157,6 +171,8 @@ public final class AsyncDatabase {
                         type + " takes no field '" + name + "'" + Arguments.suggestion(String.valueOf(name), known));
             } else if ("".equals(Arguments.present(name, value)) && !name.equals("text")) {
                 throw new ValidationException(name + " is empty");
+            } else if (name.equals("databases") && value instanceof Map<?, ?> grants && grants.isEmpty()) {
+                throw new ValidationException("databases is empty: a restricted user needs at least one grant");
             }
         });
         return new Document(fields);

@@ -52,18 +52,13 @@ final class BulkWrite {
     static CompletableFuture<BulkWriteResult> run(
             Scope scope, String collection, List<WriteModel> models, boolean isOrdered) {
         BulkWrite bulk = new BulkWrite(scope, collection, isOrdered);
-        try {
+        return scope.hold(() -> {
             for (WriteModel model : Arguments.present("models", models)) {
                 boolean isInsert = Arguments.present("an element of models", model).type == RequestType.BATCH_WRITE;
                 bulk.operations.add(new Encoded(model.type, model.isMany, model.encoded(isInsert ? 2 : 1)));
             }
-        } catch (RuntimeException error) {
-            if (scope.transaction() != null) {
-                scope.transaction().report(error, true);
-            }
-            return Futures.failed(error);
-        }
-        return Futures.repeat(bulk::step);
+            return Futures.repeat(bulk::step);
+        });
     }
 
     private CompletableFuture<Optional<BulkWriteResult>> step() {

@@ -27,7 +27,8 @@ public final class BulkWriter<T> implements AutoCloseable {
     private long batchBytes;
     private CompletableFuture<BatchResult> inFlight;
     private long acknowledged;
-    private boolean isStopped;
+    private boolean isClosed;
+    private RuntimeException failure;
 
     BulkWriter(AsyncCollection<T> collection) {
         this.collection = collection;
@@ -67,18 +68,26 @@ public final class BulkWriter<T> implements AutoCloseable {
         return acknowledged;
     }
 
-    /** Flushes, unless the writer has thrown the error of a batch already. */
+    /**
+     * Flushes and ends the writer. It returns normally only if all writes are acknowledged.
+     *
+     * @throws ClosedException if an earlier call has thrown the error of a batch, which is the cause
+     */
     @Override
     public void close() {
-        if (!isStopped) {
+        if (!isClosed) {
             flush();
-            isStopped = true;
+            isClosed = true;
         }
     }
 
     private void requireOpen() {
-        if (isStopped) {
-            throw new ClosedException("the bulk writer is closed or has failed");
+        if (failure != null) {
+            // An exception cannot suppress itself, which try-with-resources would attempt.
+            throw new ClosedException(
+                    "the bulk writer failed after " + acknowledged + " writes: " + failure.getMessage(), failure);
+        } else if (isClosed) {
+            throw new ClosedException("the bulk writer is closed");
         }
     }
 
@@ -93,10 +102,13 @@ public final class BulkWriter<T> implements AutoCloseable {
 
     private void awaitInFlight() {
         if (inFlight != null) {
-            isStopped = true;
-            acknowledged += Futures.await(() -> inFlight).count();
+            try {
+                acknowledged += Futures.await(() -> inFlight).count();
+            } catch (RuntimeException e) {
+                failure = e;
+                throw e;
+            }
             inFlight = null;
-            isStopped = false;
         }
     }
 }

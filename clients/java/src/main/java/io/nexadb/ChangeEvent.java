@@ -14,7 +14,7 @@ import java.util.Map;
  * @param database the database; null for {@code ready}
  * @param collection the collection; null for {@code dropDatabase} and {@code ready}
  * @param keyValue the key of the document; null for a drop, a rename and {@code ready}
- * @param document the document after an insert or update, unless it exceeds a frame; otherwise null
+ * @param document the document after an insert or update; otherwise null
  * @param resumeToken the position after this event, for the option {@code resumeAfter}
  * @param details all fields of the event, such as {@code updateDescription} and {@code timestamp}
  */

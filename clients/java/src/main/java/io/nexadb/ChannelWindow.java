@@ -65,8 +65,9 @@ final class ChannelWindow {
         return committed;
     }
 
-    boolean hasThrown() {
-        return hasThrown;
+    /** Returns the error that has ended the writer if {@link #check} has thrown it, or null. */
+    Throwable thrown() {
+        return hasThrown ? failure : null;
     }
 
     /** Throws the error that has ended the writer. */

@@ -136,16 +136,18 @@ public final class ChannelWriter<T> implements AutoCloseable {
     }
 
     /**
-     * Flushes and ends the writer, unless it has thrown the error of a batch already.
+     * Flushes and ends the writer. It returns normally only if all items are acknowledged.
      *
+     * @throws ClosedException if an earlier call has thrown the error of a batch, which is the cause
      * @throws ValidationException if items follow the last {@link #advance}
      */
     @Override
     public void close() {
         isClosed = true;
         // An exception cannot suppress itself, which try-with-resources would attempt.
-        if (window.hasThrown()) {
-            return;
+        Throwable thrown = window.thrown();
+        if (thrown != null) {
+            throw new ClosedException("the channel writer has failed: " + thrown.getMessage(), thrown);
         }
         flush();
         int count = record.size();

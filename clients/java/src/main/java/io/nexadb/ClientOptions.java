@@ -26,6 +26,9 @@ import javax.net.ssl.SSLContext;
  * }</pre>
  */
 public final class ClientOptions {
+    private static final List<Setting> TLS_SETTINGS =
+            List.of(Setting.TLS_CA_FILE, Setting.TLS_CERT_FILE, Setting.TLS_KEY_FILE, Setting.TLS_INSECURE);
+
     List<Address> hosts;
     String username;
     String password;
@@ -41,7 +44,7 @@ public final class ClientOptions {
 
     /**
      * Parses {@code nexadb://[user[:password]@]host[:port][,...][/database][?option=value[&...]]},
-     * or {@code nexadbs://} for TLS.
+     * or {@code nexadbs://} for TLS. Each TLS option turns TLS on too.
      *
      * @throws ConfigurationException if it is invalid
      */
@@ -109,7 +112,8 @@ public final class ClientOptions {
     }
 
     void validate() {
-        require(!hasTlsScheme || !Boolean.FALSE.equals(given.get(Setting.TLS)), "nexadbs:// contradicts tls=false");
+        String reason = reasonForTls();
+        require(reason == null || !Boolean.FALSE.equals(given.get(Setting.TLS)), reason + " contradicts tls=false");
         require(given.containsKey(Setting.TLS_CERT_FILE) == given.containsKey(Setting.TLS_KEY_FILE),
                 "tlsCertFile and tlsKeyFile must be given together");
     }
@@ -194,7 +198,13 @@ public final class ClientOptions {
     }
 
     boolean usesTls() {
-        return hasTlsScheme || flag(Setting.TLS) || sslContext != null;
+        return flag(Setting.TLS) || reasonForTls() != null;
+    }
+
+    /** Returns what turns TLS on apart from the option {@code tls}, or null. */
+    private String reasonForTls() {
+        return hasTlsScheme ? "nexadbs://" : sslContext != null ? "an SSLContext"
+                : TLS_SETTINGS.stream().filter(given::containsKey).map(each -> each.key).findFirst().orElse(null);
     }
 
     /** Whether a new connection may log in: a client certificate can be the login. */

@@ -1,5 +1,6 @@
 package io.nexadb;
 
+import io.nexadb.errors.ClosedException;
 import java.util.Collections;
 import java.util.Iterator;
 import java.util.List;
@@ -19,6 +20,8 @@ public final class Cursor<T> implements Iterator<T>, Iterable<T>, AutoCloseable 
     private final AsyncCursor<T> source;
     private Iterator<T> batch = Collections.emptyIterator();
     private boolean isIterated;
+    /** Whether {@link #close} has discarded documents, which may have been the last ones. */
+    private boolean isCut;
 
     Cursor(AsyncCursor<T> source) {
         this.source = source;
@@ -26,7 +29,9 @@ public final class Cursor<T> implements Iterator<T>, Iterable<T>, AutoCloseable 
 
     @Override
     public boolean hasNext() {
-        if (!batch.hasNext()) {
+        if (isCut) {
+            throw new ClosedException("the cursor is closed");
+        } else if (!batch.hasNext()) {
             batch = Futures.await(source::nextBatch).iterator();
         }
         return batch.hasNext();
@@ -69,6 +74,7 @@ public final class Cursor<T> implements Iterator<T>, Iterable<T>, AutoCloseable 
 
     @Override
     public void close() {
+        isCut |= batch.hasNext();
         batch = Collections.emptyIterator();
         source.close();
     }

@@ -3,6 +3,8 @@ package io.nexadb;
 import io.nexadb.errors.IncompleteWriteException;
 import io.nexadb.errors.NexaException;
 import io.nexadb.errors.NexaTimeoutException;
+import io.nexadb.errors.ProtocolException;
+import io.nexadb.errors.ServerException;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
@@ -29,7 +31,16 @@ final class ManyWrite {
 
     static CompletableFuture<UpdateResult> run(Scope scope, RequestType type, Supplier<Document> arguments) {
         ManyWrite write = new ManyWrite(scope, type);
-        return Futures.repeat(() -> write.step(arguments));
+        return scope.hold(() -> Futures.repeat(() -> write.step(arguments)));
+    }
+
+    /** Fails if the response to a single request says that the node stopped early. */
+    static void requireDone(Document response) {
+        if (Boolean.FALSE.equals(response.get("done"))) {
+            UpdateResult part = UpdateResult.of(response);
+            throw new IncompleteWriteException(part.matched(), part.modified(), response.get("next"),
+                    new ServerException("the node stopped early"));
+        }
     }
 
     private CompletableFuture<Optional<UpdateResult>> step(Supplier<Document> arguments) {
@@ -49,8 +60,10 @@ final class ManyWrite {
             Object upsertedId = add(result);
             if (Boolean.TRUE.equals(result.get("done"))) {
                 return Futures.done(Optional.of(new UpdateResult(matched, modified, upsertedId)));
+            } else if (!Keys.isKey(result.get("next"))) {
+                throw stopped(new ProtocolException("the node stopped a write without returning its position"));
             }
-            lastKey = Keys.expect(result.get("next"));
+            lastKey = result.get("next");
             if (deadline - Scheduler.now() <= Call.responseMillis(scope.settings().timeoutMillis())) {
                 throw stopped(new NexaTimeoutException(type + " timed out"));
             }
@@ -67,7 +80,6 @@ final class ManyWrite {
 
     private NexaException stopped(NexaException error) {
         if (scope.transaction() != null) {
-            scope.transaction().report(error, true);
             return error;
         }
         if (Keys.isKey(error.details().get("next"))) {

@@ -144,7 +144,10 @@ public final class NexaCollection<T> {
         return Futures.await(() -> async.insertMany(documents));
     }
 
-    /** Inserts documents in one request. If it is not atomic, the result lists the failures. */
+    /**
+     * Inserts documents in one request. If it is not atomic, failures end in a
+     * {@link io.nexadb.errors.BatchWriteException}, and the other inserts remain.
+     */
     public BatchResult insertMany(List<? extends T> documents, BatchWriteOptions options) {
         return Futures.await(() -> async.insertMany(documents, options));
     }
@@ -154,7 +157,10 @@ public final class NexaCollection<T> {
         return Futures.await(() -> async.write(writes));
     }
 
-    /** Applies writes in one request. If it is not atomic, the result lists the failures. */
+    /**
+     * Applies writes in one request. If it is not atomic, failures end in a
+     * {@link io.nexadb.errors.BatchWriteException}, and the other writes remain.
+     */
     public BatchResult write(List<Write> writes, BatchWriteOptions options) {
         return Futures.await(() -> async.write(writes, options));
     }

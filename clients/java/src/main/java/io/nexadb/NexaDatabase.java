@@ -140,7 +140,8 @@ public final class NexaDatabase {
     /**
      * Sends any request, with the usual routing and retries. The fields are those of the request
      * reference; the client adds the timeout, the concerns and the {@code op_id}. Returns the
-     * decoded response, usually a {@link Document}, or null for NOT_FOUND.
+     * decoded response, usually a {@link Document}, or null for NOT_FOUND. A batch with a failed
+     * write, and a write by filter that stopped early, fail as they do in a collection's methods.
      */
     public Object command(RequestType type, Map<String, ?> fields) {
         return Futures.await(() -> async.command(type, fields));

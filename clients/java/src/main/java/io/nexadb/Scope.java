@@ -44,10 +44,19 @@ record Scope(Session session, String database, Settings settings, Transaction.At
         return new Scope(session, database, change.apply(settings), null);
     }
 
-    void requireNoTransaction(String what) {
+    /** The refusal of something that would have written is a failed write. */
+    void requireNoTransaction(String what, boolean isWrite) {
         if (transaction != null) {
-            throw new ServerException("UNSUPPORTED", what + " cannot be part of a transaction", Map.of());
+            ServerException error =
+                    new ServerException("UNSUPPORTED", what + " cannot be part of a transaction", Map.of());
+            transaction.report(error, isWrite);
+            throw error;
         }
+    }
+
+    /** Runs a write that can fail between or after its requests. Any failure aborts a transaction. */
+    <R> CompletableFuture<R> hold(Supplier<CompletableFuture<R>> write) {
+        return transaction == null ? Futures.call(write) : transaction.hold(write);
     }
 
     <R> CompletableFuture<R> run(RequestType type, Supplier<Document> fields, Function<Frame, R> decode) {

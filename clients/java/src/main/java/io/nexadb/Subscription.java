@@ -54,7 +54,7 @@ final class Subscription<T> {
     private final Set<Address> asked = ConcurrentHashMap.newKeySet();
 
     private Subscription(Scope scope, Document fields, Function<Object, T> convert) {
-        scope.requireNoTransaction("a change stream");
+        scope.requireNoTransaction("a change stream", false);
         Keys.requireOrderInFilter(fields);
         this.scope = scope;
         this.consumer = fields.remove("consumer") instanceof String name ? new NamedConsumer(scope, name) : null;

@@ -50,10 +50,12 @@ final class Tls {
         boolean isInsecure = options.flag(Setting.TLS_INSECURE);
         String authority = (String) options.get(Setting.TLS_CA_FILE);
         String certificate = (String) options.get(Setting.TLS_CERT_FILE);
-        if (!options.usesTls() || options.sslContext != null) {
+        if (!options.usesTls()) {
+            return null;
+        } else if (options.sslContext != null) {
             ClientOptions.require(!isInsecure && authority == null && certificate == null,
-                    "tlsCAFile, tlsCertFile and tlsInsecure need nexadbs:// or tls=true, and no SSLContext");
-            return options.sslContext == null ? null : new Tls(() -> options.sslContext, false);
+                    "tlsCAFile, tlsCertFile and tlsInsecure cannot be combined with an SSLContext");
+            return new Tls(() -> options.sslContext, false);
         }
         return new Tls(new TlsFiles(options), isInsecure);
     }
@@ -83,9 +85,13 @@ final class Tls {
         if (!isInsecure) {
             SSLParameters parameters = socket.getSSLParameters();
             parameters.setEndpointIdentificationAlgorithm("HTTPS");
+            parameters.setAlgorithmConstraints(new StrongAlgorithms());
             socket.setSSLParameters(parameters);
         }
         socket.startHandshake();
+        if (!isInsecure) {
+            StrongAlgorithms.checkIssuers(socket.getSession().getPeerCertificates());
+        }
         return socket;
     }
 

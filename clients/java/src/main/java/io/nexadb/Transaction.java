@@ -47,7 +47,7 @@ final class Transaction {
     private int moves;
 
     Transaction(Scope scope, boolean isReadOnly) {
-        scope.requireNoTransaction("another transaction");
+        scope.requireNoTransaction("another transaction", !isReadOnly);
         this.scope = scope;
         this.session = scope.session();
         this.isReadOnly = isReadOnly;
@@ -301,6 +301,27 @@ final class Transaction {
                     }
                 }
                 return spans == null ? statement : Futures.failed(spans);
+            });
+        }
+
+        /**
+         * Runs a write of several steps as one statement: the attempt cannot commit while it is
+         * running, nor after it has failed.
+         */
+        <R> CompletableFuture<R> hold(Supplier<CompletableFuture<R>> write) {
+            synchronized (this) {
+                if (hasEnded) {
+                    return Futures.failed(new ClosedException("the transaction has ended"));
+                }
+                running++;
+            }
+            CompletableFuture<R> outcome = Futures.call(write);
+            return Futures.handle(outcome, (value, error) -> {
+                synchronized (this) {
+                    report(error, true);
+                    running--;
+                }
+                return outcome;
             });
         }
 

@@ -358,7 +358,8 @@ public class ClientTest {
     public void aTransactionsHandlesEndWithIt() {
         c.insertMany(Support.numbered(10));
         NexaDatabase leaked = db.transaction(tx -> {
-            assertEquals("UNSUPPORTED", assertThrows(ServerException.class, () -> tx.transaction(inner -> 0)).code());
+            assertEquals("UNSUPPORTED",
+                    assertThrows(ServerException.class, () -> tx.readOnlyTransaction(inner -> 0)).code());
             assertThrows(ServerException.class, () -> tx.collection("c").watch());
             assertThrows(ValidationException.class, () -> tx.withWriteConcern(WriteConcern.MAJORITY));
             return tx;

@@ -4,6 +4,8 @@ import static org.junit.Assert.assertEquals;
 import static org.junit.Assert.assertThrows;
 import static org.junit.Assert.assertTrue;
 
+import io.nexadb.errors.BatchWriteException;
+import io.nexadb.errors.BulkWriteException;
 import io.nexadb.errors.NexaException;
 import io.nexadb.options.AlterCollectionOptions;
 import io.nexadb.options.BatchWriteOptions;
@@ -21,6 +23,7 @@ import java.io.IOException;
 import java.lang.reflect.Method;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
@@ -71,10 +74,15 @@ public class ConformanceTest {
             Document step = raw.containsKey("steps") ? raw : (Document) notation.expand(raw);
             if (step.get("error") instanceof Document expected) {
                 NexaException error = assertThrows(raw.toString(), NexaException.class, () -> run(db, step));
-                assertEquals(error.toString(), expected.get("kind"), Support.kind(error));
+                assertEquals(error.toString(), expected.getOrDefault("kind", Support.kind(error)), Support.kind(error));
                 assertEquals(expected.getOrDefault("code", error.code()), error.code());
                 assertTrue(error.toString(),
                         error.getMessage().contains((String) expected.getOrDefault("mentions", "")));
+                if (expected.containsKey("result")) {
+                    Object partial = error instanceof BatchWriteException batch
+                            ? fields(batch.result()) : counts(((BulkWriteException) error).result());
+                    assertTrue(raw + " failed with " + partial, Notation.matches(expected.get("result"), partial));
+                }
                 continue;
             }
             Object outcome = run(db, step);
@@ -198,6 +206,7 @@ public class ConformanceTest {
             case "pages" -> pages(c, filter, query.limit(step.get("size", long.class)));
             case "batch" -> fields(batch(c, step));
             case "bulk" -> bulk(c, step);
+            case "bulkWrite" -> counts(bulkWrite(c, step));
             case "vectorSearch" -> search(c, step).stream().map(Mapper::components).toList();
             case "createCollection" -> {
                 c.declare(fill(new AlterCollectionOptions(), step));
@@ -241,6 +250,16 @@ public class ConformanceTest {
     private static Object fields(Record result) {
         Document fields = Mapper.components(result);
         fields.remove("upsertedId", null);
+        return decoded(fields);
+    }
+
+    private static Object counts(BulkWriteResult result) {
+        return decoded(Document.of("inserted", result.insertedIds().size()).append("matched", result.matched())
+                .append("modified", result.modified()).append("deleted", result.deleted())
+                .append("errors", result.errors()));
+    }
+
+    private static Object decoded(Document fields) {
         byte[] encoded = Encoder.encode(fields, 0);
         return Decoder.decode(encoded, 0, encoded.length);
     }
@@ -263,7 +282,11 @@ public class ConformanceTest {
         if (step.containsKey("documents")) {
             return c.insertMany(Support.documents(step.get("documents")), options);
         }
-        return c.write(Support.documents(step.get("operations")).stream().map(each -> {
+        return c.write(writes(step), options);
+    }
+
+    private static List<Write> writes(Document step) {
+        return Support.documents(step.get("operations")).stream().map(each -> {
             String key = each.get("key", String.class);
             Write write = switch (each.get("op", String.class)) {
                 case "create" -> Write.insert(each.get("data"));
@@ -273,12 +296,33 @@ public class ConformanceTest {
             };
             write = each.get("upsert") instanceof Boolean upsert ? write.upsert(upsert) : write;
             return each.get("filters") instanceof Document guard ? write.guard(guard) : write;
-        }).toList(), options);
+        }).toList();
     }
 
+    private static BulkWriteResult bulkWrite(NexaCollection<Document> c, Document step) {
+        return c.bulkWrite(Support.documents(step.get("operations")).stream().map(each -> {
+            Document filter = each.get("filters", Document.class);
+            return switch (each.get("op", String.class)) {
+                case "insertOne" -> WriteModel.insertOne(each.get("data"));
+                case "updateOne" -> WriteModel.updateOne(filter, each.get("updates", Document.class));
+                default -> WriteModel.deleteOne(filter);
+            };
+        }).toList(), !Boolean.FALSE.equals(step.get("ordered")));
+    }
+
+    /** It gets a batch size by flushing, because a bulk writer has a fixed one. */
     private static long bulk(NexaCollection<Document> c, Document step) {
+        List<Write> writes = step.containsKey("documents")
+                ? Support.documents(step.get("documents")).stream().map(Write::insert).toList()
+                : Collections.nCopies(step.get("times", int.class), writes(step)).stream()
+                        .flatMap(List::stream).toList();
         try (BulkWriter<Document> writer = c.bulkWriter()) {
-            Support.documents(step.get("documents")).forEach(writer::insert);
+            for (int i = 0; i < writes.size(); i++) {
+                writer.add(writes.get(i));
+                if (step.get("batchSize") instanceof Long size && (i + 1) % size == 0) {
+                    writer.flush();
+                }
+            }
             writer.flush();
             return writer.acknowledged();
         }

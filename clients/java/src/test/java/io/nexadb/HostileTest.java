@@ -4,6 +4,7 @@ import static org.junit.Assert.assertEquals;
 import static org.junit.Assert.assertFalse;
 import static org.junit.Assert.assertTrue;
 
+import io.nexadb.errors.IncompleteWriteException;
 import io.nexadb.errors.NexaException;
 import java.io.BufferedReader;
 import java.io.IOException;
@@ -69,6 +70,16 @@ public class HostileTest {
         return options;
     }
 
+    /** The first put fills a batch, so the second is added while that is in flight. */
+    private static long putTwice(NexaCollection<Document> c) {
+        try (BulkWriter<Document> writer = c.bulkWriter()) {
+            writer.add(Write.put("k", Document.of("v", "first").append("filler", new byte[1 << 20])));
+            writer.add(Write.put("k", Document.of("v", "second")));
+            writer.flush();
+            return writer.acknowledged();
+        }
+    }
+
     private static void check(NexaCollection<Document> c, Document step) {
         Object result;
         try {
@@ -79,6 +90,7 @@ public class HostileTest {
                 case "find" -> Support.take(c.find(Filters.all()), step.get("take", long.class)).size();
                 case "distinct" -> c.distinct("n", Filters.all());
                 case "deleteMany" -> c.deleteMany(Filters.all());
+                case "bulk" -> putTwice(c);
                 case "watch" -> {
                     try (ChangeStream<Document> changes = c.watch()) {
                         yield changes.next().document();
@@ -89,6 +101,9 @@ public class HostileTest {
         } catch (NexaException e) {
             assertTrue(e.toString(), step.get("kinds") instanceof List<?> kinds && kinds.contains(Support.kind(e)));
             assertTrue(e.toString(), e.getMessage().contains((String) step.getOrDefault("mentions", "")));
+            if (step.containsKey("progress")) {
+                assertEquals(step.get("progress"), ((IncompleteWriteException) e).modified());
+            }
             return;
         }
         if (step.containsKey("answered")) {

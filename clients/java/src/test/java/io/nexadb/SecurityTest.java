@@ -8,10 +8,12 @@ import io.nexadb.errors.AuthenticationException;
 import io.nexadb.errors.ConfigurationException;
 import io.nexadb.errors.PermissionException;
 import io.nexadb.errors.ServerSelectionException;
+import io.nexadb.errors.ValidationException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
+import javax.net.ssl.SSLContext;
 import org.junit.BeforeClass;
 import org.junit.Test;
 
@@ -69,6 +71,20 @@ public class SecurityTest {
     }
 
     @Test
+    public void tlsFilesTurnTlsOn() {
+        write(ClientOptions.parse(node.uri()).with("tlsCAFile", file("own.pem")).with("tlsCertFile", file("own.pem"))
+                .with("tlsKeyFile", file("own.key")).withCredentials("ann", "s3cret/word"));
+    }
+
+    @Test
+    public void refusesAnEmptyMapOfGrants() {
+        try (NexaClient admin = NexaClient.create(valid)) {
+            Support.fails(ValidationException.class, "databases is empty", () -> admin.database().command(
+                    RequestType.CREATE_USER, Map.of("username", "eve", "password", "secret", "databases", Map.of())));
+        }
+    }
+
+    @Test
     public void verifiesTheCertificateAndTheHostName() throws Exception {
         ClientOptions untrusted = valid.with("tlsCAFile", file("other.pem"));
         assertRejected(untrusted, "PKIX");
@@ -94,9 +110,13 @@ public class SecurityTest {
     }
 
     @Test
-    public void rejectsTlsOptionsThatWouldHaveNoEffect() {
-        Support.fails(ConfigurationException.class, "nexadbs", () ->
-                NexaClient.create(node.uri() + "?tlsCAFile=ca.pem"));
+    public void rejectsTlsOptionsThatWouldHaveNoEffect() throws Exception {
+        ClientOptions plaintext = ClientOptions.parse(node.uri() + "?tls=false");
+        Support.fails(ConfigurationException.class, "tlsCAFile contradicts tls=false", () ->
+                NexaClient.create(plaintext.with("tlsCAFile", file("own.pem"))));
+        SSLContext context = SSLContext.getDefault();
+        Support.fails(ConfigurationException.class, "SSLContext contradicts tls=false", () ->
+                NexaClient.create(plaintext.withSslContext(context)));
         Support.fails(ConfigurationException.class, "absent.pem", () ->
                 write(valid.with("tlsCAFile", file("absent.pem"))));
     }

@@ -5,6 +5,7 @@ import static org.junit.Assert.assertThrows;
 import static org.junit.Assert.assertTrue;
 
 import com.fasterxml.jackson.databind.ObjectMapper;
+import io.nexadb.errors.BatchWriteException;
 import io.nexadb.errors.ConnectionException;
 import io.nexadb.errors.NexaException;
 import java.io.IOException;
@@ -65,8 +66,8 @@ final class Support {
 
     /** Returns the kind of an error, as the conformance files name it. */
     static String kind(NexaException error) {
-        return error instanceof ConnectionException
-                ? "Connection" : error.getClass().getSimpleName().replaceAll("^Nexa|Exception$", "");
+        return error instanceof ConnectionException ? "Connection" : error instanceof BatchWriteException
+                ? "BulkWrite" : error.getClass().getSimpleName().replaceAll("^Nexa|Exception$", "");
     }
 
     /** Parses JSON to the types that the client decodes. */

@@ -1,14 +1,19 @@
 package io.nexadb;
 
 import static org.junit.Assert.assertEquals;
+import static org.junit.Assert.assertFalse;
 import static org.junit.Assert.assertThrows;
+import static org.junit.Assert.assertTrue;
 
 import io.nexadb.errors.AuthenticationException;
 import io.nexadb.errors.ConfigurationException;
+import io.nexadb.errors.ServerSelectionException;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
+import java.util.List;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.logging.Filter;
 import java.util.logging.Logger;
@@ -90,6 +95,36 @@ public class TlsFilesTest {
             assertEquals(faults.length, warningCount.get());
         }
         Support.fails(ConfigurationException.class, "wrong-key/key.pem", () -> open("", "bad/wrong-key"));
+    }
+
+    /** Reads from a mock node with the certificate of a folder, until that is accepted or refused. */
+    private boolean isAccepted(String folder) throws Exception {
+        Process mock = new ProcessBuilder("/usr/bin/python3", "-S", Support.CONFORMANCE + "/hostile.py", "good",
+                file(folder).toString()).start();
+        String port = mock.inputReader().readLine().substring("port ".length());
+        try (NexaClient client = NexaClient.create(
+                "nexadb://127.0.0.1:" + port + "?serverSelectionTimeoutMS=100&tlsCAFile=" + file(folder + "/ca.pem"))) {
+            AtomicBoolean isRead = new AtomicBoolean();
+            Support.eventually("the end of the handshake", () -> {
+                try {
+                    isRead.set(client.database().collection("c").get("k").isPresent());
+                    return true;
+                } catch (ServerSelectionException e) {
+                    return e.getMessage().contains("SSLHandshakeException");
+                }
+            });
+            return isRead.get();
+        } finally {
+            mock.destroyForcibly();
+        }
+    }
+
+    @Test
+    public void weakCertificatesAreRefused() throws Exception {
+        assertTrue(isAccepted("new"));
+        for (String fault : List.of("short-key", "short-ca-key", "sha1")) {
+            assertFalse(fault, isAccepted("weak/" + fault));
+        }
     }
 
     @Test
