@@ -3,7 +3,7 @@
 use std::fmt;
 use std::sync::Arc;
 
-use crate::{doc, Document};
+use crate::{doc, BatchResult, Document};
 
 /// The result of an operation.
 pub type Result<T, E = Error> = std::result::Result<T, E>;
@@ -54,7 +54,7 @@ pub enum ErrorKind {
     ReadOnly,
     /// A change of many documents stopped midway. [`Error::details`] has `matched`, `modified` and
     /// `next`, the key to pass to `start_after`. Resume without `upsert`. For a bulk write it has
-    /// `acknowledged`.
+    /// `acknowledged`. A batch with a failed operation has [`Error::batch_result`].
     IncompleteWrite,
     /// A transaction still conflicted in its last attempt.
     TransactionConflict,
@@ -113,6 +113,7 @@ struct Inner {
     message: String,
     details: Document,
     source: Option<Error>,
+    batch: Option<BatchResult>,
 }
 
 impl Error {
@@ -134,6 +135,11 @@ impl Error {
     /// Returns whether the time limit was the cause, also of an unknown outcome.
     pub fn is_timeout(&self) -> bool {
         self.kind() == ErrorKind::Timeout || self.0.source.as_ref().is_some_and(Self::is_timeout)
+    }
+
+    /// Returns what a batch with `atomic(false)` has written, and which of its operations failed.
+    pub fn batch_result(&self) -> Option<&BatchResult> {
+        self.0.batch.as_ref()
     }
 
     pub(crate) fn cause(&self) -> Option<&Self> {
@@ -181,6 +187,17 @@ impl Error {
         Self::build(kind, format!("{context}: {self}"), details, Some(self))
     }
 
+    /// The error of a batch whose first failure is this one.
+    pub(crate) fn into_incomplete_batch(self, batch: BatchResult) -> Self {
+        Self(Arc::new(Inner {
+            kind: ErrorKind::IncompleteWrite,
+            message: format!("a batch applied {} writes: {self}", batch.count),
+            details: self.details().clone(),
+            source: Some(self),
+            batch: Some(batch),
+        }))
+    }
+
     pub(crate) fn into_unknown_outcome(self) -> Self {
         self.wrap(ErrorKind::UnknownOutcome, "the outcome of the write is unknown", Document::new())
     }
@@ -191,7 +208,7 @@ impl Error {
         details: Document,
         by: Option<Self>,
     ) -> Self {
-        Self(Arc::new(Inner { kind, message: text.to_string(), details, source: by }))
+        Self(Arc::new(Inner { kind, message: text.to_string(), details, source: by, batch: None }))
     }
 }
 

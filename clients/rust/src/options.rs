@@ -21,7 +21,7 @@ pub struct Options {
     pub credentials: Option<Credentials>,
     /// The default database; `default` if unset.
     pub database: Option<String>,
-    /// `nexadbs://`, or `tls=true`: the TLS options, or `None` for plaintext.
+    /// `nexadbs://`, `tls=true` or any TLS option: the TLS options, or `None` for plaintext.
     pub tls: Option<TlsOptions>,
     /// `readPreference=primary`: the nodes that serve reads.
     pub read_preference: ReadPreference,

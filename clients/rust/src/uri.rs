@@ -42,6 +42,8 @@ struct Parsed {
     options: Options,
     uses_tls: Option<bool>,
     tls: TlsOptions,
+    /// The first option that configures TLS, and so turns it on.
+    tls_option: Option<&'static str>,
 }
 
 /// Parses `nexadb://[user[:password]@]host[:port][,...][/database][?option=value[&...]]`.
@@ -87,12 +89,11 @@ fn parse(uri: &str) -> Result<Options, String> {
         }
     }
     let database = Some(unescape(path, "the database")?).filter(|name| !name.is_empty());
-    let Parsed { options, uses_tls, tls } = parse_query(query)?;
-    let tls = match uses_tls.unwrap_or(is_secure) {
-        true => Some(tls),
-        false if is_secure => return Err("nexadbs:// contradicts tls=false".into()),
-        false if tls == TlsOptions::default() => None,
-        false => return Err("TLS options need nexadbs:// or tls=true".into()),
+    let Parsed { options, uses_tls, tls, tls_option } = parse_query(query)?;
+    let tls = match (uses_tls, is_secure.then_some("nexadbs://").or(tls_option)) {
+        (Some(false), Some(reason)) => return Err(format!("{reason} contradicts tls=false")),
+        (Some(false) | None, None) => None,
+        _ => Some(tls),
     };
     Ok(Options { hosts: addresses, credentials, database, tls, ..options })
 }
@@ -104,7 +105,7 @@ fn parse_query(query: &str) -> Result<Parsed, String> {
         if name.is_empty() {
             return Err("an option has no name".into());
         }
-        let Some((_, set)) = SETTERS.iter().find(|(known, _)| *known == name) else {
+        let Some(&(name, set)) = SETTERS.iter().find(|(known, _)| *known == name) else {
             let hint = suggestion(name, SETTERS.iter().map(|(known, _)| *known));
             return Err(format!("unknown option {name:?}{hint}"));
         };
@@ -112,6 +113,9 @@ fn parse_query(query: &str) -> Result<Parsed, String> {
             return Err(format!("{name} is given twice"));
         }
         seen.push(name);
+        if name.starts_with("tls") && name != "tls" {
+            parsed.tls_option.get_or_insert(name);
+        }
         set(&mut parsed, &unescape(text, name)?).map_err(|why| format!("invalid {name}: {why}"))?;
     }
     Ok(parsed)

@@ -4,12 +4,17 @@ use std::borrow::Borrow;
 
 use serde::{Deserialize, Serialize};
 
+use super::bulk::summarize;
 use super::call::{Call, Reply};
+use super::scope::Scope;
+use crate::exec::command::{Command, Response};
 use crate::key::{deserialize_with_text, text};
 use crate::model::BatchError;
+use crate::net::time::Deadline;
 use crate::request::BatchWrite;
 use crate::wire::codec::{self, REQUEST_DEPTH_MAX};
 use crate::wire::fields::Fields;
+use crate::wire::scan;
 use crate::{Collection, Document, Error, RequestType, Result, Value};
 
 /// One write of a [batch](Collection::batch) or a [`BulkWriter`](crate::BulkWriter).
@@ -128,15 +133,41 @@ pub struct BatchResult {
     pub id_values: Vec<Value>,
     /// The number of writes that were applied.
     pub count: u64,
-    /// The items that failed. Only a batch with `atomic(false)` has any.
+    /// The items that failed. Only an [`Error::batch_result`] has any.
     #[serde(default)]
     pub errors: Vec<BatchError>,
 }
 
 deserialize_with_text! { BatchResult, ids = |it| it.id_values.iter().map(text).collect() }
 
+/// Sends a batch, and fails if one of its operations has failed.
+pub(super) async fn execute(
+    scope: &Scope,
+    command: &Command,
+    deadline: Deadline,
+) -> Result<Response> {
+    let response = scope.execute(command, deadline).await?;
+    if scan::field(response.frames[0].body()?, "errors").is_none() {
+        return Ok(response);
+    }
+    let result: BatchResult = response.frames[0].decode()?;
+    match summarize(&result.errors) {
+        None => Ok(response),
+        // The transaction is aborted, so nothing remains.
+        Some(first) if scope.attempt.is_some() => Err(first),
+        Some(first) => Err(first.into_incomplete_batch(result)),
+    }
+}
+
+/// The result of a batch, with or without failed operations.
+pub(super) fn with_failures(outcome: Result<BatchResult>) -> Result<BatchResult> {
+    outcome.or_else(|error| error.batch_result().cloned().ok_or(error))
+}
+
 impl<T> Collection<T> {
-    /// Applies up to 100,000 operations, atomically by default.
+    /// Applies up to 100,000 operations, atomically by default. With `atomic(false)`, failed
+    /// operations end in [`IncompleteWrite`](crate::ErrorKind::IncompleteWrite) with an
+    /// [`Error::batch_result`], and the other writes remain.
     pub fn batch(
         &self,
         operations: impl IntoIterator<Item = Operation>,
@@ -155,7 +186,7 @@ impl<T> Collection<T> {
 }
 
 impl<T: Serialize> Collection<T> {
-    /// Inserts up to 100,000 documents, atomically by default.
+    /// Inserts up to 100,000 documents, in the manner of [`batch`](Self::batch).
     pub fn insert_many(
         &self,
         documents: impl IntoIterator<Item = impl Borrow<T>>,

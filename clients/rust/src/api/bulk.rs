@@ -7,7 +7,7 @@ use std::future::IntoFuture;
 use serde::Serialize;
 use tokio::task::JoinHandle;
 
-use super::batch::Operations;
+use super::batch::{with_failures, Operations};
 use super::call::Reply;
 use crate::model::BatchError;
 use crate::{BatchResult, Collection, Error, ErrorKind, Operation, RequestType, Result};
@@ -33,11 +33,12 @@ pub struct BulkWriter<T> {
 }
 
 impl<T> Collection<T> {
-    /// Returns a writer for loading many documents.
+    /// Returns a writer for loading many documents. In a transaction it fails, and aborts that.
     pub fn bulk_writer(&self) -> BulkWriter<T> {
-        let is_in_transaction = self.scope.attempt.is_some();
-        let unsupported =
-            || Error::with_code("UNSUPPORTED", "a bulk writer cannot be part of a transaction");
+        let refusal = self.scope.attempt.as_ref().map(|attempt| {
+            let message = "a bulk writer cannot be part of a transaction";
+            attempt.fail(Error::with_code("UNSUPPORTED", message), true)
+        });
         BulkWriter {
             collection: self.clone(),
             is_ordered: true,
@@ -48,7 +49,7 @@ impl<T> Collection<T> {
             acknowledged: 0,
             errors: Vec::new(),
             reported_errors: 0,
-            failure: is_in_transaction.then(unsupported),
+            failure: refusal,
         }
     }
 }
@@ -122,7 +123,8 @@ impl<T> BulkWriter<T> {
         if let Some((task, count)) = &mut self.in_flight {
             let (joined, count) = (task.await, *count);
             self.in_flight = None;
-            match joined.unwrap_or_else(|error| Err(Error::new(ErrorKind::UnknownOutcome, error))) {
+            let unknown = |error| Err(Error::new(ErrorKind::UnknownOutcome, error));
+            match with_failures(joined.unwrap_or_else(unknown)) {
                 Ok(result) => self.record(result.errors, count),
                 Err(error) => self.failure = Some(error),
             }
@@ -156,8 +158,11 @@ pub(super) fn summarize(errors: &[BatchError]) -> Option<Error> {
 
 impl<T> Drop for BulkWriter<T> {
     fn drop(&mut self) {
-        if self.next.count > 0 && self.failure.is_none() {
-            log::warn!("a bulk writer was dropped with {} unsent operations", self.next.count);
+        let count = self.next.count as u64 + self.in_flight.as_ref().map_or(0, |(_, count)| *count);
+        if count > 0 && self.failure.is_none() {
+            log::warn!(
+                "a bulk writer was dropped with {count} operations that are not acknowledged"
+            );
         }
     }
 }

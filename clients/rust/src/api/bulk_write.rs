@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use serde::Serialize;
 
-use super::batch::Operations;
+use super::batch::{with_failures, Operations};
 use super::call::{BoxFuture, Call, Reply};
 use crate::model::{BatchError, Durability};
 use crate::wire::fields::Fields;
@@ -270,12 +270,8 @@ impl BulkWrite {
         if !self.is_ordered && self.is_in_transaction() {
             super::ignored::warn("ordered", super::ignored::ATOMIC);
         }
-        let steps = self.common.check().and(steps_of(std::mem::take(&mut self.models)));
-        let steps = steps.map_err(|error| match &self.collection.scope.attempt {
-            Some(attempt) => attempt.fail(error, true),
-            None => error,
-        })?;
-        for step in steps {
+        self.common.check()?;
+        for step in steps_of(std::mem::take(&mut self.models))? {
             match step {
                 Step::Inserts(batch) => self.insert(batch, total).await?,
                 Step::Change(kind, fields) => self.change(kind, fields, total).await?,
@@ -289,7 +285,8 @@ impl BulkWrite {
 
     async fn insert(&self, batch: Operations, total: &mut BulkWriteResult) -> Result<()> {
         let request = batch.add_to(self.call(RequestType::BatchWrite, Reply::value::<BatchResult>));
-        let done = request.atomic(self.is_in_transaction()).ordered(self.is_ordered).await?;
+        let request = request.atomic(self.is_in_transaction()).ordered(self.is_ordered);
+        let done = with_failures(request.await)?;
         let mut ids = done.id_values.into_iter().filter(|id| *id != Value::Null);
         let mut errors = done.errors.into_iter().peekable();
         for position in 0..batch.count as u64 {
@@ -361,12 +358,11 @@ impl IntoFuture for BulkWrite {
 
     fn into_future(self) -> Self::IntoFuture {
         Box::pin(async move {
-            let (mut result, is_in_transaction) =
-                (BulkWriteResult::default(), self.is_in_transaction());
-            match self.run(&mut result).await {
+            let (mut result, scope) = (BulkWriteResult::default(), self.collection.scope.clone());
+            match scope.hold(self.run(&mut result)).await {
                 Ok(()) => Ok(result),
                 // The transaction is aborted, so nothing remains.
-                Err(error) if is_in_transaction => {
+                Err(error) if scope.attempt.is_some() => {
                     Err(BulkWriteError { error, result: Box::default() })
                 }
                 Err(error) => Err(BulkWriteError { error, result: Box::new(result) }),

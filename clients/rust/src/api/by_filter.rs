@@ -144,6 +144,7 @@ fn next_of(step: &Document) -> Option<&Value> {
 }
 
 /// Sends `command` until the node reports that it is done. Returns the response of each step.
+/// A command that is not resumable has one step, and fails if that is not the last.
 pub(super) async fn execute_many(
     scope: &Scope,
     command: &mut Command,
@@ -172,12 +173,14 @@ pub(super) async fn execute_many(
             command.fields.remove("upsert");
         }
         next = Some(key.clone());
-        if !deadline.allows(command.response_margin()) {
+        if !command.is_resumable {
+            break Error::new(ErrorKind::Server, "the node stopped early");
+        } else if !deadline.allows(command.response_margin()) {
             break timed_out();
         }
     };
-    if let Some(attempt) = &scope.attempt {
-        return Err(attempt.fail(error, true));
+    if scope.attempt.is_some() {
+        return Err(error);
     }
     if let Some(key) = next_of(error.details()) {
         total.add(error.details());

@@ -11,11 +11,11 @@ use serde::de::DeserializeOwned;
 use serde::Serialize;
 
 use super::scope::Scope;
-use super::{by_filter, ignored};
+use super::{batch, by_filter, ignored};
 use crate::exec::command::{Command, Mode, Response};
 use crate::net::time::Deadline;
 use crate::wire::{codec, scan};
-use crate::{Error, Result};
+use crate::{Error, RequestType, Result};
 
 pub type BoxFuture<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 pub type Decoder<T> = fn(Reply) -> Result<T>;
@@ -92,9 +92,17 @@ fn send(scope: Scope, mut command: Command) -> BoxFuture<Result<Reply>> {
     ignored::check(&command);
     Box::pin(async move {
         let deadline = Deadline::after(command.timeout);
-        let response = match command.is_resumable {
-            true => Box::pin(by_filter::execute_many(&scope, &mut command, deadline)).await?,
-            false => scope.execute(&command, deadline).await?,
+        let response = match command.kind {
+            RequestType::BatchWrite => {
+                Box::pin(scope.hold(batch::execute(&scope, &command, deadline))).await?
+            }
+            RequestType::UpdateByFilter | RequestType::DeleteByFilter
+                if command.fields.has("many") =>
+            {
+                Box::pin(scope.hold(by_filter::execute_many(&scope, &mut command, deadline)))
+                    .await?
+            }
+            _ => scope.execute(&command, deadline).await?,
         };
         Ok(Reply { response, scope, timeout: command.timeout })
     })

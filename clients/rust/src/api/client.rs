@@ -12,7 +12,7 @@ use crate::net::time::Deadline;
 use crate::request::{self, CreateDatabase, DropDatabase, ListCollections, ListDatabases};
 use crate::uri::suggestion;
 use crate::{lock, Collection, Document, Error, Options, Position, RequestType, Result};
-use crate::{TransactionBuilder, Watch};
+use crate::{TransactionBuilder, Value, Watch};
 
 /// A client of a node or a cluster.
 ///
@@ -152,7 +152,8 @@ impl Database {
     /// Sends any request of `docs/reference/requests.md`, with the routing and retries of its type.
     ///
     /// An unknown field is an error. So are the requests and fields that the client manages: those
-    /// of connections, streams, transactions and retries.
+    /// of connections, streams, transactions and retries. A batch with a failed operation, and a
+    /// write by filter that stopped early, fail as they do in a collection's methods.
     ///
     /// ```no_run
     /// # use nexadb::{doc, Document, RequestType};
@@ -204,6 +205,12 @@ fn command<R: DeserializeOwned>(
                     .fail(Error::invalid(format_args!("{kind:?} takes no field {name:?}{hint}")));
             }
         }
+    }
+    let grants_nothing =
+        |grants: &Value| grants.as_document().is_none_or(|it| it.iter().len() == 0);
+    if given.get("databases").is_some_and(grants_nothing) {
+        // A node takes null for no restriction.
+        command.fields.fail(Error::invalid("databases must be a map of at least one grant"));
     }
     let operations = given["operations"].as_array().unwrap_or_default();
     command.feature =

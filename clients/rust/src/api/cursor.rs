@@ -40,6 +40,8 @@ struct Source {
     scope: Scope,
     timeout: Duration,
     timer: Option<Pin<Box<Sleep>>>,
+    /// The error that has ended the result early.
+    failure: Option<Error>,
 }
 
 impl Source {
@@ -96,17 +98,18 @@ impl Source {
 
     fn fail(&mut self, error: Error) -> Error {
         self.chunks = None;
-        match &self.scope.attempt {
+        let error = match &self.scope.attempt {
             Some(attempt) => attempt.fail(error, false),
             None => error,
-        }
+        };
+        self.failure.insert(error).clone()
     }
 }
 
 impl<T: DeserializeOwned> Cursor<T> {
     pub(super) fn new(Reply { response, scope, timeout }: Reply) -> Result<Self> {
         let (buffered, chunks) = (VecDeque::new(), response.chunks);
-        let mut source = Source { buffered, chunks, scope, timeout, timer: None };
+        let mut source = Source { buffered, chunks, scope, timeout, timer: None, failure: None };
         response.frames.iter().try_for_each(|frame| source.buffer(frame))?;
         Ok(Self { source, document: PhantomData })
     }
@@ -115,9 +118,11 @@ impl<T: DeserializeOwned> Cursor<T> {
         self.source.pop().map(|document| codec::decode(&document))
     }
 
-    /// Returns the next document, or `None` at the end. This is cancel safe.
+    /// Returns the next document, or `None` at the end of the whole result. An error that has ended
+    /// the cursor is returned by every later call. This is cancel safe.
     pub async fn try_next(&mut self) -> Result<Option<T>> {
-        poll_fn(|cx| Pin::new(&mut *self).poll_next(cx)).await.transpose()
+        let next = poll_fn(|cx| Pin::new(&mut *self).poll_next(cx)).await;
+        next.or_else(|| self.source.failure.clone().map(Err)).transpose()
     }
 }
 

@@ -32,17 +32,29 @@ impl<T> Collection<T> {
 impl CreateIndex<Index> {
     /// Returns as soon as the build has started.
     pub fn in_background(self) -> Self {
-        Self(self.0.with("wait", &false).decoding(Reply::value))
+        Self(self.0.with("wait", &false).decoding(started))
     }
 }
 
-fn built(reply: Reply) -> Result<Index> {
+fn started(reply: Reply) -> Result<Index> {
     let index: Index = reply.value()?;
-    let (kind, state) = match index.state {
-        IndexState::Ready => return Ok(index),
-        IndexState::Building => (ErrorKind::Timeout, "is still being built"),
-        IndexState::Failed => (ErrorKind::Server, "could not be built"),
-    };
+    if index.state != IndexState::Failed {
+        return Ok(index);
+    }
     let reason = index.error.map(|reason| format!(": {reason}")).unwrap_or_default();
-    Err(Error::new(kind, format_args!("the index {} {state}{reason}", index.name)))
+    Err(Error::new(
+        ErrorKind::Server,
+        format_args!("the index {} could not be built{reason}", index.name),
+    ))
+}
+
+fn built(reply: Reply) -> Result<Index> {
+    let index = started(reply)?;
+    if index.state == IndexState::Ready {
+        return Ok(index);
+    }
+    Err(Error::new(
+        ErrorKind::Timeout,
+        format_args!("the index {} is still being built", index.name),
+    ))
 }

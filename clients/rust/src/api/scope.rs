@@ -1,5 +1,6 @@
 //! What every handle holds: the client, and the database and transaction of its requests.
 
+use std::future::Future;
 use std::sync::Arc;
 
 use super::call::{Call, Decoder};
@@ -51,6 +52,14 @@ impl Scope {
 
     pub fn call<T>(&self, kind: RequestType, decode: Decoder<T>) -> Call<T> {
         Call { scope: self.clone(), command: self.command(kind), decode }
+    }
+
+    /// Runs a write that can fail between or after its requests. Any failure aborts a transaction.
+    pub async fn hold<T>(&self, write: impl Future<Output = Result<T>>) -> Result<T> {
+        match &self.attempt {
+            Some(attempt) => attempt.hold(write).await,
+            None => write.await,
+        }
     }
 
     pub async fn execute(&self, command: &Command, deadline: Deadline) -> Result<Response> {

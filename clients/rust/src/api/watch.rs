@@ -84,7 +84,7 @@ pub struct ChangeEvent<T> {
     pub key: Option<String>,
     /// The same key in its own type; null without one.
     pub key_value: Value,
-    /// The document after an insert or update, unless the event would exceed `max_frame`.
+    /// The document after an insert or update.
     pub document: Option<T>,
     /// The document before an update or delete, if the collection has before-images. It is untyped,
     /// because an old version need not fit `T`; see [`from_value`](crate::from_value).
@@ -269,17 +269,19 @@ impl<T: 'static> IntoFuture for Watch<T> {
         }
         Box::pin(async move {
             subscription.fields.check()?;
+            let deadline = Deadline::after(subscription.executor.options().timeout);
             let mut consumer = None;
             if let Some(name) = name {
                 let (opened, start) =
                     NamedConsumer::open(scope, name, subscription.is_live()).await?;
                 (consumer, subscription.token) = (Some(opened), Some(start));
             }
-            let token = subscription.open().await?;
+            let token = subscription.open(deadline).await?;
             Ok(ChangeStream {
                 step: Some(Box::pin(subscription.step())),
                 token,
                 consumer,
+                failure: None,
                 document: PhantomData,
             })
         })
@@ -328,13 +330,13 @@ impl Subscription {
             || ["filters", "event_filters", "projection"].iter().any(|name| self.fields.has(name))
     }
 
-    /// Subscribes for the first time, within the client's time limit.
-    async fn open(&mut self) -> Result<Binary> {
-        let (deadline, mut failures) = (Deadline::after(self.executor.options().timeout), 0);
+    /// Subscribes for the first time. The deadline covers every node that is asked.
+    async fn open(&mut self, deadline: Deadline) -> Result<Binary> {
+        let mut failures = 0;
         loop {
             failures += 1;
             let pause = backoff(failures, 20, 2000);
-            match self.subscribe(deadline).await {
+            match deadline.limit(pin!(self.subscribe(deadline))).await {
                 Err(error)
                     if is_resumable(&error)
                         && error.kind() != ErrorKind::ServerSelection
@@ -502,14 +504,17 @@ pub struct ChangeStream<T> {
     step: Option<BoxFuture<Step>>,
     token: Binary,
     consumer: Option<NamedConsumer>,
+    /// The error that has ended the stream.
+    failure: Option<Error>,
     document: PhantomData<fn() -> T>,
 }
 
 impl<T: DeserializeOwned> ChangeStream<T> {
-    /// Returns the next event; `None` only after an error has ended the stream. This is cancel
-    /// safe.
+    /// Returns the next event, and never `None`: an error that has ended the stream is returned by
+    /// every later call. This is cancel safe.
     pub async fn try_next(&mut self) -> Result<Option<ChangeEvent<T>>> {
-        poll_fn(|cx| Pin::new(&mut *self).poll_next(cx)).await.transpose()
+        let next = poll_fn(|cx| Pin::new(&mut *self).poll_next(cx)).await;
+        next.or_else(|| self.failure.clone().map(Err)).transpose()
     }
 
     /// Returns the token that resumes after all events returned so far. It also advances while the
@@ -539,7 +544,8 @@ impl<T: DeserializeOwned> Stream for ChangeStream<T> {
             }
             let result = ready!(step.as_mut().poll(cx));
             this.step = None;
-            let (subscription, received) = result?;
+            let (subscription, received) =
+                result.map_err(|error| this.failure.insert(error).clone())?;
             this.token = subscription.token.clone().unwrap_or_default();
             this.step = Some(Box::pin(subscription.step()));
             match (received, &mut this.consumer) {

@@ -3,6 +3,7 @@
 //! An attempt has its own number, connection and `op_id`, and never retries a statement. Its first
 //! fatal error is kept, so the outcome does not depend on what the program does with that error.
 
+use std::future::Future;
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
@@ -169,6 +170,17 @@ impl Attempt {
     pub async fn execute(&self, command: &Command, deadline: Deadline) -> Result<Response> {
         let mut statement = Statement::start(self, command.is_write())?;
         let result = self.send(command, deadline.min(self.plan.deadline)).await;
+        statement.is_unsettled_write = false;
+        result
+    }
+
+    /// Runs a write of several steps as one statement: the attempt cannot commit while it is
+    /// running, nor after it has failed or was dropped.
+    pub async fn hold<T>(&self, write: impl Future<Output = Result<T>>) -> Result<T> {
+        // The requests of the write tell whether there is something to commit.
+        let mut statement = Statement::start(self, false)?;
+        statement.is_unsettled_write = true;
+        let result = write.await.map_err(|error| self.fail(error, true));
         statement.is_unsettled_write = false;
         result
     }

@@ -80,6 +80,9 @@ fn load(options: &TlsOptions, is_reload: bool) -> Result<SslConnector> {
     let failed = |error| Error::configuration(format_args!("cannot set up TLS: {error}"));
     let mut builder = SslConnector::builder(SslMethod::tls_client()).map_err(failed)?;
     builder.set_min_proto_version(Some(SslVersion::TLS1_3)).map_err(failed)?;
+    // Level 2 refuses RSA keys below 2,048 bits and SHA-1 signatures, whatever the system's default
+    // is. The list itself does not apply to TLS 1.3.
+    builder.set_cipher_list("DEFAULT:@SECLEVEL=2").map_err(failed)?;
     if let Some(path) = &options.ca_file {
         // An empty store drops the CAs of the system.
         builder.set_cert_store(X509StoreBuilder::new().map_err(failed)?.build());

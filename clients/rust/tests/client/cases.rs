@@ -3,7 +3,9 @@
 use std::future::Future;
 use std::pin::Pin;
 
+use nexadb::model::BatchError;
 use nexadb::{doc, from_value, Binary, Client, Document, Error, Operation};
+use nexadb::{BatchResult, BulkWriteError, BulkWriteResult, Collection, ErrorKind, WriteModel};
 use nexadb::{ChangeEvent, Result, Transaction, UpdateResult, Value, Vector};
 
 use crate::support::{client, conformance, unique};
@@ -101,7 +103,68 @@ fn operation(fields: &Value) -> Operation {
     options!(operation, map(fields), "upsert" => upsert, "filters" => guard)
 }
 
-async fn perform(client: &Client, tx: Option<&Transaction>, mut step: Document) -> Result<Value> {
+/// An error, and the partial result that it carries or null.
+#[derive(Debug)]
+struct Failure(Error, Value);
+
+impl From<Error> for Failure {
+    fn from(error: Error) -> Self {
+        let partial = error.batch_result().map_or(Value::Null, batch_fields);
+        Self(error, partial)
+    }
+}
+
+impl From<BulkWriteError> for Failure {
+    fn from(failure: BulkWriteError) -> Self {
+        let partial = bulk_write_fields(&failure.result);
+        Self(failure.into(), partial)
+    }
+}
+
+fn error_fields(errors: &[BatchError]) -> Vec<Document> {
+    Vec::from_iter(errors.iter().map(|it| doc! {"index": it.index, "code": &it.code}))
+}
+
+fn batch_fields(result: &BatchResult) -> Value {
+    let errors = error_fields(&result.errors);
+    doc! {"ids": result.ids.clone(), "count": result.count, "errors": errors}.into()
+}
+
+fn bulk_write_fields(result: &BulkWriteResult) -> Value {
+    Value::from(doc! {
+        "inserted": result.inserted_ids.len(), "matched": result.matched,
+        "modified": result.modified, "deleted": result.deleted,
+        "errors": error_fields(&result.errors),
+    })
+}
+
+fn model(fields: &Value) -> WriteModel {
+    match fields["op"].as_str().unwrap() {
+        "insertOne" => WriteModel::insert_one(&fields["data"]),
+        "updateOne" => WriteModel::update_one(map(&fields["filters"]), map(&fields["updates"])),
+        _ => WriteModel::delete_one(map(&fields["filters"])),
+    }
+}
+
+pub async fn bulk(c: &Collection, step: &Document) -> Result<Value> {
+    let size = step["batchSize"].as_u64().unwrap_or(1000) as usize;
+    let mut writer = c.bulk_writer().batch_limits(size, 1 << 20);
+    for document in step["documents"].as_array().unwrap_or_default() {
+        writer.insert(&map(document)).await?;
+    }
+    for _ in 0..step["times"].as_u64().unwrap_or(1) {
+        for fields in step["operations"].as_array().unwrap_or_default() {
+            writer.write(operation(fields)).await?;
+        }
+    }
+    writer.flush().await.map(|()| writer.acknowledged().into())
+}
+
+async fn perform(
+    client: &Client,
+    tx: Option<&Transaction>,
+    mut step: Document,
+) -> Result<Value, Failure> {
     if let Value::String(path) = step["sort"].clone() {
         step.insert(
             "sort",
@@ -187,16 +250,12 @@ async fn perform(client: &Client, tx: Option<&Transaction>, mut step: Document) 
                 Some(documents) => c.insert_many(documents.iter().map(map)),
                 None => c.batch(step["operations"].as_array().unwrap().iter().map(operation)),
             };
-            let result = options!(request, step, "atomic" => atomic, "ordered" => ordered).await?;
-            let errors = result.errors.iter().map(|it| doc! {"index": it.index, "code": &it.code});
-            doc! {"ids": result.ids.clone(), "count": result.count, "errors": Vec::from_iter(errors)}.into()
+            batch_fields(&options!(request, step, "atomic" => atomic, "ordered" => ordered).await?)
         }
-        "bulk" => {
-            let mut writer = c.bulk_writer();
-            for document in documents.unwrap() {
-                writer.insert(&map(document)).await?;
-            }
-            writer.flush().await.map(|()| writer.acknowledged())?.into()
+        "bulk" => bulk(&c, &step).await?,
+        "bulkWrite" => {
+            let request = c.bulk_write(step["operations"].as_array().unwrap().iter().map(model));
+            bulk_write_fields(&options!(request, step, "ordered" => ordered).await?)
         }
         "vectorSearch" => {
             let request = match step["like"].as_str() {
@@ -319,11 +378,11 @@ fn run<'a>(
                     builder
                         .run(|tx| async move {
                             run(client, Some(&tx), &step["steps"], &mut saved.clone()).await;
-                            Ok::<_, Error>(Value::Null)
+                            Ok::<_, Failure>(Value::Null)
                         })
                         .await
                 }
-                "watch" => watch(client, map(step), saved).await,
+                "watch" => watch(client, map(step), saved).await.map_err(Failure::from),
                 _ => perform(client, tx, map(&expand(step, saved))).await,
             };
             let (fields, wanted) = (map(step), &step["error"]);
@@ -332,8 +391,14 @@ fn run<'a>(
                     *wanted == Value::Null
                         && fields.get("expect").is_none_or(|it| holds(&expand(it, saved), value))
                 }
-                Err(error) => {
-                    wanted["kind"].as_str() == Some(&format!("{:?}", error.kind()))
+                Err(Failure(error, partial)) => {
+                    let is_kind = |kind: &str| match kind {
+                        "BulkWrite" => error.kind() == ErrorKind::IncompleteWrite,
+                        _ => kind == format!("{:?}", error.kind()),
+                    };
+                    *wanted != Value::Null
+                        && wanted["kind"].as_str().is_none_or(is_kind)
+                        && map(wanted).get("result").is_none_or(|it| holds(it, partial))
                         && wanted["code"].as_str().is_none_or(|code| error.code() == Some(code))
                         && error
                             .to_string()

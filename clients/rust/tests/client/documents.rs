@@ -278,5 +278,5 @@ async fn a_closed_client_refuses_every_call() {
     fails(c.watch().await, Closed, "closed");
     fails(changes.try_next().await, Closed, "closed");
     fails(client.transaction().run(|_| async { Ok(()) }).await, Closed, "closed");
-    assert!(changes.try_next().await.unwrap().is_none());
+    fails(changes.try_next().await, Closed, "closed");
 }

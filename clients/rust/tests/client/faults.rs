@@ -160,7 +160,7 @@ async fn a_cursor_fails_with_its_connection_or_its_time() {
             assert!(!matches!(last, Ok(None)), "a part of the result passed for all of it");
         }
         fails(last, kind, "");
-        assert_eq!(cursor.try_next().await.unwrap(), None);
+        fails(cursor.try_next().await, kind, "");
     }
 }
 

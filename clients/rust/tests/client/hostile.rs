@@ -7,6 +7,7 @@ use std::time::Instant;
 
 use nexadb::{doc, Collection, Document, Result, Value};
 
+use crate::cases::bulk;
 use crate::support::{client_of, conformance, eventually, root};
 
 /// Runs `hostile.py` for one scenario after another in one process, because starting Python would
@@ -28,6 +29,10 @@ async fn perform(c: &Collection, step: &Value) -> Result<Value> {
         "distinct" => c.distinct::<Value>("n").await?.into(),
         "deleteMany" => c.delete_many(doc! {}).await?.into(),
         "watch" => c.watch().await?.try_next().await?.and_then(|change| change.document).into(),
+        "bulk" => {
+            let put = |text: &str| doc! {"op": "put", "key": "k", "data": {"v": text}};
+            bulk(c, &doc! {"batchSize": 1, "operations": vec![put("first"), put("second")]}).await?
+        }
         "find" => {
             let mut cursor = c.find(doc! {}).await?;
             for _ in 0..step["take"].as_u64().unwrap() {
@@ -70,6 +75,9 @@ async fn run(case: &Document, ask: &mut dyn FnMut(&str) -> String) {
             Err(error) => {
                 kinds.unwrap_or_default().contains(&format!("{:?}", error.kind()).into())
                     && error.to_string().contains(step["mentions"].as_str().unwrap_or_default())
+                    && step["progress"]
+                        .as_u64()
+                        .is_none_or(|count| error.details()["modified"].as_u64() == Some(count))
             }
         };
         assert!(is_expected, "{:?}: {result:?}", case["name"]);

@@ -8,6 +8,7 @@ mod channels;
 mod cluster;
 mod collation;
 mod documents;
+mod failures;
 mod faults;
 mod hostile;
 mod isolation;

@@ -2,11 +2,12 @@
 #![cfg(all(feature = "tls", unix))]
 
 use std::fs;
-use std::process::Command;
+use std::io::{BufRead, BufReader};
+use std::process::{Command, Stdio};
 
-use nexadb::{doc, Client, ErrorKind::*, Result};
+use nexadb::{doc, Client, Document, ErrorKind::*, Result};
 
-use crate::support::{fails, launch, root, warnings, Node};
+use crate::support::{client_of, eventually, fails, launch, root, warnings, Node};
 
 /// A node that is not started, with the files of `tls_files.sh` in its folder.
 fn prepare() -> Node {
@@ -77,4 +78,31 @@ async fn a_certificate_is_the_login() {
         client(user).collection("c").insert(&doc! {}).await.unwrap();
     }
     fails(client("app:wrong@").collection("c").insert(&doc! {}).await, Authentication, "");
+}
+
+#[tokio::test]
+async fn weak_certificates_are_refused() {
+    let node = prepare();
+    for name in ["new", "weak/short-key", "weak/short-ca-key", "weak/sha1"] {
+        let folder = format!("{}/{name}", node.folder);
+        let mut mock = Command::new("python3")
+            .arg(root().join("clients/conformance/hostile.py"))
+            .args(["good", &folder])
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .spawn()
+            .unwrap();
+        let line = BufReader::new(mock.stdout.take().unwrap()).lines().next().unwrap().unwrap();
+        let options = format!("tlsCAFile={folder}/ca.pem&serverSelectionTimeoutMS=100");
+        let c =
+            client_of(&line.replace("port ", "127.0.0.1:"), &options).collection::<Document>("c");
+        match name {
+            "new" => eventually!(c.get("k").await.is_ok()),
+            _ => eventually!(fails(c.get("k").await, ServerSelection, "")
+                .to_string()
+                .contains("too weak")),
+        }
+        mock.kill().unwrap();
+        mock.wait().unwrap();
+    }
 }

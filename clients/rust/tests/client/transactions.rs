@@ -138,7 +138,6 @@ async fn what_a_transaction_cannot_do_is_refused() {
         Box::pin(async move {
             fails(c.list_indexes().await, Server, "cannot be part");
             fails(c.watch().await, Server, "cannot be part");
-            fails(c.bulk_writer().flush().await, Server, "cannot be part");
             let found: Option<Document> =
                 c.pipeline().get("counter").execute().await?.next().unwrap()?;
             assert!(found.is_some());

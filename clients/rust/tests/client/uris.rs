@@ -69,8 +69,6 @@ fn every_shared_address_is_parsed_or_refused() {
 
 #[test]
 fn options_that_cannot_work_are_refused() {
-    let without_tls = "nexadb://127.0.0.1?tlsCAFile=ca.pem".parse::<Options>();
-    fails(without_tls, ErrorKind::Configuration, "tls=true");
     let mut options = Options::default();
     options.hosts.clear();
     fails(Client::new(options), ErrorKind::Configuration, "no host");
