@@ -4,6 +4,7 @@
     hostile.py SCENARIO        listens on 127.0.0.1, prints `port N...` with the port of each seed,
                                then answers each line on stdin with a line of JSON:
                                {"accepted": connections so far, "open": connections now, "requests": requests so far}
+    hostile.py SCENARIO DIR    the same with TLS, and DIR/node.pem and DIR/node.key, however weak
 
 It answers CONNECT, BIND, STATUS and PING correctly and does not count them, unless the scenario is about CONNECT: clients send
 them by themselves, before or after the request under test. Its reaction to other requests is described in SCENARIOS and
@@ -13,6 +14,7 @@ import json
 import os
 import random
 import socket
+import ssl
 import struct
 import sys
 import threading
@@ -20,7 +22,7 @@ import time
 
 HEADER = struct.Struct(">4sBBHI")
 CONNECT, CREATE, READ, QUERY, PING, BIND, CANCEL, STATUS, CURSOR_CREDIT = 0x01, 0x02, 0x03, 0x06, 0x09, 0x2E, 0x2B, 0x2C, 0x2D
-SUBSCRIBE_CHANGES, DELETE_BY_FILTER, CHANGE_EVENT = 0x30, 0x33, 0x90
+BATCH_WRITE, SUBSCRIBE_CHANGES, DELETE_BY_FILTER, CHANGE_EVENT = 0x08, 0x30, 0x33, 0x90
 SUCCESS, ERROR, STREAM_START, STREAM_CHUNK, PONG = 0x81, 0x82, 0x85, 0x86, 0x88
 REQUEST_ID, TOKEN, COMPRESSED = 1, 2, 4
 MAX_FRAME = 16 << 20
@@ -114,7 +116,7 @@ class Line:
                 "status": "connected", "server": "NexaDB", "version": "0.1.0", "authenticated": True, "username": "anonymous", "role": "admin",
                 "node_id": node.address, "role_in_cluster": node.role, "cluster_id": node.cluster,
                 "leader": node.address if node.role == "leader" else None, "epoch": node.epoch, "lsn": 7, "dialect": "plain",
-                "features": FEATURES, "max_frame": MAX_FRAME, "durability": "disk"}))
+                "features": FEATURES, "max_frame": MAX_FRAME, "durability": "disk", **node.greeting}))
         elif request.type == STATUS:
             self.send(request.answer(node.status()))
         elif request.type == PING:
@@ -267,6 +269,42 @@ def refuse(code, text, **details):
     return act
 
 
+def part_then_error(line, request):
+    """Deletes two documents, and refuses to continue."""
+    if request.type == DELETE_BY_FILTER and b"start_after" not in request.body:
+        return line.send(request.answer({"deleted": 2, "done": False, "next": "k2"}))
+    refuse("INTERNAL", "The rest has failed")(line, request)
+
+
+def unfinished(**position):
+    """Deletes two documents in each request, and is never done."""
+    def act(line, request):
+        if request.type == DELETE_BY_FILTER:
+            line.send(request.answer({"deleted": 2, "done": False, **position}))
+    return act
+
+
+def first_batch_refused(line, request):
+    """Refuses the put of "first" once, and fails the put of "second" if it overtakes the retry."""
+    if request.type != BATCH_WRITE:
+        return line.proper(request)
+    attempts = line.node.attempts
+    if b"\xa5first" in request.body:
+        attempts.append(request)
+        if len(attempts) == 1:
+            return refuse("OVERLOADED", "Too much at once")(line, request)
+    elif len(attempts) < 2:
+        return refuse("BAD_REQUEST", "The second write of a key overtook the first")(line, request)
+    count = request.body.count(b"\xa3put")
+    line.send(request.answer({"ids": ["k"] * count, "count": count}))
+
+
+def gone(line, request):
+    """Sends one correct response, and from then on closes every connection."""
+    line.node.act, line.node.greets = close, False
+    line.proper(request)
+
+
 def read_concern(expected):
     """Answers only a request that has this `read_concern`, or None, correctly."""
     def act(line, request):
@@ -322,6 +360,11 @@ SCENARIOS = {
     "overloaded, for ever": refuse("OVERLOADED", "Too much at once"),
     "older than the request": refuse("UNKNOWN_TYPE", "Unknown message type"),
     "many documents in parts": in_parts,
+    "a part, then an error": part_then_error,
+    "a part without a position": unfinished(),
+    "parts without end": unfinished(next="k2"),
+    "first batch is refused once": first_batch_refused,
+    "gone after one response": gone,
     "no read concern": read_concern(None),
     "read concern local": read_concern("local"),
     "error without a code": payload({"error": "something"}, message_type=ERROR),
@@ -341,7 +384,8 @@ class Node:
     def __init__(self, act, role="leader", cluster=None, epoch=1, delay=0, greets=True):
         self.act, self.role, self.cluster, self.epoch, self.delay, self.greets = act, role, cluster, epoch, delay, greets
         self.is_seed, self.members, self.replicas = True, [], []
-        self.polls = threading.Semaphore(0)
+        self.greeting = {}
+        self.polls, self.attempts = threading.Semaphore(0), []
         self.listener = socket.create_server(("127.0.0.1", 0), backlog=128)
         self.port = self.listener.getsockname()[1]
         self.address = f"127.0.0.1:{self.port}"
@@ -369,6 +413,19 @@ def replaced():
         line.node.act, line.node.cluster, line.node.epoch = wrong_node, OTHER, 9
         raise ConnectionError
     return [Node(answer, cluster=OURS)]
+
+
+def remembering():
+    """The response to the first write is lost. Only a retry with its `op_id` gets it."""
+    def act(line, request):
+        node.attempts.append(request.body.partition(b"\xa5op_id")[2][:26])
+        if len(node.attempts) == 1:
+            raise ConnectionError
+        is_retry = node.attempts[0] and node.attempts[-1] == node.attempts[0]
+        (Line.proper if is_retry else refuse("BAD_REQUEST", "The request is no retry of the first"))(line, request)
+    node = Node(act)
+    node.greeting = {"features": [*FEATURES, "op_id"], "op_id_window_s": 600}
+    return [node]
 
 
 def replicas():
@@ -441,6 +498,7 @@ CLUSTERS = {
     "a silent seed": lambda: [Node(None), Node(Line.proper, cluster=OURS)],
     "a seed without data": lambda: [Node(refuse("STALE_READ", "No data yet"), "follower", epoch=0), Node(Line.proper, cluster=OURS)],
     "replaced by another cluster": replaced,
+    "first response is lost": remembering,
     "read replicas": replicas,
     "a stale follower": lambda: [Node(subscribed(end("stale")), "follower", OURS), Node(subscribed(change), cluster=OURS)],
     "a rebuilt leader": lambda: rebuilt("leader", "follower"),
@@ -450,8 +508,16 @@ CLUSTERS = {
 }
 
 
+def tls_context(directory):
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.set_ciphers("DEFAULT:@SECLEVEL=0")
+    context.load_cert_chain(f"{directory}/node.pem", f"{directory}/node.key")
+    return context
+
+
 class Server:
-    def __init__(self):
+    def __init__(self, tls):
+        self.tls = tls
         self.lock = threading.Lock()
         self.accepted = self.open = self.requests = 0
 
@@ -465,8 +531,10 @@ class Server:
             threading.Thread(target=self.serve, args=(peer, node), daemon=True).start()
 
     def serve(self, peer, node):
-        line = Line(peer, node)
         try:
+            if self.tls is not None:
+                peer = self.tls.wrap_socket(peer, server_side=True)
+            line = Line(peer, node)
             while True:
                 request = line.request()
                 if node.greets and request.type in (CONNECT, BIND, STATUS, PING):
@@ -488,9 +556,9 @@ class Server:
 
 
 def main():
-    if len(sys.argv) != 2 or sys.argv[1] not in {**SCENARIOS, **CLUSTERS}:
-        sys.exit("usage: hostile.py SCENARIO, one of: " + "; ".join([*SCENARIOS, *CLUSTERS]))
-    name, server = sys.argv[1], Server()
+    if len(sys.argv) not in (2, 3) or sys.argv[1] not in {**SCENARIOS, **CLUSTERS}:
+        sys.exit("usage: hostile.py SCENARIO [DIR], with one of: " + "; ".join([*SCENARIOS, *CLUSTERS]))
+    name, server = sys.argv[1], Server(tls_context(sys.argv[2]) if len(sys.argv) == 3 else None)
     nodes = CLUSTERS[name]() if name in CLUSTERS else [Node(SCENARIOS[name], greets=not name.startswith("greeting:"))]
     for node in nodes:
         if node.act is not None:
