@@ -54,6 +54,15 @@ class ReplicaSet:
             wait_until(lambda: (self.client.primary or (0, port))[1] != port, "another primary", within=300)
         self.spawn(port)
 
+    def restart(self, meanwhile):
+        """Stops the only member cleanly, and calls `meanwhile` with its directory."""
+        (port,) = self.ports
+        self.processes[port].terminate()
+        self.processes[port].wait()
+        meanwhile(self.directory / f"mongod-{port}")
+        self.spawn(port)
+        self.wait_healthy()
+
     def kill(self):
         self.client.close()
         for process in self.processes.values():

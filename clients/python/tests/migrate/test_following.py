@@ -1,5 +1,6 @@
 """Changes of documents and collections, and the ways in which a run ends."""
 
+import shutil
 import signal
 from datetime import datetime, timezone
 
@@ -178,6 +179,32 @@ def test_the_verification_finds_another_type_a_missing_document_and_an_extra_one
     assert "2 documents differed from the source (_id 1, 3)" in migrate("--reverify").exits(4)
     assert "1 document more than the source" in migrate("--finish").exits(4)
     finished(migrate, source, node, "--restart")
+
+
+@pytest.mark.parametrize("is_finishing", [False, True], ids=["between_runs", "during_finish"])
+def test_a_source_that_is_set_back_to_a_snapshot_is_not_safe(make_replica_set, start, node, source, target, is_finishing):
+    mongodb = make_replica_set()
+    accounts = mongodb.client[source.name].accounts
+    arguments = ["--from", mongodb.uri, "--to", f"nexadb://127.0.0.1:{node.port}", source.name]
+    accounts.insert_many({"_id": number, "balance": 100} for number in range(3))
+    mongodb.restart(lambda data: shutil.copytree(data, f"{data}.snapshot"))
+    accounts.update_many({}, {"$set": {"balance": 0}})
+    # A run repeats the last write before it, which would repair the target.
+    mongodb.client.other.items.insert_one({})
+    if is_finishing:
+        tool = start(*arguments, "--finish", "--quiet-time", "600").says("^waiting for writes to stop")
+    else:
+        start(*arguments).says("^verified").kill()
+    assert target.collection("accounts").count({"balance": 0}) == 3
+
+    def restore(data):
+        shutil.rmtree(data)
+        shutil.move(f"{data}.snapshot", data)
+
+    mongodb.restart(restore)
+    if not is_finishing:
+        tool = start(*arguments, "--finish")
+    assert "3 documents differed from the source" in tool.exits(4)
 
 
 def test_a_finish_that_was_killed_is_completed_without_copying(migrate, source, target):

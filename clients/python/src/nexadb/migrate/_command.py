@@ -61,7 +61,7 @@ def _parse(words: list[str]) -> argparse.Namespace:
     add("--dry-run", action="store_true", help="only report what cannot be carried over")
     add("--allow-loss", action="store_true", help="go on without what cannot be carried over")
     add("--no-scan", action="store_true", help="do not read all documents before the copy; a loss then stops the copy")
-    add("--finish", action="store_true", help="once writes have stopped: catch up, build the constraints, and exit")
+    add("--finish", action="store_true", help="once writes have stopped: catch up, compare all documents, build the constraints, and exit")
     add("--reverify", action="store_true", help="compare all documents again")
     add("--restart", action="store_true", help="drop what earlier runs have copied")
     add("--change-stream", action="store_true", help="follow a change stream even if the oplog, which is faster, can be read")
@@ -159,7 +159,7 @@ def _migrate(arguments: argparse.Namespace) -> None:
             say("checked: the migration can start")
             return
         migration = Migration(source, target, senders, selection, catalog, losses)
-        if migration.take_over(restarts=arguments.restart, reverifies=arguments.reverify):
+        if migration.take_over(restarts=arguments.restart, reverifies=arguments.reverify or arguments.finish):
             migration.complete_finish()
             raise Stop(
                 "an earlier --finish had verified the target and was interrupted; it is complete now. No later write to MongoDB is "

@@ -47,6 +47,8 @@ class Batch:
     is_partial: bool
     #: How far the source was ahead of `position`.
     behind_seconds: int
+    #: The first batch of a cursor. The source may have been restarted or replaced before it.
+    is_first: bool = False
 
 
 def _history_lost() -> Stop:

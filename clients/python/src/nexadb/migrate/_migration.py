@@ -39,6 +39,7 @@ class Migration:
         self._written_at = self._changed_at = self._saved_at = time.monotonic()
         self._is_catalog_stale, self._catalog_due = True, 0.0
         self._stream: Stream | None = None
+        self._reverifies = False
 
     @property
     def lag_seconds(self) -> float:
@@ -53,7 +54,12 @@ class Migration:
         return self.lag_seconds < _CAUGHT_UP_SECONDS and self._written_at - self._changed_at >= seconds
 
     def take_over(self, *, restarts: bool, reverifies: bool) -> bool:
-        """Fences any other run, and continues from its checkpoints. Returns whether that had finished."""
+        """Fences any other run, and continues from its checkpoints. Returns whether that had finished.
+
+        With `reverifies`, a comparison counts only while the stream is unbroken: a source that is
+        set back to a snapshot changes without an event, but no cursor survives that.
+        """
+        self._reverifies = reverifies
         while True:
             found = list_channels(self._target, self._selection)
             channels = [Channel(self._target, self._senders, *name, uuid) for name, uuids in found.items() for uuid in uuids]
@@ -74,8 +80,8 @@ class Migration:
         for mirror in self.mirrors.values():
             # Events are repeated also for a collection that was ahead, which sets it back.
             mirror.checkpoint = replace(mirror.checkpoint, position=self._position)
-            if reverifies and mirror.checkpoint.phase in ("verify", "verified"):
-                mirror.checkpoint = replace(mirror.checkpoint, phase="verify", after=None, count=0)
+            if reverifies:
+                mirror.restart_verification()
         return is_finished
 
     def _add(self, channel: Channel, definition: Definition) -> Mirror:
@@ -118,7 +124,11 @@ class Migration:
             return
         batch, written_at = received
         self._source.time = max(self._source.time, batch.position)
-        self._is_catalog_stale |= batch.has_ddl
+        # A failover may have rolled back DDL without an event.
+        self._is_catalog_stale |= batch.has_ddl or batch.is_first
+        if batch.is_first and self._reverifies:
+            for mirror in self.mirrors.values():
+                mirror.restart_verification()
         # A collection that is not known yet will be copied from a later state than these events.
         for mirror in [each for uuid, each in self.mirrors.items() if uuid in batch.changes]:
             before_writes()
@@ -194,7 +204,7 @@ class Migration:
         now = self._source.now()
         while self._complete < now and self.change_count == change_count:
             self._apply_batch(_IDLE_SECONDS, self._lift_constraints)
-        if self.change_count != change_count or repr(self._catalog.read()[0]) != catalog:
+        if self.change_count != change_count or not self.is_verified or repr(self._catalog.read()[0]) != catalog:
             self._lift_constraints()
             self._is_catalog_stale = True
             return None

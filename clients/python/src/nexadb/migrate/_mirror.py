@@ -142,6 +142,11 @@ class Mirror:
         is_at_end = bool(self._comparisons) and self._comparisons[-1].last is None
         return self.checkpoint.phase == "verify" and not is_at_end and len(self._comparisons) < _COMPARISON_COUNT_MAX
 
+    def restart_verification(self) -> None:
+        if self.checkpoint.phase in ("verify", "verified"):
+            self._comparisons.clear()
+            self.checkpoint = replace(self.checkpoint, phase="verify", after=None, count=0)
+
     def compare_chunk(self) -> None:
         chunk = self._source.chunk(self.definition, self._comparisons[-1].last if self._comparisons else self.checkpoint.after)
         self._comparisons.append(_Comparison(self._source.time, only_id(chunk[-1]) if chunk else None, len(chunk), self._differences(chunk)))
@@ -175,7 +180,8 @@ class Mirror:
             ids = ", ".join(shown(differences[key][1]) for key in corrected[:10])
             raise Different(
                 f"{self.definition.namespace}: {counted(len(corrected), 'document')} differed from the source (_id {ids}), now copied again. "
-                "Make sure that nothing else writes to the target, and run the command again with --reverify"
+                "If MongoDB was restored from a backup, pass --restart. Otherwise make sure that nothing else writes to the target, "
+                "and run the command again"
             )
 
     def final_count(self) -> tuple[int, int]:

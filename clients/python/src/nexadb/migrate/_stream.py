@@ -57,8 +57,7 @@ class Stream:
 
     def _read(self, batches: Iterator[Batch]) -> None:
         for number, batch in enumerate(batches):
-            # A failover may have rolled back DDL without an event.
-            batch.has_ddl |= number == 0
+            batch.is_first = number == 0
             self._position, is_small = batch.position, _is_small(batch)
             self._batches.put((batch, time.monotonic() - batch.behind_seconds))
             if is_small:
