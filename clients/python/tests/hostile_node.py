@@ -11,10 +11,9 @@ SHARED = Path(__file__).resolve().parents[2] / "conformance"
 class Hostile:
     """The misbehaving node in a separate process."""
 
-    def __init__(self, scenario):
-        self.process = subprocess.Popen(
-            [sys.executable, "-I", str(SHARED / "hostile.py"), scenario], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True
-        )
+    def __init__(self, scenario, *tls_directory):
+        command = [sys.executable, "-I", SHARED / "hostile.py", scenario, *tls_directory]
+        self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
         self.ports = [int(each) for each in self.process.stdout.readline().split()[1:]]
         self.port = self.ports[0]
 

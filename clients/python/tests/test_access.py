@@ -5,7 +5,7 @@ import asyncio
 import pytest
 from faces import FLAVOURS, client
 
-from nexadb import AuthenticationError, NexaClient, PermissionError
+from nexadb import AuthenticationError, NexaClient, PermissionError, ValidationError
 
 
 @pytest.fixture(scope="module")
@@ -124,7 +124,13 @@ def test_an_admin_keeps_the_users(guarded, flavour):
             await db.alter_user(name, role="write")
             async with client(flavour, host="127.0.0.1", port=guarded.port, username=name, password="two", database="shop") as other:
                 await other.ping()
-            answer = await db.alter_user(name, role="read", databases={}, new_password="three", new_api_key=True)
+            with pytest.raises(ValidationError, match="databases"):
+                await db.alter_user(name, databases={})
+            await db.alter_user(name, role="read")
+            async with client(flavour, host="127.0.0.1", port=guarded.port, username=name, password="two") as other:
+                with pytest.raises(PermissionError):
+                    await other.get("shared", "k")
+            answer = await db.alter_user(name, all_databases=True, new_password="three", new_api_key=True)
             for known in ({"username": name, "password": "three"}, {"api_key": answer["api_key"]}):
                 async with client(flavour, host="127.0.0.1", port=guarded.port, **known) as other:
                     await other.get("shared", "k")

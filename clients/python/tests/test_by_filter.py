@@ -99,3 +99,11 @@ def test_no_filter_is_never_all_documents(filters):
             with pytest.raises(ValidationError, match="filter"):
                 call()
         assert not node.requests
+
+
+@pytest.mark.parametrize("flavour", FLAVOURS)
+def test_a_killed_delete_of_many_reports_its_progress(flavour):
+    killed = {"code": "CANCELLED", "error": "The request was killed", "deleted": 3, "next": "e"}
+    with answering({"deleted": 2, "done": False, "next": "b"}, killed) as node, pytest.raises(IncompleteWriteError) as raised:
+        with_collection(flavour, node, lambda c: c.delete_many({}))
+    assert (raised.value.modified, raised.value.next, raised.value.__cause__.code) == (5, "e", "CANCELLED")

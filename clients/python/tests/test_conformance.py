@@ -11,7 +11,7 @@ from faces import FLAVOURS, Blocking, client, finish
 from hostile_node import SHARED
 from shared_values import holds, value_of
 
-from nexadb import NexaError, UpdateResult
+from nexadb import DeleteOne, InsertOne, NexaError, UpdateOne, UpdateResult
 
 CASES = json.loads((SHARED / "cases.json").read_text())
 numbers = itertools.count(1)
@@ -28,6 +28,16 @@ BY_FILTER = {
     "pages": "pages",
 }
 NAMES = {"batchSize": "batch_size", "ifMatch": "if_match", "beforeImages": "before_images"}
+WRITES = {"insertOne": InsertOne, "updateOne": UpdateOne, "deleteOne": DeleteOne}
+
+
+def arguments_of(operation):
+    return [operation[name] for name in ("key", "filters", "updates", "data") if name in operation]
+
+
+def written_result(result):
+    fields = {name: getattr(result, name, None) for name in ("ids", "count", "inserted", "matched", "modified", "deleted")}
+    return fields | {"errors": [{"index": each.index, "code": each.code} for each in result.errors]}
 
 
 def written_event(event):
@@ -88,7 +98,9 @@ class Runner:
         return self.collection(expected) if expected in ("$c", "$d") else expected
 
     def judge(self, error, wanted):
-        assert type(error).__name__ == wanted["kind"] + "Error", repr(error)
+        assert wanted.get("kind") in (None, type(error).__name__.removesuffix("Error")), repr(error)
+        if "result" in wanted:
+            assert holds(wanted["result"], written_result(error.result), self.saved), error.result
         assert wanted.get("code") in (None, error.code)
         assert wanted.get("mentions", "") in str(error)
 
@@ -129,10 +141,15 @@ class Runner:
             return await self.by_filter(db.collection(collection), op, step)
         if op == "batch":
             return await db.batch_write(collection, **step)
+        if op == "bulkWrite":
+            operations = [WRITES[each["op"]](*arguments_of(each)) for each in step.pop("operations")]
+            return written_result(await db.collection(collection).bulk_write(operations, **step))
         if op == "bulk":
-            async with db.collection(collection).bulk_writer(batch_size=500) as writer:
-                for each in step["documents"]:
+            async with db.collection(collection).bulk_writer(batch_size=step.get("batch_size", 500)) as writer:
+                for each in step.get("documents", []):
                     await writer.insert(each)
+                for each in step.get("operations", []) * step.get("times", 1):
+                    await getattr(writer, each["op"])(*arguments_of(each))
                 return (await writer.flush()).count
         if op == "vectorSearch":
             return await db.vector_search(collection, step.pop("vector", None), **step)

@@ -35,6 +35,11 @@ async def perform(db, step):
         return await db.collection("c").distinct("n")
     if step["op"] == "deleteMany":
         return await db.collection("c").delete_many({})
+    if step["op"] == "bulk":
+        async with db.collection("c").bulk_writer(batch_size=1) as writer:
+            for version in ("first", "second"):
+                await writer.put("k", {"v": version})
+            return (await writer.flush()).count
     if step["op"] == "watch":
         async with db.collection("c").watch() as changes:
             return (await anext(changes)).document
@@ -50,6 +55,8 @@ async def do(db, step):
         kind = type(error).__name__.removesuffix("Error")
         assert kind in step.get("kinds", ()), f"{step['op']}: {error!r}"
         assert step.get("mentions", "") in str(error)
+        if "progress" in step:
+            assert error.modified == step["progress"]
     else:
         assert "kinds" not in step or step.get("answered"), f"{step['op']} succeeded with {result!r:.200}"
         assert step.get("expect") in (None, result)

@@ -193,6 +193,9 @@ def test_options_of_the_client_take_effect_or_are_reported():
         ("http://a", "must begin with nexadb://, nexadbs:// or mongodb://, or"),
         ("a/shop", "must begin with nexadb://"),
         ("nexadb://a?durability=x", "durab"),
+        ("nexadb://a?tls=yes", "tls"),
+        ("nexadb://a?tlsCAFiel=ca.pem", "Unknown option.*tlscafile"),
+        ("nexadb://a?tls=false&tlsCertFile=c.pem&tlsKeyFile=k.pem", "contradict"),
     ]:
         with pytest.raises(ConfigurationError, match=f"(?i){cause}"):
             MongoClient(address)
@@ -448,3 +451,18 @@ def test_nexadb_imports_without_pymongo():
 
 def test_the_submodules_are_those_of_pymongo():
     assert importlib.import_module("nexadb.pymongo.errors").WriteError is WriteError
+
+
+def test_a_client_certificate_turns_tls_on():
+    with MongoClient("nexadb://a?tlsCertFile=c.pem&tlsKeyFile=k.pem") as client:
+        assert client._backend.engine.options.tls is True
+
+
+def test_a_failed_update_of_many_counts_the_documents_that_it_changed(client, items):
+    items.insert_many([*({"_id": number, "n": 0} for number in range(600)), {"_id": 600, "n": "text"}])
+    with pytest.raises(BulkWriteError) as raised:
+        items.bulk_write([pymongo.UpdateMany({}, {"$inc": {"n": 1}})])
+    assert raised.value.details["nModified"] == items.count_documents({"n": 1}) > 0
+    with pytest.raises(pymongo.errors.ClientBulkWriteException) as several:
+        client.bulk_write([pymongo.UpdateMany({}, {"$inc": {"n": 1}}, namespace=items.full_name)])
+    assert several.value.details["nModified"] == items.count_documents({"n": 2}) > 0

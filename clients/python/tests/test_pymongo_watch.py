@@ -7,7 +7,8 @@ import re
 
 import pytest
 from bson import DBRef
-from pymongo.errors import OperationFailure
+from hostile_node import Hostile
+from pymongo.errors import OperationFailure, PyMongoError
 from rig.node import Node
 
 from nexadb._core.codec import decode
@@ -154,3 +155,10 @@ def test_a_token_of_mongodb_is_lost_history(shop):
     with pytest.raises(OperationFailure, match="from MongoDB") as raised:
         shop.items.watch(resume_after={"_data": "826B40F1C2000000012B0429296E1404"})
     assert raised.value.code == 286
+
+
+def test_opening_obeys_the_time_limit():
+    with Hostile("silence") as node, MongoClient("127.0.0.1", node.port, timeoutMS=300) as client:
+        with pytest.raises(PyMongoError) as raised:
+            client.shop.items.watch()
+        assert raised.value.timeout

@@ -7,10 +7,11 @@ from pathlib import Path
 
 import pytest
 from faces import FLAVOURS, client
+from hostile_node import Hostile
 from rig.node import tool_ok
 from rig.ports import free_ports
 
-from nexadb import AuthenticationError, ConfigurationError
+from nexadb import AuthenticationError, ConfigurationError, ServerSelectionError
 
 
 @pytest.fixture(scope="module")
@@ -123,3 +124,19 @@ def test_a_certificate_logs_in_again_after_its_session_was_ended(make_node, file
             assert sorted(await db.list_users()) == ["ann", "app"]
 
     asyncio.run(run())
+
+
+@pytest.mark.parametrize("flavour", FLAVOURS)
+@pytest.mark.parametrize("directory", ["new", "weak/short-key", "weak/short-ca-key", "weak/sha1"])
+def test_a_ca_file_alone_means_tls_and_a_weak_certificate_is_refused(files, flavour, directory):
+    async def get(port, patience_ms):
+        options = {"tls_ca_file": str(files / directory / "ca.pem"), "server_selection_timeout_ms": patience_ms}
+        async with client(flavour, host="127.0.0.1", port=port, **options) as db:
+            return await db.get("c", "k")
+
+    with Hostile("good", files / directory) as node:
+        if directory == "new":
+            assert asyncio.run(get(node.port, 20_000))["_id"] == "k"
+        else:
+            with pytest.raises(ServerSelectionError, match="too weak"):
+                asyncio.run(get(node.port, 1000))

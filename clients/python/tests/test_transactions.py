@@ -203,12 +203,38 @@ def test_a_swallowed_retryable_error_still_leads_to_a_retry(node, name, flavour)
     run(flavour, node.port, main)
 
 
+REFUSED_WRITES = {
+    "transaction": lambda tx, items: tx.transaction(print),
+    "drop_collection": lambda tx, items: tx.drop_collection(items.name),
+    "bulk_writer": lambda tx, items: items.bulk_writer(),
+    "channel": lambda tx, items: items.channel("main"),
+    "drop": lambda tx, items: items.drop(),
+    "create_index": lambda tx, items: items.create_index("n"),
+    "materialize": lambda tx, items: items.materialize([{"$out": "other"}]),
+}
+
+
+@both
+@pytest.mark.parametrize("write", REFUSED_WRITES)
+def test_a_refused_write_aborts_the_transaction_even_if_it_is_caught(node, name, flavour, write):
+    async def function(tx):
+        await tx.create(name, {"n": 1})
+        with pytest.raises(nexadb.ServerError, match="cannot be part of a transaction"):
+            await REFUSED_WRITES[write](tx, tx.collection(name))
+
+    async def main(db):
+        with pytest.raises(nexadb.TransactionAbortedError):
+            await db.transaction(function)
+        assert await db.count(name) == 0
+
+    run(flavour, node.port, main)
+
+
 @both
 def test_misuse_is_refused_by_name(node, name, flavour):
     async def function(tx):
         items = tx.collection(name)
-        refused = [lambda: tx.transaction(function), lambda: tx.status(), lambda: tx.watch(), items.watch, items.bulk_writer]
-        for call in [*refused, items.drop, lambda: items.create_index("n"), lambda: items.text_search("a")]:
+        for call in [lambda: tx.status(), lambda: tx.watch(), items.watch, lambda: items.text_search("a")]:
             with pytest.raises(nexadb.ServerError, match="cannot be part of a transaction"):
                 await call()
         with pytest.raises(nexadb.ValidationError, match="read_concern"):

@@ -61,3 +61,17 @@ def test_a_password_is_in_no_text_of_the_options():
 def test_a_bad_argument_is_refused(bad):
     with pytest.raises((ConfigurationError, TypeError)):
         NexaClient(**bad)
+
+
+@pytest.mark.parametrize("option", [{"tls_ca_file": "ca.pem"}, {"tls_cert_file": "c.pem", "tls_key_file": "k.pem"}, {"tls_insecure": True}])
+def test_a_keyword_of_tls_turns_it_on_and_contradicts_tls_false(option):
+    assert NexaClient(**option).options.tls is True
+    assert NexaClient("nexadb://localhost", **option).options.tls is True
+    for address, keywords in [(None, {"tls": False}), ("nexadb://localhost/?tls=false", {})]:
+        with pytest.raises(ConfigurationError, match="and tls=false contradict"):
+            NexaClient(address, **keywords, **option)
+
+
+def test_the_keyword_that_skips_verification_is_a_warning(caplog):
+    NexaClient(tls_insecure=True)
+    assert "not verified" in caplog.text

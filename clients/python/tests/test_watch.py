@@ -8,9 +8,10 @@ import time
 import faces
 import pytest
 from faces import FLAVOURS, client
+from hostile_node import Hostile
 from scripted_node import Scripted, answer
 
-from nexadb import ClosedError, HistoryLostError, ServerError, StaleReadError, ValidationError
+from nexadb import ClosedError, HistoryLostError, ServerError, StaleReadError, TimeoutError, ValidationError
 from nexadb._core.messages import CHANGE_EVENT, ERROR, Request
 
 
@@ -285,3 +286,13 @@ def test_a_node_that_ignores_an_option_of_a_stream_is_reported(flavour, options)
 
     with Scripted(None, lambda send, kind, request_id: send(answer(request_id, {"resume_token": b"start"}))) as scripted:
         faces.run(flavour, scripted, body)
+
+
+@pytest.mark.parametrize("flavour", FLAVOURS)
+def test_opening_obeys_the_time_limit_of_the_collection(flavour):
+    async def go(port):
+        async with client(flavour, host="127.0.0.1", port=port, timeout_ms=0) as db:
+            await db.collection("c").with_options(timeout_ms=300).watch().open()
+
+    with Hostile("silence") as node, pytest.raises(TimeoutError):
+        asyncio.run(go(node.port))

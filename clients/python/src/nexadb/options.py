@@ -22,6 +22,8 @@ Effort = float | Literal["fast", "balanced", "thorough"]
 DEFAULT_PORT = 6970
 NUMBER_MAX = 2_147_483_647
 NAME = re.compile(r"[A-Za-z_][A-Za-z0-9_.-]{0,119}")
+#: Each of these turns TLS on, so that a program that gives one never sends its password in plaintext.
+TLS_OPTIONS = ("tlsCAFile", "tlsCertFile", "tlsKeyFile", "tlsInsecure")
 
 Address = tuple[str, int]
 
@@ -91,11 +93,13 @@ class ClientOptions:
         if (self.tls_cert_file is None) != (self.tls_key_file is None):
             missing = "tlsCertFile" if self.tls_cert_file is None else "tlsKeyFile"
             raise ConfigurationError(f"tlsCertFile and tlsKeyFile must be given together: {missing} is missing")
+        if not self.tls and (name := next((each for each in TLS_OPTIONS if getattr(self, BY_URI_NAME[each].name)), None)):
+            raise ConfigurationError(f"{name} and tls=false contradict each other")
 
     @property
     def has_credentials(self) -> bool:
         """Whether a new connection may log in: a client certificate can be the login."""
-        return self.username is not None or self.api_key is not None or (self.tls and self.tls_cert_file is not None)
+        return self.username is not None or self.api_key is not None or self.tls_cert_file is not None
 
     def with_(self, **changes: Any) -> ClientOptions:
         return replace(self, **changes)
@@ -103,6 +107,12 @@ class ClientOptions:
 
 #: The options by their names in a connection string.
 BY_URI_NAME = {each.metadata["uri"]: each for each in fields(ClientOptions) if "uri" in each.metadata}
+
+
+def options_of(values: dict[str, Any]) -> ClientOptions:
+    """Unless `tls` is among the values, it follows from the options of TLS."""
+    implied: dict[str, Any] = {"tls": any(values.get(BY_URI_NAME[each].name) for each in TLS_OPTIONS)}
+    return ClientOptions(**implied | values)
 
 
 def check(name: str, value: Any, each: Any) -> None:

@@ -14,8 +14,9 @@ from typing import Any
 from urllib.parse import unquote_to_bytes
 
 from .errors import ConfigurationError, suggestion
-from .options import BY_URI_NAME, DEFAULT_PORT, NAME, Address, ClientOptions, check
+from .options import BY_URI_NAME, DEFAULT_PORT, NAME, TLS_OPTIONS, Address, ClientOptions, check, options_of
 
+INSECURE_WARNING = "tlsInsecure: the certificates of nodes are not verified"
 _ESCAPE = re.compile(r"%(?![0-9A-Fa-f]{2})")
 _HOST = re.compile(r"[A-Za-z0-9_]([A-Za-z0-9._-]*[A-Za-z0-9_])?\.?")
 _PORT = re.compile(r"[0-9]{1,5}")
@@ -38,9 +39,10 @@ class ConnectionString:
     def to_options(self, **overrides: Any) -> ClientOptions:
         """The options of a client. `overrides` have priority over the connection string."""
         values: dict[str, Any] = {BY_URI_NAME[name].name: value for name, value in self.options.items()}
-        values |= {"hosts": self.hosts, "tls": self.tls, "username": self.username, "password": self.password}
-        values["database"] = self.database
-        return ClientOptions(**values | overrides)
+        values |= {"hosts": self.hosts, "username": self.username, "password": self.password, "database": self.database}
+        if self.tls:
+            values["tls"] = True
+        return options_of(values | overrides)
 
 
 def parse_uri(uri: str) -> ConnectionString:
@@ -59,14 +61,15 @@ def parse_uri(uri: str) -> ConnectionString:
     database = _database(path)
     options = _options(query)
     warnings: list[str] = []
-    if scheme == "nexadbs" and options.get("tls") is False:
-        raise ConfigurationError("nexadbs:// and tls=false contradict each other")
+    tls_reason = "nexadbs://" if scheme == "nexadbs" else next((each for each in TLS_OPTIONS if each in options), None)
+    if tls_reason and options.get("tls") is False:
+        raise ConfigurationError(f"{tls_reason} and tls=false contradict each other")
     if ("tlsCertFile" in options) != ("tlsKeyFile" in options):
         missing = "tlsKeyFile" if "tlsCertFile" in options else "tlsCertFile"
         raise ConfigurationError(f"tlsCertFile and tlsKeyFile must be given together: {missing} is missing")
     if options.get("tlsInsecure"):
-        warnings.append("tlsInsecure: the certificates of nodes are not verified")
-    tls = scheme == "nexadbs" or options.get("tls") is True
+        warnings.append(INSECURE_WARNING)
+    tls = tls_reason is not None or options.get("tls") is True
     return ConnectionString(hosts, tls, username, password, database, options, tuple(warnings))
 
 

@@ -9,13 +9,13 @@ from typing import Any, Generic, TypeVar
 
 from .._core import requests
 from .._core.arguments import packed_document
-from .._core.batching import FRAME_OVERHEAD, Batcher, BulkResult
+from .._core.batching import FRAME_OVERHEAD, Batcher, BulkResult, failed_items
 from .._core.calls import array_header
 from .._core.engine import clock
 from .._core.operations import delete_operation, put_operation, update_operation, with_conditions
 from .._core.process import detect_fork
 from .._core.typed import Shape
-from ..errors import BulkWriteError, ClosedError
+from ..errors import ClosedError
 from ..types import Filter, Key, Update
 from .beside import Beside, Lock
 from .runner import Runner
@@ -94,7 +94,7 @@ class AsyncBulkWriter(Generic[T]):
             await self._send_rest()
             if len(self.result.errors) > self._told_errors:
                 self._told_errors = len(self.result.errors)
-                self._raise()
+                raise failed_items(self.result)
             return self.result
 
     async def __aenter__(self) -> AsyncBulkWriter[T]:
@@ -186,7 +186,7 @@ class AsyncBulkWriter(Generic[T]):
             self.result.take(len(batch), answer, self._is_ordered)
             if self._is_ordered and self.result.errors:
                 self._told_errors = len(self.result.errors)
-                self._raise()
+                raise failed_items(self.result)
         except BaseException as error:
             self._end(error)
             raise
@@ -194,11 +194,3 @@ class AsyncBulkWriter(Generic[T]):
     def _end(self, error: BaseException) -> None:
         """After an error it is unknown which items of the batch were written, so the writer cannot number further items."""
         self._failure = error if isinstance(error, Exception) else ClosedError("a batch of this bulk writer was abandoned")
-
-    def _raise(self) -> None:
-        errors = self.result.errors
-        raise BulkWriteError(
-            f"{len(errors)} of {self.result.acknowledged} items failed, the first (item {errors[0].index}) with {errors[0].code}: "
-            f"{errors[0].message}",
-            self.result,
-        )

@@ -267,6 +267,7 @@ class AsyncCollection(AsyncText[T], AsyncChannels[T]):
             selection=packed_selection(self._shape.filters(filters), projection),
             consumer=consumer,
             write=self._write,
+            timeout_ms=self._timeout_ms,
         )
 
     # The collection itself

@@ -158,11 +158,11 @@ class Connection(asyncio.Protocol):
     # Life
 
     @staticmethod
-    async def open(engine: Engine, server: Server, tls: ssl.SSLContext | None) -> Connection:
-        """Connects and sends CONNECT, within `connectTimeoutMS`."""
+    async def open(engine: Engine, server: Server, tls: ssl.SSLContext | None, until: float = _NEVER) -> Connection:
+        """Connects and sends CONNECT, within `connectTimeoutMS` and before `until`."""
         loop = asyncio.get_running_loop()
         connection = Connection(engine, server, loop)
-        seconds = engine.options.connect_timeout_ms / 1000 or None
+        seconds = engine.connect_seconds(until)
         try:
             await asyncio.wait_for(connection._open(tls), seconds)
         except (asyncio.TimeoutError, builtins.TimeoutError):

@@ -15,6 +15,7 @@ from .._core.arguments import (
     packed_filter,
     packed_update,
 )
+from .._core.batching import complete_batch
 from .._core.codec import decode
 from .._core.engine import Engine
 from .._core.keys import packed_key, packed_keys
@@ -272,8 +273,9 @@ class AsyncDocuments:
         durability: Durability | None = None,
         timeout_ms: int | None = None,
     ) -> Document:
-        """Sends many documents or `operations` in one request. Returns `{ids, count}`, and `errors` if not atomic.
+        """Sends many documents or `operations` in one request. Returns `{ids, count}`.
 
+        If items of a batch that is not atomic fail, the others stay written, and BulkWriteError has the result of each.
         An update, put or delete operation can have `filters`: it fails with CONFLICT unless its document matches.
         """
         options: requests.BatchWriteOptions = {
@@ -286,7 +288,7 @@ class AsyncDocuments:
         if atomic and not ordered:
             ignored("ordered=False", "an atomic batch writes all items or none; pass atomic=False to continue after an error")
         call = batch_call(self._runner, collection, documents, operations, options, database, is_verbatim=self._engine.options.verbatim)
-        return document_of(self._engine.result(await self._runner.run(call, timeout_ms)))
+        return complete_batch(document_of(self._engine.result(await self._runner.run(call, timeout_ms))), ordered)
 
     # Collections
 

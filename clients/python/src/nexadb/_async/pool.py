@@ -285,10 +285,10 @@ class Pool:
             usable.append(connection)
         return connection.link.info
 
-    async def open(self, server: Server) -> Connection:
+    async def open(self, server: Server, deadline: float = math.inf) -> Connection:
         """Opens a connection, which is closed with the pool at the latest."""
         try:
-            connection = await Connection.open(self.engine, server, self.engine.tls.current())
+            connection = await Connection.open(self.engine, server, self.engine.tls.current(), deadline)
             if connection.link.info is not None and (mismatch := self.topology.identity.mismatch(server.address, connection.link.info)):
                 connection.discard()
                 raise mismatch

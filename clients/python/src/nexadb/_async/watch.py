@@ -12,7 +12,7 @@ from typing import Any, Generic, TypeVar
 from .._core import requests
 from .._core.arguments import named
 from .._core.changes import backoff, check_applied, consumer_token, event_of, is_resumable, is_stale, subscription_token
-from .._core.engine import Engine, clock
+from .._core.engine import Engine, clock, timeout_until
 from .._core.identity import reports_mismatch
 from .._core.messages import CHANGE_EVENT, ERROR, Request
 from .._core.retry import Sent, after_move, midway
@@ -20,7 +20,7 @@ from .._core.routing import is_same_cluster
 from .._core.topology import Server
 from .._core.typed import Shape
 from .._core.values import text_of
-from ..errors import ClosedError, HistoryLostError, MovedError, NexaError, ServerError, ServerSelectionError, invalid
+from ..errors import ClosedError, HistoryLostError, MovedError, NexaError, ServerError, ServerSelectionError, TimeoutError, invalid
 from ..options import Address, ReadPreference
 from ..types import ChangeEvent
 from .connection import Expired, Sink
@@ -52,8 +52,9 @@ class AsyncChangeStream(Generic[T]):
         selection: Mapping[str, bytes] | None = None,
         consumer: str | None = None,
         write: Mapping[str, Any] | None = None,
+        timeout_ms: int | None = None,
     ):
-        """`selection` has the encoded filters and projection, and `write` the options for the writes of the consumer."""
+        """`selection` has the encoded filters and projection, `write` the options for the consumer, and `timeout_ms` limits `open`."""
         if consumer is not None and (fields.get("resume_after") is not None or fields.get("after") is not None):
             raise invalid("a stream with a consumer starts at its position, and takes no resume_after or after", "consumer")
         self._runner, self._shape, self._preference = runner, shape, preference
@@ -78,8 +79,11 @@ class AsyncChangeStream(Generic[T]):
         self._cluster: Engine | None = None
         #: The cluster to which `after` belongs.
         self._origin = runner.router.owner(None).engine
-        #: The redirects since the last subscription, and when those before the first one end.
-        self._moves, self._moves_deadline = 0, 0.0
+        #: The redirects since the last subscription.
+        self._moves = 0
+        self._timeout_ms = timeout_ms
+        #: The end of all attempts while `open` runs. Otherwise 0: a stream resumes for as long as it takes.
+        self._deadline = 0.0
         token = fields.get("resume_after")
         self.resume_token: bytes | None = token if isinstance(token, bytes) else None
 
@@ -87,6 +91,8 @@ class AsyncChangeStream(Generic[T]):
         return self
 
     async def __anext__(self) -> ChangeEvent[T]:
+        if not self._has_begun:
+            await self.open()
         while True:
             event = await self._step(None)
             if event is not None:
@@ -95,15 +101,21 @@ class AsyncChangeStream(Generic[T]):
     async def next(self, timeout_ms: int) -> ChangeEvent[T] | None:
         """The next change, or None if there was none in this time."""
         until = clock() + timeout_ms / 1000
+        if not self._has_begun:
+            await self.open()
         while True:
             event = await self._step(until)
             if event is not None or clock() >= until:
                 return event
 
     async def open(self) -> None:
-        """Subscribes now, so that all later changes are included. Raises ServerSelectionError if there is no node."""
-        while self._sink is None:
-            await self._step(clock())
+        """Subscribes now, so that all later changes are included. Like any operation, this fails at the time limit."""
+        self._deadline = self._runner.engine.deadline(self._timeout_ms, clock())
+        try:
+            while self._sink is None:
+                await self._step(clock())
+        finally:
+            self._deadline = 0.0
 
     async def ack(self) -> None:
         """Advances the stream's consumer to the last event that the stream has returned."""
@@ -140,6 +152,12 @@ class AsyncChangeStream(Generic[T]):
             if isinstance(error, MovedError):
                 await asyncio.sleep(self._follow(error))
                 return None
+            pause = backoff(self._failures + 1, self._runner.engine.rng)
+            if is_resumable(error) and self._is_late(pause):
+                self._is_closed = True
+                if isinstance(error, (ServerError, ServerSelectionError)):
+                    raise
+                raise TimeoutError(f"the change stream was not opened in time: {error}") from None
             if self._history_lost is not None and not isinstance(error, ClosedError):
                 self._candidate = (self._cluster or self._runner.engine).topology.other_than(self._asked)
                 if self._candidate is None:
@@ -154,11 +172,14 @@ class AsyncChangeStream(Generic[T]):
                 self._cluster = None
             self._failures += 1
             self._was_stale = is_stale(error)
-            await asyncio.sleep(backoff(self._failures, self._runner.engine.rng))
+            await asyncio.sleep(pause)
             return None
         except BaseException:
             await self._drop()
             raise
+
+    def _is_late(self, pause: float) -> bool:
+        return 0 < self._deadline <= clock() + pause
 
     def _follow(self, error: MovedError) -> float:
         """Turns to the cluster that a redirect names. Returns the pause before it is asked."""
@@ -168,11 +189,9 @@ class AsyncChangeStream(Generic[T]):
         target = self._runner.router.learn(self._cluster or engine, error, is_current=is_current)
         if isinstance(token := error.details.get("resume_token"), bytes):
             self.resume_token = token
-        if not self._moves:
-            self._moves_deadline = engine.deadline(None, clock())
         self._moves += 1
         pause = after_move(self._moves, engine.rng)
-        if target is None or self._starts_at_position or (not self._has_begun and clock() + pause >= self._moves_deadline):
+        if target is None or self._starts_at_position or self._is_late(pause):
             self._is_closed = True
             raise error
         self._cluster = target.engine
@@ -188,13 +207,16 @@ class AsyncChangeStream(Generic[T]):
     async def _subscribe(self) -> None:
         fields: Any = dict(self._fields)
         router = self._runner.router
+        deadline = self._deadline or self._runner.engine.deadline(None, clock())
         if self._starts_at_position:
             self._cluster, owner = self._origin, router.owner(self._database)
-            if owner.engine is not self._origin and not is_same_cluster((await self._runner.locate(self._database)).engine, self._origin):
+            if owner.engine is not self._origin and not is_same_cluster(
+                (await self._runner.locate(self._database, timeout_until(deadline))).engine, self._origin
+            ):
                 raise invalid(f"after is a position of another cluster than that of {router.name(self._database)!r}: use resume_after", "after")
         if self._consumer is not None and self.resume_token is None:
             message = requests.create_consumer(self._consumer | {"live": fields.get("live")})
-            self.resume_token = consumer_token(await self._write(message, None))
+            self.resume_token = consumer_token(await self._write(message, timeout_until(deadline)))
         if self.resume_token is not None:
             fields["resume_after"] = self.resume_token
             fields.pop("after", None)
@@ -202,7 +224,7 @@ class AsyncChangeStream(Generic[T]):
         message = Request.SUBSCRIBE_CHANGES, tuple(self._selection.values()), fields, tuple(self._selection)
         call = self._runner.engine.call(message, database=self._database, preference=preference)
         resources = self._resources
-        call.cluster = self._cluster
+        call.cluster, call.deadline = self._cluster, deadline
         opening = self._runner.subscription(call) if self._candidate is None else router.route(call).subscription_at(self._candidate, call)
         sink, reply = await resources.enter_async_context(opening)
         self._cluster = call.cluster

@@ -8,8 +8,8 @@ from dataclasses import fields
 from typing import Any, Protocol, cast, get_args
 
 from ..errors import ConfigurationError, ProtocolError, invalid, suggestion
-from ..options import DEFAULT_PORT, ClientOptions, ReadPreference
-from ..uri import ipv6_host, parse_uri
+from ..options import DEFAULT_PORT, ClientOptions, ReadPreference, options_of
+from ..uri import INSECURE_WARNING, ipv6_host, parse_uri
 from . import requests
 from .bson_values import preference_name
 from .calls import Call
@@ -117,12 +117,10 @@ def client_options(uri: str | None, host: str | None, port: int | None, more: di
         if uri is not None or "hosts" in more:
             raise ConfigurationError("specify either an address or host and port, not both")
         more = {**more, "hosts": ((_host_alone(host or "localhost"), port or DEFAULT_PORT),)}
-    if uri is None:
-        return ClientOptions(**more)
-    parsed = parse_uri(uri)
-    for warning in parsed.warnings:
-        log.warning("%s", warning)
-    return parsed.to_options(**more)
+    options = options_of(more) if uri is None else parse_uri(uri).to_options(**more)
+    if options.tls_insecure:
+        log.warning("%s", INSECURE_WARNING)
+    return options
 
 
 def _host_alone(host: str) -> str:

@@ -9,7 +9,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import Any
 
-from ..errors import ProtocolError
+from ..errors import BulkWriteError, ProtocolError
 from .values import list_of, map_of
 
 #: The part of a frame that is reserved for other fields than the items.
@@ -58,6 +58,21 @@ class BulkResult:
             self.ids.append(None if index in failed else next(written, None))
         self.errors += [failed[index] for index in sorted(failed)]
         self.acknowledged += size
+
+
+def failed_items(result: BulkResult) -> BulkWriteError:
+    first = result.errors[0]
+    count = f"{len(result.errors)} of {result.acknowledged}"
+    return BulkWriteError(f"{count} items failed, the first (item {first.index}) with {first.code}: {first.message}", result)
+
+
+def complete_batch(answer: dict[str, Any], is_ordered: bool) -> dict[str, Any]:
+    """The response to a batch, unless it has failed items."""
+    if not answer.get("errors"):
+        return answer
+    result = BulkResult()
+    result.take(len(list_of(answer.get("ids"))) + len(list_of(answer["errors"])), answer, is_ordered)
+    raise failed_items(result)
 
 
 class Batcher:

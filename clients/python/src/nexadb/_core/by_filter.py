@@ -70,15 +70,20 @@ class Progress:
     def end(self, error: NexaError) -> NoReturn:
         """Raises the error of a failed request, or IncompleteWriteError if documents were changed before."""
         if isinstance(error, ServerError) and is_key(error.details.get("next")):
-            # The update is invalid for a document. The batches before it were written.
-            modified = _count(error.details, "modified")
-            self.matched += error.details.get("matched", modified)
+            matched, modified = changed_before(error)
+            self.matched += matched
             self.modified += modified
             self.next = error.details["next"]
         if self.matched == 0 or self.next is None:
             raise error
         text = f"{self.matched} documents were processed, up to the key {self.next!r}, before this error: {error}"
         raise IncompleteWriteError(text, self.matched, self.modified, self.next) from error
+
+
+def changed_before(error: ServerError) -> tuple[int, int]:
+    """The documents that a failed or killed request had matched and changed in its committed batches."""
+    modified = error.details.get("deleted", error.details.get("modified", 0))
+    return error.details.get("matched", modified), modified
 
 
 def _count(answer: dict[str, Any], name: str) -> int:

@@ -87,6 +87,11 @@ def _checked_timeout(timeout_ms: int) -> int:
     raise invalid(f"timeout_ms must be a number, not {timeout_ms!r}", "timeout_ms")
 
 
+def timeout_until(deadline: float) -> int:
+    """The `timeout_ms` of a call that must end at this time; 0: never."""
+    return 0 if deadline == _FOREVER else max(1, int((deadline - clock()) * 1000))
+
+
 class Engine:
     def __init__(self, options: ClientOptions):
         detect_fork()
@@ -192,6 +197,10 @@ class Engine:
     def deadline(self, timeout_ms: int | None, now: float) -> float:
         budget = self.options.timeout_ms if timeout_ms is None else _checked_timeout(timeout_ms)
         return now + budget / 1000 if budget else _FOREVER
+
+    def connect_seconds(self, deadline: float) -> float | None:
+        """The time limit of one attempt to connect, for a call that ends at `deadline`."""
+        return min(filter(None, (self.options.connect_timeout_ms, timeout_until(deadline))), default=0) / 1000 or None
 
     def begin(self, call: Call, timeout_ms: int | None) -> float:
         """Adds a call to `in_flight` and starts its time limit. The caller has to remove it from `in_flight` in any case."""

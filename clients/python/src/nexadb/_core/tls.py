@@ -41,7 +41,7 @@ class TlsFiles:
         self._options = options
         paths = options.tls_ca_file, options.tls_cert_file, options.tls_key_file
         # The process may change its working directory.
-        self._paths = [os.path.abspath(path) if options.tls and path else None for path in paths]
+        self._paths = [os.path.abspath(path) if path else None for path in paths]
         self._loaded: tuple[list[_Stamp], ssl.SSLContext] | None = None
         self._rejected: list[_Stamp] | None = None
 
@@ -80,6 +80,9 @@ class TlsFiles:
             check_certificates(cert_file, is_chain=True)
         context = ssl.create_default_context(cafile=ca_file)
         context.minimum_version = ssl.TLSVersion.TLSv1_3
+        # Level 2 refuses RSA keys below 2,048 bits and SHA-1. Some builds of Python take a lower one from the system.
+        if context.security_level < 2:
+            context.set_ciphers("DEFAULT:@SECLEVEL=2")
         if self._options.tls_insecure:
             context.check_hostname = False
             context.verify_mode = ssl.CERT_NONE

@@ -135,20 +135,23 @@ class Administration:
         *,
         role: str | None = None,
         databases: Mapping[str, str] | None = None,
+        all_databases: bool = False,
         new_password: str | None = None,
         new_api_key: bool = False,
         api_key_ttl_s: int | None = None,
         api_key_overlap_s: int | None = None,
     ) -> Document:
-        """Changes all given properties in one write: role, accessible databases (empty: all), password, or API key.
+        """Changes all given properties in one write: role, accessible databases, password, or API key.
 
-        Only this result contains the new key. It expires after `api_key_ttl_s` seconds, and the old
-        key stays valid for `api_key_overlap_s`.
+        A user who is restricted to `databases` stays so until `all_databases` is given.
+        Only this result contains the new key. It expires after `api_key_ttl_s` seconds, by default
+        the lifetime of the old key, which stays valid for `api_key_overlap_s`.
         """
         fields: requests.AlterUserOptions = {
             "username": username,
             "role": role,
             "databases": databases,
+            "all_databases": all_databases or None,
             "new_password": new_password,
             "new_api_key": new_api_key or None,
             "api_key_ttl_s": api_key_ttl_s,

@@ -264,6 +264,7 @@ class Collection(Text[T], Channels[T]):
             selection=packed_selection(self._shape.filters(filters), projection),
             consumer=consumer,
             write=self._write,
+            timeout_ms=self._timeout_ms,
         )
 
     # The collection itself

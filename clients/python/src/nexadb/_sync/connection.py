@@ -146,9 +146,9 @@ class Connection:
     # Life
 
     @staticmethod
-    def open(engine: Engine, server: Server, context: ssl.SSLContext | None) -> Connection:
-        """Connects and sends CONNECT, within `connectTimeoutMS`."""
-        seconds = engine.options.connect_timeout_ms / 1000 or None
+    def open(engine: Engine, server: Server, context: ssl.SSLContext | None, until: float = _NEVER) -> Connection:
+        """Connects and sends CONNECT, within `connectTimeoutMS` and before `until`."""
+        seconds = engine.connect_seconds(until)
         deadline = clock() + seconds if seconds else _NEVER
         line = _connected(server.address, deadline)
         try:

@@ -13,6 +13,7 @@ from __future__ import annotations
 
 import contextlib
 import logging
+import math
 import threading
 import time
 import weakref
@@ -303,10 +304,10 @@ class Pool:
             each.retire()
         return info
 
-    def open(self, server: Server) -> Connection:
+    def open(self, server: Server, deadline: float = math.inf) -> Connection:
         """Opens a connection, which is closed with the pool at the latest."""
         try:
-            connection = Connection.open(self.engine, server, self.engine.tls.current())
+            connection = Connection.open(self.engine, server, self.engine.tls.current(), deadline)
             if connection.link.info is not None and (mismatch := self.topology.identity.mismatch(server.address, connection.link.info)):
                 connection.close()
                 raise mismatch

@@ -12,7 +12,7 @@ from .._core import requests
 from .._core.arguments import documents_of
 from .._core.calls import Call
 from .._core.codec import decode
-from .._core.engine import Engine, clock
+from .._core.engine import Engine, clock, timeout_until
 from .._core.link import FLOOD_CHUNK_COUNT, Reply
 from .._core.messages import ERROR, SUCCESS
 from .._core.retry import NotSent, Sent, closed, refused
@@ -293,14 +293,13 @@ class Runner(RunnerBase):
 
     @contextmanager
     def subscription(self, call: Call) -> Generator[tuple[Sink, Reply], None, None]:
-        """Opens a separate connection for a change stream, and returns the response to the subscription."""
+        """Opens a separate connection for a change stream, and returns the response to the subscription by `call.deadline`."""
         started = clock()
-        call.deadline = self.engine.deadline(None, started)
         chosen = self._select(self.router.route(call).pool, call, started)
         call.cluster, owner = chosen.engine, self.router.of(chosen.engine)
         if not chosen.link.is_alone:
             # Connecting to a frozen leader would take `connectTimeoutMS`. A PING finds its successor.
-            owner.run(self.engine.call(requests.ping(), preference=call.preference))
+            owner.run(self.engine.call(requests.ping(), preference=call.preference), timeout_until(call.deadline))
             chosen = owner.pool.select(call, started)
         with owner.subscription_at(chosen.server, call) as subscribed:
             yield subscribed
@@ -308,8 +307,7 @@ class Runner(RunnerBase):
     @contextmanager
     def subscription_at(self, server: Server, call: Call) -> Generator[tuple[Sink, Reply], None, None]:
         """Like `subscription`, with one attempt to connect to this node."""
-        call.deadline = call.deadline or self.engine.deadline(None, clock())
-        connection = self.pool.open(server)
+        connection = self.pool.open(server, call.deadline)
         try:
             sink = connection.open_stream(call, clock(), StreamState())
             yield sink, sink.next(call.deadline)

@@ -37,11 +37,18 @@ from .runner import Runner
 T = TypeVar("T")
 
 _RESOLVE_BASE, _RESOLVE_MAX = 0.01, 0.25
+#: The beginnings of the names of methods that write, including those that a transaction refuses.
+_WRITES = (
+    *("insert", "put", "update", "replace", "delete", "find_one_and", "create", "batch_write", "bulk_write"),
+    *("drop", "alter", "rename", "change", "materialize", "channel", "transaction"),
+)
 
 
-def _refusal(what: str) -> Callable[..., NoReturn]:
-    def refuse(*arguments: Any, **options: Any) -> NoReturn:
-        raise unsupported(what)
+def _refusal(what: str, *, is_write: bool = False) -> Callable[..., NoReturn]:
+    def refuse(self: Any, /, *arguments: Any, **options: Any) -> NoReturn:
+        error = unsupported(what)
+        self._runner.attempt.fail(error, is_write=is_write)
+        raise error
 
     return refuse
 
@@ -62,7 +69,7 @@ def _guarded(write: Callable[..., Any]) -> Callable[..., Any]:
 
 class TransactionCollection(Collection[Any]):
     _is_transactional = True
-    bulk_writer = _refusal("a bulk writer")
+    bulk_writer = _refusal("a bulk writer", is_write=True)
     watch = _refusal("a change stream")
 
 
@@ -79,13 +86,13 @@ class Transaction(Documents):
         def __getattr__(self, name: str) -> Any:
             if name.startswith("_") or not callable(getattr(self._client, name, None)):
                 raise AttributeError(f"a transaction has no attribute {name!r}")
-            return _refusal("another transaction" if name == "transaction" else name)
+            what = "another transaction" if name == "transaction" else name
+            return functools.partial(_refusal(what, is_write=name.startswith(_WRITES)), self)
 
 
-_OTHER_WRITES = ("create", "batch_write", "bulk_write")
 for _class in (Transaction, TransactionCollection):
     for _name in dir(_class):
-        if _name.startswith(("insert", "put", "update", "replace", "delete", "find_one_and")) or _name in _OTHER_WRITES:
+        if _name.startswith(_WRITES) and _name != "bulk_writer":
             setattr(_class, _name, _guarded(getattr(_class, _name)))
 
 

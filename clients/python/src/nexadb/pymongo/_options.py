@@ -9,9 +9,10 @@ from typing import Any
 
 from pymongo import monitoring
 from pymongo.errors import ConfigurationError, InvalidURI
+from pymongo.uri_parser_shared import split_options
 
 from .. import errors
-from ..options import BY_URI_NAME, ClientOptions
+from ..options import BY_URI_NAME, ClientOptions, options_of
 from ..uri import parse_uri
 
 #: Options of a NexaDB connection string that PyMongo does not know.
@@ -67,9 +68,20 @@ def split(host: str | Sequence[str] | None, keywords: dict[str, Any]) -> tuple[l
             except errors.ConfigurationError as error:
                 raise ConfigurationError(str(error)) from None
             theirs = [pair for pair in pairs if pair not in ours] + (["tls=true"] if scheme[1] == "nexadbs" else [])
+            _check_tls_options(theirs)
             each = f"mongodb://{address}" + (("?" if "/" in address else "/?") + "&".join(theirs) if theirs else "")
         hosts.append(each)
     return None if host is None else hosts, native
+
+
+def _check_tls_options(pairs: list[str]) -> None:
+    """PyMongo only warns of an invalid option of an address, and would then connect in plaintext."""
+    for pair in pairs:
+        if pair.lower().startswith(("tls", "ssl")):
+            try:
+                split_options(pair)
+            except ValueError as error:
+                raise ConfigurationError(str(error)) from None
 
 
 def client_options(client: Any, native: dict[str, Any]) -> ClientOptions:
@@ -98,9 +110,10 @@ def client_options(client: Any, native: dict[str, Any]) -> ClientOptions:
     for listener in client.options.event_listeners:
         if not isinstance(listener, monitoring.CommandListener):
             warnings.warn(f"{type(listener).__name__} gets no events with NexaDB: only a CommandListener does", stacklevel=3)
-    options["tls"] = client.options.pool_options._ssl_context is not None
+    if client.options.pool_options._ssl_context is not None or given.get("tls") is False:
+        options["tls"] = client.options.pool_options._ssl_context is not None
     options |= {"username": parsed["username"] or None, "password": parsed["password"] or None}
     try:
-        return ClientOptions(hosts=tuple(sorted(parsed["seeds"])), verbatim=True, **options | native)
+        return options_of({"hosts": tuple(sorted(parsed["seeds"])), "verbatim": True} | options | native)
     except errors.ConfigurationError as error:
         raise ConfigurationError(str(error)) from None

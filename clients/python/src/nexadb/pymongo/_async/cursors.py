@@ -57,7 +57,15 @@ class Rows(AsyncCursor[Document]):
 class Changes(AsyncChangeStream[Any]):
     def __init__(self, context: Context, subscription: Subscription):
         shape, preference = cast("Any", None), cast("Any", context.preference)
-        super().__init__(context.runner, subscription.fields, _HEARTBEAT_MS, shape, preference, selection=subscription.selection)
+        super().__init__(
+            context.runner,
+            subscription.fields,
+            _HEARTBEAT_MS,
+            shape,
+            preference,
+            selection=subscription.selection,
+            timeout_ms=context.timeout_ms,
+        )
         self._subscription, self._decoder = subscription, context.backend.decoder
 
     def _event(self, body: bytes | memoryview) -> ChangeEvent[Any]:
@@ -67,7 +75,8 @@ class Changes(AsyncChangeStream[Any]):
 
     async def batch(self, size: int | None, wait_ms: int | None) -> tuple[Document, bool]:
         """Has one change at most, which bounds its size. PyMongo asks for the next without a round trip."""
-        await self.open()
+        if not self._has_begun:
+            await self.open()
         events: list[Document] = []
         until = clock() + (_AWAIT_MS if wait_ms is None else wait_ms) / 1000
         while size != 0 and (change := await self.next(max(round((until - clock()) * 1000), 0))) is not None:

@@ -35,6 +35,9 @@ def bulk_write(context: Context) -> Document:
         context.database, _, context.collection = namespace.partition(".")
         context.command = statements
         response = writes.COMMANDS[name](context)
+        # A failed change of many documents keeps its earlier batches.
+        total["nUpserted" if "upserted" in response else _COUNTS[name]] += response["n"]
+        total["nModified"] += response.get("nModified", 0)
         if "writeErrors" in response:
             total["nErrors"] += 1
             (error,) = response["writeErrors"]
@@ -46,8 +49,6 @@ def bulk_write(context: Context) -> Document:
         result: Document = {"ok": 1.0, "idx": index, **response}
         if "upserted" in response:
             result["upserted"] = {"_id": response["upserted"][0]["_id"]}
-        total["nUpserted" if "upserted" in response else _COUNTS[name]] += response["n"]
-        total["nModified"] += response.get("nModified", 0)
         if not command.get("errorsOnly"):
             results.append(result)
     return exhausted("admin.$cmd.bulkWrite", results) | total

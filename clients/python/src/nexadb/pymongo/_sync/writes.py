@@ -8,6 +8,7 @@ from typing import Any, cast
 
 from pymongo.errors import OperationFailure
 
+from ..._core.by_filter import changed_before
 from ..._core.calls import array_header
 from ..._core.messages import Request
 from ...errors import ServerError
@@ -131,15 +132,23 @@ def change_of(update: Any, array_filters: object) -> Document:
     return {"updates": update} if is_pipeline else {"data": document}
 
 
+def _add_counts(total: Document, matched: int, modified: int) -> None:
+    total["n"] += matched
+    if "nModified" in total:
+        total["nModified"] += modified
+
+
 def _by_filter(context: Context, kind: Request, fields: Document, total: Document) -> object:
     """Adds the counts to `total`, and returns the key of an upserted document. A change of many documents may take several requests."""
     fields = fields | any_order(fields)
     while True:
-        result = context.run(context.call(kind, fields), decode=context.backend.decoder.progress)
+        try:
+            result = context.run(context.call(kind, fields), decode=context.backend.decoder.progress)
+        except ServerError as error:
+            _add_counts(total, *changed_before(error))
+            raise
         count = result.get("matched", 0) + result.get("deleted", 0)
-        total["n"] += count
-        if "nModified" in total:
-            total["nModified"] += result["modified"]
+        _add_counts(total, count, result.get("modified", 0))
         if result["done"]:
             return result.get("upserted_id")
         fields = {**fields, "start_after": result["next"], "upsert": None if count else fields.get("upsert")}
