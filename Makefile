@@ -98,8 +98,8 @@ lint: ## The style of Swift and Python; the links, files and flags that the docs
 	@Tests/scripts/lint.sh
 	@$(TEST) core test_documented_names.py
 
-freeze-release: build #: Keep what this version stores and offers as a release that later ones are checked against (NAME=...)
-	@$(SETUP) package released-programs && Tests/Released/freeze.sh $(or $(NAME),$(shell git rev-parse --short HEAD))
+freeze-release: build #: Keep what this version stores as a release that later ones are checked against (NAME=...)
+	@$(SETUP) launcher && Tests/Released/freeze.sh $(or $(NAME),$(shell git rev-parse --short HEAD))
 
 generate: #: Rewrite the files that are generated from the table of requests, and the Grafana dashboard
 	@Tests/scripts/generate.py

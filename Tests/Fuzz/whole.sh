@@ -57,7 +57,7 @@ build_whole_target() {
     # The linker takes from an archive only what the instrumented objects leave undefined.
     rm -f $whole/packages.a
     find $packages/ -name '*.o' \( ! -ipath '*/nexa*.build/*' -o -path '*/NexaConsole.build/*' \) \
-        ! -path '*Tests.build/*' ! -path '*/client_*' ! -path '*/released_*' -print0 | xargs -0 ar qcsT $whole/packages.a
+        ! -path '*Tests.build/*' ! -path '*/client_*' -print0 | xargs -0 ar qcsT $whole/packages.a
     $swiftc $whole_flags -use-ld=lld -module-name "${2##*/}" "$1" Tests/Fuzz/Support.swift "${needed[@]/%/.o}" \
         "$obj"/c_*.o -Xlinker $whole/packages.a $libraries \
         -lFoundationEssentials -lswiftDispatch -ldispatch -lBlocksRuntime -o "$2"

@@ -1,17 +1,13 @@
 #!/usr/bin/env bash
-# check.sh [surface | data | programs | upgrade [RELEASE...]]: checks the binary of this checkout
-# (or NEXADB_BIN) against every release in releases.txt. Without an argument it runs the first three
-# parts. The last line is the total, `N passed, M failed`.
+# check.sh [data | manual [SUITE...] | upgrade [RELEASE...]]: checks the binary of this checkout (or
+# NEXADB_BIN) against the releases in releases.txt. Without an argument it runs the first two parts.
+# The last line is the total, `N passed, M failed`.
 #
-#   surface    The node, the chart and the clients' sources keep their facts in surface.tsv. Takes
-#              seconds, and needs only Python with msgpack and PyYAML.
-#   data       What a release stored opens whole, and a cluster restarts node by node under load.
+#   data       What any release stored opens whole, and a cluster restarts node by node under load.
 #              If NEXA_RELEASED_BIN is set, a cluster also upgrades from that binary. Needs only
 #              Python with msgpack.
-#   programs   The installed Python, JavaScript and Java clients keep their facts, `surface` catches
-#              removals, and what was written against a release keeps working. Needs Node.js, Go,
-#              Java, Rust, PyYAML and the built Swift programs, all of which
-#              `make test ONLY=released-programs` provides.
+#   manual     The examples and names of the last release's manual still work, and that check catches
+#              removals. Needs the git history and `Tests/scripts/setup.sh released-manual`.
 #   upgrade    A rolling upgrade from each release, which is built unless it is cached.
 set -uo pipefail
 shopt -s lastpipe
@@ -38,8 +34,6 @@ step() {
     done || [ "$failed" -gt "$before" ] || fail "$1: ended with an error"
 }
 
-surface() { step surface "$PYTHON" "$here/check_surface.py" node "$binary" "$root"; }
-
 data() {
     for release in "${releases[@]}"; do
         step "$release: data" "$PYTHON" "$here/check_data.py" "$binary" "$here/$release"
@@ -48,14 +42,11 @@ data() {
     [ -z "${NEXA_RELEASED_BIN:-}" ] || upgrade_from "$NEXA_RELEASED_BIN"
 }
 
-programs() {
-    step removals "$PYTHON" "$here/check_removals.py" "$binary" "$root"
-    # A fixed path, so that Cargo and Go find what they compiled in the last run.
-    local clients=$root/.build/released/checkout
-    . "$root/clients/java/libraries.sh" && export JAVA_LIBRARIES=$libraries &&
+manual() {
+    clients=$(mktemp -d) && trap 'rm -rf "$clients"' EXIT &&
         "$here/install_clients.sh" "$root" "$clients" || { fail "installing the clients"; return; }
-    step "surface of the installed clients" "$PYTHON" "$here/check_surface.py" installed "$clients"
-    step programs "$here/check_programs.sh" "$binary" "$clients" "${releases[@]/#/"$here"/}"
+    step "${releases[-1]}: manual" "$PYTHON" "$here/check_manual.py" "$binary" "$clients" "$@"
+    [ $# -gt 0 ] || step removals "$PYTHON" "$here/check_removals.py" "$binary" "$clients"
 }
 
 upgrade_from() { step "rolling upgrade from $1" "$PYTHON" "$here/check_upgrade.py" "$1" "$binary"; }
@@ -69,9 +60,9 @@ upgrade() {
 }
 
 case "$*" in
-    surface | data | programs | upgrade | "upgrade "*) "$@" ;;
-    "") surface; data; programs ;;
-    *) echo "use: check.sh [surface | data | programs | upgrade [RELEASE...]]" >&2; exit 2 ;;
+    data | manual | "manual "* | upgrade | "upgrade "*) "$@" ;;
+    "") data; manual ;;
+    *) echo "use: check.sh [data | manual [SUITE...] | upgrade [RELEASE...]]" >&2; exit 2 ;;
 esac
 echo "$passed passed, $failed failed"
 [ "$failed" = 0 ] && [ "$passed" -gt 0 ]

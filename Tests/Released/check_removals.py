@@ -1,57 +1,76 @@
 #!/usr/bin/env python3
-"""check_removals.py BIN SRC: tests that check_surface.py fails when released names are removed.
+"""check_removals.py BIN CLIENTS: tests that check_manual.py catches removals, and its exceptions.
 
-It changes a letter of each name in copies of the binary and the sources, and runs the check on
-those, so that reading the surface is tested along with the comparison.
+It changes a letter of some names in copies of the binary and of the Python client, and checks those.
 """
+import re
 import shutil
-import subprocess
 import sys
 import tempfile
 from pathlib import Path
 
+from check_manual import HERE, check
+from manual import Build, breaks
+from manual.breaks import Break, Edit
 from node import Report
 
-#: A file, the text to change in it, and the expected failure. Texts in the binary need more than
-#: 15 bytes, because Swift compiles shorter ones into instructions.
-REMOVALS = [
-    ("nexadb", "http-allowed-hosts", "commands nexadb serve options --http-allowed-hosts: gone"),
-    ("nexadb", "/{collection}/distinct", "HTTP POST /collections/{}/distinct: gone"),
-    ("nexadb", "nexadb_read_wait_seconds", "metrics nexadb_read_wait_seconds: gone"),
-    ("clients/python/src/nexadb/_sync/by_filter.py", "def distinct",
-     "Python Collection members distinct: gone"),
-    ("clients/javascript/types/api.d.ts", "  distinct",
-     "TypeScript Collection members distinct: gone"),
-    ("clients/rust/src/api/client.rs", "pub fn ping", "Rust: 'Client::ping' is gone"),
-]
-#: The folders that the check reads.
-SOURCES = ["Sources", "cluster/chart", "clients/go", "clients/javascript/types",
-           "clients/python/src", "clients/rust/src"]
+#: A text of the binary, and the case that fails without it. Swift compiles string literals of up to
+#: 15 bytes into instructions, so none of those will do.
+NAMES = {
+    "http-allowed-hosts": "names: setting http-allowed-hosts",
+    "newPasswordFile": "names: flag nexadb user add --new-password-file",
+    "/{collection}/distinct": "names: route POST /collections/C/distinct",
+    "nexadb_read_wait_seconds": "names: metric nexadb_read_wait_seconds",
+}
+METHOD, EXAMPLE = "find", "examples: test_readme.py::test_the_example_prints_the_output_shown"
+CHANGELOG = "# Changelog\n\n## Unreleased\n\n- **Renamed.** It has another name.\n  Upgrade: use that.\n"
 
 
-def main(binary: str, checkout: str) -> int:
-    report = Report()
+def misspelled(text: str) -> str:
+    return text[:-1] + "x"
+
+
+def rename(path: Path, texts: list[str]) -> None:
+    content = path.read_bytes()
+    for text in texts:
+        content = re.sub(re.escape(text.encode()) + rb"\b", misspelled(text).encode(), content)
+    path.write_bytes(content)
+
+
+def main(binary: str, clients: str) -> int:
+    report, intact = Report(), Build(str(Path(binary).resolve()), Path(clients).resolve())
+    # The build may need real exceptions, so their steps apply here too.
+    real = breaks.parse((HERE / "breaks.toml").read_text())
+    steps = [edit for each in real for edit in each.edits]
+
+    def failed(build: Build, exceptions: list[Break], selected: str, changelog: str = CHANGELOG) -> list[str]:
+        verdicts = check(build, [Break("Renamed.", ["tours: go"], steps), *exceptions], changelog, [selected])
+        return [case for case, failure in verdicts.items() if failure]
+
     with tempfile.TemporaryDirectory(prefix="released-removals-") as folder:
-        copy = shutil.copy(binary, Path(folder, "nexadb"))
-        for name in SOURCES:
-            shutil.copytree(Path(checkout, name), Path(folder, name),
-                            ignore=shutil.ignore_patterns("__pycache__"))
-        for name, text, _ in REMOVALS:
-            path = Path(folder, name)
-            content = path.read_bytes()
-            assert text.encode() in content, f"{name} does not contain {text!r}"
-            path.write_bytes(content.replace(text.encode(), text[:-1].encode() + b"x"))
-        script = Path(__file__).with_name("check_surface.py")
-        run = subprocess.run([sys.executable, script, "node", copy, folder],
-                             stdout=subprocess.PIPE, text=True, timeout=300)
-    failures = [line.partition(": ")[2] for line in run.stdout.splitlines() if line[:4] == "FAIL"]
-    report.equal(run.returncode, 1, "exit status of the check")
-    for _, _, expected in REMOVALS:
-        report.check(expected in failures, f"{expected!r} is not among the failures {failures}")
+        renamed = Build(shutil.copy(binary, Path(folder, "nexadb")), shutil.copytree(clients, Path(folder, "clients")))
+        rename(Path(renamed.binary), [*NAMES])
+        for path in (renamed.clients / "python/nexadb").rglob("*.py"):
+            rename(path, [f"def {METHOD}"])
+
+        first, *others = NAMES.values()
+        found = failed(renamed, [Break("Renamed.", [first], [])], "names")
+        report.equal([case for case in NAMES.values() if case in found], others, "removed names, but for the exempt one")
+        report.check(not any(case.startswith("exception") for case in found), f"a needed exemption fails: {found}")
+        found = failed(intact, [Break("Renamed.", [first], [])], "names")
+        report.equal([case for case in found if first in case], [f"exception 'Renamed.': {first}"], "a needless exemption")
+
+        step = Break("Renamed.", [EXAMPLE], [Edit("README.md", f".{METHOD}(", f".{misspelled(METHOD)}(")])
+        report.equal(failed(renamed, [], EXAMPLE), [EXAMPLE], "an example with a removed method")
+        report.equal(failed(renamed, [step], EXAMPLE), [], "that example after its upgrade step")
+        needless = step._replace(edits=[Edit("README.md", "import ", "import  ")])
+        report.equal(failed(intact, [needless], EXAMPLE), [f"exception 'Renamed.': {EXAMPLE}"], "a needless step")
+
+    for what, changelog in (("a released entry", CHANGELOG.replace("Unreleased", "1.1.0")),
+                            ("an entry without a step", CHANGELOG.replace("Upgrade:", "So"))):
+        report.check("the changelog has no unreleased entry 'Renamed.'" in breaks.problems([step], changelog), f"{what} permits an exception")
     return report.end()
 
 
 if __name__ == "__main__":
-    if len(sys.argv) != 3:
-        sys.exit("use: check_removals.py BIN SRC")
-    sys.exit(main(*sys.argv[1:]))
+    sys.exit(main(*sys.argv[1:]) if len(sys.argv) == 3 else __doc__)

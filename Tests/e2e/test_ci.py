@@ -39,8 +39,8 @@ def test_all_jobs_together_are_test_rest():
     assert {stage.name for stage in ci.to_stages(ci.JOBS)} == {"build", *(stage.name for stage in stages.REST)}
 
 
-def test_without_time_only_the_lint_and_the_cheap_checks_run():
-    assert sorted(chosen(Counter(), 0, budget=-1)) == ["freed-arrays", "lint", "released-surface"]
+def test_without_time_only_the_mandatory_checks_run():
+    assert sorted(chosen(Counter(), 0, budget=-1)) == ["freed-arrays", "lint", "released-manual"]
 
 
 def test_a_shared_build_is_paid_for_once():

@@ -11,15 +11,15 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from fnmatch import fnmatchcase
 from typing import NamedTuple
 
-ALWAYS = ("lint", "released-surface", "freed-arrays")
+ALWAYS = ("lint", "released-manual", "freed-arrays")
 #: The stages of each share, together if they need the same build. With three shares, six runs
 #: cover all of them even if every second run repeats its predecessor's.
 SHARES = (
-    ("checked-swift", "langchain"),
-    ("client-swift", "client-go", "client-java", "client-rust", "round-trips", "released-programs"),
-    ("client-javascript", "fuzz-smoke", "swift-vectors", "spark", "console", "packages", "odms"),
+    ("checked-swift", "langchain", "odms"),
+    ("client-swift", "client-go", "client-java", "client-rust", "round-trips"),
+    ("client-javascript", "fuzz-smoke", "swift-vectors", "spark", "console", "packages"),
 )
-#: End-to-end files go to these by hash; the checked build fills the first share by itself.
+#: End-to-end files go to these by hash; the checked build fills most of the first share.
 FILE_SHARES = (1, 2)
 #: The commits of one push are assumed to span at most this long.
 PUSH_SECONDS = 3 * 3600

@@ -23,7 +23,7 @@ COMMANDS = {
 #: Names for several stages.
 GROUPS = {
     "e2e": ("end-to-end-core", "end-to-end", "exclusive"),
-    "released": ("released-data", "released-surface", "released-programs"),
+    "released": ("released-data", "released-manual"),
     "swift-debug": ("checked-swift",),
 }
 

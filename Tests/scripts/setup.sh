@@ -73,7 +73,7 @@ group_launcher() { environment .venv-e2e Tests/e2e/requirements-core.txt; }
 group_python_client() { environment .venv-clients-python clients/python/requirements-test.txt; }
 
 # `make test-all`.
-group_all() { for group in test lint browser released_programs spark odms langchain debian; do "group_$group"; done; }
+group_all() { for group in test lint browser released_manual spark odms langchain debian; do "group_$group"; done; }
 
 group_e2e() {
     environment .venv-e2e Tests/e2e/requirements-core.txt
@@ -147,12 +147,11 @@ group_clients() {
     [ -z "${NEXA_SOAK:-}" ] || want_packages go-staticcheck
 }
 
-group_released_surface() {
-    group_launcher
-    environment .venv-e2e Tests/Released/requirements-surface.txt
+group_released_manual() {
+    for group in test clients; do "group_$group"; done
+    want curl command -v curl
+    environment .venv-e2e Tests/Released/requirements.txt
 }
-
-group_released_programs() { for group in clients released_surface; do "group_$group"; done; }
 
 group_round_trips() { for group in python_client clients browser; do "group_$group"; done; }
 

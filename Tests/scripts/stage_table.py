@@ -10,8 +10,8 @@ SLOTS = min(CORES + 1, 8)
 ROOT = Path(__file__).resolve().parents[2]
 SWIFT_TESTS = ".build/release/nexadbPackageTests.xctest"
 #: These examine the release build itself, or run programs that only it has.
-RELEASE_ONLY = {"freed-arrays", "packages", "released-programs", "round-trips"}
-NEED_SWIFT_CLIENT = {"client-swift", "released-programs", "round-trips"}
+RELEASE_ONLY = {"freed-arrays", "packages", "round-trips"}
+NEED_SWIFT_CLIENT = {"client-swift", "round-trips"}
 
 
 @dataclass(frozen=True)
@@ -99,8 +99,8 @@ REST = [
     Stage("odms", ("clients/python/test-odms.sh",), setup="odms"),
     Stage("langchain", ("clients/python/test-langchain.sh",), setup="langchain"),
     Stage("console", ("Tests/console/run.sh",), setup="console", programs=("chromium",)),
-    Stage("released-programs", ("Tests/Released/check.sh", "programs"),
-          ("build", "client-go-build", "client-java-build", "client-rust-build"), "released_programs", ("npm",)),
+    Stage("released-manual", ("Tests/Released/check.sh", "manual"), setup="released_manual",
+          programs=("npm", "go", "javac", "cargo", "curl")),
     Stage("round-trips", ("Tests/roundtrip/run.sh",),
           ("build", "client-go-build", "client-java-build", "client-rust-build"), "round_trips", ("node", "chromium")),
     Stage("client-javascript", ("clients/javascript/test.sh",), setup="javascript",
@@ -108,7 +108,6 @@ REST = [
     Stage("packages", ("Tests/packages/quick.sh",), setup="debian", programs=("dh", "lintian")),
     Stage("freed-arrays", ("Tests/scripts/freed_arrays.py", ".build/release/nexadb"),
           programs=("x86_64-linux-gnu-objdump",)),
-    Stage("released-surface", ("Tests/Released/check.sh", "surface"), setup="released_surface"),
     Stage("swift-vectors", swift("--filter", VECTOR_SUITES)),
     Stage("client-swift", swift("--filter", CLIENT_TESTS, "--skip", "RoundTripDriver")),
     Stage("exclusive", ("Tests/e2e/run.sh", "--exclusive", "--junit-xml=.build/test-logs/exclusive.xml"), setup="e2e", slots=SLOTS),
@@ -132,9 +131,7 @@ def build_command(plan: Collection[Stage], has_node: bool) -> tuple[str, ...]:
     names = {stage.name for stage in plan}
     has_swift_tests = any(SWIFT_TESTS in stage.command for stage in plan)
     if names & NEED_SWIFT_CLIENT and (has_swift_tests or "round-trips" in names):
-        return ("env", "NEXA_BENCHMARKS=1", "NEXA_RELEASED_PROGRAMS=1", *BUILD_TESTS)
-    if "released-programs" in names:
-        return ("env", "NEXA_RELEASED_PROGRAMS=1", "Tests/scripts/release.sh", "build")
+        return ("env", "NEXA_BENCHMARKS=1", *BUILD_TESTS)
     if has_swift_tests:
         return ("env", "NEXA_WITHOUT_CLIENT=1", *BUILD_TESTS)
     return ("true",) if has_node else BUILD_NODE
