@@ -30,7 +30,7 @@ SMALL = ("--memory", "16MiB", "--threads", "1", "--workers", "2", "--scrub-inter
 # Their `for` must outlast a restart, which on the faster clock depends on the machine's load.
 # test_alert_rules.py tests those durations.
 TRANSIENT = "NexaDBNodeDown|NexaDBNoLeader|NexaDBMultipleLeaders|NexaDBFollowerDisconnected|NexaDBCoordinatorUnreachable"
-# Released names cannot change.
+# Renaming these would only break dashboards.
 NANOSECONDS = ["nexadb_engine_log_nanoseconds_total", "nexadb_engine_write_delay_nanoseconds_total",
                "nexadb_engine_write_stall_nanoseconds_total"]
 
