@@ -8,19 +8,28 @@ import NexaSystem
 import NexaWire
 
 extension Executor {
-    /// Calls the handler, and again if a rename has overtaken it. A write notices that under its
-    /// latches, and fails with NO_SUCH_COLLECTION.
+    /// A write that this many drops or renames have overtaken fails.
+    private static let attemptCountMax: Int = 8
+
+    /// Calls the handler, and again if a drop or a rename has overtaken it. A write notices that
+    /// where its LSN is assigned (`Collection.checkName`), and a read afterwards.
     @inline(__always)
     func dispatch(
         _ call: inout Call, _ payload: UnsafeRawBufferPointer, _ session: inout Session, _ principal: Principal?,
         _ output: OutputBytes
     ) throws(DocumentError) -> Outcome {
         let start: Int = output.byteCount
+        var attemptCount: Int = 0
+        defer { worker.resolvedAt = .max }
         while true {
+            worker.resolvedAt = catalog.version
             do throws(DocumentError) {
                 let outcome: Outcome = try handle(&call, payload, &session, principal, output)
                 if catalog.renameLSN == worker.settledRenameLSN || messages.isWrite(call.type) { return outcome }
                 guard try hasMissedRename(&call) else { return outcome }
+            } catch  where error.isStaleName && call.transaction == nil {
+                attemptCount += 1
+                try prepareToResolveAgain(after: attemptCount)
             } catch {
                 guard error.code == .noSuchCollection, catalog.renameLSN != worker.settledRenameLSN, try hasMissedRename(&call)
                 else { throw error }
@@ -28,6 +37,18 @@ extension Executor {
             output.truncate(to: start)
             collectionID = 0
         }
+    }
+
+    /// Waits until the view of the catalog shows the change that has overtaken a write.
+    @inline(never)
+    private func prepareToResolveAgain(after attemptCount: Int) throws(DocumentError) {
+        guard mayBlock else { throw .mustOffload }
+        guard attemptCount < Self.attemptCountMax else {
+            throw DocumentError(
+                .conflict,
+                "Nothing was written: a collection of the request was renamed or dropped during each of \(attemptCount) attempts")
+        }
+        catalog.waitForChange()
     }
 
     /// Whether the last request has to be executed again, because it may have found its collection

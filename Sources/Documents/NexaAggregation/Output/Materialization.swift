@@ -23,9 +23,8 @@ package final class Materialization {
 
     private let destination: Destination
     private let database: String
-    /// The collection that it reads, and `Catalog.databaseRenameCount` at its start; nil if a rename
-    /// came between its snapshot and that.
-    private let input: (collection: Collection?, renameCount: Int?)
+    /// The collection that it reads, with `Catalog.version` and `databaseChangeCount` at its start.
+    private let input: (collection: Collection?, version: UInt64, changeCount: Int)
     private let options: WriteOptions
     private let merge: MergeOperations?
     private let origins: RowOrigins?
@@ -52,8 +51,7 @@ package final class Materialization {
     package init(_ worker: DocumentWorker, _ collection: Collection?, _ spec: AggregateSpec, _ options: WriteOptions)
         throws(DocumentError)
     {
-        let renameCount: Int = worker.store.catalog.databaseRenameCount
-        input = (collection, collection?.database == spec.database ? renameCount : nil)
+        input = (collection, min(worker.resolvedAt, worker.store.catalog.version), worker.store.catalog.databaseChangeCount)
         rows = try Aggregation(worker, collection, spec)
         guard let destination = rows.destination else {
             throw DocumentError(
@@ -63,6 +61,9 @@ package final class Materialization {
         try spec.authorize?(name, destination.merge == nil ? .replace : .merge)
         (self.destination, self.options, database, lsn) = (destination, options, spec.database, rows.lsn)
         let existing: Collection? = worker.store.catalog.view.collection(database: database, name: destination.collection)
+        // The input and the target are from one state of the catalog.
+        try collection?.checkName(resolvedAt: worker.resolvedAt)
+        try existing?.checkName(resolvedAt: worker.resolvedAt)
         if destination.merge == nil { try StagingCollection.check(existing, destination) } else { self.collection = existing }
         merge = destination.merge == nil ? nil : try MergeOperations(destination, existing, worker.store, rows.work)
         let isInPlace = destination.merge == nil && existing != nil && existing?.id == collection?.id
@@ -99,13 +100,13 @@ package final class Materialization {
         return isInputOver
     }
 
-    /// The target is known by name. After a rename of the database, that name would put the rows into
-    /// another one.
+    /// The target is known by name. After a rename or a drop of the database, that name would put the
+    /// rows into another one.
     private func checkDatabase(_ catalog: Catalog) throws(DocumentError) {
-        guard catalog.databaseRenameCount != input.renameCount else { return }
-        guard input.collection?.database ?? database != database else { return }
+        guard catalog.databaseChangeCount != input.changeCount, input.collection?.hasLostName(since: input.version) ?? true
+        else { return }
         throw DocumentError(
-            .conflict, "The database '\(database)' was renamed while \(isReplacing ? "$out" : "$merge") was running",
+            .conflict, "The database '\(database)' was renamed or dropped while \(isReplacing ? "$out" : "$merge") was running",
             details: [.init("database", .string(database))])
     }
 

@@ -79,12 +79,15 @@ struct StagingCollection {
         return cause
     }
 
-    /// Another `$out` may have dropped it already.
+    /// Another `$out` may have dropped it already, and its database may be renamed meanwhile.
     private static func drop(_ collection: Collection, _ catalog: Catalog, _ durability: Durability) throws(DocumentError) {
-        do throws(DocumentError) {
-            _ = try catalog.dropCollection(database: collection.database, name: collection.name, durability: durability)
-        } catch {
-            guard error.code == .noSuchCollection else { throw error }
+        while !collection.isDropped {
+            do throws(DocumentError) {
+                _ = try catalog.dropCollection(database: collection.database, name: collection.name, durability: durability)
+                return
+            } catch {
+                guard error.code == .noSuchCollection else { throw error }
+            }
         }
     }
 

@@ -11,6 +11,8 @@ package struct DocumentError: Error, Sendable {
     package var details: [MessagePackValue.Entry]
     /// Set if the operation has not failed, but has to be repeated. A client never receives this.
     package private(set) var deferral: Deferral?
+    /// The catalog has changed since the write resolved its names, so it may succeed with the new one.
+    package var isStaleName: Bool = false
 
     package enum Deferral: Sendable {
         /// It would block this thread or keep it busy for long: repeat it at once in a thread pool.

@@ -97,9 +97,8 @@ extension BatchWriter {
         }
     }
 
-    /// Whether no collection was dropped, and nothing is stored under every `step`th key.
+    /// Whether nothing is stored under every `step`th key.
     private func keysAreFree(step: Int) throws(DocumentError) -> Bool {
-        if scratch.plan.collections.contains(where: \.isDropped) { return false }
         if try rangeIsFree() { return true }
         for start in stride(from: 0, to: scratch.plan.items.count, by: step * Self.probedCountMax) {
             let places = stride(from: start, to: min(start + step * Self.probedCountMax, scratch.plan.items.count), by: step)

@@ -46,7 +46,7 @@ package struct BatchWriter {
         try planItems(request, &failures)
         try worker.awaitIndexJobs(of: scratch.plan.collections, request.options)
         var hashes: [UInt64] = scratch.plan.latchedHashes
-        // A drop waits only for writers that hold a latch.
+        // Drops and renames wait only for writers that hold a latch.
         if hashes.isEmpty, let channel = request.channel { hashes = [channel.key.withUnsafeBytes(DocumentWorker.hash)] }
         // The wait for the latches may outlast a flush.
         if worker.budget.isLarge { worker.reader.release() }
@@ -72,7 +72,7 @@ package struct BatchWriter {
             try sealNewDocuments()
         }
         let lsn = try worker.withLatches(hashes, request.options) { () throws(DocumentError) -> LSN in
-            try request.channel?.checkCollections()
+            for collection in scratch.plan.collections { try collection.checkName(resolvedAt: worker.resolvedAt) }
             if isPrepared, !worker.changes.isEmpty, indexVersion == worker.store.catalog.indexVersion, try preparedKeysAreFree() {
                 return try worker.commitWrites(request.options)
             }
@@ -301,7 +301,6 @@ package struct BatchWriter {
 
     private func apply(_ item: BatchItem, _ guards: inout BatchGuard) throws(DocumentError) {
         let collection = scratch.plan.collections[item.collection]
-        if collection.isDropped { throw DocumentWorker.dropped(collection) }
         if let dimensions = item.undeclaredDimensions,
             let expected = collection.vectorDimensions ?? scratch.plan.firstDimensions(of: item.collection),
             expected != dimensions

@@ -12,13 +12,14 @@ extension Catalog {
 
     /// Creates an index, or returns the one with this name and definition, unless its build has
     /// failed. CONFLICT if the name belongs to another definition, or the definition to another
-    /// name.
+    /// name. `resolved` is the collection that the caller has found under `name`, if it has looked.
     package func createIndex(
-        _ definition: some CatalogIndexDefinition, database: String, collection name: String, durability: Durability = .disk,
-        note: OperationNote? = nil
+        _ definition: some CatalogIndexDefinition, database: String, collection name: String, resolved: Collection? = nil,
+        durability: Durability = .disk, note: OperationNote? = nil
     ) throws(DocumentError) -> (index: any CatalogIndex, isNew: Bool, lsn: LSN) {
         changes.lock()
         defer { changes.unlock() }
+        if let resolved, resolved !== view.collection(database: database, name: name) { throw .staleName(of: resolved) }
         let collection = try existing(CollectionName(database: database, collection: name))
         if let (known, relation) = try Self.find(definition, among: collection.indexes) {
             if relation == .equivalent, known.isKept { return (known, false, view.lsn) }

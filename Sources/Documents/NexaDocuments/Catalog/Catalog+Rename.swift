@@ -26,8 +26,8 @@ extension Catalog {
     @inline(__always)
     package var renameLSN: LSN { lastRename.load(ordering: .acquiring) }
 
-    /// Grows when this node, as the leader, has renamed a database, before any later change of the catalog.
-    package var databaseRenameCount: Int { databaseRenames.load(ordering: .sequentiallyConsistent) }
+    /// Grows when this node, as the leader, has renamed or dropped a database, before any later change of the catalog.
+    package var databaseChangeCount: Int { databaseChanges.load(ordering: .sequentiallyConsistent) }
 
     /// Blocks while a rename is being applied.
     package func waitForRename() { if renameLSN == .max { changes.withLock {} } }
@@ -77,7 +77,7 @@ extension Catalog {
         }
         changes.lock()
         defer { changes.unlock() }
-        defer { databaseRenames.add(1, ordering: .sequentiallyConsistent) }
+        defer { databaseChanges.add(1, ordering: .sequentiallyConsistent) }
         let before: CatalogView = view
         func moves(from database: String, to other: String) throws(DocumentError) -> [Move] {
             guard let collections = before.collections(of: database) else { throw Self.noSuchDatabase(database) }
@@ -119,6 +119,7 @@ extension Catalog {
     func rename(_ collection: Collection, to name: CollectionName, in table: inout CollectionTable, at lsn: LSN) {
         noteFormerName(of: collection, until: lsn)
         table.remove(collection)
+        collection.loseName(at: version)
         collection.setName(name, at: lsn)
         table.put(collection)
     }

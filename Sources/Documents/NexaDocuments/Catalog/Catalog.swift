@@ -39,7 +39,7 @@ package final class Catalog: Sendable {
     private let indexVersionCounter = Atomic<UInt64>(1)
     /// See `renameLSN`.
     let lastRename = Atomic<LSN>(0)
-    let databaseRenames = Atomic<Int>(0)
+    let databaseChanges = Atomic<Int>(0)
     let hasClosed = Atomic<Bool>(false)
     let formerNames = FormerNames()
     /// `formerNames` has all drops and renames after this LSN.
@@ -112,6 +112,7 @@ package final class Catalog: Sendable {
         changes.lock()
         defer { changes.unlock() }
         guard let collections = view.collections(of: name) else { throw Self.noSuchDatabase(name) }
+        defer { databaseChanges.add(1, ordering: .sequentiallyConsistent) }
         var rest = collections[...]
         let withChannels: Set<UInt32> = try ChannelScan(engine).idsWithChannels(among: rest)
         while true {

@@ -11,8 +11,9 @@ import Synchronization
 ///
 ///     [ u32 BE collection id ][ key of the document, 1 to 1,024 bytes ]
 ///
-/// Invariant: a drop commits and sets `isDropped` under all key latches, and writers check it under a latch, so that no document
-/// can be written after the range delete (see `Catalog.drop`).
+/// Invariant: drops and renames commit and update `lostNameAt` under all key latches, and writers
+/// call `checkName` under a latch. No document is therefore written after the range delete, and no
+/// request commits under a name that has come to mean another collection.
 package final class Collection: Sendable {
     package static let prefixByteCount = 4
 
@@ -65,7 +66,8 @@ package final class Collection: Sendable {
     private let logsImages = Atomic<Bool>(false)
     /// 0: none declared yet.
     private let dimensions: Atomic<Int>
-    private let dropped = Atomic<Bool>(false)
+    /// The last `Catalog.version` in which it had another name; 0: none; `max`: it is dropped.
+    private let lostNameAt = Atomic<UInt64>(0)
     private let isIndexed = Atomic<Bool>(false)
     private let isMaintained = Atomic<Bool>(false)
     private let isDelegated = Atomic<Bool>(false)
@@ -151,7 +153,18 @@ package final class Collection: Sendable {
     }
 
     /// Whether the collection was dropped. A handle outlives its collection; nothing can be written through it then.
-    package var isDropped: Bool { dropped.load(ordering: .acquiring) }
+    package var isDropped: Bool { hasLostName(since: .max) }
+
+    /// Whether it was dropped, or renamed after `Catalog.version` had the given value.
+    @inline(__always)
+    package func hasLostName(since version: UInt64) -> Bool { lostNameAt.load(ordering: .acquiring) >= version }
+
+    /// Throws `DocumentError.staleName` if a name that was resolved to this collection at `version`
+    /// may no longer mean it. The result is final under a key latch or the catalog's lock.
+    @inline(__always)
+    package func checkName(resolvedAt version: UInt64) throws(DocumentError) {
+        if hasLostName(since: version) { throw .staleName(of: self) }
+    }
 
     @inline(__always)
     func isNamed(database: UnsafeRawBufferPointer, name: UnsafeRawBufferPointer) -> Bool {
@@ -168,7 +181,10 @@ package final class Collection: Sendable {
         dimensions.store(count, ordering: .releasing)
     }
 
-    func setDropped() { dropped.store(true, ordering: .releasing) }
+    func setDropped() { loseName(at: .max) }
+
+    /// Under the catalog's lock. Not `Atomic.max`, which in Swift 6.3 compares `UInt64`s as signed.
+    func loseName(at version: UInt64) { lostNameAt.store(version, ordering: .releasing) }
 
     /// Whether there are `keptIndexes`.
     @inline(__always)
@@ -222,5 +238,15 @@ package final class Collection: Sendable {
     /// Whether an engine's key is that of a document of the collection.
     func owns(_ engineKey: UnsafeRawBufferPointer) -> Bool {
         engineKey.count > Self.prefixByteCount && UInt32(bigEndian: engineKey.loadUnaligned(as: UInt32.self)) == id
+    }
+}
+
+extension DocumentError {
+    /// NO_SUCH_COLLECTION from a write that a drop or a rename has overtaken.
+    @inline(never)
+    package static func staleName(of collection: Collection) -> DocumentError {
+        var error: DocumentError = Catalog.noSuchCollection(collection.name, database: collection.database)
+        error.isStaleName = true
+        return error
     }
 }

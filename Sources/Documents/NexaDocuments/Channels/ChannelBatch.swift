@@ -54,12 +54,6 @@ final class ChannelCommit {
         (after.sequence, after.fingerprint, after.offset) = (batch.sequence, fingerprint, batch.offset)
     }
 
-    /// Under a latch, which a drop waits for.
-    func checkCollections() throws(DocumentError) {
-        if collection.isDropped { throw ChannelWriter.fenced(batch.name) }
-        if let deadLetters, deadLetters.isDropped { throw DocumentWorker.dropped(deadLetters) }
-    }
-
     /// `errors` are in the order of their items.
     func add(_ errors: [BatchItemError], to worker: DocumentWorker, _ options: WriteOptions) throws(DocumentError) {
         var (walk, index): (ElementWalk, Int) = (ElementWalk(items), 0)

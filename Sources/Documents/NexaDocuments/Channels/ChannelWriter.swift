@@ -123,7 +123,7 @@ package struct ChannelWriter {
         }
         catalog.changes.lock()
         defer { catalog.changes.unlock() }
-        if collection.isDropped { throw DocumentWorker.dropped(collection) }
+        try collection.checkName(resolvedAt: worker.resolvedAt)
         return try DocumentError.mapping { () throws(StorageError) in
             try worker.engine.commit(batch, durability: options.durability)
         }

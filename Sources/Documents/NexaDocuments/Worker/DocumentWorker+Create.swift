@@ -80,7 +80,7 @@ extension DocumentWorker {
     private func checkIsNew(
         _ engineKey: UnsafeRawBufferPointer, _ hash: UInt64, in collection: Collection, _ options: WriteOptions
     ) throws(DocumentError) {
-        if collection.isDropped { throw Self.dropped(collection) }
+        try collection.checkName(resolvedAt: resolvedAt)
         if try exists(engineKey, hash: hash, in: collection, mayBlock: options.mayBlock, transaction: options.transaction) {
             throw Self.duplicate(Self.documentKey(engineKey), collection)
         }
@@ -122,7 +122,7 @@ extension DocumentWorker {
         if let note { IdempotentWriter(self).record(note, outcome: .none, at: microseconds, options) }
         @inline(__always)
         func deleteLatched() throws(DocumentError) -> LSN? {
-            if collection.isDropped { throw Self.dropped(collection) }
+            try collection.checkName(resolvedAt: resolvedAt)
             let (mayBlock, transaction) = (options.mayBlock, options.transaction)
             let found = try stored(engineKey, hash: hash, at: .max, mayBlock: mayBlock, transaction: transaction)
             guard let stored = try present(found, engineKey, in: collection, mayBlock: mayBlock, transaction: transaction) else {

@@ -57,7 +57,7 @@ extension DocumentWorker {
     private func putMerged(
         _ engineKey: UnsafeRawBufferPointer, _ hash: UInt64, of collection: Collection, _ options: WriteOptions
     ) throws(DocumentError) -> (place: Range<Int>, isNew: Bool)? {
-        if collection.isDropped { throw Self.dropped(collection) }
+        try collection.checkName(resolvedAt: resolvedAt)
         let stored = try present(
             stored(engineKey, hash: hash, at: .max, mayBlock: options.mayBlock, transaction: options.transaction), engineKey,
             in: collection,

@@ -34,6 +34,9 @@ package final class DocumentWorker {
     private var collections = CollectionCache()
     /// Renames up to this LSN were visible before the current request began.
     package var settledRenameLSN: LSN = 0
+    /// `Catalog.version` before the current request resolved its first name; see `Collection.checkName`.
+    /// `max` for work that commits in steps, which stays with its collections through a rename.
+    package var resolvedAt: UInt64 = .max
     package let prefetcher: Prefetcher
     /// A large batch was committed under the latches that this worker holds.
     private var hasBulkCommit = false

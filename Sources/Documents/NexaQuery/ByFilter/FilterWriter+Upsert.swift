@@ -56,7 +56,7 @@ extension FilterWriter {
             try worker.declareVectors(dimensions, in: request.collection, spec.options)
         }
         return try worker.withLatch(DocumentWorker.hash(engineKey), spec.options) { () throws(DocumentError) -> LSN? in
-            if request.collection.isDropped { throw DocumentWorker.dropped(request.collection) }
+            try request.collection.checkName(resolvedAt: worker.resolvedAt)
             if let stored = try worker.present(
                 worker.stored(engineKey, at: .max, mayBlock: true, transaction: request.transaction), engineKey,
                 in: request.collection, mayBlock: true, transaction: request.transaction)

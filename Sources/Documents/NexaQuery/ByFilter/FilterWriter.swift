@@ -129,7 +129,7 @@ package struct FilterWriter {
     private func apply(
         _ request: FilterChange, _ found: FoundKeys, _ count: Int, _ progress: inout FilterChangeProgress
     ) throws(DocumentError) -> Int {
-        if request.collection.isDropped { throw DocumentWorker.dropped(request.collection) }
+        try request.collection.checkName(resolvedAt: worker.resolvedAt)
         worker.changes.removeAll()
         var appliedCount = 0
         while appliedCount < count, worker.changes.batch.byteCount < Self.batchByteCountMax {

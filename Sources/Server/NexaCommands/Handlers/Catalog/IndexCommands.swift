@@ -40,11 +40,12 @@ struct IndexCommands: RequestHandler {
         let (names, durability) = (fields.requestedNames(session), try fields.catalogDurability(node))
         guard let collection = found else { throw Catalog.noSuchCollection(names.collection, database: names.database) }
         let lsn = try IdempotentWriter(worker).changeCatalog(
-            .createIndex, database: collection.database, collection: collection.name, index: definition.name,
+            .createIndex, database: names.database, collection: names.collection, index: definition.name,
             operation: operation, durability: durability
         ) { note throws(DocumentError) in
             try catalog.createIndex(
-                definition, database: collection.database, collection: collection.name, durability: durability, note: note
+                definition, database: names.database, collection: names.collection, resolved: collection,
+                durability: durability, note: note
             ).lsn
         }
         guard !collection.isDropped, let index = collection.index(named: definition.name) else {
