@@ -130,3 +130,43 @@ def test_the_load_generator_names_its_writes_and_the_node_tells_what_it_remember
 
 def remembered_bytes(node) -> int:
     return int(metric(node, "nexadb_op_id_newest_bytes"))
+
+
+def test_a_retried_update_returns_the_version_that_it_stored(make_node):
+    node = make_node("node")
+    node.start()
+    take = {"collection": "counters", "key": "invoice", "updates": {"$inc": {"n": 1}}, "upsert": True, "rev": True}
+    with node.wire() as link:
+        link.connect(dialect="plain")
+        first = link.ok(wire.UPDATE, take, op_id=bytes(24))
+        assert (first["n"], link.ok(wire.UPDATE, take)["n"]) == (1, 2)
+        assert link.ok(wire.UPDATE, take, op_id=bytes(24)) == first
+        link.ok(wire.COMPACT)
+    node.kill()
+    node.start()
+    with node.wire() as link:
+        link.connect(dialect="plain")
+        assert link.ok(wire.UPDATE, take, op_id=bytes(24)) == first
+        link.ok(wire.RENAME_COLLECTION, collection="counters", to="old")
+        assert link.ok(wire.UPDATE, take, op_id=bytes(24)) == first
+        assert link.ok(wire.READ, collection="old", key="invoice")["n"] == 2
+
+
+def test_a_retried_update_fails_if_its_version_has_left_the_log(make_node):
+    node = make_node("node", "--change-log-bytes", "0", "--memory", "64MiB", "--durability", "os")
+    node.start()
+    take = {"collection": "counters", "key": "invoice", "updates": {"$inc": {"n": 1}}, "upsert": True}
+    with node.wire() as link:
+        link.connect(dialect="plain")
+        first = link.ok(wire.UPDATE, take, op_id=bytes(24))
+        link.ok(wire.UPDATE, take)
+
+        def retry_after_more_writes():
+            link.ok(wire.UPDATE, collection="filler", key="k", updates={"pad": os.urandom(2 << 20)}, upsert=True)
+            response = link.ask(wire.UPDATE, {**take, "op_id": bytes(24)})
+            return response.value != first and response
+
+        lost = wait_until(retry_after_more_writes, "the end of the log's retention")
+        assert (lost.code, lost.value["applied"]) == ("HISTORY_LOST", True)
+        assert link.ok(wire.UPDATE, {**take, "return": "id"}, op_id=bytes(24)) == "invoice"
+        assert link.ok(wire.READ, collection="counters", key="invoice")["n"] == 2

@@ -33,21 +33,17 @@ struct RepeatTests {
         #expect(try test.read("k", in: things) == nil)
     }
 
-    @Test func anUpdateIsMergedOnceAndItsRepeatShowsTheDocumentOfNow() throws {
+    @Test func anUpdateIsMergedOnceAndItsRepeatShowsWhatItStored() throws {
         let test = try TestStore()
         let things = try test.collection()
         try test.create(["_id": "k"], in: things)
         let first = try #require(try test.worker.update("k", ["n": 1], in: things, as: operationBytes(1)))
         #expect(try test.worker.update("k", ["n": 1], in: things, as: operationBytes(1)) == first)
-        let changed = try test.update("k", ["n": 2], in: things)
-        try test.engine.waitDurable(test.engine.reservedLSN)
-        let second = try #require(try test.worker.update("k", ["n": 1], in: things, as: operationBytes(1)))
-        #expect(second.lsn == first.lsn && second.document == changed)
+        _ = try test.update("k", ["n": 2], in: things)
+        #expect(try test.worker.update("k", ["n": 1], in: things, as: operationBytes(1)) == first)
         #expect(try test.read("k", in: things)?["n"] == 2)
         #expect(try test.delete("k", in: things))
-        try test.engine.waitDurable(test.engine.reservedLSN)
-        let third = try #require(try test.worker.update("k", ["n": 1], in: things, as: operationBytes(1)))
-        #expect(third.isGone && third.lsn == first.lsn && third.key == "k")
+        #expect(try test.worker.update("k", ["n": 1], in: things, as: operationBytes(1)) == first)
         #expect(try test.read("k", in: things) == nil)
     }
 
@@ -191,11 +187,11 @@ struct RepeatTests {
         let test = try TestStore()
         let things = try test.collection("things")
         let first = try test.worker.create(["n": 1], in: things, as: operationBytes(1))
-        _ = try test.worker.update(first.key, ["n": 2], in: things, as: operationBytes(2))
+        let updated = try #require(try test.worker.update(first.key, ["n": 2], in: things, as: operationBytes(2)))
         _ = try test.store.catalog.dropCollection(database: "default", name: "things")
         let left = Collection.dropped(database: "default", name: "things")
         #expect(try test.worker.create(["n": 1], in: left, as: operationBytes(1)) == first)
-        #expect(try test.worker.update(first.key, ["n": 2], in: left, as: operationBytes(2))?.isGone == true)
+        #expect(try test.worker.update(first.key, ["n": 2], in: left, as: operationBytes(2)) == updated)
         for number in 3...4 {
             let error = errorOf { _ = try test.worker.create(["_id": "c"], in: left, as: operationBytes(number)) }
             #expect(error?.code == .noSuchCollection)

@@ -72,10 +72,11 @@ struct LargePayloadTests {
             _ = try client.call(.create, ["collection": "c", "data": Self.document("k", byteCount: 40_000)])
             let more = MessagePackValue.string(String(repeating: "y", count: 40_000))
             let updated = try client.call(.update, ["collection": "c", "key": "k", "updates": ["more": more]])
-            #expect(updated.type == .success && updated.value == ["id": "k", "_id": "k"])
+            #expect(updated.code == "RESULT_TOO_LARGE" && updated["applied"] == true)
             let found = try client.call(
                 .updateByFilter, ["collection": "c", "filters": ["_id": "k"], "updates": ["n": 1], "return": "after"])
-            #expect(found["modified"] == 1 && found["document"] == ["id": "k", "_id": "k"])
+            #expect(found.code == "RESULT_TOO_LARGE" && found["applied"] == true)
+            #expect(try client.call(.count, ["collection": "c", "filters": ["n": 1]])["count"] == 1)
             let read = try client.call(.read, ["collection": "c", "key": "k"])
             #expect(read.code == "RESULT_TOO_LARGE" && read["limit"] == .int(Int64(limit)), "\(read.value)")
             let part = try client.call(.query, ["collection": "c", "filters": ["_id": "k"], "projection": ["more": 1]])

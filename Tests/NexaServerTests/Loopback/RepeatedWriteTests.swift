@@ -102,7 +102,7 @@ import Testing
             #expect(try client.call(.delete, delete)["deleted"] == true)
             #expect(try client.call(.dropCollection, ["collection": "c"]).type == .success)
             #expect(try client.call(.create, create).value == first.value)
-            #expect(try client.call(.update, update).value == ["id": key, "_id": key])
+            #expect(try client.call(.update, update)["n"] == 2)
             #expect(try client.call(.delete, delete)["deleted"] == true)
             #expect(try client.call(.listCollections)["collections"] == [])
             #expect(try client.call(.create, ["collection": "c", "data": ["n": 1], "op_id": operation(4)]).type == .success)

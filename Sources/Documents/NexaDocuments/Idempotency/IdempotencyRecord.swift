@@ -70,14 +70,17 @@ package enum IdempotencyRecord {
 package struct OperationID {
     /// A random client id of 16 bytes, then a counter.
     package static let byteCount = 24
+    /// The key may be followed by a digest that stands for the write's data in its fingerprint. A
+    /// client needs that if it computes the data from a read, because its retry has other data.
+    static let digestByteCount: Int = 8
     package let bytes: UnsafeRawBufferPointer
 
     package init?(_ bytes: UnsafeRawBufferPointer) {
-        guard bytes.count == Self.byteCount else { return nil }
+        guard bytes.count == Self.byteCount || bytes.count == Self.byteCount + Self.digestByteCount else { return nil }
         self.bytes = bytes
     }
 
-    var hash: UInt64 { nexa_xxh3(bytes.baseAddress, bytes.count, 0) }
+    var hash: UInt64 { nexa_xxh3(bytes.baseAddress, Self.byteCount, 0) }
 }
 
 /// A write to record: its `op_id`, and a fingerprint that distinguishes a retry from a different
@@ -95,6 +98,8 @@ package struct OperationNote {
         self.id = id
         self.kind = kind
         let seed = nexa_xxh3(key.baseAddress, key.count, names &+ UInt64(kind.rawValue))
+        let body =
+            id.bytes.count > OperationID.byteCount ? UnsafeRawBufferPointer(rebasing: id.bytes[OperationID.byteCount...]) : body
         fingerprint = nexa_xxh3(body.baseAddress, body.count, seed)
     }
 

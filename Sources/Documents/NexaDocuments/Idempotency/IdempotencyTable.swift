@@ -7,8 +7,9 @@ import Synchronization
 package struct IdempotencyOptions: Sendable {
     /// A record is retained for at least this long, and at most about twice as long.
     package var windowMicroseconds: Int64 = 600_000_000
-    /// The size limit of the table. At the limit the older period is dropped early.
-    package var byteCountMax = 1 << 30
+    /// The size limit of the table. At the limit the older period is dropped early, so a retry within
+    /// the window may be executed again.
+    package var byteCountMax: Int = .max
 
     package init() {}
 }

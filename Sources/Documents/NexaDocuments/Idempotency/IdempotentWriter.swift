@@ -6,7 +6,7 @@ import NexaWire
 /// Idempotent writes: a write with an `op_id` executes once, however often it is retried. A request
 /// that wrote nothing leaves no record, so its retry executes.
 package struct IdempotentWriter {
-    private let worker: DocumentWorker
+    let worker: DocumentWorker
 
     package init(_ worker: DocumentWorker) { self.worker = worker }
 

@@ -20,7 +20,7 @@ extension DocumentWorker {
         return try IdempotentWriter(self).once(note, options) { () throws(DocumentError) in
             try purgingExpired(options) { () throws(DocumentError) in try update(collection, key, updates, options, note) }
         } repeated: { remembered throws(DocumentError) in
-            try repeatedUpdate(remembered, key, in: collection, options)
+            try IdempotentWriter(self).resultOfUpdate(remembered, key, in: collection, options)
         }
     }
 
@@ -88,22 +88,5 @@ extension DocumentWorker {
         return try changes.put(
             engineKey, in: collection, replacing: stored, flags: updateFields.flags(merging: stored.flags), at: now,
             note: updateFields.note, transaction: options.transaction)
-    }
-
-    /// The current document, which is the original request's result unless it has changed since.
-    private func repeatedUpdate(
-        _ remembered: RememberedOperation, _ key: UnsafeRawBufferPointer, in collection: Collection, _ options: WriteOptions
-    ) throws(DocumentError) -> WriteResult {
-        let engineKey = engineKey(collection, key)
-        // Not the newest state, which may include unacknowledged writes that the response does not
-        // wait for.
-        let position = max(engine.visibleLSN, remembered.lsn)
-        if !collection.isDropped,
-            let document = try stored(engineKey, at: position, mayBlock: options.mayBlock, transaction: options.transaction)
-        {
-            return WriteResult(lsn: remembered.lsn, document: document, isNew: false)
-        }
-        let gone = DocumentView(key: Self.documentKey(engineKey), bytes: .none, flags: [], lsn: remembered.lsn)
-        return WriteResult(lsn: remembered.lsn, document: gone, isNew: false, isGone: true)
     }
 }

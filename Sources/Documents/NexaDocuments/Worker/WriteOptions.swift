@@ -57,6 +57,6 @@ package struct WriteResult {
     package let document: DocumentView
     /// False if an existing document was changed.
     package let isNew: Bool
-    /// The write is a repeat, and its document was deleted since: `document` has only its key.
+    /// The write is a retry whose version is neither stored nor in the WAL: `document` has only its key.
     package var isGone = false
 }

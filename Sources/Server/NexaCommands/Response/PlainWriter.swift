@@ -24,7 +24,6 @@ enum PlainWriter {
 
     @inline(__always)
     static func writeStored(_ result: WriteResult, shape: DocumentShape, _ output: OutputBytes) {
-        if result.isGone { return writeID(result.document.key, shape: shape, output) }
         result.document.append(to: output, shape: shape)
     }
 
@@ -53,7 +52,7 @@ enum PlainWriter {
         output.writeString("document")
     }
 
-    /// Stands in for a document that no longer exists, or that exceeds the frame limit.
+    /// Stands in for a document that exceeds the frame limit.
     static func writeID(_ key: Bytes, shape: DocumentShape, _ output: OutputBytes) {
         let names: [StaticString] = shape.contains(.verbatim) ? ["_id"] : ["id", "_id"]
         output.writeMapHeader(names.count)

@@ -68,6 +68,9 @@ struct ResponseWriter {
         }
     }
 
+    /// Whether `writeStored` shows the document, and not only its key.
+    var returnsStored: Bool { dialect == .plain }
+
     /// The response to CREATE and UPDATE.
     @inline(__always)
     func writeStored(

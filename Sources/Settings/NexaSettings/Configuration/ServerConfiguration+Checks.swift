@@ -9,8 +9,8 @@ extension ServerConfiguration {
         if frameByteCountMax.value < 4 << 10 || frameByteCountMax.value > 1 << 30 {
             throw ConfigurationError("max-frame is \(frameByteCountMax.text); it must be between 4KiB and 1GiB")
         }
-        if operationWindow.milliseconds < 1_000 || operationByteCountMax.value < 1 << 20 {
-            throw ConfigurationError("op-id-window must be at least 1s, and op-id-bytes at least 1MiB")
+        if operationWindow.milliseconds < 1_000 || (1..<1 << 20).contains(operationByteCountMax.value) {
+            throw ConfigurationError("op-id-window must be at least 1s, and op-id-bytes 0 or at least 1MiB")
         }
         if memory.value < 16 << 20 { throw ConfigurationError("memory is \(memory.text); at least 16MiB are needed") }
         guard (tlsCertificate == nil) == (tlsKey == nil) else {

@@ -141,8 +141,8 @@ package struct ServerConfiguration: Equatable, Sendable {
     package var operationWindow: TimeLimit = .seconds(600)
     @Configured(
         .byteCount(
-            "op-id-bytes", "size limit of the idempotency table; when full, the older half is evicted", \.operationByteCountMax))
-    package var operationByteCountMax: ByteCount = .init(1 << 30)
+            "op-id-bytes", "size limit of the idempotency table, at which op_ids expire early; 0: none", \.operationByteCountMax))
+    package var operationByteCountMax: ByteCount = .init(0)
     @Configured(.byteCount("change-log-bytes", "WAL retained for resuming change streams", \.changeLogByteCount))
     package var changeLogByteCount: ByteCount = .init(256 << 20)
     @Configured(.byteCount("consumer-log-bytes", "maximum WAL retained for a named consumer", \.consumerLogByteCountMax))
@@ -425,7 +425,7 @@ package struct ServerConfiguration: Equatable, Sendable {
     package var idempotencyOptions: IdempotencyOptions {
         var options = IdempotencyOptions()
         options.windowMicroseconds = Int64(operationWindow.milliseconds) * 1_000
-        options.byteCountMax = operationByteCountMax.value
+        if operationByteCountMax.value > 0 { options.byteCountMax = operationByteCountMax.value }
         return options
     }
 

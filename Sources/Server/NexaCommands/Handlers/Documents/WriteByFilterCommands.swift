@@ -165,14 +165,8 @@ struct WriteByFilterCommands: RequestHandler {
         }
         if hasDocument {
             output.writeString("document")
-            let start = output.byteCount
             change.appendDocument(to: output, isInTransaction: call.transaction != nil)
-            if isTooLarge(mark, output) {
-                output.truncate(to: start)
-                (progress.upsertedKey ?? progress.lastKey).withUnsafeBytes {
-                    PlainWriter.writeID($0, shape: session.shape, output)
-                }
-            }
+            if isTooLarge(mark, output) { return withholdDocument(mark, call, session, output) }
         }
         end(mark, session, output)
     }

@@ -55,6 +55,7 @@ struct WriteCommands: RequestHandler {
             respondNotFound(call, lsn: engine.appliedLSN, output)
             return .responded(hold: engine.appliedLSN, commitCount: 0)
         }
+        if result.isGone, shape != nil, session.writer.returnsStored { throw Self.resultLost }
         respondToWrite(result, collection, "Document updated", shape, call, session, output)
         return .responded(hold: result.lsn, commitCount: 1)
     }
@@ -84,6 +85,13 @@ struct WriteCommands: RequestHandler {
         return .responded(hold: lsn, commitCount: 1)
     }
 
+    private static var resultLost: DocumentError {
+        DocumentError(
+            .historyLost,
+            "An earlier attempt has applied this update, but the document that it returned is no longer in the log "
+                + "(change-log-bytes sets the retention)", details: [.init("applied", .bool(true))])
+    }
+
     private func respondToWrite(
         _ result: WriteResult, _ collection: Collection, _ message: StaticString, _ shape: DocumentShape?, _ call: Call,
         _ session: Session, _ output: OutputBytes
@@ -91,9 +99,9 @@ struct WriteCommands: RequestHandler {
         let mark = begin(.success, call, lsn: result.lsn, output)
         if let shape {
             session.writer.writeStored(result, in: collection, message, shape: shape, output)
-            // The write is committed and must not fail now: an oversized document is replaced by
-            // its id.
             if session.writer.limitsDocumentSize, isTooLarge(mark, output) {
+                guard call.type == .create else { return withholdDocument(mark, call, session, output) }
+                // The caller has sent the rest.
                 output.truncate(to: mark.payloadOffset)
                 PlainWriter.writeID(result.document.key, shape: shape, output)
             }
@@ -101,6 +109,19 @@ struct WriteCommands: RequestHandler {
             output.writeID(key: result.document.key)
         }
         end(mark, session, output)
+    }
+}
+
+extension RequestHandler {
+    /// Replaces a response whose document exceeds the frame limit by an error. The write is
+    /// committed, so the error is not thrown: it has to wait for the write concern.
+    @inline(never)
+    func withholdDocument(_ mark: FrameMark, _ call: Call, _ session: Session, _ output: OutputBytes) {
+        var error: DocumentError = .documentTooLarge(node.limits.frameByteCountMax)
+        error.message = "The write was applied, but its result cannot be returned. " + error.message
+        error.details.append(.init("applied", .bool(true)))
+        output.truncate(to: mark.offset)
+        executor.fail(error, session, requestID: call.requestID, into: output)
     }
 }
 
