@@ -10,12 +10,13 @@ import pytest
 from rig.node import ROOT
 
 SCRIPTS = ROOT / "cluster/chart/scripts"
-#: STATES has a letter for each member: Leader, Follower, Alone without a leader, or "-" for down.
+#: STATES has a letter for each member: Leader, Follower, Alone without a leader, Empty, or "-" for down.
 CLUSTER = r"""
 get() {
     local name=${1%%.*}
     [ "$1" != 127.0.0.1 ] || name=$HOSTNAME
     [ "$1" = 127.0.0.1 ] || [ -z "${ISOLATED:-}" ] || return
+    [[ ${STATES:${name##*-}:1}$2 != E/metrics ]] || { printf '\nnexadb_wal_end_lsn 0\nnexadb_up 1\n' && return; }
     [[ ${STATES:${name##*-}:1}$2 =~ ^(L/leader|F/replica.*|[LF]/readyz|[LFA]/metrics)$ ]]
 }
 nexadb() {
@@ -23,14 +24,17 @@ nexadb() {
     for ((n = 0; n < ${#STATES}; n++)); do echo "db-$n  db-$n:6970  follower  2  5  0  5  0.2 s  db-0:6970  yes    ok"; done
     echo "db-6  db-6:6970  follower  2  5  0  5  0.2 s  db-0:6970  no     ok"
 }
-has_service() { false; }
+has_service() { (($1 < ${SERVICES:-0})); }
 await() { "${@:2}"; }
 sleep() { SECONDS=$((SECONDS + 60)); }
 """
 
 
-def run(directory, script, states, *arguments, **variables):
-    text = (SCRIPTS / script).read_text().replace("has_service() {", "unused() {").replace("/proc/1/fd/2", "/dev/null")
+def run(directory, script, states, *arguments, only=None, **variables):
+    """`only` is a function of the script, which is called in place of its commands."""
+    text = (SCRIPTS / script).read_text().replace("/proc/1/fd/2", "/dev/null")
+    if only:
+        text = text[:text.index("\n}\n", text.index(f"{only}() {{"))] + f"\n}}\n{only}\n"
     text = text.replace("/tmp/", f"{directory}/").replace("/tls/", f"{directory}/")
     text = text.replace(". /scripts/common.sh\n", (SCRIPTS / "common.sh").read_text() + CLUSTER)
     env = {"PATH": os.environ["PATH"], "RELEASE": "db", "DOMAIN": "test", "HOSTNAME": "db-2", "STATES": states, **variables}
@@ -75,3 +79,9 @@ def test_a_member_is_ready_when_it_has_caught_up_or_has_never_seen_a_quorum(tmp_
         os.utime(marker, (0, 0 if started == "long ago" else marker.stat().st_mtime + 3600))
     assert (run(tmp_path, "current.sh", states, **variables).returncode == 0) == is_ready
     assert marker.exists() == (started != "caught up" and states[2] in "A-")
+
+
+@pytest.mark.parametrize(("states", "is_new"), [("-EE", True), ("-E-", False), ("-EA", False), ("-EEEE", True), ("-EE--", False), ("-EEEA", False)])
+def test_a_cluster_is_new_only_if_every_other_member_is_empty(tmp_path, states, is_new):
+    ran = run(tmp_path, "start.sh", states, only="is_new_cluster", HOSTNAME="db-0", SERVICES=str(len(states)))
+    assert (ran.returncode == 0) == is_new

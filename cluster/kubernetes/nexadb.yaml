@@ -5,7 +5,7 @@
 # nexadb-N.nexadb:6970.
 #
 # With an empty volume nexadb-0 asks the other members first. It joins their cluster if they have
-# one, and founds a cluster only when a majority of the members belongs to none.
+# one, and founds a cluster only when all of them respond and belong to none.
 apiVersion: v1
 kind: Service
 metadata:

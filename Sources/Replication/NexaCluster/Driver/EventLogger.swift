@@ -85,6 +85,9 @@ struct EventLogger {
         case .busy: "it is busy with another change of its role or log; try again"
         case .notMember: "it is not a member"
         case .newcomer: "it started with an empty disk and has not caught up with a leader yet"
+        case .unconfirmedFounder(let peers):
+            "it has never been in a cluster, and \(peers.map(name).joined(separator: ", ")) may hold the data of one: "
+                + "start every other member with --follow, or found a cluster without them with promote --accept-loss"
         case .notUnanimous(let peers):
             "with a suspended member an election needs all votes, and lacks that of \(peers.map(name).joined(separator: ", "))"
         case .outvoted(let votedEpoch): "a peer has voted for another node in epoch \(votedEpoch)"

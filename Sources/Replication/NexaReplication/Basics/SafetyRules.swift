@@ -82,6 +82,8 @@ package struct SafetyRules: OptionSet, Sendable {
     package static let confirmsReadmission = SafetyRules(rawValue: 1 << 38)
     /// An address that was edited in the `members` setting replaces the stored one.
     package static let adoptsEditedAddresses = SafetyRules(rawValue: 1 << 39)
+    /// A cluster is founded only when every voter has confirmed that it belongs to no other.
+    package static let foundsUnanimously = SafetyRules(rawValue: 1 << 40)
 
     package static let all = SafetyRules(rawValue: .max)
 }

@@ -27,6 +27,10 @@ extension ReplicaNode {
         guard vote.standing != .newcomer || force == .acceptLoss || isTransferTarget else {
             return effects.append(.promotionFailed(.newcomer))
         }
+        // A requested campaign skips the pre-vote, in which the voters confirm a founder.
+        if cause == .requested, force != .acceptLoss, case let unconfirmed = unconfirmedVoters(), !unconfirmed.isEmpty {
+            return effects.append(.promotionFailed(.unconfirmedFounder(unconfirmed)))
+        }
         guard role == .follower || hasAutomaticCampaign, pendingVote == nil, !following.isChangingLog else {
             if hasAutomaticCampaign { become(.follower, into: &effects) }
             return effects.append(.promotionFailed(.busy))

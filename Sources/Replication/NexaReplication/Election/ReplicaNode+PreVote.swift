@@ -141,6 +141,8 @@ extension ReplicaNode {
     }
 
     private func timeoutFailure(of preVote: PreVote) -> PromotionFailure {
+        let unconfirmed = unconfirmedVoters(responded: preVote.supporters)
+        if !unconfirmed.isEmpty { return .unconfirmedFounder(unconfirmed) }
         if setup.hasCoordinator, case .unread = preVote.record { return .refusedByCoordinator("it does not respond") }
         let record: LeadershipRecord? = if case .present(let record) = preVote.record { record } else { nil }
         let quorum = quorum(cause: .startup, force: .none, record: record)
@@ -160,7 +162,8 @@ extension ReplicaNode {
 
     /// A quorum agrees, and no member is left that could still report a leader.
     private func isWon(_ preVote: PreVote) -> Bool {
-        guard let quorum = quorum(for: preVote), isElected(by: preVote.supporters, preVote.provisionalVotes, quorum: quorum)
+        guard let quorum = quorum(for: preVote), isElected(by: preVote.supporters, preVote.provisionalVotes, quorum: quorum),
+            unconfirmedVoters(responded: preVote.supporters).isEmpty
         else { return false }
         return now >= preVote.graceEnd || configuration.members.allSatisfy { $0.id == setup.id || preVote.isSupported(by: $0.id) }
     }

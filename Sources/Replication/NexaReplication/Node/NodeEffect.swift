@@ -42,6 +42,8 @@ package enum PromotionFailure: Equatable, Sendable {
     case notMember
     /// The node started with an empty disk and has not caught up yet.
     case newcomer
+    /// The node would found a cluster, and these voters may hold an existing one.
+    case unconfirmedFounder([NodeID])
     /// Only a unanimous election could succeed, and these voters have not agreed.
     case notUnanimous([NodeID])
     /// A peer has voted for another node in this epoch, which is not below the candidate's.

@@ -3,7 +3,8 @@
 // A member that starts with an empty data directory and no `follow` is either the founder of a new
 // cluster, or a member of an existing one that has lost its disk. It cannot tell which, so the cluster
 // ID that it draws stays tentative until it has written a record. If it hears from a member with the
-// records of another cluster before that, it drops the ID and joins as a newcomer.
+// records of another cluster before that, it drops the ID and joins as a newcomer. A silent voter may
+// be such a member, so the founder's first campaign waits for a pre-vote response from every voter.
 //
 // A node without `members` has nobody to ask, and founds a cluster of one at once. If it has taken
 // the address of a member of another cluster, that cluster's leader fences it with an announcement.
@@ -59,6 +60,13 @@ extension ReplicaNode {
     }
 
     // MARK: - The founder
+
+    /// The voters, except `responded`, that have yet to confirm that the cluster is new. Empty once
+    /// the founder has voted for itself, which only their responses or an operator allow.
+    func unconfirmedVoters(responded: [NodeID] = []) -> [NodeID] {
+        guard vote.standing == .founder, vote.leader == nil, setup.rules.contains(.foundsUnanimously) else { return [] }
+        return configuration.voterIDs.filter { $0 != setup.id && !responded.contains($0) }
+    }
 
     /// The standing of this node once it has voted for another: it is no longer the founder.
     var standingUnderAnother: Standing { vote.standing == .founder ? .member : vote.standing }

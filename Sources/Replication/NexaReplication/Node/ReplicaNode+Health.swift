@@ -23,7 +23,7 @@ extension ReplicaNode {
         switch vote.standing {
         case .member, .suspended: true
         case .newcomer: following.staleness.freshAt != nil
-        case .founder: log.end > 0 || configuration.members.count == 1
+        case .founder: log.end > 0 && vote.leader != nil || configuration.members.count == 1
         }
     }
 }
