@@ -53,6 +53,7 @@ package final class ReplicationState: Sendable {
     /// `ReplicaNode.leaseEnd`, on `BootTime`.
     private let leaseEnd = Atomic<Microseconds>(.max)
     private let failsOver = Atomic<Bool>(false)
+    private let rollsBack: Atomic<Bool>
     /// Why reads are refused; see the bits below.
     private let readRefusals: Atomic<UInt8>
     private let hasOlder = Atomic<Bool>(false)
@@ -71,6 +72,7 @@ package final class ReplicationState: Sendable {
     package init(isClustered: Bool) {
         refusals = Atomic(isClustered ? Self.notLeading : 0)
         readRefusals = Atomic(isClustered ? Self.notCaughtUp : 0)
+        rollsBack = Atomic(isClustered)
         self.isClustered = isClustered
         onNodes = .allocate(capacity: WriteConcern.nodeCountMax + 1)
         for index in 0...WriteConcern.nodeCountMax { (onNodes + index).initialize(to: Atomic(0)) }
@@ -139,6 +141,10 @@ package final class ReplicationState: Sendable {
     /// Whether the members replace a failed leader without an operator.
     @inline(__always)
     package var hasAutomaticFailover: Bool { failsOver.load(ordering: .relaxed) }
+
+    /// `ReplicaNode.mayRollBack`.
+    @inline(__always)
+    package var mayRollBack: Bool { rollsBack.load(ordering: .relaxed) }
 
     /// The upstream has rejected this node with BAD_CLUSTER, and the node has not followed or led since.
     package var isOfAnotherCluster: Bool { readRefusals.load(ordering: .relaxed) & Self.otherCluster != 0 }
@@ -307,6 +313,8 @@ package final class ReplicationState: Sendable {
         leaseEnd.store(end, ordering: .relaxed)
         failsOver.store(hasAutomaticFailover, ordering: .relaxed)
     }
+
+    func publish(mayRollBack: Bool) { rollsBack.store(mayRollBack, ordering: .relaxed) }
 
     /// Returns the previous value.
     @discardableResult

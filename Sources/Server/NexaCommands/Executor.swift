@@ -246,14 +246,13 @@ package final class Executor {
         _ error: DocumentError, _ call: Call, _ session: Session, _ output: OutputBytes, _ concern: inout PendingConcern?
     ) -> Outcome {
         fail(error, session, requestID: call.requestID, into: output)
-        // These errors reveal state that may still be rolled back, such as an existing key or a
-        // newer revision. A retrying client takes them as proof of its write, so they wait like
-        // that write.
-        if error.code == .duplicate || error.code == .conflict {
-            concern = call.concern
-            return .responded(hold: engine.appliedLSN, commitCount: 0)
-        }
-        return .responded(hold: 0, commitCount: 0)
+        guard error.code.mayRevealData else { return .responded(hold: 0, commitCount: 0) }
+        concern = call.concern
+        if concern?.isWrite == false { return .responded(hold: engine.visibleLSN, commitCount: 0) }
+        // A retrying client takes an existing key or a newer revision as proof of its write, so those
+        // errors wait for the WAL even without a concern.
+        let waits: Bool = concern != nil || error.code == .duplicate || error.code == .conflict
+        return .responded(hold: waits ? engine.appliedLSN : 0, commitCount: 0)
     }
 
     /// The database of the request just executed, while its payload is alive.

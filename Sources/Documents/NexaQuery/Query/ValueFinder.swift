@@ -36,6 +36,8 @@ package final class ValueFinder {
     package private(set) var count = 0
     /// The position that is read.
     package var lsn: LSN { snapshot?.lsn ?? 0 }
+    /// After `appendDocuments`: the result is the same at every position from this one up to `lsn`.
+    package private(set) var newestLSN: LSN = 0
 
     package init(_ store: DocumentStore) {
         (engine, clock) = (store.engine, store.clock)
@@ -97,6 +99,7 @@ package final class ValueFinder {
         defer { release() }
         let byteCountMax = output.byteCount + Self.byteCountMax
         let ttlFilter = TTLFilter(of: collection, clock)
+        newestLSN = entries.newestLSN
         output.writeArrayHeader(count)
         if count > 1 {
             documents.begin(count)
@@ -121,6 +124,7 @@ package final class ValueFinder {
             }
             guard let view, output.byteCount + view.bytes.count < byteCountMax, ttlFilter?.includes(view.bytes) ?? true
             else { return false }
+            newestLSN = max(newestLSN, view.lsn)
             view.append(to: output, shape: shape)
         }
         return true

@@ -26,6 +26,8 @@ final class GroupCommit: Sendable {
     private let isPoisoned = Atomic<Bool>(false)
     /// See `Engine.isDiskFull`.
     let isDiskFull = Atomic<Bool>(false)
+    /// See `Engine.requestSync`.
+    let wantedLSN = Atomic<LSN>(0)
     let observers = LogObservers<StorageError?>()
     /// Called before a sync begins.
     let syncObservers = LogObservers<Void>()

@@ -259,6 +259,9 @@ final class BackgroundWorkers: Sendable {
                 wakeFlush()
             }
             let positions = engine.pipeline.positions
+            if engine.log.wantedLSN.load(ordering: .acquiring) > positions.durable {
+                engine.log.syncIfDue(now: MonotonicClock.nanoseconds(), unsyncedLimit: 0)
+            }
             if engine.log.hasWork {
                 quietTicks = 0
                 if wasCalled { delayCommit(engine.log) }

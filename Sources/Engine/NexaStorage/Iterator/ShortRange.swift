@@ -39,6 +39,9 @@ package final class ShortRange {
     private var countMax = 0
     private var lsnMax: LSN = 0
 
+    /// Nothing in the range was written or deleted after this LSN, up to the one that was read.
+    package private(set) var newestLSN: LSN = 0
+
     package init() {}
 
     deinit { memory.deallocate() }
@@ -73,6 +76,8 @@ package final class ShortRange {
         removeAll()
         self.countMax = max(2, countMax)
         lsnMax = lsn
+        // A deletion up to the floor may have left no entry.
+        newestLSN = min(view.floor, lsn)
         guard compareKeys(lower, upper) < 0 else { return true }
         entries.reserveCapacity(min(self.countMax, 64))
         var sourceCount = 0
@@ -178,6 +183,7 @@ package final class ShortRange {
         versionCount = skippedCount > Self.skippedCountMax ? Self.versionCountMax + 1 : versionCount + 1
         if versionCount > Self.versionCountMax { return false }
         if entry.lsn > lsnMax { return true }
+        newestLSN = max(newestLSN, entry.lsn)
         let key = UnsafeRawBufferPointer(start: entry.key, count: Int(entry.key_len))
         if entries.count > firstPlace, compareKeys(self.key(entries[entries.count - 1]), key) == 0 { return true }
         let (keyByteCount, valueByteCount) = (Int(entry.key_len), Int(entry.value_len))

@@ -19,6 +19,15 @@ extension Engine {
     /// seen. After an open, `witnessedLSN` says how far they had been allowed to see.
     package func show(upTo lsn: LSN) { pipeline.positions.show(upTo: lsn) }
 
+    /// Has the records up to `lsn` synced now, even those of durability `os`: other nodes acknowledge
+    /// only what this one has synced. Does not block.
+    package func requestSync(upTo lsn: LSN) {
+        guard lsn > durableLSN else { return }
+        log.wantedLSN.max(lsn, ordering: .releasing)
+        // Records that are not acknowledged yet have a writer, whose group must not be cut short.
+        if acknowledgedLSN > durableLSN { wakeLog() }
+    }
+
     /// The last record that readers may see once it is applied and on disk; `.max`: any.
     package var shownLSN: LSN { pipeline.positions.shown }
 

@@ -39,6 +39,7 @@ final class StatusPublisher {
         let failsOver = replica.role == .leader ? replica.node.hasAutomaticFailover : replica.node.hasElections
         engine.setFlushCeiling(failsOver ? replica.node.log.committed : .max, isStrict: !growsLog)
         replicationState.publish(status)
+        replicationState.publish(mayRollBack: replica.node.mayRollBack)
         publishOlderNode()
         replicationState.clock.publish(replica.node.clockBounds)
         replicationState.publish(leaseEnd: replica.node.leaseEnd, hasAutomaticFailover: replica.node.hasAutomaticFailover)

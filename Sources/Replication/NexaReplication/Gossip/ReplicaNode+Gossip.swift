@@ -28,6 +28,7 @@ extension ReplicaNode {
         guard following.phase == .streaming, topology.epoch == following.epoch else { return }
         let hint = LeaderHint(node: topology.leader, address: topology.leaderAddress, epoch: topology.epoch)
         leader = hint
+        leaderHasManualFailover = topology.hasManualFailover
         // An older upstream sends its own configuration, which may consist of itself.
         if topology.members.contains(where: { $0.id == topology.leader }) { learnedMembers = topology.members }
         if let timestamps = topology.timestamps {
@@ -51,6 +52,7 @@ extension ReplicaNode {
             members: clusterMembers, commitQuorum: configuration.commitQuorum)
         topology.nodes = [ownReport] + directory.reports(at: now).prefix(NodeDirectory.entryCountMax)
         topology.timestamps = link.timestamps(at: now)
+        topology.hasManualFailover = !mayRollBack
         return topology
     }
 

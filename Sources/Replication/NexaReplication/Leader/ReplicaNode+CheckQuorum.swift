@@ -15,6 +15,13 @@ extension ReplicaNode {
         return hasAutomaticFailover(leading)
     }
 
+    /// Whether an election may discard this node's uncommitted records. A follower's own settings do
+    /// not tell, so it assumes that they can unless the leader has reported otherwise.
+    package var mayRollBack: Bool {
+        guard case .leader(let leading) = state else { return hasElections || !leaderHasManualFailover }
+        return hasAutomaticFailover(leading)
+    }
+
     func hasAutomaticFailover(_ leading: LeaderState) -> Bool {
         hasElections || (leading.hasElectableFollower && allowsElections)
     }

@@ -92,6 +92,8 @@ package struct Topology: Equatable, Sendable {
     package var nodes: [NodeReport] = []
     /// Nil from a version without gossip.
     package var timestamps: Timestamps?
+    /// Only an operator replaces the leader.
+    package var hasManualFailover: Bool = false
 
     package init(epoch: Epoch, leader: NodeID, leaderAddress: String, version: UInt64, members: [Member], commitQuorum: Int) {
         self.epoch = epoch
@@ -108,6 +110,7 @@ package struct Topology: Equatable, Sendable {
             ("version", .number(version)), ("members", .array(members.map(\.value))), ("commit_quorum", .number(commitQuorum)),
             ("nodes", nodes.isEmpty ? nil : .array(nodes.map(\.value))), ("sent_at", timestamps.map { .number($0.sentAt) }),
             ("echo", timestamps.map { .number($0.echo) }), ("held_us", timestamps.map { .number($0.held) }),
+            ("manual_failover", hasManualFailover ? .bool(true) : nil),
         ])
     }
 
@@ -119,6 +122,7 @@ package struct Topology: Equatable, Sendable {
         members = try fields.members()
         commitQuorum = try fields.int("commit_quorum", default: 1, max: ClusterConfiguration.memberCountMax)
         nodes = try fields.reports()
+        hasManualFailover = try fields.flag("manual_failover")
         guard let sentAt = try fields.time("sent_at") else { return }
         timestamps = Timestamps(
             sentAt: Microseconds(sentAt), echo: Microseconds(try fields.time("echo") ?? 0),

@@ -103,6 +103,8 @@ package struct ReplicaNode: Sendable {
     /// The members according to the upstream; see `clusterMembers`.
     var learnedMembers: [Member] = []
     var storedTopology: StoredTopology?
+    /// According to the last TOPOLOGY; see `mayRollBack`.
+    var leaderHasManualFailover: Bool = false
     /// The store had no record when the process started.
     let startedEmpty: Bool
     /// See `DurableState.lackedOwner`.

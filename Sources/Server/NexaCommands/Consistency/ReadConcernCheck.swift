@@ -10,7 +10,8 @@ import NexaWire
 /// Chooses the position of a read that has a token, a staleness bound or a read concern.
 ///
 /// `ReadGate` decides, the same pure function on leader and follower. A read that must wait
-/// releases its thread and is executed again when the position has advanced.
+/// releases its thread and is executed again when the position has advanced. Unless its concern is
+/// `local`, its response then waits until what it shows is committed.
 struct ReadConcernCheck {
     let node: NodeContext
     let fields: RequestFields
@@ -40,18 +41,44 @@ struct ReadConcernCheck {
         }
         let concern = try concern()
         try refuseWithoutData(visible: lsn)
-        if concern == .linearizable { try addReadIndex(&call, &request) }
+        if case .linearizable = concern {
+            try addReadIndex(&call, &request)
+            try passGate(request, &call, visible: lsn)
+        } else if request.after != nil || request.stalenessMax != nil {
+            try passGate(request, &call, visible: lsn)
+        }
+        // A read index is a lower bound: what is read may be newer, and not committed yet.
+        try awaitCommit(of: lsn, &call, concern)
+        return lsn
+    }
+
+    /// For a request that shows only the catalog, and takes no read fields.
+    func awaitCatalog(_ call: inout Call) throws(DocumentError) { try awaitCommit(of: 0, &call, defaultConcern) }
+
+    private func awaitCommit(of lsn: LSN, _ call: inout Call, _ concern: DefaultReadConcern) throws(DocumentError) {
+        guard node.replication != nil else { return }
+        var fallback: Int = Self.waitMillisecondsDefault
+        switch concern {
+        case .local: return
+        case .committed, .linearizable: break
+        case .auto:
+            guard node.replicationState.mayRollBack else { return }
+            // No other node could serve it sooner, so it waits as long as a write does.
+            if node.replicationState.leads {
+                fallback = node.requestLimit.isOff ? Self.waitMillisecondsMax : max(fallback, node.requestLimit.milliseconds)
+            }
+        }
+        call.concern = PendingConcern(
+            need: .majority, timeoutMilliseconds: try waitMilliseconds(default: fallback),
+            leadership: node.replicationState.leadership, isWrite: false, lsn: lsn,
+            latest: fields.has(.timeoutMilliseconds) ? try fields.deadline(of: call, node) : nil)
+    }
+
+    /// Returns if the request may read at `lsn`.
+    private func passGate(_ request: ReadRequest, _ call: inout Call, visible lsn: LSN) throws(DocumentError) {
         let view = node.replicationState.readView(node.engine, visible: lsn)
         switch ReadGate.decide(request, view) {
-        case .read:
-            // A read index is a lower bound: what is read may be newer, and not committed yet.
-            if concern != .local, node.replication != nil {
-                call.concern = PendingConcern(
-                    need: .majority, timeoutMilliseconds: try waitMilliseconds(), leadership: node.replicationState.leadership,
-                    isWrite: false,
-                    lsn: lsn, latest: fields.has(.timeoutMilliseconds) ? try fields.deadline(of: call, node) : nil)
-            }
-            return lsn
+        case .read: return
         case .wait:
             var wanted = request.after?.lsn ?? 0
             if case .linearizable(let index) = request.concern { wanted = max(wanted, index) }
@@ -102,8 +129,8 @@ struct ReadConcernCheck {
         throw stale(.position, "This node serves no reads: " + cause, node.replicationState.readView(node.engine, visible: lsn))
     }
 
-    private func waitMilliseconds() throws(DocumentError) -> Int {
-        let fallback = node.replication == nil ? 0 : Self.waitMillisecondsDefault
+    private func waitMilliseconds(default milliseconds: Int = Self.waitMillisecondsDefault) throws(DocumentError) -> Int {
+        let fallback = node.replication == nil ? 0 : milliseconds
         let wait = min(try fields.count(.waitMilliseconds) ?? fallback, Self.waitMillisecondsMax)
         // The time for the whole request bounds the wait in it.
         guard let whole = try fields.count(.timeoutMilliseconds), whole > 0 else { return wait }

@@ -25,6 +25,8 @@ package struct ResponseConcern: Equatable, Sendable {
     package var epoch: Epoch
     /// When the response was ready, in `MonotonicClock`.
     package var heldAt: UInt64
+    /// The response is the first chunk of a stream, which continues only once the concern is met.
+    package var opensStream: Bool = false
 
     package init(
         need: WriteConcern, lsn: LSN, leadership: UInt64, deadline: UInt64?, requestID: UInt32?, isWrite: Bool, epoch: Epoch,

@@ -88,7 +88,7 @@ struct TaskExecution: ~Copyable {
                 // durable yet, so the response waits for the WAL. `appliedLSN` can be below the
                 // request's own commits while another thread is still applying an earlier one.
                 let hold = work != nil && task.type.isWrite ? executor.engine.newestLSN : 0
-                if hold > 0 { concern = nil }
+                if !error.code.mayRevealData { concern = nil }
                 abortTransaction(of: task, error)
                 executor.fail(work?.operation.fail(with: error) ?? error, session, requestID: task.requestID, into: task.output)
                 return .finished(hold: hold, commitCount: hold > 0 ? 1 : 0)

@@ -27,7 +27,8 @@ extension ConnectionHandler {
         from start: Int, until lsn: LSN, commitCount count: Int, concern: PendingConcern?, requestID: UInt32?, arrival: UInt64,
         _ timing: LatencyClass?, tag: RequestTag
     ) -> Bool {
-        if let concern = concern?.unmet(at: lsn, requestID: requestID, loop.node) {
+        if var concern = concern?.unmet(at: lsn, requestID: requestID, loop.node) {
+            concern.opensStream = timing == nil
             machine.responses.hold(from: start, until: lsn, arrival: arrival, timing, tag: tag, concern: concern)
             if let deadline = concern.deadline, deadline < nextConcernCheck { scheduleConcernCheck(at: deadline) }
         } else if lsn > 0 {
@@ -51,8 +52,8 @@ extension ConnectionHandler {
         task.output.removeAll(keepingCapacity: task.output.capacityByteCount <= 512 << 10)
         var lsn = lsn
         // A scan read at the position that was visible when it began, which is at most the current
-        // one.
-        if concern != nil, lsn == 0 { lsn = loop.node.engine.visibleLSN }
+        // one. The concern of a READ has its exact position.
+        if concern != nil, lsn == 0, task.type != .read { lsn = loop.node.engine.visibleLSN }
         let timing: LatencyClass? = isLast ? (task.type.isWrite ? .write : .scan) : nil
         let isHeld = hold(
             from: start, until: lsn, commitCount: count, concern: concern, requestID: task.requestID, arrival: task.arrival,
@@ -164,7 +165,7 @@ extension ConnectionHandler {
             if case .failed = verdict, let counters = loop.node.replication?.counters {
                 if concern.isWrite { counters.concernTimedOut() } else { counters.recordStaleRead(.commit) }
             }
-            if !concern.isWrite && !tasks.isEmpty { settled.append((concern.requestID, verdict == .met)) }
+            if concern.opensStream { settled.append((concern.requestID, verdict == .met)) }
             return verdict
         }
         for (requestID, isMet) in settled { streamSettled(requestID: requestID, isMet: isMet) }

@@ -24,6 +24,7 @@ struct ReadCommands: RequestHandler {
                 return .responded(hold: 0, commitCount: 0)
             }
             if document.bytes.count > Self.inlineResponseByteCountMax { try admitLargeResponse() }
+            call.narrowRead(to: document.lsn)
             let mark = begin(.success, call, lsn: lsn, output)
             document.append(to: output, shape: try fields.shape(session))
             if isTooLarge(mark, output) { throw .documentTooLarge(node.limits.frameByteCountMax) }
@@ -37,6 +38,7 @@ struct ReadCommands: RequestHandler {
             return .responded(hold: 0, commitCount: 0)
         }
         if document.bytes.count > Self.inlineResponseByteCountMax { try admitLargeResponse() }
+        call.narrowRead(to: document.lsn)
         let mark = begin(.success, call, lsn: lsn, output)
         session.writer.beginDocument(in: collection, output)
         document.append(to: output, shape: try fields.shape(session))

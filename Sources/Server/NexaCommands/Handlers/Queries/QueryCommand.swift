@@ -29,7 +29,7 @@ struct QueryCommand: RequestHandler {
         spec.mayBlock = mayBlock
         let mayFind = mode != .always && call.transaction == nil && worker.store.optimizations.contains(.valueLookup)
         if mayFind,
-            let outcome = try find(spec, mode == .never ? .max : batchSize, collection, call, session, output)
+            let outcome = try find(spec, mode == .never ? .max : batchSize, collection, &call, session, output)
         {
             return outcome
         }
@@ -56,7 +56,8 @@ struct QueryCommand: RequestHandler {
     /// The fast path for an equality match on an indexed field with few results. Nil: it needs a
     /// cursor.
     private func find(
-        _ spec: QuerySpec, _ countMax: Int, _ collection: Collection, _ call: Call, _ session: Session, _ output: OutputBytes
+        _ spec: QuerySpec, _ countMax: Int, _ collection: Collection, _ call: inout Call, _ session: Session,
+        _ output: OutputBytes
     ) throws(DocumentError) -> Outcome? {
         guard try executor.finder.find(collection, spec, countMax: countMax) else { return nil }
         let (start, lsn) = (output.byteCount, executor.finder.lsn)
@@ -69,7 +70,8 @@ struct QueryCommand: RequestHandler {
             return nil
         }
         end(mark, session, output)
-        return .responded(hold: lsn, commitCount: 0)
+        call.narrowRead(to: executor.finder.newestLSN)
+        return .responded(hold: call.concern?.lsn ?? lsn, commitCount: 0)
     }
 
     /// The parts of a request that QUERY, COUNT and their TOON forms share.

@@ -70,6 +70,12 @@ struct TransactionCommands: RequestHandler {
             operation.update { $0.state = .idle }
             node.running.add(operation)
             table[number] = open
+            if options.isReadOnly {
+                call.concern?.lsn = transaction.lsn
+            } else if !fields.has(.readConcern) {
+                // Its COMMIT confirms what it reads.
+                call.concern = nil
+            }
             call.wantsToken = false
             return respond(Reply(["lsn": .uint(transaction.lsn)], at: 0), call, session, output)
         } catch {
