@@ -244,6 +244,15 @@ def test_a_certificate_names_the_user(site, authority, common_name, names, user)
     assert https(site, context)("GET", "/users")[0] == {"root": 200, "ann": 403, None: 401}[user]
 
 
+@pytest.mark.parametrize("mask, kind", [("utf8only", "UTF8STRING"), ("MASK:0x2", "PRINTABLESTRING"), ("MASK:0x4", "T61STRING"),
+                                        ("MASK:0x800", "BMPSTRING")])
+def test_a_common_name_counts_in_each_encoding(site, authority, mask, kind):
+    identity = authority.sign("ann", mask=mask)
+    assert f"{kind}:ann" in subprocess.check_output(["openssl", "x509", "-in", identity[0], "-noout", "-subject", "-nameopt", "show_type"], text=True)
+    with wire.Wire(site.port, tls=authority.context(identity)) as link:
+        assert link.connect()["username"] == "ann"
+
+
 def test_another_user_needs_a_password_which_wins_over_the_certificate(site, authority):
     ann, root = (authority.context(authority.sign(name)) for name in ("ann", "root"))
     with wire.Wire(site.port, tls=ann) as link:

@@ -1,7 +1,9 @@
 """Which certificates the node loads, and which the tools accept from a node."""
 import re
+import socket
 import ssl
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -75,17 +77,55 @@ def test_the_whole_chain_of_the_file_is_sent(make_node, authority, tmp_path):
         assert link.ask(wire.PING, {}).type == wire.PONG
 
 
-@pytest.mark.parametrize("kind", ["rsa:1024", "rsa:2048"])
-def test_keys_of_rsa(make_node, authority, kind):
-    node = make_node("node", *options(authority.sign("rsa", kind=["-newkey", kind, "-nodes"]))).start()
-    assert ping(node, authority).returncode == 0
+def rsa(bits, *more):
+    return ["-newkey", f"rsa:{bits}", "-nodes", *more]
 
 
-def test_signatures_with_sha1_are_accepted_and_with_md5_refused(make_node, tmp_path):
-    old = Authority(tmp_path, "old", kind=["-newkey", "rsa:2048", "-nodes", "-md5"])
-    assert ping(make_node("sha1", *options(old.sign("sha1", digest="sha1"))).start(), old).returncode == 0
-    done = ping(make_node("md5", *options(old.sign("md5", digest="md5"))).start(), old)
-    assert done.returncode == 5 and "too weak" in done.stderr, done.stderr
+def test_an_rsa_key_of_2048_bits_is_accepted_and_the_signature_of_the_root_does_not_count(make_node, tmp_path):
+    old = Authority(tmp_path, "old", kind=rsa(2048, "-sha1"))
+    assert ping(make_node("node", *options(old.sign("node", kind=rsa(2048)))).start(), old).returncode == 0
+
+
+def lax_context(protocol, identity):
+    context = ssl.SSLContext(protocol)
+    context.set_ciphers("DEFAULT:@SECLEVEL=0")
+    context.load_cert_chain(*identity)
+    return context
+
+
+@pytest.fixture(params=[(2048, 1024, "sha256"), (1024, 2048, "sha256"), (2048, 2048, "sha1"), (2048, 2048, "md5")], ids=str)
+def weak(request, tmp_path):
+    """A CA and a certificate of it, with one short key or broken digest between them."""
+    authority_bits, bits, digest = request.param
+    issuer = Authority(tmp_path, "issuer", kind=rsa(authority_bits))
+    return issuer, issuer.sign("weak", kind=rsa(bits), digest=digest)
+
+
+def test_a_tool_refuses_a_weak_chain(weak):
+    issuer, identity = weak
+    with socket.create_server(("127.0.0.1", 0)) as listener, ThreadPoolExecutor(1) as pool:
+        listener.settimeout(60)
+        done = pool.submit(tool, "ping", "--port", str(listener.getsockname()[1]), "--tls-ca", str(issuer.ca))
+        with pytest.raises(OSError), listener.accept()[0] as peer:
+            lax_context(ssl.PROTOCOL_TLS_SERVER, identity).wrap_socket(peer, server_side=True).close()
+        listener.close()
+    assert done.result().returncode == 5 and "too weak" in done.result().stderr, done.result().stderr
+
+
+def test_a_node_refuses_a_client_with_a_weak_chain(make_node, authority, weak):
+    issuer, identity = weak
+    node = make_node("node", *options(authority.sign("node"), "--tls-ca", str(issuer.ca))).start()
+    context = lax_context(ssl.PROTOCOL_TLS_CLIENT, identity)
+    context.load_verify_locations(authority.ca)
+    with context.wrap_socket(socket.create_connection(("127.0.0.1", node.port), timeout=60), server_hostname="127.0.0.1") as peer:
+        with pytest.raises(ssl.SSLError, match="(?i)alert"):
+            peer.recv(1)
+
+
+@pytest.mark.parametrize("bits, digest, cause", [(1024, "sha256", "key too small"), (2048, "sha1", "too weak")])
+def test_a_node_does_not_start_with_a_weak_certificate(make_node, authority, bits, digest, cause):
+    with pytest.raises(StartFailed, match=cause):
+        make_node("node", *options(authority.sign("weak", kind=rsa(bits), digest=digest))).start()
 
 
 def test_an_encrypted_key_and_a_cut_chain_are_named_at_the_start(make_node, authority, tmp_path):

@@ -22,13 +22,16 @@ class Authority:
                 "-addext", "keyUsage=critical,keyCertSign,cRLSign", *(["-CA", str(parent.ca), "-CAkey", str(parent.key)] if parent else []))
 
     def sign(self, name: str, names: str = "IP:127.0.0.1,DNS:localhost", days: int = 2, kind: list[str] = EC,
-             digest: str = "sha256", usages: str = "serverAuth,clientAuth") -> tuple[Path, Path]:
-        """A certificate for these names, and its key. With negative `days` it has expired."""
+             digest: str = "sha256", usages: str = "serverAuth,clientAuth", mask: str = "utf8only") -> tuple[Path, Path]:
+        """A certificate for these names, and its key. With negative `days` it has expired.
+        `mask` is OpenSSL's `string_mask`, which chooses the type of the common name."""
         certificate, key = self.directory / f"{self.name}-{name}.pem", self.directory / f"{self.name}-{name}.key"
         request, extensions = certificate.with_suffix(".csr"), certificate.with_suffix(".ext")
         extensions.write_text(f"subjectAltName={names}\nkeyUsage=critical,digitalSignature\nextendedKeyUsage={usages}\n"
                               "subjectKeyIdentifier=hash\nauthorityKeyIdentifier=keyid\n")
-        openssl("req", *kind, "-keyout", str(key), "-out", str(request), "-subj", f"/CN={name}")
+        settings = certificate.with_suffix(".req")
+        settings.write_text(f"[req]\ndistinguished_name=names\nstring_mask={mask}\n[names]\n")
+        openssl("req", *kind, "-config", str(settings), "-keyout", str(key), "-out", str(request), "-subj", f"/CN={name}")
         openssl("x509", "-req", "-in", str(request), "-CA", str(self.ca), "-CAkey", str(self.key), "-CAcreateserial", "-out",
                 str(certificate), "-days", str(days), f"-{digest}", "-extfile", str(extensions))
         return certificate, key

@@ -54,11 +54,14 @@ struct Certificate {
     /// The user that it names: by a URI `nexadb:USER` among its subject alternative names, or else by
     /// its common name. Nil if it has none, or several.
     var user: String? {
-        // The length counts, so that a NUL cannot end a name early.
+        // A name may be in any of ASN.1's string types. The length counts, so that a NUL cannot end
+        // it early. One that cannot be decoded is empty, and so names no account.
         func text(_ string: UnsafePointer<ASN1_STRING>) -> String {
-            String(
-                decoding: UnsafeBufferPointer(start: ASN1_STRING_get0_data(string), count: Int(ASN1_STRING_length(string))),
-                as: UTF8.self)
+            var utf8: UnsafeMutablePointer<UInt8>?
+            let count: Int32 = ASN1_STRING_to_UTF8(&utf8, string)
+            defer { CRYPTO_free(utf8, nil, 0) }
+            if count < 0 { ERR_clear_error() }
+            return String(decoding: UnsafeBufferPointer(start: utf8, count: Int(max(0, count))), as: UTF8.self)
         }
         let (names, scheme): (OpaquePointer?, String) = (nexa_ssl_alternative_names(pointer), "nexadb:")
         defer { GENERAL_NAMES_free(names) }

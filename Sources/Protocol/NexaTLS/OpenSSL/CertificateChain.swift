@@ -31,7 +31,6 @@ package struct CertificateChain: Sendable {
         else { return "cannot be read" }
         let uses: [CertificateUse] = [isServer ? .server : .client] + (host.map { [.host($0)] } ?? [])
         if let missing = uses.first(where: { !leaf.permits($0) }) { return missing.absence }
-        X509_STORE_CTX_set_verify_cb(check, SSL_CTX_get_verify_callback(context.pointer))
         if X509_verify_cert(check) == 1 { return nil }
         return "fails verification: " + String(cString: X509_verify_cert_error_string(Int(X509_STORE_CTX_get_error(check))))
     }

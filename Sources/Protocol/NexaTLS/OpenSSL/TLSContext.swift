@@ -29,6 +29,9 @@ final class TLSContext: @unchecked Sendable {
     /// Empty without an identity.
     private(set) var ownChain = CertificateChain()
 
+    /// 112 bits of security in the own chain and the peer's: no RSA key below 2,048 bits, and no
+    /// signature with SHA-1 except that of a trust anchor.
+    private static let securityLevel: Int32 = 2
     /// Where Debian, Red Hat, SUSE and others keep the authorities that they trust.
     private static let systemBundles = [
         "/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/ca-bundle.pem", "/etc/ssl/cert.pem",
@@ -42,9 +45,9 @@ final class TLSContext: @unchecked Sendable {
         guard nexa_ssl_set_min_version(pointer, TLS1_3_VERSION) == 1 else { throw Self.notSetUp }
         if allowsTLS12 { try allowTLS12() }
         nexa_ssl_set_modes(pointer)
-        // TLS 1.3 has no weak ciphers, so the level decides only about certificates. Above 0 it refuses signatures with SHA-1,
-        // with which released nodes run; `isAcceptable` refuses the weaker ones.
-        SSL_CTX_set_security_level(pointer, 0)
+        // Handshakes take the level from the context, and other verifications from its store.
+        SSL_CTX_set_security_level(pointer, Self.securityLevel)
+        X509_VERIFY_PARAM_set_auth_level(X509_STORE_get0_param(SSL_CTX_get_cert_store(pointer)), Self.securityLevel)
         // Without a name for the context, OpenSSL ends connections that resume a session with a client's certificate.
         let name = Array("nexadb".utf8)
         guard SSL_CTX_set_session_id_context(pointer, name, UInt32(name.count)) == 1 else { throw Self.notSetUp }
@@ -115,22 +118,7 @@ final class TLSContext: @unchecked Sendable {
             // Every certificate of the file is a trust anchor, also one that is not self-signed.
             X509_STORE_set_flags(SSL_CTX_get_cert_store(pointer), UInt(X509_V_FLAG_PARTIAL_CHAIN))
         }
-        SSL_CTX_set_verify(pointer, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT) { isValid, check in
-            isValid == 1 && TLSContext.isAcceptable(check) ? 1 : 0
-        }
-    }
-
-    /// Whether the current certificate of an `X509_STORE_CTX` is signed with SHA-1 or better. The last one of the chain is trusted
-    /// by configuration, so its signature does not count.
-    private static func isAcceptable(_ check: OpaquePointer?) -> Bool {
-        if X509_STORE_CTX_get_error_depth(check) == OPENSSL_sk_num(X509_STORE_CTX_get0_chain(check)) - 1 { return true }
-        let bitsOfSHA1: Int32 = 63
-        var bits: Int32 = 0
-        if X509_get_signature_info(X509_STORE_CTX_get_current_cert(check), nil, nil, &bits, nil) == 1, bits >= bitsOfSHA1 {
-            return true
-        }
-        X509_STORE_CTX_set_error(check, X509_V_ERR_CA_MD_TOO_WEAK)
-        return false
+        SSL_CTX_set_verify(pointer, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, nil)
     }
 
     /// OpenSSL's default paths are those of the system on which the program was built, which may be another than this one.
