@@ -107,7 +107,32 @@ def test_an_overlap_does_not_prolong_a_key(admin):
     end = account(admin, "bounded")["api_key_expires_at"]
     rotate(admin, "bounded", api_key_overlap_s=2 * HOUR)
     listed = account(admin, "bounded")
-    assert (listed["previous_api_key_expires_at"], listed["api_key_expires_at"]) == (end, None)
+    assert listed["previous_api_key_expires_at"] == end
+
+
+def test_a_new_key_has_the_lifetime_of_its_predecessor(make_node):
+    node = make_node().start()
+
+    def renews_for(seconds, renew):
+        start = time.time()
+        renew()
+        with as_root(node) as admin:
+            return start <= account(admin, "app")["api_key_expires_at"] - seconds <= time.time()
+
+    def renew_stopped():
+        node.kill()
+        printed_key("key", "app", "--data-dir", str(node.data))
+        node.start()
+
+    with as_root(node) as admin:
+        add(admin, "app", api_key_ttl_s=HOUR)
+        assert renews_for(HOUR, lambda: rotate(admin, "app"))
+        assert renews_for(5 * HOUR, lambda: rotate(admin, "app", api_key_ttl_s=5 * HOUR))
+        assert renews_for(5 * HOUR, lambda: printed_key("key", "app", "--overlap", "1h", "--port", str(node.port)))
+        add(admin, "lasting")
+        rotate(admin, "lasting")
+        assert account(admin, "lasting")["api_key_expires_at"] is None
+    assert renews_for(5 * HOUR, renew_stopped)
 
 
 def test_http_takes_both_fields(node, admin):

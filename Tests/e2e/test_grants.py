@@ -2,10 +2,11 @@
 import pytest
 
 from rig import wire
-from rig.node import tool_ok
+from rig.node import tool, tool_ok
 from rig.tenants import CHANGE_EVENT, PASSWORD, add_user, log_in, secure
 
 GRANTS = {"shop/orders": "write_data", "shop/products": "read", "shop/totals": "write_data", "shop/report": "write"}
+AS_ROOT = {"NEXADB_USER": "root", "NEXADB_PASSWORD": PASSWORD}
 
 
 @pytest.fixture
@@ -113,12 +114,49 @@ def test_only_a_role_that_could_remove_a_validator_restores_past_it(shop):
     assert admin.ok(wire.COUNT, collection="orders")["count"] == 4
 
 
-def test_a_change_of_role_says_that_it_lifts_the_restriction(shop):
-    def change(*arguments):
-        return tool_ok("user", "role", "app", "read", *arguments, "--port", str(shop[0].port), env={"NEXADB_USER": "root", "NEXADB_PASSWORD": PASSWORD}).stderr
-    assert "ALL" not in change("--database", "shop=read")
-    assert "now has the role read in ALL databases" in change()
-    assert "ALL" not in change()
+def access(admin, name="app"):
+    listed = admin.ok(wire.LIST_USERS)["users"][name]
+    return listed["role"], listed["database_permissions"]
+
+
+def test_fewer_rights_never_open_other_databases(shop):
+    node, admin, app = shop
+    tool_ok("user", "role", "app", "read", "--port", str(node.port), env=AS_ROOT)
+    for kind, fields in ((wire.ALTER_USER, {"username": "app"}), (wire.ALTER_USER, {"username": "root", "role": "read"}),
+                         (wire.CREATE_USER, {"username": "new", "password": PASSWORD})):
+        refused = admin.ask(kind, {**fields, "databases": {}})
+        assert (refused.code, refused.value["field"]) == ("BAD_REQUEST", "databases")
+    assert access(admin) == ("read", GRANTS) and "new" not in admin.ok(wire.LIST_USERS)["users"]
+    assert app.ask(wire.COUNT, {"collection": "secrets"}).code == "FORBIDDEN"
+
+
+def test_only_all_databases_lifts_a_restriction(shop):
+    _, admin, app = shop
+    both = admin.ask(wire.ALTER_USER, {"username": "app", "all_databases": True, "databases": {"shop": "read"}})
+    assert (both.code, both.value["field"]) == ("BAD_REQUEST", "all_databases")
+    admin.ok(wire.ALTER_USER, username="app", all_databases=False)
+    assert access(admin) == ("write", GRANTS)
+    admin.ok(wire.ALTER_USER, username="app", all_databases=True)
+    assert app.ok(wire.COUNT, collection="secrets")["count"] == 3
+
+
+@pytest.mark.parametrize("is_stopped", [False, True])
+def test_the_command_changes_grants_only_when_asked(make_node, is_stopped):
+    node = make_node().start()
+    with secure(node) as admin:
+        add_user(admin, "app", databases=GRANTS)
+    for arguments, expected in ((["read"], ("read", GRANTS)), (["write", "--database", "hr=read"], ("write", {"hr": "read"})),
+                                (["read", "--all-databases"], ("read", {}))):
+        if is_stopped:
+            assert node.stop() == 0
+            tool_ok("user", "role", "app", *arguments, "--data-dir", str(node.data))
+            node.start()
+        else:
+            tool_ok("user", "role", "app", *arguments, "--port", str(node.port), env=AS_ROOT)
+        with log_in(node, "root") as admin:
+            assert access(admin) == expected
+    for arguments in (["admin"], ["read", "--all-databases"]):
+        assert tool("user", "role", "app", *arguments, "--database", "hr=read", "--data-dir", str(node.data)).returncode == 64
 
 
 def test_other_collections_are_hidden(shop):

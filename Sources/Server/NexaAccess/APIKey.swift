@@ -2,7 +2,9 @@
 ///
 /// A key has 256 random bits, so a fast hash without a salt of its own is safe, and the key can be looked up by its hash.
 
+import NexaDocumentModel
 import NexaDocuments
+import NexaWire
 
 package struct APIKey: Sendable {
     package let text: String
@@ -21,7 +23,19 @@ package struct APIKey: Sendable {
 
     /// `lifetime` is in seconds from `now`, which is in microseconds; nil: it never expires.
     package func stored(lifetime: Int64?, from now: Int64) -> User.StoredKey {
-        User.StoredKey(hash: hash, prefix: prefix, expiresAt: lifetime.map { now + $0 * 1_000_000 })
+        User.StoredKey(hash: hash, prefix: prefix, expiresAt: lifetime.map { now + $0 * 1_000_000 }, lifetimeSeconds: lifetime)
+    }
+
+    /// Makes this the key of `user`. Without a `lifetime` it has that of its predecessor, so that a
+    /// rotation never turns a key that expires into one that does not. Periods are in seconds.
+    package func assign(to user: inout User, lifetime: Int64?, overlap: Int64?, now: Int64) throws(DocumentError) {
+        let seconds: Int64? = lifetime ?? user.apiKey?.lifetimeSeconds
+        guard seconds != nil || user.apiKey?.expiresAt == nil else {
+            throw DocumentError(
+                .badRequest, "The present key expires, but its lifetime is not recorded: give 'api_key_ttl_s' (--key-ttl)",
+                details: [.init("field", "api_key_ttl_s")])
+        }
+        user.replaceKey(with: stored(lifetime: seconds, from: now), overlapEnd: overlap.map { now + $0 * 1_000_000 })
     }
 
     /// What may be shown of the key.

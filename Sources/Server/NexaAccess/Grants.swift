@@ -32,12 +32,3 @@ package struct Grants: Sendable {
         }
     }
 }
-
-extension User {
-    /// The end of the message about a change, if that removes all grants of a restricted user. A
-    /// demotion without `--database` would otherwise widen its access unnoticed. Nil: unchanged.
-    package func wideningNote(grants: [String: Role]?, role newRole: Role?) -> String {
-        guard !databases.isEmpty, grants?.isEmpty == true else { return "" }
-        return "; its grants were removed, so it now has the role \((newRole ?? role).rawValue) in ALL databases"
-    }
-}

@@ -28,11 +28,11 @@ extension Catalog {
 
     /// Changes an account. NO_SUCH_USER when there is none.
     package func changeUser(
-        _ name: String, durability: Durability = .disk, _ body: (inout User) -> Void
+        _ name: String, durability: Durability = .disk, _ body: (inout User) throws(DocumentError) -> Void
     ) throws(DocumentError) -> LSN {
         try changeUsers(durability) { users throws(DocumentError) in
             guard var user = users[name] else { throw Self.noSuchUser(name) }
-            body(&user)
+            try body(&user)
             if user.role != .admin && users.isLastAdmin(name) { throw Self.lastAdmin("change the role of", name) }
             return .put(user)
         }

@@ -29,9 +29,11 @@ package struct User: Equatable, Sendable {
         package var prefix: String
         /// Microseconds since 1970; nil: never.
         package var expiresAt: Int64?
+        /// What its successor inherits. Nil if it never expires, or was stored without this.
+        package var lifetimeSeconds: Int64?
 
-        package init(hash: [UInt8], prefix: String, expiresAt: Int64? = nil) {
-            (self.hash, self.prefix, self.expiresAt) = (hash, prefix, expiresAt)
+        package init(hash: [UInt8], prefix: String, expiresAt: Int64? = nil, lifetimeSeconds: Int64? = nil) {
+            (self.hash, self.prefix, self.expiresAt, self.lifetimeSeconds) = (hash, prefix, expiresAt, lifetimeSeconds)
         }
     }
 
@@ -45,6 +47,13 @@ package struct User: Equatable, Sendable {
             apiKey.map { StoredKey(hash: $0.hash, prefix: $0.prefix, expiresAt: min(end, $0.expiresAt ?? .max)) }
         }
         apiKey = key
+    }
+
+    /// Nil leaves either as it is. A role that cannot be restricted has neither grants nor limits.
+    package mutating func setAccess(role newRole: Role?, databases grants: [String: Role]?) {
+        role = newRole ?? role
+        databases = grants ?? databases
+        if !role.isForTenants { (databases, limits) = ([:], TenantLimits()) }
     }
 
     package init(
@@ -104,6 +113,7 @@ extension User {
                 entries += [.init("key", .binary(key.hash)), .init("key_prefix", .string(key.prefix))]
             }
         }
+        if let seconds = apiKey?.lifetimeSeconds { entries.append(.init("key_lifetime", .int(seconds))) }
         if !databases.isEmpty {
             let permissions = databases.sorted { $0.key < $1.key }
             entries.append(.init("databases", .map(permissions.map { .init($0.key, .string($0.value.rawValue)) })))
@@ -129,6 +139,7 @@ extension User {
             return StoredKey(hash: hash, prefix: prefix, expiresAt: end)
         }
         (apiKey, previousKey) = (expiring("expiring_key") ?? apiKey, expiring("previous_key"))
+        apiKey?.lifetimeSeconds = map["key_lifetime"]?.intValue
         guard let permissions = map["databases"] else { return }
         guard let entries = permissions.mapValue else { return nil }
         for entry in entries {

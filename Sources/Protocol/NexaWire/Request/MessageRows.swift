@@ -232,7 +232,7 @@ extension MessageType {
         case .alterUser:
             MessageRow("ALTER_USER", .admin, .pool, isWrite: true, fields: [
                 .username, .database, .durability, .writeConcern, .writeTimeoutMilliseconds, .timeoutMilliseconds
-            ], others: "role databases new_password new_api_key api_key_ttl_s api_key_overlap_s limits")
+            ], others: "role databases all_databases new_password new_api_key api_key_ttl_s api_key_overlap_s limits")
         case .changePassword:
             MessageRow("CHANGE_PASSWORD", .login, .pool, isWrite: true, fields: [
                 .username, .database, .durability, .writeConcern, .writeTimeoutMilliseconds, .timeoutMilliseconds

@@ -40,7 +40,8 @@ private enum AuditRule {
 extension Executor {
     /// The fields that a record of a change shows, by their names there. None holds a secret.
     private static let shownFields: [(field: StaticString, name: String)] = [
-        ("username", "account"), ("role", "role"), ("databases", "databases"), ("new_api_key", "new_api_key"),
+        ("username", "account"), ("role", "role"), ("databases", "databases"), ("all_databases", "all_databases"),
+        ("new_api_key", "new_api_key"),
         ("api_key_ttl_s", "api_key_ttl_s"), ("api_key_overlap_s", "api_key_overlap_s"), ("name", "name"), ("to", "to"),
         ("to_database", "to_database"), ("drop_target", "drop_target"), ("drop_database", "drop_database"), ("keys", "keys"),
         ("unique", "unique"), ("expire_after", "expire_after"), ("validator", "validator"),
@@ -119,7 +120,8 @@ extension Executor {
     func requireAuditLog(_ type: MessageType, _ payload: Bytes, _ session: Session) throws(DocumentError) {
         guard node.audit?.isFailing == true, type != .abort, isAudited(type, payload, session) else { return }
         throw DocumentError(
-            .overloaded, "The audit log cannot be written, and audit-required is set", details: [.init("retryable", .bool(true))])
+            .overloaded, "The audit log cannot be written, and audit-required is true", details: [.init("retryable", .bool(true))]
+        )
     }
 
     private func isAudited(_ type: MessageType, _ payload: Bytes, _ session: Session) -> Bool {

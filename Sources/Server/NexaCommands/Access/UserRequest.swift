@@ -53,7 +53,16 @@ struct UserRequest {
         return role
     }
 
-    /// The databases that the user is confined to; an empty map lifts that.
+    /// The grants after an ALTER_USER; nil: unchanged. Only `all_databases` lifts a restriction.
+    func changedDatabases(for role: Role) throws(DocumentError) -> [String: Role]? {
+        let grants: [String: Role]? = try databases(for: role)
+        guard try flag("all_databases") else { return grants }
+        guard grants == nil else { throw Self.bad("all_databases", "'all_databases' does not apply with 'databases'") }
+        return [:]
+    }
+
+    /// The databases that the user is confined to. An empty map is refused: it reads as no access,
+    /// but an account without grants has its role everywhere.
     func databases(for role: Role) throws(DocumentError) -> [String: Role]? {
         guard let value = map["databases"], value != .null else { return nil }
         let meaning = "'databases' must map database names, or database/collection, to \"read\", \"write_data\" or \"write\""
@@ -64,6 +73,12 @@ struct UserRequest {
                 User.subject(ofGrant: name) != nil
             else { throw Self.bad("databases", meaning + "; the grant '\((entry.key.stringValue ?? "").prefix(240))' does not") }
             databases[name] = role
+        }
+        if databases.isEmpty && role.isForTenants {
+            throw Self.bad(
+                "databases",
+                "'databases' must have a grant. For all databases, omit it for a new user, or set 'all_databases' for an "
+                    + "existing one. To end all access, delete the user")
         }
         if !databases.isEmpty && !role.isForTenants {
             throw Self.bad("databases", "The role \(role.rawValue) cannot be restricted to databases")

@@ -10,7 +10,6 @@ enum EnvelopeWriter {
     static var limitsDocumentSize: Bool { false }
     static var usesIDField: Bool { false }
     static var sendsDuplicateFrames: Bool { false }
-    static var echoesPassword: Bool { true }
 
     static func beginMap(fieldCount: Int, _ names: CollectionNames, _ output: OutputBytes) {
         output.writeMapHeader(2 + fieldCount)

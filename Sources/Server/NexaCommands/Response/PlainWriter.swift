@@ -9,7 +9,6 @@ enum PlainWriter {
     static var limitsDocumentSize: Bool { true }
     static var usesIDField: Bool { true }
     static var sendsDuplicateFrames: Bool { true }
-    static var echoesPassword: Bool { false }
 
     static func beginMap(fieldCount: Int, _ output: OutputBytes) {
         output.writeMapHeader(fieldCount)

@@ -27,9 +27,6 @@ struct ResponseWriter {
     /// Whether DUPLICATE frames are sent without having been negotiated.
     var sendsDuplicateFrames: Bool { dialect == .plain ? PlainWriter.sendsDuplicateFrames : EnvelopeWriter.sendsDuplicateFrames }
 
-    /// Whether CREATE_USER returns the password. Legacy clients show it beside the API key.
-    var echoesPassword: Bool { dialect == .plain ? PlainWriter.echoesPassword : EnvelopeWriter.echoesPassword }
-
     /// Begins a map; the caller appends `fieldCount` fields.
     @inline(__always)
     func beginMap(fieldCount: Int, _ names: @autoclosure () -> CollectionNames, _ output: OutputBytes) {

@@ -10,7 +10,8 @@ enum AccountChange {
     case add(name: String, password: String, role: Role, databases: [String: Role], keyLifetime: Int64?)
     case remove(name: String)
     case setPassword(name: String, password: String)
-    case setRole(name: String, role: Role, databases: [String: Role])
+    /// `databases` nil: the grants stay; empty: the role applies to all databases.
+    case setRole(name: String, role: Role, databases: [String: Role]?)
     /// In seconds.
     case newKey(name: String, lifetime: Int64?, overlap: Int64?)
 
@@ -52,8 +53,10 @@ enum AccountChange {
                 ])
         case .remove(let name): ["username": .string(name)]
         case .setPassword(let name, let password): ["username": .string(name), "new_password": .string(password)]
+        case .setRole(let name, let role, let databases) where databases?.isEmpty == true:
+            ["username": .string(name), "role": .string(role.rawValue), "all_databases": true]
         case .setRole(let name, let role, let databases):
-            ["username": .string(name), "role": .string(role.rawValue), "databases": map(databases)]
+            ["username": .string(name), "role": .string(role.rawValue), "databases": databases.map(map) ?? MessagePackValue.null]
         case .newKey(let name, let lifetime, let overlap):
             adding(
                 ["api_key_ttl_s": lifetime, "api_key_overlap_s": overlap], to: ["username": .string(name), "new_api_key": true])
@@ -81,16 +84,12 @@ enum AccountChange {
             }
             return Outcome(message: "Password changed successfully for user '\(name)'")
         case .setRole(let name, let role, let databases):
-            let note: String = catalog.view.users[name]?.wideningNote(grants: databases, role: role) ?? ""
-            _ = try catalog.changeUser(name) { user in
-                user.role = role
-                user.databases = databases
-            }
-            return Outcome(message: "User '\(name)' changed successfully" + note)
+            _ = try catalog.changeUser(name) { user in user.setAccess(role: role, databases: databases) }
+            return Outcome(message: "User '\(name)' changed successfully")
         case .newKey(let name, let lifetime, let overlap):
             let (key, now) = (APIKey(), WallClock.system.microseconds())
-            _ = try catalog.changeUser(name) {
-                $0.replaceKey(with: key.stored(lifetime: lifetime, from: now), overlapEnd: overlap.map { now + $0 * 1_000_000 })
+            _ = try catalog.changeUser(name) { (user: inout User) throws(DocumentError) in
+                try key.assign(to: &user, lifetime: lifetime, overlap: overlap, now: now)
             }
             return Outcome(message: "User '\(name)' changed successfully", apiKey: key.text)
         }

@@ -16,22 +16,20 @@ struct UserAdd: ParsableCommand {
     @OptionGroup var password: NewPassword
     @Flag(help: "Give it a random password that is not shown, for a user who logs in by certificate or API key.") var noPassword =
         false
-    @Option(help: KeyPeriod.lifetimeHelp) var keyTtl: KeyPeriod?
+    @Option(help: KeyPeriod.lifetimeHelp(default: "never")) var keyTtl: KeyPeriod?
     @OptionGroup var place: UserPlace
 
     func validate() throws {
         if noPassword, password.newPasswordFile != nil {
             throw ValidationError("--no-password and --new-password-file are mutually exclusive")
         }
-        if !(try permissions.parse()).isEmpty && !role.isForTenants {
-            throw ValidationError("only the roles read, write_data and write can be confined to databases")
-        }
+        _ = try permissions.parse(for: role)
     }
 
     func run() throws {
         let change = AccountChange.add(
             name: name, password: noPassword ? APIKey().text : try password.read(for: name), role: role,
-            databases: try permissions.parse(), keyLifetime: keyTtl?.seconds)
+            databases: try permissions.parse(for: role), keyLifetime: keyTtl?.seconds)
         try UserReport.show(place.change(change))
     }
 }
@@ -61,15 +59,24 @@ struct UserPassword: ParsableCommand {
 
 struct UserRole: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "role", abstract: "Change a user's role. Without --database it applies to all databases.")
+        commandName: "role", abstract: "Change a user's role. Its grants stay, unless --database replaces them.")
 
     @Argument(help: "Name of the user.") var name: String
     @Argument(help: "admin, write, write_data, read or replication.") var role: Role
     @OptionGroup var permissions: DatabasePermissions
+    @Flag(help: "Remove the user's grants, so that its role applies to all databases.") var allDatabases: Bool = false
     @OptionGroup var place: UserPlace
 
+    func validate() throws {
+        if try !permissions.parse(for: role).isEmpty, allDatabases {
+            throw ValidationError("--all-databases and --database are mutually exclusive")
+        }
+    }
+
     func run() throws {
-        try UserReport.show(place.change(.setRole(name: name, role: role, databases: try permissions.parse())))
+        let grants: [String: Role] = try permissions.parse(for: role)
+        let keepsGrants: Bool = grants.isEmpty && !allDatabases
+        try UserReport.show(place.change(.setRole(name: name, role: role, databases: keepsGrants ? nil : grants)))
     }
 }
 
@@ -78,7 +85,7 @@ struct UserKey: ParsableCommand {
         commandName: "key", abstract: "Rotate a user's API key and print the new one, once.")
 
     @Argument(help: "Name of the user.") var name: String
-    @Option(help: KeyPeriod.lifetimeHelp) var keyTtl: KeyPeriod?
+    @Option(help: KeyPeriod.lifetimeHelp(default: "the lifetime of the old key")) var keyTtl: KeyPeriod?
     @Option(help: ArgumentHelp("How long the old key still holds, such as 1h. (default: it ends at once)", valueName: "time"))
     var overlap: KeyPeriod?
     @OptionGroup var place: UserPlace
@@ -90,8 +97,8 @@ struct UserKey: ParsableCommand {
 
 /// A whole number of seconds, minutes, hours or days: `90d`.
 struct KeyPeriod: ExpressibleByArgument {
-    static var lifetimeHelp: ArgumentHelp {
-        ArgumentHelp("When the new API key expires, such as 90d. (default: never)", valueName: "time")
+    static func lifetimeHelp(default text: String) -> ArgumentHelp {
+        ArgumentHelp("When the new API key expires, such as 90d. (default: \(text))", valueName: "time")
     }
 
     let seconds: Int64

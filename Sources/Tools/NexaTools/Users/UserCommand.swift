@@ -87,7 +87,10 @@ struct DatabasePermissions: ParsableArguments {
         ))
     var databases: [String] = []
 
-    func parse() throws -> [String: Role] {
+    func parse(for userRole: Role) throws -> [String: Role] {
+        guard databases.isEmpty || userRole.isForTenants else {
+            throw ValidationError("only the roles read, write_data and write can be confined to databases")
+        }
         var result: [String: Role] = [:]
         for text in databases {
             let parts = text.split(separator: "=", omittingEmptySubsequences: false)

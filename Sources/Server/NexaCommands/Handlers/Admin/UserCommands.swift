@@ -39,13 +39,11 @@ struct UserCommands {
         user.limits = limits ?? TenantLimits()
         let lsn = try node.store.catalog.addUser(user, durability: fields.catalogDurability(node))
         log("user created", name, session, ["role": "\(role.rawValue)"])
-        var entries: [MessagePackValue.Entry] = [
+        let entries: [MessagePackValue.Entry] = [
             .init("message", .string("User '\(name)' created successfully")), .init("username", .string(name)),
+            .init("api_key", .string(key.text)), .init("role", .string(role.rawValue)),
+            .init("note", "Save the API key! It is only shown once."),
         ]
-        if session.writer.echoesPassword { entries.append(.init("password", .string(String(decoding: password, as: UTF8.self)))) }
-        entries.append(.init("api_key", .string(key.text)))
-        entries.append(.init("role", .string(role.rawValue)))
-        entries.append(.init("note", "Save these credentials! Password and API key are only shown once."))
         return Reply(.map(entries), committedAt: lsn)
     }
 
@@ -101,7 +99,7 @@ struct UserCommands {
         let name = try request.username()
         guard let before = node.store.catalog.view.users[name] else { throw Catalog.noSuchUser(name) }
         let role = try request.role()
-        let databases = try request.databases(for: role ?? before.role)
+        let databases = try request.changedDatabases(for: role ?? before.role)
         let limits = try request.limits(for: role ?? before.role)
         try requireFormats(role, databases, limits)
         let password = try request.optionalPassword("new_password")
@@ -110,21 +108,18 @@ struct UserCommands {
         let overlap = try request.seconds("api_key_overlap_s", hasNewKey: key != nil)
         try call.applyWriteConcern(fields, node)
         try refuseLockout(.alter(password: password, role: role), of: name)
-        let others: String = before.wideningNote(grants: databases, role: role) + otherAccounts(of: name)
+        let others: String = otherAccounts(of: name)
         let hash = password.map { PasswordHash(of: $0).text }
         let now = WallClock.system.microseconds()
-        let lsn = try node.store.catalog.changeUser(name, durability: fields.catalogDurability(node)) { user in
+        let lsn = try node.store.catalog.changeUser(name, durability: fields.catalogDurability(node)) {
+            (user: inout User) throws(DocumentError) in
             if let hash {
                 user.passwordHash = hash
                 user.passwordChangedAt = now
             }
-            if let role { user.role = role }
-            if let databases { user.databases = databases }
             if let limits { user.limits = limits }
-            if !user.role.isForTenants { (user.databases, user.limits) = ([:], TenantLimits()) }
-            if let key {
-                user.replaceKey(with: key.stored(lifetime: lifetime, from: now), overlapEnd: overlap.map { now + $0 * 1_000_000 })
-            }
+            user.setAccess(role: role, databases: databases)
+            try key?.assign(to: &user, lifetime: lifetime, overlap: overlap, now: now)
         }
         if let hash { passwordChanged(name, hash, &session) }
         log("user changed", name, session, ["role": "\((role ?? before.role).rawValue)"])
