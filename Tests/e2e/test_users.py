@@ -64,7 +64,7 @@ def test_the_messages_of_existing_clients(guarded):
     with guarded.wire() as link:
         link.connect(**ADMIN)
         made = link.ask(wire.CREATE_USER, {"username": "bob", "password": "pw", "role": "write"}).value
-        assert made["message"] == "User 'bob' created successfully" and made["password"] == "pw" and made["role"] == "write"
+        assert made["message"] == "User 'bob' created successfully" and "password" not in made and made["role"] == "write"
         listed = link.ask(wire.LIST_USERS, {}).value
         assert listed["count"] == 2 and set(listed["users"]) == {"root", "bob"}
         assert listed["users"]["bob"]["api_key_prefix"] == made["api_key"][:15] + "..."
@@ -163,6 +163,8 @@ def as_user(node, user=ADMIN["username"], password=ADMIN["password"]):
 
 
 def follows(node, lsn_of):
+    if not knows(node, ADMIN["username"], ADMIN["password"]):
+        return False
     with as_user(lsn_of) as leader, as_user(node) as follower:
         # A connection that was opened before the first user arrived is no longer authenticated.
         return (follower.ask(wire.STATUS, {}).value.get("engine", {}).get("visible_lsn", -1)
@@ -185,6 +187,45 @@ def test_a_follower_knows_the_users_and_forgets_them_with_its_leader(guarded_clu
             wait_until(lambda: other.ask(wire.QUERY, {"collection": "c"}).code == "UNAUTHENTICATED")
         with as_user(follower) as other:
             assert other.ask(wire.CREATE_USER, {"username": "x", "password": "x"}).code == "NOT_LEADER"
+
+
+def test_a_replica_that_cannot_log_in_serves_no_anonymous_client(cluster, secrets):
+    leader, replica = cluster(2, with_members=False).nodes
+    read = {"collection": "salaries", "key": "ann"}
+    with leader.wire() as link, replica.wire() as anonymous:
+        link.ok(wire.CREATE, collection="salaries", data={"_id": "ann"})
+        wait_until(lambda: anonymous.ask(wire.READ, read).type == wire.SUCCESS, "the replica's copy")
+        link.ok(wire.CREATE_USER, {**ADMIN, "role": "admin"})
+        wait_until(lambda: anonymous.ask(wire.READ, read).code == "UNAUTHENTICATED", "the end of anonymous reads")
+    wait_until((replica.data / "login-required").exists, "the stored requirement")
+    leader.freeze()
+    replica.kill()
+    with replica.start().wire() as anonymous:
+        assert "needs a replication-user" in anonymous.ask(wire.READ, read).value["error"]
+    leader.thaw()
+    replica.kill()
+    replica.options = [*replica.options, "--replication-user", "root", "--replication-password-file", secrets(ADMIN["password"])]
+    replica.start()
+    wait_until(lambda: knows(replica, ADMIN["username"], ADMIN["password"]))
+    with as_user(replica) as link:
+        wait_until(lambda: link.ask(wire.READ, read).type == wire.SUCCESS, "a read after a login")
+
+
+def test_a_new_follower_requires_a_login_before_it_copies_anything(guarded_cluster):
+    _, follower = guarded_cluster(2, with_members=False).nodes
+    follower.kill()
+    shutil.rmtree(follower.data)
+    follower.start()
+    wait_until(lambda: knows(follower, "node", "node pw") and (follower.data / "login-required").exists())
+
+
+def test_a_replica_opens_again_for_a_leader_without_users(cluster):
+    _, replica = cluster(2, with_members=False).nodes
+    assert replica.stop() == 0
+    (replica.data / "login-required").touch()
+    with replica.start().wire() as anonymous:
+        wait_until(lambda: anonymous.ask(wire.QUERY, {"collection": "c"}).type == wire.SUCCESS, "anonymous reads")
+    wait_until(lambda: not (replica.data / "login-required").exists())
 
 
 def test_a_member_with_an_empty_disk_does_not_call_a_password_wrong(guarded_cluster):

@@ -20,6 +20,7 @@ struct ReplicationEnvironment: Sendable {
     let counters: ReplicationCounters
     let compression: ReplicationCompression
     let credentials: NodeCredentials?
+    let users: ClusterUsers
     /// Nil if connections to other nodes are plaintext.
     let tls: ClientTLS?
     /// Nil if the members elect a leader without a witness or etcd.

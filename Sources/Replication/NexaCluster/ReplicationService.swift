@@ -20,6 +20,7 @@ import Synchronization
 
 package final class ReplicationService: Sendable {
     package var counters: ReplicationCounters { environment.counters }
+    package var users: ClusterUsers { environment.users }
     /// Nil if no external coordinator is configured.
     package var coordinatorHealth: CoordinatorHealth? { environment.coordinator?.health }
     /// For connections to other nodes; nil: they are plaintext.
@@ -45,7 +46,7 @@ package final class ReplicationService: Sendable {
     nonisolated(unsafe) private var syncObserver: ObserverToken?
 
     package init(
-        _ configuration: ServerConfiguration, engine: Engine, accessMethods: IndexAccessMethods,
+        _ configuration: ServerConfiguration, engine: Engine, catalog: Catalog,
         replicationState: ReplicationState, logger: Logger, identity: NodeIdentity, fileSystem: any FileSystem,
         counters: ReplicationCounters, checkpoints: HeldCheckpoints
     ) throws(StartError) {
@@ -53,13 +54,16 @@ package final class ReplicationService: Sendable {
         let credentials = try NodeCredentials(configuration)
         let tls = try Self.tls(configuration)
         let coordinator = try ExternalCoordinator(configuration, logger: logger)
+        let users: ClusterUsers = ClusterUsers(
+            catalog, replicationState: replicationState, directory: configuration.dataDirectory, fileSystem: fileSystem,
+            logger: logger)
         group = MultiThreadedEventLoopGroup(numberOfThreads: 1)
         eventLoop = group.next()
         environment = ReplicationEnvironment(
-            eventLoop: eventLoop, engine: engine, accessMethods: accessMethods, replicationState: replicationState,
+            eventLoop: eventLoop, engine: engine, accessMethods: catalog.accessMethods, replicationState: replicationState,
             logger: logger, directory: configuration.dataDirectory, fileSystem: fileSystem, identity: identity,
             counters: counters, compression: configuration.replicationCompression,
-            credentials: credentials, tls: tls, coordinator: coordinator, checkpoints: checkpoints)
+            credentials: credentials, users: users, tls: tls, coordinator: coordinator, checkpoints: checkpoints)
     }
 
     private static func tls(_ configuration: ServerConfiguration) throws(StartError) -> ClientTLS? {

@@ -18,12 +18,15 @@ enum ConnectHandshake {
         return .map(fields)
     }
 
-    static func response(_ setup: NodeSetup, _ identity: NodeIdentity, role: NodeRole, isSealed: Bool) -> MessagePackValue {
+    static func response(_ setup: NodeSetup, _ identity: NodeIdentity, role: NodeRole, isSealed: Bool, hasUsers: Bool)
+        -> MessagePackValue
+    {
         .map([
             .init("status", .string("connected")), .init("server", .string("NexaDB")),
             .init("version", .string(identity.version)), .init("node_id", .string(identity.id)),
             .init("node", .uint(setup.id.rawValue)), .init("name", .string(setup.name)),
             .init("role_in_cluster", .string(role.rawValue)), .init("seals", .bool(isSealed)),
+            .init("has_users", .bool(hasUsers)),
         ])
     }
 }

@@ -105,7 +105,9 @@ final class ReplicationConnection: ChannelInboundHandler {
         let wantsSeals = isSealed
         isSealed = false
         sendSuccess(
-            ConnectHandshake.response(replica.node.setup, environment.identity, role: replica.node.role, isSealed: wantsSeals))
+            ConnectHandshake.response(
+                replica.node.setup, environment.identity, role: replica.node.role, isSealed: wantsSeals,
+                hasUsers: environment.users.exist))
         isSealed = wantsSeals
     }
 
@@ -226,6 +228,7 @@ final class ReplicationConnection: ChannelInboundHandler {
 
     private func completeHandshake(_ type: MessageType, _ payload: UnsafeRawBufferPointer) -> Bool {
         let response = try? MessagePackValue(decoding: payload)
+        if side == .upstream, let response { environment.users.learn(from: response) }
         guard type == .success else {
             delegate.handshakeFailed(self, reason: response?["error"]?.stringValue ?? type.name)
             return false

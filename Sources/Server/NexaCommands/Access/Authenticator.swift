@@ -7,6 +7,7 @@
 
 import Logging
 import NexaAccess
+import NexaCluster
 import NexaDocumentModel
 import NexaDocuments
 import NexaResources
@@ -28,6 +29,8 @@ package final class Authenticator: Sendable {
     package let members = MemberRegistry()
     package let lastLogins: LastLogins
     private let catalog: Catalog
+    /// Nil on a node that does not replicate.
+    private let clusterUsers: ClusterUsers?
     private let hasDirectory: Bool
     private let logger: Logger
     private let threads: WorkPool<Void>
@@ -56,12 +59,14 @@ package final class Authenticator: Sendable {
     }
 
     package init(
-        mode: AuthenticationMode, catalog: Catalog, hasDirectory: Bool, lastLogins: LastLogins, logger: Logger, threadCount: Int
+        mode: AuthenticationMode, catalog: Catalog, clusterUsers: ClusterUsers?, hasDirectory: Bool, lastLogins: LastLogins,
+        logger: Logger, threadCount: Int
     ) {
         self.hasDirectory = hasDirectory
         self.lastLogins = lastLogins
         self.mode = mode
         self.catalog = catalog
+        self.clusterUsers = clusterUsers
         self.logger = logger
         threads = WorkPool(name: "nexa-login", threadCount: threadCount, capacity: 4_096) {}
     }
@@ -74,6 +79,7 @@ package final class Authenticator: Sendable {
 
     /// Called every second: ends the logins of API keys that have expired, and saves `lastLogins`.
     package func review() {
+        clusterUsers?.review()
         let now: Int64 = WallClock.system.microseconds()
         reviewed.withLock { last in
             if catalog.view.users.hasKey(expiringIn: min(last.keys, now)...now) { catalog.noteKeyExpiry() }
@@ -86,7 +92,13 @@ package final class Authenticator: Sendable {
     // MARK: Sessions
 
     /// Whether a client has to log in now.
-    package var isRequired: Bool {
+    package var isRequired: Bool { isAlwaysRequired || (mode == .auto && awaitsUsers) }
+
+    /// The cluster has users, though this node may have none of them.
+    var awaitsUsers: Bool { clusterUsers?.areReported == true }
+
+    /// Whether this node's own settings and users require a log-in, whatever its upstream says.
+    package var isAlwaysRequired: Bool {
         switch mode {
         case .off, .transitional: false
         case .on: true
@@ -104,7 +116,7 @@ package final class Authenticator: Sendable {
         let users = catalog.view.users
         let principal = principal?.renewed(in: users, at: WallClock.system.microseconds())
         let isAnonymous: Bool = mode == .transitional && principal == nil
-        let isOpen = mode == .off || (mode == .auto && users.isEmpty) || isAnonymous
+        let isOpen = mode == .off || (mode == .auto && users.isEmpty && !awaitsUsers) || isAnonymous
         // Version 0 keeps an anonymous session off the fast path, so that each request is counted.
         return (principal, isOpen || principal?.user.role == .admin, isAnonymous ? 0 : version)
     }

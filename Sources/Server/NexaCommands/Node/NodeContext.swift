@@ -118,7 +118,8 @@ package final class NodeContext: Sendable {
         self.tracer = tracer
         self.audit = audit
         authenticator = Authenticator(
-            mode: configuration.authentication, catalog: store.catalog, hasDirectory: directory != nil, lastLogins: lastLogins,
+            mode: configuration.authentication, catalog: store.catalog, clusterUsers: replication?.users,
+            hasDirectory: directory != nil, lastLogins: lastLogins,
             logger: logger,
             // Each hash takes 19 MiB.
             threadCount: max(1, min(UsableCores.count / 2, configuration.memory.value / (256 << 20))))

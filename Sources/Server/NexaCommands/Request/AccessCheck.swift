@@ -168,10 +168,17 @@ struct AccessCheck {
         DocumentError(.unauthenticated, "Not authenticated. Send CONNECT with 'username' and 'password', or 'api_key', first.")
     }
 
+    /// `has_users` tells a refused follower whether it must require a login itself.
     private var noUsers: DocumentError {
-        DocumentError(
+        if node.authenticator.awaitsUsers {
+            return DocumentError(
+                .unauthenticated,
+                "Not authenticated. The cluster has users, which have not reached this node: it needs a replication-user "
+                    + "that can log in to the leader")
+        }
+        return DocumentError(
             .unauthenticated,
             "Not authenticated. This node has no users yet: stop it, create one with nexadb user add NAME --role admin "
-                + "--data-dir DIRECTORY, and start it again")
+                + "--data-dir DIRECTORY, and start it again", details: [.init("has_users", .bool(false))])
     }
 }

@@ -80,7 +80,7 @@ package final class NexaNode: Sendable {
         tls?.warnOfExpiry(logger)
         let context = try openStore(configuration, tls, logger, fileSystem, counters, accessMethods)
         do {
-            try configuration.checkExposure(asksForLogIn: context.authenticator.isRequired)
+            try configuration.checkExposure(asksForLogIn: context.authenticator.isAlwaysRequired)
         } catch {
             context.tracer?.stop()
             context.audit?.stop()
@@ -224,7 +224,7 @@ package final class NexaNode: Sendable {
             let replication =
                 configuration.replicates
                 ? try ReplicationService(
-                    configuration, engine: engine, accessMethods: store.catalog.accessMethods,
+                    configuration, engine: engine, catalog: store.catalog,
                     replicationState: replicationState, logger: logger, identity: identity, fileSystem: fileSystem,
                     counters: counters, checkpoints: checkpoints) : nil
             let audit = try AuditLog.open(configuration, node: configuration.nodeName ?? identity.id, logger: logger)
