@@ -261,12 +261,13 @@ def test_the_user_of_the_nodes_stays_until_no_member_uses_it(cluster, tmp_path):
         create(link, "c", "a", options={"w": 3})
 
 
-def test_a_stale_password_delays_nobody_else_at_its_address(make_node):
+@pytest.mark.parametrize("varies", [False, True], ids=["stale", "forgotten"])
+def test_wrong_passwords_of_one_user_delay_nobody_else_at_its_address(make_node, varies):
     node = make_node().start()
     with node.wire() as link:
         assert link.ask(wire.CREATE_USER, {**ANN, "role": "admin"}).type == wire.SUCCESS
-        for _ in range(8):
-            assert link.ask(wire.CONNECT, NODE).code == "UNAUTHENTICATED"
+        for number in range(8):
+            assert link.ask(wire.CONNECT, NODE | {"password": f"wrong {number * varies}"}).code == "UNAUTHENTICATED"
         delayed = re.compile(r'nexadb_logins_total\{result="delayed"\} (\d+)')
         before = delayed.search(node.http("/metrics")[1])[1]
         link.connect(**ANN)

@@ -4,6 +4,9 @@
 /// this user has logged in from this address before, only their failures together count, so that neither somebody who guesses a user's
 /// password from elsewhere nor a neighbour behind the same proxy keeps the user out.
 ///
+/// An address counts the users whose failures from it no log-in has followed, not the attempts. So
+/// guessing across many users is delayed, but one person behind a proxy delays nobody else.
+///
 /// Credentials that failed from an address before are no new guess. Their further failures count
 /// only for themselves, so that a node or program that retries a stale password delays nobody else.
 ///
@@ -74,8 +77,10 @@ package struct LoginThrottle: Sendable {
 
     package mutating func failed(user: String, address: [UInt8], digest: [UInt8]? = nil, now: UInt64) {
         let own: [Key] = digest.map { [.credentials(digest: $0, address: address)] } ?? []
-        for key in repeated(digest, address) ?? own + [.user(user), .address(address), .pair(user, address)] {
-            var entry = failures[key] ?? Entry(lastUse: now)
+        let pair: Key = .pair(user, address)
+        let shared: [Key] = isRemembered(pair, now: now) ? [.user(user), pair] : [.user(user), .address(address), pair]
+        for key in repeated(digest, address) ?? own + shared {
+            var entry: Entry = (isRemembered(key, now: now) ? failures[key] : nil) ?? Entry(lastUse: now)
             entry.failureCount += 1
             entry.nextAttempt = max(entry.nextAttempt, now &+ Self.delay(afterFailures: entry.failureCount))
             entry.lastUse = now
@@ -88,6 +93,12 @@ package struct LoginThrottle: Sendable {
 
     package mutating func succeeded(user: String, address: [UInt8], now: UInt64) {
         let pair = Key.pair(user, address)
+        if var entry = failures[.address(address)] {
+            if isRemembered(pair, now: now) { entry.failureCount = max(0, entry.failureCount - 1) }
+            // `admit` took the address's next turn in case that this was a guess.
+            if known[pair] == nil { entry.nextAttempt = entry.lastUse &+ Self.delay(afterFailures: entry.failureCount) }
+            failures[.address(address)] = entry
+        }
         failures[pair] = nil
         known[pair] = now
         if known.count > Self.entryCountMax, let oldest = known.min(by: { $0.value < $1.value }) { known[oldest.key] = nil }
@@ -99,6 +110,10 @@ package struct LoginThrottle: Sendable {
     }
 
     package var entryCount: Int { failures.count }
+
+    private func isRemembered(_ key: Key, now: UInt64) -> Bool {
+        failures[key].map { now <= $0.lastUse &+ Self.memorySpan } ?? false
+    }
 
     /// The only key of credentials that have failed before; nil for others.
     private func repeated(_ digest: [UInt8]?, _ address: [UInt8]) -> [Key]? {
