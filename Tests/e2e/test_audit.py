@@ -377,15 +377,41 @@ def test_a_flood_of_strangers_is_counted_and_hides_no_login(make_node, log, stop
     log.wait("LOGIN", result="UNAUTHENTICATED", claimed="root")
 
 
-def test_rotation_by_size_keeps_the_newest_records(make_node, log):
+def record_each(link, log, numbers):
+    for number in numbers:
+        kill_operations(link, [number])
+        wait_until(lambda number=number: number in operations(log))
+
+
+def rotated(log):
+    """`FILE.1`, `FILE.2` and so on, the oldest first."""
+    count = len(list(log.path.parent.glob(f"{log.path.name}.*")))
+    return [AuditLog(log.path.with_suffix(f".jsonl.{age}")) for age in range(count, 0, -1)]
+
+
+def test_rotation_by_size_replaces_no_file(make_node, log):
+    with connect(make_node("node", *log.options, "--audit-log-bytes", "1KiB").start()) as link:
+        record_each(link, log, range(1000, 1020))
+    assert [number for each in (*rotated(log), log) for number in operations(each)] == list(range(1000, 1020))
+    assert log.path.stat().st_size <= 1024 and all(512 < each.path.stat().st_size <= 1024 for each in rotated(log))
+
+
+@pytest.mark.parametrize("method", ["copytruncate", "create"])
+def test_the_file_of_another_rotator_is_kept(make_node, log, method):
+    """As logrotate does it, but without SIGHUP. A file has room for five or six records."""
     node, older = make_node("node", *log.options, "--audit-log-bytes", "1KiB").start(), AuditLog(log.path.with_suffix(".jsonl.1"))
     with connect(node) as link:
-        for number in range(1000, 1020):
+        record_each(link, log, range(1000, 1004))
+        if method == "copytruncate":
+            older.path.write_bytes(log.path.read_bytes())
+        else:
+            log.path.rename(older.path)
+        log.path.write_bytes(b"")
+        for number in range(1004, 1008):
             kill_operations(link, [number])
-            wait_until(lambda number=number: number in operations(log))
-    kept = operations(older) + operations(log)
-    assert kept == list(range(1020 - len(kept), 1020))
-    assert log.path.stat().st_size <= 1024 and 512 < older.path.stat().st_size <= 1024
+            wait_until(lambda number=number: number in operations(older) + operations(log))
+    assert node.stop() == 0
+    assert len(rotated(log)) == 1 and operations(older) + operations(log) == list(range(1000, 1008))
 
 
 def test_rotation_by_sighup_and_a_restart_lose_nothing(make_node, log):
@@ -435,8 +461,7 @@ def test_standard_output(make_node):
 @pytest.mark.parametrize("options, cause", [
     (["--audit-log", "{}/missing/audit.jsonl"], "cannot be opened"),
     (["--audit-log", "on"], "a file or stdout"),
-    (["--audit-required"], "need audit-log"),
-    (["--audit-collections", "shop/*"], "need audit-log"),
+    (["--audit-collections", "shop/*"], "needs audit-log"),
     (["--audit-log", "stdout", "--audit-collections", "payments"], "DATABASE/COLLECTION")])
 def test_bad_settings_are_refused(make_node, tmp_path, options, cause):
     with pytest.raises(StartFailed, match=cause):
@@ -464,7 +489,7 @@ def long_log(log):
 
 
 def test_records_that_do_not_fit_are_counted(make_node, long_log):
-    node = make_node("node", *long_log.options, "--audit-collections", "*/*").start()
+    node = make_node("node", *long_log.options, "--audit-collections", "*/*", env={"NEXADB_AUDIT_REQUIRED": "false"}).start()
     # JSON makes six bytes of each of these.
     request, sent = wire.request(wire.READ, {"collection": "c", "key": "\x01" * 2000}), 0
     with unwritable(node, long_log) as link:
@@ -479,7 +504,7 @@ def test_records_that_do_not_fit_are_counted(make_node, long_log):
 
 
 def test_audit_required_refuses_only_audited_requests(make_node, long_log):
-    node = make_node("node", *long_log.options, "--audit-required", "--audit-collections", "default/payments").start()
+    node = make_node("node", *long_log.options, "--audit-collections", "default/payments").start()
     with unwritable(node, long_log) as link:
         assert link.ask(wire.CREATE_DATABASE, {"database": "shop"}).code == "OVERLOADED"
         assert link.ask(wire.QUERY, {"collection": "payments"}).code == "OVERLOADED"

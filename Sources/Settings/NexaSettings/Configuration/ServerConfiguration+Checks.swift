@@ -19,9 +19,7 @@ extension ServerConfiguration {
         if tlsAuthority != nil && tlsCertificate == nil { throw ConfigurationError("tls-ca needs tls-cert and tls-key") }
         if tlsMode == .allow && tlsCertificate == nil { throw ConfigurationError("tls-mode allow needs tls-cert and tls-key") }
         if tlsLogin && tlsAuthority == nil { throw ConfigurationError("tls-login needs tls-ca") }
-        if auditLog == nil && (isAuditRequired || !auditedCollections.isEmpty) {
-            throw ConfigurationError("audit-collections and audit-required need audit-log")
-        }
+        if auditLog == nil && !auditedCollections.isEmpty { throw ConfigurationError("audit-collections needs audit-log") }
         if ["on", "true", "yes", "stderr"].contains(auditLog) { throw ConfigurationError("audit-log must be a file or stdout") }
         if replicationTLSAuthority != nil && !replicationTLS {
             throw ConfigurationError("replication-tls-ca needs replication-tls")

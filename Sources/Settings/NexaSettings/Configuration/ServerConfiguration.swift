@@ -81,7 +81,7 @@ package struct ServerConfiguration: Equatable, Sendable {
     @Configured(
         .names(
             "http-allowed-hosts",
-            "Host headers that the gateway accepts besides loopback names, NAME,..., off: none on loopback, any elsewhere",
+            "Host headers that the gateway accepts besides loopback names, NAME,..., off: any only beyond loopback and with a login",
             \.httpAllowedHosts))
     package var httpAllowedHosts: [String] = []
     @Configured(
@@ -124,7 +124,7 @@ package struct ServerConfiguration: Equatable, Sendable {
         ))
     package var auditedCollections: AuditedCollections = .init()
     @Configured(.flag("audit-required", "refuse audited requests while the audit log cannot be written", \.isAuditRequired))
-    package var isAuditRequired: Bool = false
+    package var isAuditRequired: Bool = true
     @Configured(.flag("insecure", "allow listening on non-loopback addresses without authentication", \.insecure))
     package var insecure: Bool = false
 
@@ -203,8 +203,11 @@ package struct ServerConfiguration: Equatable, Sendable {
             \.defaultWriteConcern, parse: { DefaultWriteConcern(parsing: $0) }, show: { $0.text }))
     package var defaultWriteConcern: DefaultWriteConcern = .auto
     @Configured(
-        .choice("default-read-concern", "default read_concern of reads: local, committed or linearizable", \.defaultReadConcern))
-    package var defaultReadConcern: DefaultReadConcern = .local
+        .choice(
+            "default-read-concern",
+            "default read_concern of reads: local, committed, linearizable, or auto (committed with automatic failover, else local)",
+            \.defaultReadConcern))
+    package var defaultReadConcern: DefaultReadConcern = .auto
     @Configured(
         .choice("failover", "on leader failure: auto (start an election), no-candidate (only vote), or off", \.failover))
     package var failover: Failover = .auto
