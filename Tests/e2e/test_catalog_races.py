@@ -13,6 +13,7 @@ import pytest
 from rig import wire
 from rig.node import ROOT
 from rig.scale import scaled
+from rig.waiting import wait_until
 
 sys.path.insert(0, str(ROOT / "Tests/scripts"))
 from requestgen import outputs  # noqa: E402
@@ -236,3 +237,18 @@ def test_a_write_takes_effect_in_one_place_or_not_at_all(node, rng, name):
                 for _ in range(scaled(4, 40)):
                     outcome = race.run("wrWR", delay=rng.uniform(0, alone.seconds))
                     assert outcome in serial, f"{name} against '{title}'"
+
+
+def test_an_unfinished_update_of_a_renamed_collection_does_not_invite_its_continuation(make_node):
+    """After `done: false` a client sends the rest to whichever collection has the name by then."""
+    node = make_node("node", "--durability", "os")
+    node.start()
+    slow = [{"$set": {"n": {"$size": {"$range": [0, 20_000]}}}}]
+    with node.wire() as link, node.wire() as rival:
+        link.insert("c", [{"_id": n} for n in range(200_000)], batch=20_000)
+        link.send(wire.UPDATE_BY_FILTER, {"collection": "c", "filters": {}, "updates": slow, "many": True})
+        wait_until(lambda: "n" in rival.ok(wire.READ, collection="c", key=0), "the first batch")
+        rival.ok(wire.RENAME_COLLECTION, collection="c", to="moved")
+        node.stop()
+        response = link.recv()
+        assert response.code == "CANCELLED" and 0 < response.value["modified"] < 200_000, response.value

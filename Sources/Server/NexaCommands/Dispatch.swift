@@ -137,7 +137,9 @@ extension Executor {
         case .buildHNSWIndex: return try BuildHNSWIndexCommand(executor: self).buildVectorIndex(&call, session)
         case .createUser: return respond(try users.create(&call, payload, session), call, session, output)
         case .deleteUser: return respond(try users.delete(&call, payload, session), call, session, output)
-        case .listUsers: return respond(users.list(), call, session, output)
+        case .listUsers:
+            try readConcern.awaitCatalog(&call)
+            return respond(users.list(), call, session, output)
         case .changePassword: return respond(try users.changePassword(&call, payload, &session), call, session, output)
         case .alterUser: return respond(try users.alter(&call, payload, &session), call, session, output)
         case .snapshotBegin, .snapshotGet, .snapshotDone:

@@ -21,6 +21,10 @@ package final class FilterChange {
     package var progress = FilterChangeProgress()
     /// The answer may be sent when this position is acknowledged.
     package private(set) var lsn: LSN = 0
+    /// `DocumentWorker.resolvedAt` of its request.
+    var resolvedAt: UInt64 = .max
+    /// Whether another request that names the same collection would find another one.
+    package var hasLostName: Bool { collection.hasLostName(since: resolvedAt) }
     /// Batches that were committed.
     package internal(set) var commitCount = 0
 

@@ -19,7 +19,9 @@ package struct FilterWriter {
         try worker.budget.reserve(.input, spec.filter.count + spec.body.count)
         try checkBody(of: spec)
         worker.context.clock = worker.store.clock
-        return try FilterChange(collection, spec, worker.context, isResumable: spec.options.transaction == nil)
+        let change = try FilterChange(collection, spec, worker.context, isResumable: spec.options.transaction == nil)
+        change.resolvedAt = worker.resolvedAt
+        return change
     }
 
     private func checkBody(of spec: FilterChangeSpec) throws(DocumentError) {

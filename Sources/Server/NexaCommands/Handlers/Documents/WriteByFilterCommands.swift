@@ -117,25 +117,25 @@ struct WriteByFilterCommands: RequestHandler {
 
     /// Responds for a change that has completed or was interrupted.
     fileprivate func end(_ change: FilterChange, _ call: Call, _ session: Session, _ output: OutputBytes) -> OperationStep {
-        if worker.context.isKilled, !change.progress.isDone {
-            // Clients continue after `done: false`; only an error stops their loop.
-            executor.fail(killed(change.progress, call.type), session, requestID: call.requestID, into: output)
+        if !change.progress.isDone, worker.context.isKilled || change.hasLostName {
+            // Clients continue after `done: false`, by the collection's name; only an error stops their loop.
+            executor.fail(stopped(change.progress, call.type), session, requestID: call.requestID, into: output)
         } else {
             respond(change, change.collection, isDone: change.progress.isDone, call, session, output)
         }
         return .responded(hold: change.lsn, commitCount: change.commitCount)
     }
 
-    private func killed(_ progress: FilterChangeProgress, _ type: MessageType) -> DocumentError {
+    private func stopped(_ progress: FilterChangeProgress, _ type: MessageType) -> DocumentError {
         let verb: String = type == .updateByFilter ? "modified" : "deleted"
         var details: [MessagePackValue.Entry] = [
             .init(verb, .int(Int64(progress.modifiedCount))),
             .init("next", DocumentKey(bytes: progress.lastKey).value),
         ]
         if type == .updateByFilter { details.append(.init("matched", .int(Int64(progress.matchedCount)))) }
+        let cause: String = worker.context.isKilled ? "was killed (KILL_OPERATION)" : "ended in a renamed or dropped collection"
         return DocumentError(
-            .cancelled, "The request was killed (KILL_OPERATION) after it had \(verb) \(progress.modifiedCount) documents",
-            details: details)
+            .cancelled, "The request \(cause) after it had \(verb) \(progress.modifiedCount) documents", details: details)
     }
 
     private func respond(
