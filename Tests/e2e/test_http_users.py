@@ -45,6 +45,33 @@ def test_a_change_is_whole_or_is_none(root, ann):
     assert status == 400 and problem["field"] == "new_password" and role(root, name) == "write"
 
 
+def test_no_response_has_the_password(root, name):
+    for path in ("/users", "/users/create"):
+        status, made = root("POST", path, {"username": name, "password": "swordfish"})
+        assert status == 201 and "swordfish" not in str(made) + str(root("PUT", f"/users/{name}", {"password": "swordfish"}))
+        assert root("DELETE", f"/users/{name}")[0] == 200
+
+
+def test_only_all_databases_lifts_a_restriction(root, ann):
+    name, ask = ann
+    assert root("PUT", f"/users/{name}", {"databases": {"shop": "read"}})[0] == 200
+    for field in ("databases", "database_permissions"):
+        assert root("PUT", f"/users/{name}", {field: {}})[0] == 400
+        assert root("POST", "/users", {"username": f"{name}2", "password": "first", field: {}})[0] == 400
+    assert ask("first") == {403}
+    assert root("PUT", f"/users/{name}", {"password": "second", "all_databases": True})[0] == 200
+    assert ask("second") == {200}
+
+
+def test_beyond_loopback_an_unknown_host_needs_a_login(make_node):
+    node = make_node("open", "--http-port", "0", "--http-host", "0.0.0.0", "--insecure").start()
+    hosts = ("localhost", "10.0.0.7:6969", "[fd00::7]", "db.example")
+    assert [Http(node)("GET", "/collections", Host=host)[0] for host in hosts] == [200, 200, 200, 421]
+    assert Http(node)("POST", "/users", {"username": "root", "password": "secret", "role": "admin"})[0] == 201
+    assert Http(node)("GET", "/collections", Host="db.example")[0] == 401
+    assert Http(node, Authorization=basic("root", "secret"))("GET", "/collections", Host="db.example")[0] == 200
+
+
 def test_one_changes_one_s_own_password_and_nothing_else(root, ann):
     name, ask = ann
     assert ask("first", "PUT", f"/users/{name}", {"role": "admin"}) == {403}
