@@ -42,6 +42,9 @@ struct ShellTarget {
         warnings += parsed.options.filter { !Self.heeded.contains($0.name) }.map {
             "the shell ignores the option \($0.name)"
         }
+        if options.tls != nil, parsed.options.contains(where: { $0 == ("tls", "false") }) {
+            throw ValidationError("the address has tls=false, but an option or a variable asks for TLS")
+        }
         try apply(configuration, node.logIn)
     }
 

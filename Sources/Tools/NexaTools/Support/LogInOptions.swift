@@ -2,6 +2,7 @@ import ArgumentParser
 import NexaBlockingClient
 import NexaSettings
 import NexaTLS
+import NexaWire
 
 /// The login options of all commands that connect to a node.
 struct LogInOptions: ParsableArguments {
@@ -14,7 +15,7 @@ struct LogInOptions: ParsableArguments {
     @Option(help: ArgumentHelp("File whose first line is the password (else NEXADB_PASSWORD).", valueName: "file"))
     var passwordFile: String?
 
-    @Flag(help: "Connect with TLS (also NEXADB_TLS=1).")
+    @Flag(help: "Connect with TLS (also NEXADB_TLS=1). Any other TLS option or variable implies it.")
     var tls = false
 
     @Option(
@@ -44,13 +45,14 @@ struct LogInOptions: ParsableArguments {
         do {
             options.tls = try tls(isWanted: false, authority: nil, certificate: nil, key: nil, isInsecure: false)
         } catch {
-            throw .protocolViolation("\(error)")
+            throw .refused(Refusal(payload: ["code": "BAD_REQUEST", "error": .string("\(error)")]))
         }
         options.username = NodeOptions.environment("NEXADB_USER")
         options.password = NodeOptions.environment("NEXADB_PASSWORD")
     }
 
-    /// Options have priority over environment variables.
+    /// Options have priority over environment variables. Any TLS setting turns TLS on, so that a
+    /// password never travels in plaintext because one switch was forgotten.
     static func tls(isWanted: Bool, authority: String?, certificate: String?, key: String?, isInsecure: Bool) throws -> ClientTLS?
     {
         let authority = authority ?? NodeOptions.environment("NEXADB_TLS_AUTHORITY")
@@ -60,14 +62,27 @@ struct LogInOptions: ParsableArguments {
             throw ValidationError(
                 "a client certificate needs both --tls-cert and --tls-key, or NEXADB_TLS_CLIENT_CERT and NEXADB_TLS_CLIENT_KEY")
         }
-        let isNamed = NodeOptions.environment("NEXADB_TLS").map { $0 == "1" || $0 == "true" } ?? false
-        guard isWanted || isNamed || certificate != nil else { return nil }
+        let isSwitchedOn: Bool? = try tlsSwitch()
+        guard isWanted || isSwitchedOn == true || authority != nil || certificate != nil else { return nil }
+        guard isSwitchedOn != false else {
+            throw ValidationError("NEXADB_TLS turns TLS off, but an option, another variable or the address asks for TLS")
+        }
         do throws(TLSFailure) {
             var tls = try ClientTLS(authority: authority, identity: certificate.map { ($0, key!) }, isInsecure: isInsecure)
             tls.followsFiles = { Console.note("warning: the changed TLS files are not used: \($0)") }
             return tls
         } catch {
             throw ValidationError(error.description)
+        }
+    }
+
+    /// NEXADB_TLS; nil if it is unset or empty.
+    private static func tlsSwitch() throws -> Bool? {
+        switch NodeOptions.environment("NEXADB_TLS") ?? "" {
+        case "": nil
+        case "1", "true": true
+        case "0", "false": false
+        case let text: throw ValidationError("NEXADB_TLS is '\(text)', which is none of 1, true, 0 and false")
         }
     }
 
