@@ -131,6 +131,16 @@ def shop(make_node, repository, tmp_path):
         yield node, admin, ("--port", node.port, "--user", "root", "--password-file", tmp_path / "password")
 
 
+def test_a_restore_fails_if_the_limits_are_refused(shop, tmp_path):
+    node, admin, reach = shop
+    limit(admin, max_connections=9)
+    own = Repository(tmp_path / "own")
+    name = own.ok("create", *reach, "--database", "shop")["name"]
+    admin.ok(wire.CREATE_USER, username="writer", password=(tmp_path / "password").read_text().strip(), role="write")
+    said = own.fails(4, "restore", name, "--into", "copy", "--port", node.port, "--user", "writer", "--password-file", tmp_path / "password")
+    assert "the limits of the database were not restored" in said
+
+
 def test_the_backup_of_a_database_has_its_indexes_channels_and_limits_and_nothing_else(shop, make_node, tmp_path, rng):
     _, admin, reach = shop
     vectors = [struct.pack("<8f", *(rng.gauss(0, 1) for _ in range(8))) for _ in range(10_500)]

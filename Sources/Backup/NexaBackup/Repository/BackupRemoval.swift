@@ -28,7 +28,7 @@ package enum BackupRemoval {
 
     /// Removes all but the newest `count` backups of the whole store, as many of each database, and
     /// the newest of each timeline in use. Refuses to if a manifest cannot be read, because the age
-    /// of that backup is unknown, and if a newest backup lacks files, because the older ones may be
+    /// of that backup is unknown, and if a newest backup is damaged, because the older ones may be
     /// the only complete ones.
     package static func keep(_ count: Int, of repository: BackupRepository) throws(BackupError) -> Outcome {
         let lock: any FileLock = try repository.lock()
@@ -36,8 +36,11 @@ package enum BackupRemoval {
         let inventory: Inventory = try Inventory(repository)
         let series: [String?: [BackupManifest]] = Dictionary(grouping: inventory.backups, by: \.database)
         if let first = inventory.damage.first { throw .damaged("\(first). Make that backup readable or delete it by its name") }
-        try repository.requireObjects(
-            of: series.values.filter { $0.count > count }.compactMap(\.last), otherwise: "nothing was removed")
+        for newest in series.values.filter({ $0.count > count }).compactMap(\.last) {
+            if let damage = try BackupVerification.run(repository, [newest.name]).damage.first {
+                throw .damaged("\(damage): nothing was removed")
+            }
+        }
         // A newer backup may be of a trial restore, or of writes that a failover has rolled back.
         let since: Int64 = (series[nil]?.suffix(count).map(\.takenAt).min() ?? 0) - liveMicroseconds
         let needed: [BackupName?] = inventory.timelines.filter { $0.completeUntil > max(0, since) }.map { $0.backups.last?.name }

@@ -31,6 +31,8 @@ package struct CollectionCopy {
         package var rejectedCount: UInt64 = 0
         package var duplicateCount: UInt64 = 0
         package var skipped: [Skipped] = []
+        /// Why the target refused the limits of the database.
+        package var limitsRefusal: String?
         /// What else was left out, or will change the documents.
         package var notes: [String] = []
     }
@@ -160,7 +162,7 @@ package struct CollectionCopy {
         do throws(BackupError) {
             _ = try request(.alterDatabase, nil, given)
         } catch .node(let error) where error.code != nil {
-            outcome.notes.append("the limits of the database are left out: \(error)")
+            outcome.limitsRefusal = error.description
         }
     }
 

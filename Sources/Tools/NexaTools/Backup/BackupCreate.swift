@@ -12,11 +12,11 @@ struct BackupCreate: ParsableCommand {
         commandName: "create", abstract: "Take an online backup of a running node.",
         discussion: """
             The node may be a leader, a follower or standalone, and keeps serving. The backup contains every write \
-            acknowledged before the command began; a concurrent batch is included entirely or not at all. With \
+            that the node had acknowledged when the command began; a concurrent batch is included entirely or not at all. With \
             authentication it needs the role admin or replication.
 
-            The directory is created if necessary. Files of earlier backups in it are not fetched again. An interrupted \
-            run leaves no backup; the next run resumes the transfer.
+            The directory is created if necessary. Files of earlier backups in it are not fetched again, but all \
+            are verified. An interrupted run leaves no backup; the next run resumes the transfer.
 
             With --database, only that database is read from the node and stored, without users. Such a backup shares \
             no files with others and is not resumed.
@@ -57,6 +57,7 @@ struct BackupCreate: ParsableCommand {
                 createdAt: Int64(now.tv_sec) * 1_000_000 + Int64(now.tv_nsec) / 1000,
                 source: endpoint.description)
             options.database = database
+            options.verifies = true
             options.bytesPerSecond = rate.map { UInt64(max(1, $0 * 1_048_576)) }
             let source = try NodeSource(endpoint, clientOptions, notify: Console.note)
             let repository = try BackupRepository.openOrCreate(try repository.store())

@@ -38,7 +38,7 @@ struct BackupRestoreCommand: ParsableCommand {
 
             EXIT CODES  0 restored, 1 the backup or the WAL is damaged or the disk failed, 2 the data directory is not empty, \
             3 no such backup, moment or collection, 4 the target is ambiguous, the --into target exists or has refused \
-            documents, 5 the node cannot be reached.
+            documents or limits, 5 the node cannot be reached.
             """)
 
     @OptionGroup var repository: RepositoryOptions

@@ -109,7 +109,11 @@ struct OnlineRestore: ParsableArguments {
             Console.say("restored \(what): \(Console.counted(copied.documentCount, "document")), \(rest)")
         }
         for note in copied.notes { Console.note(note) }
-        guard copied.rejectedCount > 0 else { return }
+        if let refusal = copied.limitsRefusal { Console.complain("the limits of the database were not restored: \(refusal)") }
+        guard copied.rejectedCount > 0 else {
+            if copied.limitsRefusal != nil { throw ToolExit.conflict }
+            return
+        }
         for each in copied.skipped.prefix(10) { Console.note("skipped '\(each.id)' of \(each.collection): \(each.reason)") }
         let unique: String =
             copied.duplicateCount > 0 ? "; a unique index rejected \(Console.grouped(copied.duplicateCount))" : ""
