@@ -2,6 +2,13 @@ import NexaShell
 import NexaWire
 import Testing
 
+private final class MemorySpool: RowSpool {
+    var groups: [[MessagePackValue]] = []
+
+    func append(_ rows: [MessagePackValue]) { groups.append(rows) }
+    func next() -> [MessagePackValue]? { groups.isEmpty ? nil : groups.removeFirst() }
+}
+
 /// Results as text in every mode.
 @Suite struct ShellOutputTests {
     private let people: [MessagePackValue] = [
@@ -13,9 +20,11 @@ import Testing
         _ mode: OutputMode, _ values: [MessagePackValue], width: Int? = nil, isForTerminal: Bool = false
     ) -> [String] {
         var result: [String] = []
-        var writer = ResultWriter(mode: mode, width: width, isForTerminal: isForTerminal) { result.append($0) }
+        var writer = ResultWriter(mode: mode, width: width, isForTerminal: isForTerminal, spool: MemorySpool()) {
+            result.append($0)
+        }
         for value in values { writer.add(value) }
-        writer.finish()
+        #expect(throws: Never.self) { try writer.finish() }
         return result
     }
 
@@ -114,20 +123,24 @@ import Testing
         #expect(lines(.csv, [3]) == ["value", "3"])
     }
 
-    @Test func fieldsThatComeLateAreCounted() {
-        let early = (0..<ResultWriter.rowCountMax).map { MessagePackValue.map([.init("n", .int(Int64($0)))]) }
-        var result: [String] = []
-        var writer = ResultWriter(mode: .csv, width: nil, isForTerminal: false) { result.append($0) }
-        for value in early + [["n": 1, "late": 2]] { writer.add(value) }
-        writer.finish()
-        #expect(result.last == "1")
-        #expect(writer.notes.count == 1 && writer.notes[0].hasPrefix("1 field"))
+    @Test func fieldsThatComeLateGetAColumn() {
+        let values: [MessagePackValue] = (0..<250).map { ["n": .int($0)] } + [["late": 2, "n": 250]]
+        #expect(lines(.csv, values) == ["n,late"] + (0..<250).map { "\($0)," } + ["250,2"])
+        #expect(lines(.markdown, values).last == "| 250 | 2 |")
+    }
+
+    @Test func aTableWithTooManyColumnsIsNotWritten() {
+        var lineCount: Int = 0
+        var writer = ResultWriter(mode: .csv, width: nil, isForTerminal: false, spool: MemorySpool()) { _ in lineCount += 1 }
+        for n in 0..<17_000 { writer.add(.map([.init("f\(n)", 1)])) }
+        #expect(throws: TooManyColumns.self) { try writer.finish() }
+        #expect(lineCount == 0)
     }
 
     /// However large the result, no more than a few rows are held.
     @Test func boxesAreDrawnAsTheRowsCome() {
         var lineCount = 0
-        var writer = ResultWriter(mode: .box, width: 80, isForTerminal: false) { _ in lineCount += 1 }
+        var writer = ResultWriter(mode: .box, width: 80, isForTerminal: false, spool: MemorySpool()) { _ in lineCount += 1 }
         for n in 0..<ResultWriter.rowCountMax { writer.add(["n": .int(Int64(n))]) }
         #expect(lineCount == ResultWriter.rowCountMax + 4)
     }

@@ -92,7 +92,8 @@ def test_the_prompt_shows_the_state_and_a_conflict_names_the_document(node, link
     assert link.ids(name) == ["a", "teapot"]
 
 
-@pytest.mark.parametrize("statements", [["begin", "db.c.insert({n: })"], ["begin", "db.c.find({$bad: 1})"], ["begin {bad: 1}"]])
+@pytest.mark.parametrize("statements", [["begin", "db.c.insert({n: })"], ["begin", "db.c.find({$bad: 1})"], ["begin {bad: 1}"],
+                                        ["begin", 'db.c.get("missing"); db.c.insert({})']])
 def test_the_rest_of_a_pasted_block_does_not_run_after_a_failure(node, link, name, prompt, statements):
     shell = prompt(node.port)
     for statement in statements:

@@ -159,6 +159,9 @@ package final class FailoverConnection {
         var mayLogIn: Bool = topology.hasCredentials
         // Reported in preference to a later refusal, which would suggest that nothing was written.
         var unknownOutcome: ClientError?
+        // After this the node may have forgotten the `op_id`, and would apply the write again.
+        let expiry: ContinuousClock.Instant? =
+            isRead ? nil : current.serverInfo["op_id_window_s"]?.intValue.map { .now + .seconds($0) }
         var restartCount: Int = 0
         while true {
             let failure: ClientError
@@ -204,6 +207,7 @@ package final class FailoverConnection {
                     if unknownOutcome != nil, let mismatch = topology.mismatch { notify(mismatch.description) }
                     throw unknownOutcome ?? topology.mismatch ?? failure
                 }
+                if let unknownOutcome, let expiry, .now >= expiry { throw unknownOutcome }
             }
         }
     }

@@ -3,25 +3,30 @@ import NexaWire
 /// Writes the values of one result as lines, in one of the output modes.
 ///
 /// Invariant: at most `rowCountMax` values are in memory, however large the result is. In the mode `box` each group of that
-/// many rows is a table with its own columns. CSV and Markdown have the columns of the first group, and `notes` reports how
-/// many later fields have no column.
+/// many rows is a table with its own columns. CSV and Markdown have one header with the fields of all
+/// values, so their rows wait in the spool until `finish`.
 package struct ResultWriter {
     private let mode: OutputMode
     private let width: Int?
     private let isForTerminal: Bool
     private let emit: (String) -> Void
     private var held: [MessagePackValue] = []
-    /// The columns of a CSV or Markdown table whose header was written.
-    private var columns: Table?
+    private let spool: any RowSpool
+    /// The columns of a CSV or Markdown table so far.
+    private var table: Table = Table()
     private var plain: PlainTable?
-    private var strangerCount = 0
+    /// The first error in spooling, which `finish` throws.
+    private var failure: (any Error)?
     package private(set) var count = 0
 
     package static let rowCountMax = 100
+    /// The number of columns of a spreadsheet. It bounds the memory for a spooled table.
+    package static let columnCountMax: Int = 16_384
     private static let jsonWidthMax = 100
 
     /// `width` is that of the terminal; nil: no limit. `emit` gets each line without a line break.
-    package init(mode: OutputMode, width: Int?, isForTerminal: Bool, emit: @escaping (String) -> Void) {
+    package init(mode: OutputMode, width: Int?, isForTerminal: Bool, spool: any RowSpool, emit: @escaping (String) -> Void) {
+        self.spool = spool
         self.mode = mode
         self.width = width
         self.isForTerminal = isForTerminal
@@ -43,21 +48,33 @@ package struct ResultWriter {
             emit(TerminalText.visible(text, keepsLineEnds: true))
         case .jsonl: emit(TerminalText.visible(JSONText.write(value, style: .exact(.named))))
         case .line: addLines(value)
-        case .box, .csv, .rawCSV, .markdown:
+        case .box:
             held.append(value)
-            if held.count >= Self.rowCountMax || columns != nil { flush() }
+            if held.count >= Self.rowCountMax { drawBox() }
+        case .csv, .rawCSV, .markdown:
+            if held.count >= Self.rowCountMax { spill() }
+            held.append(value)
         }
     }
 
     /// Writes the remaining values.
-    package mutating func finish() { flush() }
+    package mutating func finish() throws {
+        if let failure { throw failure }
+        guard !held.isEmpty else { return }
+        guard var form = plain else { return drawBox() }
+        defer { plain = form }
+        table.addColumns(for: held)
+        for line in form.head(table.columns) { emit(line) }
+        while let rows = try spool.next() {
+            for value in rows { emit(form.row(table.row(value))) }
+        }
+        for value in held { emit(form.row(table.row(value))) }
+        held.removeAll()
+    }
 
     /// Remarks about the result, shown to the user in addition to it.
     package var notes: [String] {
         var notes: [String] = []
-        if strangerCount > 0 {
-            notes.append("\(strangerCount) fields of later documents have no column; mode jsonl shows everything")
-        }
         if let count = plain?.formulaCount, count > 0 {
             notes.append(
                 mode == .rawCSV
@@ -68,29 +85,20 @@ package struct ResultWriter {
         return notes
     }
 
-    private mutating func flush() {
-        guard !held.isEmpty else { return }
-        if var form = plain {
-            writeRows(&form)
-            plain = form
-        } else {
-            for line in BoxTable.lines(held, width: width) { emit(line) }
-        }
+    private mutating func drawBox() {
+        for line in BoxTable.lines(held, width: width) { emit(line) }
         held.removeAll(keepingCapacity: true)
     }
 
-    private mutating func writeRows(_ form: inout PlainTable) {
-        let table: Table
-        if let columns {
-            table = columns
-        } else {
-            table = Table(held)
-            columns = table
-            for line in form.head(table.columns) { emit(line) }
-        }
-        for value in held {
-            emit(form.row(table.row(value)))
-            strangerCount += table.strangerCount(in: value)
+    private mutating func spill() {
+        defer { held.removeAll(keepingCapacity: true) }
+        guard failure == nil else { return }
+        table.addColumns(for: held)
+        do {
+            guard table.columns.count <= Self.columnCountMax else { throw TooManyColumns() }
+            try spool.append(held)
+        } catch {
+            failure = error
         }
     }
 

@@ -3,21 +3,24 @@ import NexaWire
 /// Values as the cells of a table. The columns are the fields, in the order of their first occurrence. A value that is not a
 /// document is in a column of its own.
 struct Table {
-    let columns: [String]
+    private(set) var columns: [String] = []
     /// The index of each field's column.
-    private let places: [String: Int]
+    private var places: [String: Int] = [:]
 
     private static let valueColumn = "value"
 
     /// The columns for all fields of `values`. `forPerson` leaves out `id` if it always equals `_id`.
-    init(_ values: [MessagePackValue], forPerson: Bool = false) {
-        var (columns, known): ([String], Set<String>) = ([], [])
+    init(_ values: [MessagePackValue] = [], forPerson: Bool = false) {
+        addColumns(for: values, except: forPerson && values.allSatisfy { $0["id"] == $0["_id"] } ? "id" : nil)
+    }
+
+    mutating func addColumns(for values: [MessagePackValue], except omitted: String? = nil) {
         for value in values {
-            for name in Self.fields(of: value).map(\.name) where known.insert(name).inserted { columns.append(name) }
+            for name in Self.fields(of: value).map(\.name) where places[name] == nil && name != omitted {
+                places[name] = columns.count
+                columns.append(name)
+            }
         }
-        if forPerson, values.allSatisfy({ $0["id"] == $0["_id"] }) { columns.removeAll { $0 == "id" } }
-        self.columns = columns
-        places = Dictionary(uniqueKeysWithValues: zip(columns, columns.indices))
     }
 
     /// The cells of a value in the first `columnCount` columns; nil where the field is missing. Fields without a column are
@@ -30,9 +33,6 @@ struct Table {
         }
         return cells
     }
-
-    /// The number of fields of `value` that have no column.
-    func strangerCount(in value: MessagePackValue) -> Int { Self.fields(of: value).count { places[$0.name] == nil } }
 
     static func fields(of value: MessagePackValue) -> [(name: String, value: MessagePackValue)] {
         guard let entries = value.mapValue else { return [(valueColumn, value)] }

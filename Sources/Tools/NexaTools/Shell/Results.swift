@@ -41,19 +41,23 @@ final class Results {
     /// Writes one result and returns its number of values.
     @discardableResult
     func write(_ body: (inout ResultWriter) throws -> Void) throws -> Int {
-        var writer = ResultWriter(mode: mode, width: width, isForTerminal: isTerminal) { [self] in add($0 + "\n") }
+        var writer = ResultWriter(mode: mode, width: width, isForTerminal: isTerminal, spool: TemporaryRows()) { [self] in
+            add($0 + "\n")
+        }
         let outcome = Result { try body(&writer) }
         if writer.count == 0 { try outcome.get() }
         // Documents that arrived before an error are still written.
-        writer.finish()
+        try writer.finish()
         flush()
         for note in writer.notes { Console.note(note) }
         try outcome.get()
-        if let failure {
-            self.failure = nil
-            throw ShellSession.Failure.file(failure)
-        }
+        try confirm()
         return writer.count
+    }
+
+    /// Throws if output was lost since the last call.
+    func confirm() throws {
+        if let failure = failure.take() { throw ShellSession.Failure.file(failure) }
     }
 
     /// Whether to show a table instead of JSON.

@@ -55,7 +55,7 @@ extension ShellSession {
         case .insert(let collection, let document, let options):
             return try show(try send(.create, Self.name(collection) + [.init("data", document)], options))
         case .insertMany(let collection, let documents, let options):
-            return try show(try send(.batchWrite, Self.name(collection) + [.init("documents", documents)], options))
+            return try showWrite(try send(.batchWrite, Self.name(collection) + [.init("documents", documents)], options))
         case .put(let collection, let key, let document, let options):
             var operation: [MessagePackValue.Entry] = [.init("op", "put"), .init("key", key.value), .init("data", document)]
             var fields: [MessagePackValue.Entry] = Self.name(collection)
@@ -66,7 +66,7 @@ extension ShellSession {
                     fields.append(option)
                 }
             }
-            return try show(try send(.batchWrite, fields + [.init("operations", [.map(operation)])]))
+            return try showWrite(try send(.batchWrite, fields + [.init("operations", [.map(operation)])]))
         case .update(let collection, let key, let updates, let options):
             return try show(try send(.update, Self.name(collection, key) + [.init("updates", updates)], options))
         case .delete(let collection, let key, let options):
@@ -140,7 +140,7 @@ extension ShellSession {
             } catch ClientError.refused(let refusal) {
                 guard refusal.code == "UNKNOWN_TYPE" else {
                     // The batches before the failure were written.
-                    if type == .updateByFilter { count(refusal.payload) }
+                    count(refusal.payload)
                     throw ClientError.refused(refusal)
                 }
                 throw Failure.usage(

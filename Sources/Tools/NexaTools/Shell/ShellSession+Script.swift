@@ -23,12 +23,13 @@ extension ShellSession {
 
     /// Runs the statements that were parsed from `text`.
     mutating func execute(_ commands: [ShellCommand], from text: String) throws(ExitCode) -> Bool {
-        for command in commands {
+        for (index, command) in commands.enumerated() {
             do throws(ExitCode) {
                 if try !execute(command, from: text) { return false }
             } catch {
-                // That a document is missing is a result on which the transaction may build.
-                if command.isGet, error == ToolExit.notFound { throw error }
+                // That a document is missing is a result on which the transaction may build, unless
+                // statements after it are skipped.
+                if command.isGet, error == ToolExit.notFound, index == commands.count - 1 { throw error }
                 failTransaction()
                 throw error
             }
@@ -38,7 +39,9 @@ extension ShellSession {
 
     private mutating func execute(_ command: ShellCommand, from text: String) throws(ExitCode) -> Bool {
         do {
-            return try run(command)
+            let goesOn: Bool = try run(command)
+            try results.confirm()
+            return goesOn
         } catch let code as ExitCode {
             throw code
         } catch let error as ClientError {

@@ -162,7 +162,20 @@ struct ShellSession {
         if type == .aggregate || (type == .query && !isPage) { return try query(payload, type: type) }
         let reply = try reply(to: type, payload)
         if reply.type != .success { Console.note(reply.type.name) }
-        return try show(reply.payload)
+        guard type.isWrite else { return try show(reply.payload) }
+        let count: Int = try showWrite(reply.payload)
+        try Self.expectSuccess(reply)
+        return count
+    }
+
+    /// Shows the response to a write, and then throws if it reports writes that were not applied.
+    func showWrite(_ response: MessagePackValue) throws -> Int {
+        let count: Int = try show(response)
+        if let first = response["errors"]?.arrayValue?.first { throw ClientError.refused(Refusal(payload: first)) }
+        if response["done"] == false, response["next"] != nil {
+            throw Failure.aborted("the write is not finished: repeat it with its 'next' as 'start_after'")
+        }
+        return count
     }
 
     /// Shows the documents of a query as they arrive.

@@ -4,7 +4,7 @@ import NexaWire
 /// second query would read another snapshot. Memory is one chunk and the names. Used by one thread.
 ///
 /// The file is a sequence of chunks, each preceded by its length as a native `Int`.
-final class DocumentSpool {
+package final class DocumentSpool {
     /// The number of columns of a spreadsheet.
     private static let nameCountMax = 16_384
 
@@ -16,7 +16,7 @@ final class DocumentSpool {
     private var offset = 0
     private let chunk = OutputBytes()
 
-    init() throws(TransferError) { file = try TemporaryFile() }
+    package init() throws(TransferError) { file = try TemporaryFile() }
 
     var fields: [String] { names.map { String(decoding: $0, as: UTF8.self) } }
 
@@ -40,8 +40,8 @@ final class DocumentSpool {
 
     private var hasTooManyNames: Bool { names.count > Self.nameCountMax || nameByteCount > HeaderRow.byteCountMax / 2 }
 
-    /// Stores a chunk whose documents were passed to `noteFields`.
-    func append(_ documents: UnsafeRawBufferPointer) throws(TransferError) {
+    /// Stores a chunk. Only documents that were passed to `noteFields` count for `fields`.
+    package func append(_ documents: UnsafeRawBufferPointer) throws(TransferError) {
         guard !hasTooManyNames else {
             throw .unusable(
                 "the documents have more than \(Self.nameCountMax) different fields, or \(HeaderRow.byteCountMax >> 21) MiB of "
@@ -54,7 +54,7 @@ final class DocumentSpool {
     }
 
     /// The next stored chunk, which is valid until the next call; nil after the last one.
-    func next() throws(TransferError) -> UnsafeRawBufferPointer? {
+    package func next() throws(TransferError) -> UnsafeRawBufferPointer? {
         guard offset < file.byteCount else { return nil }
         return try read(try read(MemoryLayout<Int>.size).loadUnaligned(as: Int.self))
     }
