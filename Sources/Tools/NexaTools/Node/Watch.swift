@@ -44,8 +44,21 @@ struct Watch: ParsableCommand {
             let topology = Topology([try node.endpoint()], try node.clientOptions(name: "nexadb-watch"))
             let stream: ResumingChangeStream = try ResumingChangeStream(
                 topology, fields: request, resumeAfter: token, notify: Console.note)
-            for _ in 0..<(count ?? .max) { Console.say(JSONText.write(Self.printable(try stream.next()), style: .exact(.named))) }
+            do throws(ClientError) {
+                for _ in 0..<(count ?? .max) {
+                    Console.say(JSONText.write(Self.printable(try stream.next()), style: .exact(.named)))
+                }
+            } catch {
+                if case .refused(let refusal) = error, case .binary(let token)? = refusal.payload["skip_token"] {
+                    Console.note("to continue after the event that cannot be sent, pass --resume \(Self.text(of: token))")
+                }
+                throw error
+            }
         }
+    }
+
+    private static func text(of token: [UInt8]) -> String {
+        token.withUnsafeBytes { String(decoding: Base64.encode($0), as: UTF8.self) }
     }
 
     private var token: [UInt8]? { resume.flatMap { text in Array(text.utf8).withUnsafeBytes { Base64.decode($0) } } }
@@ -70,8 +83,7 @@ struct Watch: ParsableCommand {
         return .map(
             entries.map { entry in
                 guard entry.key.stringValue == "resume_token", case .binary(let token) = entry.value else { return entry }
-                return .init(
-                    "resume_token", .string(token.withUnsafeBytes { String(decoding: Base64.encode($0), as: UTF8.self) }))
+                return .init("resume_token", .string(text(of: token)))
             })
     }
 }
