@@ -108,7 +108,7 @@ def test_the_ending_selects_compression_and_format(node, name, tmp_path, ending,
         export(node, name, plain, "--fields", "_id,text", *more)
         summary = json.loads(export(node, name, packed, "--fields", "_id,text", "--json", *more).stdout)
         assert decompress(packed.read_bytes()) == plain.read_bytes() and summary["bytes"] == packed.stat().st_size
-    assert "not compressed" in export(node, name, tmp_path / "out.jsonl.xz", "--limit", "1").stderr
+    assert "not .xz" in export(node, name, tmp_path / "out.jsonl.xz", code=64).stderr and not (tmp_path / "out.jsonl.xz").exists()
 
 
 def test_a_format_that_only_import_knows_leaves_the_file(node, name, tmp_path):

@@ -112,6 +112,7 @@ extension EngineBenchmark {
     /// Random reads, while one more thread overwrites values without a pause.
     func readWhileWriting(count: Int) throws -> BenchmarkTally {
         let isDone = SharedFlag()
+        let results = ThreadResults()
         let writer = NexaThread(name: "bench-writer") {
             let values = CompressibleValues(seed: configuration.seed + 99, valueByteCount: configuration.valueByteCount)
             var random = BenchmarkRandom(seed: configuration.seed + 98)
@@ -122,16 +123,17 @@ extension EngineBenchmark {
                     Self.encode(random.below(configuration.keyCount), into: key)
                     batch.removeAll()
                     batch.put(key: UnsafeRawBufferPointer(key), value: values.value(at: &position))
-                    guard (try? engine.commit(batch, durability: configuration.durability)) != nil else { return }
+                    do { _ = try engine.commit(batch, durability: configuration.durability) } catch {
+                        return results.add(.failure(error))
+                    }
                     engine.flushLogInline()
                 }
             }
         }
-        defer {
-            isDone.set()
-            writer.join()
-        }
-        return try inThreads { try readRandom($0, count: count / configuration.threadCount) }
+        results.add(Swift.Result { try inThreads { try readRandom($0, count: count / configuration.threadCount) } })
+        isDone.set()
+        writer.join()
+        return try results.total()
     }
 
     func settle() throws -> BenchmarkTally {

@@ -86,6 +86,9 @@ struct Export: ParsableCommand {
         if format == nil, let ending = [".xlsx", ".bson", ".geojson"].first(where: innerName.lowercased().hasSuffix) {
             throw ValidationError("\(ending) files can be imported, but not exported: use .csv or .jsonl")
         }
+        if let ending = [".bz2", ".xz", ".lz4", ".zip", ".zstd", ".gzip"].first(where: file.lowercased().hasSuffix) {
+            throw ValidationError("export compresses .gz and .zst, not \(ending)")
+        }
         let format = format ?? TransferFormat(fileName: innerName) ?? .jsonl
         guard !format.isVectors else {
             throw ValidationError("npy and fvecs are for import: export to msgpack keeps vectors as bytes")
@@ -151,9 +154,6 @@ struct Export: ParsableCommand {
             notes.append(
                 "warning: the file is JSON Lines, because export does not know the ending of '\(file)'; "
                     + "--format chooses jsonl, json, csv, tsv or msgpack")
-        }
-        if let ending = [".bz2", ".xz", ".lz4", ".zip", ".zstd", ".gzip"].first(where: file.lowercased().hasSuffix) {
-            notes.append("warning: the file is not compressed: export compresses .gz and .zst, not \(ending)")
         }
         if (try? parsedFilter())?.losesTypes == true { notes.append("warning: --filter: " + StatementWrappers.warning) }
         notes += summary.catalog.optionNotes("is not exported")
