@@ -204,7 +204,7 @@ def test_an_import_builds_the_collated_indexes_of_a_dump(node, link, name, tmp_p
         {"key": {"name": 1}, "name": "name", "unique": True, "collation": dumped},
         {"key": {"at": 1}, "name": "ttl", "expireAfterSeconds": 60, "collation": dumped},
         {"key": {"city": 1}, "name": "shifted", "collation": dumped | {"alternate": "shifted"}}]}))
-    omitted = json.loads(load(node, "c", tmp_path / "c.bson", "--database", name, "--json").stdout)["not_restored"]
+    omitted = json.loads(load(node, "c", tmp_path / "c.bson", "--database", name, "--json", code=1).stdout)["not_restored"]
     assert [line.split("'")[1] for line in omitted] == ["collation", "shifted"] and "'alternate'" in omitted[1]
     listed = link.ok(wire.LIST_INDEXES, collection="c")["indexes"]
     assert {index["name"]: index.get("collation") for index in listed} == {"name": CASELESS, "ttl": None}

@@ -359,10 +359,11 @@ def test_unique_items_of_a_long_array_take_linear_time(link):
 
 
 def test_an_import_restores_the_validator_of_a_dump_after_its_documents(node, link, name, tmp_path):
-    def restore(collection, options, documents):
+    def restore(collection, options, documents, code=0):
         (tmp_path / f"{collection}.bson").write_bytes(b"".join(map(bson, documents)))
         (tmp_path / f"{collection}.metadata.json").write_text(json.dumps({"options": options, "indexes": []}))
-        return json.loads(load(node, collection, tmp_path / f"{collection}.bson", "--database", name, "--json").stdout).get("not_restored", [])
+        ran = load(node, collection, tmp_path / f"{collection}.bson", "--database", name, "--json", code=code)
+        return json.loads(ran.stdout).get("not_restored", [])
 
     dumped = {"$jsonSchema": {"required": ["age"], "properties": {"age": {"bsonType": "int", "minimum": {"$numberInt": "18"}}}}}
     for collection, documents in [("full", [{"_id": "old", "age": 1}]), ("empty", [])]:
@@ -372,7 +373,7 @@ def test_an_import_restores_the_validator_of_a_dump_after_its_documents(node, li
     for collection, options, words in [("warning", {"validator": dumped, "validationAction": "warn"}, "warn"),
                                        ("query", {"validator": {"age": {"$gt": 1}}}, "'age'"),
                                        ("ids", {"validator": {"$jsonSchema": {"properties": {"a": {"bsonType": "objectId"}}}}}, "objectId")]:
-        (omission,) = restore(collection, options, [{"_id": "k"}])
+        (omission,) = restore(collection, options, [{"_id": "k"}], code=1)
         assert words in omission and "validator" not in link.ok(wire.DESCRIBE_COLLECTION, collection=collection)
 
 

@@ -277,11 +277,11 @@ def test_the_index_of_a_dump_is_restored(node, db, name, tmp_path):
                {"v": 2, "key": {"loc": "2d"}, "name": "flat"}]
     (tmp_path / "c.metadata.json").write_text(json.dumps({"indexes": indexes}))
     (tmp_path / "c.bson").write_bytes(b"\5\0\0\0\0")
-    assert json.loads(load(node, name, tmp_path / "c.bson", "--json").stdout)["not_restored"] == ["index 'flat': 2d indexes are not supported"]
+    assert json.loads(load(node, name, tmp_path / "c.bson", "--json", code=1).stdout)["not_restored"] == ["index 'flat': 2d indexes are not supported"]
     assert [each["keys"] for each in db.ask(wire.LIST_INDEXES)["indexes"]] == [[["kind", 1], ["loc", "2dsphere"]]]
 
     (tmp_path / "c.bson").write_bytes(encode({"loc": LINE}))
-    omitted = json.loads(load(node, name, tmp_path / "c.bson", "--json", "--drop-collection").stdout)["not_restored"]
+    omitted = json.loads(load(node, f"{name}_lines", tmp_path / "c.bson", "--json", code=1).stdout)["not_restored"]
     assert "index 'places'" in omitted[1] and "GeoJSON LineString" in omitted[1]
 
 

@@ -120,7 +120,7 @@ def test_a_document_whose_length_looks_like_gzip_is_read(node, name, tmp_path, l
 
 def test_the_indexes_of_a_dump_are_built_and_the_others_named(node, name, tmp_path):
     one, down = {"$numberInt": "1"}, {"$numberDouble": "-1.0"}
-    metadata = {"options": {"capped": True}, "indexes": [
+    metadata = {"options": {"capped": True, "storageEngine": {"wiredTiger": {}}}, "indexes": [
         {"v": 2, "key": {"_id": one}, "name": "_id_"},
         {"v": 2, "key": {"mail": one}, "name": "mail", "unique": True, "sparse": 1, "background": True},
         {"v": 2, "key": {"z": one, "a": down}, "name": "adults", "partialFilterExpression": {"age": {"$gte": {"$numberInt": "18"}}}},
@@ -132,7 +132,7 @@ def test_the_indexes_of_a_dump_are_built_and_the_others_named(node, name, tmp_pa
         {"v": 2, "key": {f"f{n}": one for n in range(9)}, "name": "wide"}]}
     written(tmp_path / "c.metadata.json.gz", gzip.compress(json.dumps(metadata).encode()))
     file = written(tmp_path / "c.bson.gz", gzip.compress(bson(mail=(2, string("a")))))
-    ran = load(node, name, file, "--json")
+    ran = load(node, name, file, "--json", code=1)
     assert indexes(node, name) == {
         "mail": {"keys": [["mail", 1]], "unique": True, "sparse": True}, "ttl": {"keys": [["at", 1]], "expire_after": 60},
         "prose": {"keys": [["body", 1], ["title", 1]], "text": {"language": "german", "weights": {"body": 1, "title": 3}}},
@@ -143,12 +143,12 @@ def test_the_indexes_of_a_dump_are_built_and_the_others_named(node, name, tmp_pa
 
     # A unique index that cannot be built does not keep the others from being built.
     written(file, bson(mail=(2, string("a"))) * 2)
-    assert "index 'mail'" in load(node, name, file, "--drop-collection", code=4).stderr
-    assert set(indexes(node, name)) == {"adults", "prose", "ttl"}
+    assert "index 'mail'" in load(node, f"{name}_twice", file, code=4).stderr
+    assert set(indexes(node, f"{name}_twice")) == {"adults", "prose", "ttl"}
 
     written(tmp_path / "c.metadata.json.gz", b'{"indexes": [')
     assert "--no-index-restore" in load(node, name, file, "--drop-collection", code=2).stderr
-    assert len(indexes(node, name)) == 3
+    assert len(indexes(node, name)) == 4
     load(node, name, file, "--drop-collection", "--no-index-restore")
     assert indexes(node, name) == {}
 

@@ -1,4 +1,4 @@
-"""`nexadb import` with repeated ids, and what it checks before it drops or writes anything."""
+"""`nexadb import` with repeated ids, and what it leaves unchanged when it fails."""
 import contextlib
 import gzip
 import json
@@ -146,7 +146,7 @@ def filled(node, name):
 
 @pytest.mark.parametrize("content, options, code, cause", [
     (GOOD + b"oops\n", [], 1, "record 701"),
-    (b"oops\n", ["--on-error", "continue"], 2, "all records are refused"),
+    (b"oops\n", ["--on-error", "continue"], 1, "without rejected records"),
     (b"", [], 2, "has no records"),
     (gzip.compress(GOOD * 20)[:-4], [], 2, "truncated"),
     (GOOD, ["--id-field", "typo"], 1, "'typo'"),
@@ -161,7 +161,7 @@ def test_a_collection_is_not_dropped_for_unusable_input(node, filled, tmp_path, 
     assert dump(node, filled) == OLD and list(tmp_path.iterdir()) == [file]
 
 
-def test_a_pipe_is_checked_before_the_drop(node, filled, tmp_path):
+def test_a_pipe_replaces_a_collection_only_if_it_is_valid(node, filled, tmp_path):
     def pipe(content):
         return subprocess.run(
             [str(BINARY), "import", "--port", str(node.port), filled, "-", "--format", "jsonl", "--drop-collection"],
@@ -170,7 +170,7 @@ def test_a_pipe_is_checked_before_the_drop(node, filled, tmp_path):
     # More than is read before the import begins.
     content = b"".join(b'{"n": %d, "text": "%s"}\n' % (n, b"x" * 1000) for n in range(1200))
     refused = pipe(content + b"oops\n")
-    assert refused.returncode == 1 and b"was not dropped" in refused.stderr and dump(node, filled) == OLD
+    assert refused.returncode == 1 and b"was not replaced" in refused.stderr and dump(node, filled) == OLD
     assert pipe(content).returncode == 0
     assert [d["n"] for d in dump(node, filled)] == list(range(1200)) and not list(tmp_path.iterdir())
 

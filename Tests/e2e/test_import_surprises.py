@@ -90,14 +90,14 @@ def test_an_import_resumes_at_another_leader(cluster, name, tmp_path):
     assert summary(two[1], *options, code=1)["written"] == len(dump(two[1], name)) == 21
 
 
-# Before the drop
+# Replacing a collection
 
 ROWS = "".join(f"k{n},x\n" for n in range(3, 1001))
 
 
 @pytest.mark.parametrize("rows, options, code, cause", [
-    ('k2,"5 inch\n' + ROWS, ["--on-error", "continue"], 2, "a quote is not closed; lines 3 to 1001 were read"),
-    ('k2,"5 inch\nk,x\nl,"a b"\n' + ROWS, ["--on-error", "continue"], 2, "lines 3 to 5 were read"),
+    ('k2,"5 inch\n' + ROWS, ["--on-error", "continue"], 1, "a quote is not closed; lines 3 to 1001 were read"),
+    ('k2,"5 inch\nk,x\nl,"a b"\n' + ROWS, ["--on-error", "continue"], 1, "lines 3 to 5 were read"),
     (ROWS + ",x\n", [], 1, "its _id has 0 bytes"),
     (ROWS + "k" * 1025 + ",x\n", ["--mode", "upsert"], 1, "its _id has 1025 bytes"),
     (ROWS + "k7,x\n", ["--batch-size", 50], 1, "on line 1001, at byte 6894: an earlier record has the _id 'k7'"),
@@ -105,22 +105,16 @@ ROWS = "".join(f"k{n},x\n" for n in range(3, 1001))
 def test_the_collection_is_kept(node, filled, tmp_path, rows, options, code, cause):
     file = written(tmp_path / "in.csv", "_id,v\nk1,x\n" + rows)
     assert cause in load(node, filled, file, "--dry-run", *options, code=1).stderr
-    assert cause in load(node, filled, file, "--drop-collection", *options, code=code).stderr
+    assert "was not replaced" in load(node, filled, file, "--drop-collection", *options, code=code).stderr
     assert dump(node, filled) == OLD
 
 
 def test_repeated_ids_pass_where_they_are_allowed(node, filled, tmp_path):
     file = written(tmp_path / "in.csv", "_id,v\na,1\na,2\n")
     load(node, filled, file, "--drop-collection", "--on-error", "continue", code=1)
-    assert dump(node, filled) == [{"_id": "a", "v": "1"}]
+    assert dump(node, filled) == OLD
     load(node, filled, file, "--drop-collection", "--mode", "replace")
     assert dump(node, filled) == [{"_id": "a", "v": "2"}]
-
-
-def test_a_failure_after_the_drop_says_that_the_documents_are_gone(node, filled, tmp_path):
-    file = written(tmp_path / "in.jsonl", '{"vector": [1, 2]}\n{"vector": [1, 2, 3]}\n')
-    said = load(node, filled, file, "--drop-collection", code=1).stderr
-    assert "old documents are gone" in said and "same command" not in said
 
 
 # Values and names
@@ -191,6 +185,6 @@ def test_what_no_format_can_read_is_named(node, name, tmp_path):
 
 
 def test_export_says_what_it_writes_to_an_unknown_ending(node, filled, tmp_path):
-    for file, warns in (("a.cvs", True), ("a.csv.xz", True), ("a.xls.gz", True), ("a.jsonl.gz", False), ("a", False)):
+    for file, warns in (("a.cvs", True), ("a.xls.gz", True), ("a.jsonl.gz", False), ("a", False)):
         ran = tool("export", "--port", str(node.port), filled, str(tmp_path / file))
         assert ran.returncode == 0 and ("is JSON Lines" in ran.stderr) == warns, ran

@@ -91,7 +91,7 @@ def test_the_filters_of_a_dump_keep_their_meaning_or_are_listed(node, name, tmp_
     lines(tmp_path / "c.metadata.json", {"indexes": [
         {"name": index, "key": {index: 1}, "partialFilterExpression": {"a": each}} for index, each in conditions.items()]})
     file = written(tmp_path / "c.bson", bson(a=(5, b"\x10\0\0\0\4" + bytes(16))))
-    omitted = json.loads(load(node, name, file, "--json", *["--keep-types"] * keeps).stdout).get("not_restored", [])
+    omitted = json.loads(load(node, name, file, "--json", *["--keep-types"] * keeps, code=0 if keeps else 1).stdout).get("not_restored", [])
     assert [line.split("'")[1] for line in omitted] == ([] if keeps else ["name", "number", "binary"])
     built = indexes(node, name)
     assert set(built) == (set(conditions) if keeps else {"value"})

@@ -29,7 +29,7 @@ package final class Topology: Sendable {
     /// Twice the members of the largest cluster.
     private static let memberCountMax: Int = 32
 
-    let options: ClientConnection.Options
+    package let options: ClientConnection.Options
     private let seeds: [Endpoint]
     private let state: Mutex<State>
 

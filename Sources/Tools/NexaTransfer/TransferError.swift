@@ -8,6 +8,8 @@ package enum TransferError: Error, Sendable, CustomStringConvertible {
     case system(String)
     /// A record was rejected, and the import was to stop in that case.
     case refused(Reject)
+    /// A part of what was asked cannot be done.
+    case incomplete(String)
     /// The transfer was stopped while it waited for input.
     case interrupted
     /// The node cannot be reached, or it refused the whole request.
@@ -15,7 +17,7 @@ package enum TransferError: Error, Sendable, CustomStringConvertible {
 
     package var description: String {
         switch self {
-        case .unusable(let what), .system(let what): what
+        case .unusable(let what), .system(let what), .incomplete(let what): what
         case .refused(let reject): "\(reject)"
         case .interrupted: "interrupted"
         case .client(let error): error.description

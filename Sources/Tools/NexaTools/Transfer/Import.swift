@@ -25,7 +25,8 @@ struct Import: ParsableCommand {
               xzcat users.jsonl.xz | nexadb import users - --format jsonl
               nexadb import users users.jsonl --mode upsert --on-error continue --rejects rejected.jsonl
 
-            EXIT CODES  0 done, 1 records were rejected or the import stopped, 2 invalid input or request, 4 an index \
+            EXIT CODES  0 done, 1 records were rejected, a part of a dump was not restored, or the import stopped, \
+            2 invalid input or request, 4 an index \
             conflicts with the documents or with another index, 5 the node cannot be reached or is overloaded.
             """)
 
@@ -59,8 +60,8 @@ struct Import: ParsableCommand {
     @Option(help: ArgumentHelp("Write rejected records to this file, and the reasons to FILE.reasons.", valueName: "file"))
     var rejects: String?
     @Flag(help: "Validate the input without writing anything.") var dryRun = false
-    @Flag(help: "Drop the collection before a new import begins, after the whole input has been checked.") var dropCollection =
-        false
+    @Flag(help: "Replace the collection, with its indexes and validator, in one step once the whole import has succeeded.")
+    var dropCollection = false
 
     @Option(
         help: ArgumentHelp(
@@ -94,6 +95,9 @@ struct Import: ParsableCommand {
         guard retryFor >= 0 && retryFor <= 86_400 else { throw ValidationError("--retry-for is 0 to 86,400 seconds") }
         if state != nil && noState { throw ValidationError("--state and --no-state are mutually exclusive") }
         if restart && forceResume { throw ValidationError("--restart and --force-resume are mutually exclusive") }
+        if dropCollection && forceResume {
+            throw ValidationError("--drop-collection and --force-resume are mutually exclusive")
+        }
         if rejects != nil && onError == .stop { throw ValidationError("--rejects goes with --on-error continue") }
         _ = try plan()
     }
@@ -108,6 +112,7 @@ struct Import: ParsableCommand {
         }
         if let note = importer.note { Console.note(note) }
         for omission in omissions { Console.note("not restored: \(omission)") }
+        if replaces { try guarded { try Self.requireNone(omissions) } }
         for field in importer.columns.isEmpty ? [] : catalog.indexes.flatMap({ $0.fields(missingFrom: importer.columns) }) {
             Console.note(
                 "warning: no column has the indexed field '\(field)'" + Console.suggestion(for: field, among: importer.columns))
@@ -116,22 +121,30 @@ struct Import: ParsableCommand {
             Console.note("resuming at record \(Console.grouped(position.record)) from an earlier run")
         }
         let line = ProgressLine(isWanted: progress, isQuiet: quiet)
-        let summary = try guarded {
-            try importer.run(
-                didDrop: { dropped in
-                    line.clear()
-                    for note in dropped.dropNotes { Console.note(note) }
-                },
-                { progress in
-                    line.show(progress)
-                    return !signals.isRaised
-                })
+        var summary = try guarded {
+            try importer.run { progress in
+                line.show(progress)
+                return !signals.isRaised
+            }
         }
         var unbuilt = importer.hasConvertedUUIDs ? catalog.remove(objecting: TypeConditions.objectionAfterUUIDs) : []
-        let indexing = Result {
-            if case .complete = summary.end, !dryRun { try make(catalog, line, importer, unbuilt: &unbuilt) }
+        var dropped: CollectionCatalog?
+        if case .complete = summary.end, !dryRun {
+            do throws(TransferError) {
+                try make(catalog, line, importer, summary.progress.counts, unbuilt: &unbuilt)
+                if replaces {
+                    try Self.requireNone(unbuilt)
+                    guard !signals.isRaised else { throw .interrupted }
+                    dropped = try importer.replace()
+                    summary.isResumable = false
+                }
+            } catch {
+                if case .interrupted = error { summary.end = .stopped } else { summary.end = .failed(error) }
+            }
         }
         line.clear()
+        for note in dropped?.dropNotes ?? [] { Console.note(note) }
+        if replaces && dropped == nil { abandonReplacement(importer, &summary) }
         for warning in importer.warnings { Console.note(warning) }
         if let rejects, !dryRun, summary.progress.counts.rejected > 0, try plan().input.kind == .xlsx {
             let options: String = text.csvOptions(dateColumns: importer.dateColumns)
@@ -140,7 +153,25 @@ struct Import: ParsableCommand {
         for omission in unbuilt { Console.note("not restored: \(omission)") }
         omissions += unbuilt
         try finish(summary, omissions)
-        try indexing.get()
+    }
+
+    private var replaces: Bool { dropCollection && !dryRun }
+
+    private static func requireNone(_ omissions: [String]) throws(TransferError) {
+        guard !omissions.isEmpty else { return }
+        throw .incomplete(
+            "not all indexes and options of the dump can be restored: remove those from its metadata, or pass --no-index-restore")
+    }
+
+    private func abandonReplacement(_ importer: Importer, _ summary: inout ImportSummary) {
+        Console.note(
+            importer.mayHaveReplaced ? "it is unknown whether the collection was replaced" : "the collection was not replaced")
+        do throws(TransferError) {
+            try importer.abandonReplacement(&summary)
+            if summary.isResumable { Console.note("the documents so far are in \(importer.collection)") }
+        } catch {
+            Console.note("\(importer.collection) remains until the next import with --drop-collection: \(error.description)")
+        }
     }
 
     /// The indexes to create, checked as the node will check them, a dump's validator, and what it has that is not restored.
@@ -154,7 +185,8 @@ struct Import: ParsableCommand {
         guard try plan().input.kind == .bson, !noIndexRestore else { return (ImportCatalog(indexes: named), []) }
         guard let metadata = try DumpMetadata.read(beside: file, keepsTypes: keepTypes) else {
             let place = DumpMetadata.paths(beside: file).first ?? ".metadata.json beside the input"
-            return (ImportCatalog(indexes: named), ["indexes: there is no \(place)"])
+            Console.note("the dump has no indexes: there is no \(place)")
+            return (ImportCatalog(indexes: named), [])
         }
         var catalog = ImportCatalog(
             indexes: metadata.indexes.map { ImportIndex($0.name, request: $0.request) },
@@ -164,35 +196,23 @@ struct Import: ParsableCommand {
         return (catalog, metadata.omissions + refused)
     }
 
-    /// Creates the indexes after the import: this way they are built in one pass and do not slow down the writes. An index that
-    /// the node refuses does not keep the others from being built. `unbuilt` receives the `2dsphere` indexes that it refuses:
-    /// only the build shows whether a field holds lines or polygons, so these are omissions and no errors.
+    /// Creates the indexes after the import: this way they are built in one pass and do not slow
+    /// down the writes. A replacement is checked as late as its documents can be counted.
     private func make(
-        _ catalog: ImportCatalog, _ line: ProgressLine, _ importer: Importer,
-        unbuilt: inout [String]
-    ) throws {
-        guard !catalog.indexes.isEmpty || catalog.validator != nil else { return }
-        try ToolExit.guarded {
-            let options: ClientConnection.Options = try node.clientOptions(name: "nexadb-import", features: ["op_id"])
-            let connection = try FailoverConnection(Topology(importer.topology, options), readsFromLeader: true)
-            var refusal: ClientError?
-            for index in catalog.indexes {
-                do throws(ClientError) { try index.build(database, collection, over: connection, line) } catch {
-                    guard case .refused = error else { throw error }
-                    if index.isGeospatial {
-                        unbuilt.append("index '\(index.text)': \(error.description)")
-                        continue
-                    }
-                    line.clear()
-                    Console.complain("index '\(index.text)': \(error.description)")
-                    refusal = refusal ?? error
-                }
-            }
-            if try catalog.validator?.set(database, collection, over: connection) == false {
-                line.clear()
-                Console.note("not restored: validator: the collection has another one")
-            }
-            if let refusal { throw ToolExit.code(for: refusal) }
+        _ catalog: ImportCatalog, _ line: ProgressLine, _ importer: Importer, _ counts: ImportCounts, unbuilt: inout [String]
+    ) throws(TransferError) {
+        if replaces && counts.rejected > 0 { throw .incomplete("--drop-collection needs an input without rejected records") }
+        guard !catalog.indexes.isEmpty || catalog.validator != nil else { return try importer.checkReplacement(counts) }
+        var options: ClientConnection.Options = importer.topology.options
+        options.dialect = "plain"
+        let connection: FailoverConnection
+        do throws(ClientError) {
+            connection = try FailoverConnection(Topology(importer.topology, options), readsFromLeader: true)
+        } catch {
+            throw .client(error)
+        }
+        try catalog.create(database, importer.collection, over: connection, line, omissions: &unbuilt) {
+            () throws(TransferError) in try importer.checkReplacement(counts)
         }
     }
 
@@ -282,7 +302,7 @@ struct Import: ParsableCommand {
     private func finish(_ summary: ImportSummary, _ omissions: [String]) throws {
         let report = ImportReport(summary, isDryRun: dryRun, omissions: omissions)
         defer {
-            if summary.endedInCheck { Console.note(dropCollection ? "the collection was not dropped" : "nothing was written") }
+            if summary.endedInCheck { Console.note("nothing was written") }
         }
         if onError == .continue || rejects != nil || dryRun {
             for reject in summary.rejects { Console.note(reject.description) }
@@ -292,15 +312,14 @@ struct Import: ParsableCommand {
         if json { Console.say(report.json) } else { Console.say(report.text) }
         switch summary.end {
         case .complete:
-            if summary.progress.counts.rejected > 0 { throw ToolExit.failed }
+            if !omissions.isEmpty { Console.complain("not all indexes and options of the dump can be restored") }
+            if summary.progress.counts.rejected > 0 || !omissions.isEmpty { throw ToolExit.failed }
         case .stopped:
-            if summary.hasDropped { Console.note(Self.dropNote) }
             if summary.isResumable { Console.note("the same command resumes from here") }
             throw ToolExit.failed
         case .failed(let error):
             Console.complain(error.description)
-            if summary.hasDropped { Console.note(Self.dropNote) }
-            if case .refused = error {
+            if case .refused = error, !dropCollection {
                 Console.note("--on-error continue skips such records, --rejects FILE keeps them")
             }
             if summary.isResumable { Console.note(Self.resumeNote(after: error)) }
@@ -308,13 +327,11 @@ struct Import: ParsableCommand {
         }
     }
 
-    private static let dropNote: String = "the collection was dropped before this: its old documents are gone"
-
     private static func resumeNote(after error: TransferError) -> String {
         switch error {
         case .refused: "with one of these options the import resumes here; a corrected input needs --restart"
         case .unusable: "the position is saved; a corrected input needs --restart"
-        case .system, .client, .interrupted: "once the cause is removed, the same command resumes from here"
+        case .system, .client, .incomplete, .interrupted: "once the cause is removed, the same command resumes from here"
         }
     }
 }

@@ -38,6 +38,25 @@ struct ImportIndex: ExpressibleByArgument {
         MessagePackValue.map(definition)["keys"]?.arrayValue?.contains { $0.arrayValue?.last == .string(GeoKey.kind) } ?? false
     }
 
+    var isTTL: Bool { MessagePackValue.map(definition)["expire_after"] != nil }
+
+    /// Why a TTL index of a dump is not restored; nil if it is. MongoDB expires only dates, and
+    /// NexaDB also ISO 8601 strings. Costs a scan of the collection.
+    func expiryObjection(_ database: String, _ collection: String, over connection: FailoverConnection) throws(ClientError)
+        -> String?
+    {
+        guard let field = MessagePackValue.map(definition)["keys"]?.arrayValue?.first?.arrayValue?.first else { return nil }
+        // Every such string begins with its year.
+        let hasText: MessagePackValue = .map([.init(key: field, value: ["$regex": #"^\s*[-+]?[0-9]{4}"#])])
+        let request: MessagePackValue = [
+            "database": .string(database), "collection": .string(collection), "read_concern": "local",
+            "filters": filter == .null ? hasText : ["$and": [hasText, filter]],
+        ]
+        let count: Int64 = try connection.request(.count, request).payload["count"]?.intValue ?? 0
+        guard count > 0 else { return nil }
+        return "it would expire \(Console.counted(count, "document")) that MongoDB keeps, because their time is a string"
+    }
+
     /// The fields of the index that none of a table's columns fills.
     func fields(missingFrom columns: [String]) -> [String] {
         let keys: MessagePackValue? = MessagePackValue.map(definition)["keys"]

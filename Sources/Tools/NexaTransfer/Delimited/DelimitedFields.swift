@@ -8,7 +8,7 @@ package struct DelimitedFields {
         let isQuoted: Bool
     }
 
-    static let unclosedQuote = RecordProblem("a quote is not closed")
+    private static let unclosedQuote = RecordProblem("a quote is not closed")
     private static let quote = UInt8(ascii: "\"")
 
     private let row: UnsafeRawBufferPointer

@@ -60,7 +60,10 @@ package struct DumpMetadata {
                 validation = ["validator": validator, "validation_level": level]
             }
         }
-        let handled: [MessagePackValue] = ["validator", "validationLevel", "validationAction"]
+        // The last two only tune MongoDB's storage.
+        let handled: [MessagePackValue] = [
+            "validator", "validationLevel", "validationAction", "storageEngine", "indexOptionDefaults",
+        ]
         for option in options.mapValue ?? [] where option.value != false && !handled.contains(option.key) {
             omissions.append("collection option '\(Self.shown(option.key))': not supported")
         }

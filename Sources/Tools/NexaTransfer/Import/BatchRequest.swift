@@ -117,9 +117,6 @@ struct BatchRequest {
         let count: Int = batch.lineCount(of: index)
         let lines: String = batch.line(of: index).map { "lines \($0) to \($0 + UInt64(count) - 1)" } ?? "\(count) lines"
         batch.reject(index, fault.reason + (count > 1 ? "; \(lines) were read as this one record" : ""))
-        if batch.outcome.findings.brokenQuote == nil && (count > 1 || fault == DelimitedFields.unclosedQuote) {
-            batch.outcome.findings.brokenQuote = batch.outcome.rejects.last
-        }
     }
 
     /// The sorted hashes of the ids in a batch whose first part is `first`, and its candidates. The

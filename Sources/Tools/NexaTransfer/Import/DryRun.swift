@@ -3,19 +3,14 @@ import NexaWire
 /// Parses batches as a sender does, but sends nothing. Used by one thread.
 struct DryRun {
     /// The largest document of a node with the default limits.
-    static let defaultDocumentByteCountMax = 16 << 20
+    private static let documentByteCountMax: Int = 16 << 20
 
-    private let documentByteCountMax: Int
     private let request: BatchRequest
     private let exchange: ImportExchange
     /// Nil if ids may repeat.
     private let seen: SeenIDs?
 
-    init(
-        _ plan: ImportPlan, columns: [String], importID: ImportID, _ exchange: ImportExchange, seen: SeenIDs?,
-        documentByteCountMax: Int
-    ) {
-        self.documentByteCountMax = documentByteCountMax
+    init(_ plan: ImportPlan, columns: [String], importID: ImportID, _ exchange: ImportExchange, seen: SeenIDs?) {
         request = BatchRequest(plan, columns: columns, importID: importID, isDryRun: true)
         self.seen = seen
         self.exchange = exchange
@@ -27,7 +22,7 @@ struct DryRun {
             while let batch = exchange.take(waits: true) {
                 var last: BatchRequest.Part?
                 repeat {
-                    let part = request.prepare(batch, after: last, documentByteCountMax: documentByteCountMax)
+                    let part = request.prepare(batch, after: last, documentByteCountMax: Self.documentByteCountMax)
                     batch.outcome.written += part.records.count
                     rejectRepeatedIDs(part, of: batch)
                     last = part

@@ -107,6 +107,7 @@ package struct ImportPlan: Sendable {
     package var startsAgain = false
     /// Whether to resume although the collection lacks documents of the earlier run.
     package var forcesResume: Bool = false
+    /// Whether the documents take the place of the collection: see `Replacement`.
     package var dropsCollection = false
     /// How long to try again while a node is unavailable or too busy.
     package var retrySeconds: Double = 60
@@ -114,6 +115,9 @@ package struct ImportPlan: Sendable {
     package enum WriteConcern: Sendable, Equatable {
         case nodes(Int)
         case majority
+
+        /// The field `w` of a request.
+        var value: MessagePackValue { if case .nodes(let count) = self { .int(Int64(count)) } else { "majority" } }
     }
 
     package init(input: InputPlan, collection: String) {
@@ -147,7 +151,7 @@ package struct ImportPlan: Sendable {
             ("--batch-size", String(limits.records)), ("--batch-bytes", String(limits.bytes)),
             ("--field", input.vectorField == "vector" ? "" : input.vectorField), ("--ids", input.ids?.hash ?? ""),
             ("--keep-types", input.keepsTypes ? "true" : ""), ("--exact-ids", hasExactIDs ? "true" : ""),
-            ("--keep-subtypes", input.keepsSubtypes ? "true" : ""),
+            ("--keep-subtypes", input.keepsSubtypes ? "true" : ""), ("--drop-collection", dropsCollection ? "true" : ""),
             ("--records", input.records.map { $0.isEmpty ? "." : $0.joined(separator: ".") } ?? ""),
         ]
     }

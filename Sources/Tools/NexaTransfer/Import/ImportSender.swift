@@ -195,7 +195,7 @@ final class ImportSender {
         return opened
     }
 
-    static func documentByteCountMax(of connection: ClientConnection) -> Int {
+    private static func documentByteCountMax(of connection: ClientConnection) -> Int {
         max(0, Int(connection.serverInfo["max_frame"]?.intValue ?? 16 << 20) - frameReserve)
     }
 

@@ -39,10 +39,8 @@ package struct ImportSummary: Sendable {
     package var rejects: [Reject]
     /// Whether a later run can continue the import.
     package var isResumable: Bool
-    /// Whether the import ended while the input was checked, so that nothing was dropped or written.
+    /// Whether the import ended while the input was checked, so that nothing was written.
     package var endedInCheck = false
-    /// Whether this run has dropped the collection.
-    package var hasDropped: Bool = false
 }
 
 /// Runs an import. The calling thread reads the input and divides it into batches; other threads parse and send them.
@@ -52,7 +50,9 @@ package final class Importer {
     private static let leaseBatchCount: UInt64 = 1_024
     private static let tickNanoseconds: UInt64 = 100_000_000
 
+    /// Names the collection that is written, which is the staging one if there is a `replacement`.
     private let plan: ImportPlan
+    private let replacement: Replacement?
     private let endpoint: Endpoint
     /// The node that the user named, and the members of its cluster.
     package let topology: Topology
@@ -74,13 +74,12 @@ package final class Importer {
     /// The time and the position at the start of this run.
     private let began: (time: ContinuousClock.Instant, position: ImportPosition)
     private var lastRecorded = ContinuousClock.now
-    /// The plan before anything was detected.
-    private let givenPlan: ImportPlan
     private var bytesTotal: UInt64?
-    /// The largest document that a dry run accepts.
-    private var documentByteCountMax = DryRun.defaultDocumentByteCountMax
-    /// Whether this run drops the collection: it was requested, and no batch was sent yet.
-    private var drops: Bool { plan.dropsCollection && doubtful == 0 && !isDryRun }
+    /// Whether the rename was sent and may have taken effect, although it has failed.
+    package private(set) var mayHaveReplaced: Bool = false
+
+    /// The collection that receives the documents.
+    package var collection: String { plan.collection }
 
     /// The form of the vectors in a file that holds nothing else.
     package var vectorRows: VectorRows? { plan.input.vectorRows }
@@ -108,27 +107,20 @@ package final class Importer {
     package var dateColumns: [String] { exchange.findings.dateColumns.sorted().map { source.columns[$0] } }
 
     /// Opens the input, and reads the state of an earlier run if there is one.
-    package convenience init(
+    package init(
         _ plan: ImportPlan, _ endpoint: Endpoint, _ options: ClientConnection.Options, isDryRun: Bool = false
     ) throws(TransferError) {
-        try self.init(try InputFile(path: plan.input.path), plan, endpoint, options, isDryRun: isDryRun)
-    }
-
-    private init(
-        _ file: InputFile, _ plan: ImportPlan, _ endpoint: Endpoint, _ options: ClientConnection.Options, isDryRun: Bool
-    ) throws(TransferError) {
+        let file: InputFile = try InputFile(path: plan.input.path)
         var options = options
         options.dialect = "envelope"
         options.features = ["op_id"]
         self.endpoint = endpoint
         topology = Topology([endpoint], options)
         self.isDryRun = isDryRun
-        givenPlan = plan
         source = try BatchSource(file, plan.input, limits: plan.limits)
         bytesTotal = source.byteCount
         var plan = plan
         plan.input = source.plan
-        self.plan = plan
         stateFile = isDryRun ? nil : try Self.stateFile(plan, source)
         let earlier = try stateFile?.read(forgetting: plan.startsAgain)
         if let earlier, let objection = earlier.objection(source.identity, plan.fixedSettings) {
@@ -139,12 +131,14 @@ package final class Importer {
             id: ImportID(), input: source.identity, settings: settings, position: source.position,
             mayBeSent: source.position.batch)
         state = earlier ?? begun
+        replacement = plan.dropsCollection && !isDryRun ? Replacement(plan, id: state.id) : nil
+        if let replacement { plan.collection = replacement.staging }
+        self.plan = plan
         resumed = earlier?.position
         doubtful = state.mayBeSent
         rewriteBefore = state.rewriteBefore
         countsBefore = state.counts
-        // Only the check before a drop reads a pipe twice.
-        if !plan.dropsCollection || doubtful > 0 || isDryRun { file.forgetBeginning() }
+        file.forgetBeginning()
         try source.resume(at: state.position)
         began = (.now, state.position)
         let rejects = isDryRun ? nil : try Self.rejectsFile(plan, source, stateFile, earlier)
@@ -170,21 +164,20 @@ package final class Importer {
     }
 
     /// Imports until the end of the input, a failure, or `tick` answers false. `tick` is called ten times a second.
-    /// `didDrop` receives the catalog of the collection as soon as that is dropped.
-    package func run(didDrop: (CollectionCatalog) -> Void = { _ in }, _ tick: (ImportProgress) -> Bool) throws(TransferError)
-        -> ImportSummary
-    {
+    /// An import that replaces the collection must then `replace` or `abandonReplacement`.
+    package func run(_ tick: (ImportProgress) -> Bool) throws(TransferError) -> ImportSummary {
         var leader: Endpoint = endpoint
         if !isDryRun {
+            // A wrong address fails before the input is read.
+            _ = try connect()
             do throws(TransferError) {
-                try check(try connect(), tick)
+                try verifyChecksums(tick)
             } catch {
-                if case .client = error { throw error }
                 var end = ImportSummary.End.failed(error)
                 if case .interrupted = error { end = .stopped }
                 return ImportSummary(end: end, progress: try progress(), rejects: [], isResumable: false, endedInCheck: true)
             }
-            leader = try begin(didDrop)
+            leader = try begin()
             try record(sending: max(state.mayBeSent, state.position.batch + Self.leaseBatchCount))
         }
         let threads = startSenders(leader)
@@ -201,19 +194,23 @@ package final class Importer {
         let position = try exchange.standing(syncing: false).0
         var isWhole = reachedEnd && failure == nil && position == source.position
         // The node may have answered a resent batch from its memory of a collection that was dropped since.
-        if isWhole, let refusal = try? targetRefusal(written: progress.counts.written) { (failure, isWhole) = (refusal, false) }
+        if isWhole, resumed != nil, replacement == nil {
+            do throws(TransferError) { try checkTarget(written: progress.counts.written) } catch {
+                (failure, isWhole) = (error, false)
+            }
+        }
         // If nothing was done, there is nothing to resume.
         let isUntouched = resumed == nil && position == began.position && !exchange.mayHaveWritten
-        var isResumable = stateFile != nil && !isWhole && !isUntouched
+        var isResumable = stateFile != nil && (isWhole ? replacement != nil : !isUntouched)
         do throws(TransferError) {
-            if isResumable { try record(sending: state.mayBeSent) } else { try forget(restoring: !isWhole && !drops) }
+            if isResumable { try record(sending: state.mayBeSent) } else { try forget(restoring: !isWhole && replacement == nil) }
         } catch {
             failure = failure ?? error
             isResumable = stateFile != nil
         }
         return ImportSummary(
             end: failure.map { .failed($0) } ?? (isWhole ? .complete : .stopped), progress: progress,
-            rejects: exchange.sampledRejects, isResumable: isResumable, hasDropped: drops)
+            rejects: exchange.sampledRejects, isResumable: isResumable)
     }
 
     /// Ends an import that need not be resumed: syncs the rejects and removes the state file. `restoring`: this run has changed
@@ -223,123 +220,112 @@ package final class Importer {
         if restoring, let replaced = stateFile?.forgotten { try stateFile?.write(replaced) } else { stateFile?.remove() }
     }
 
+    // MARK: Replacing the collection
+
+    /// Throws unless the staging collection has what a complete run has written.
+    package func checkReplacement(_ counts: ImportCounts) throws(TransferError) {
+        guard let replacement else { return }
+        try checkTarget(written: counts.written + counts.present)
+        guard counts.written + counts.present == 0 else { return }
+        // An empty input is mostly the output of a command that failed.
+        let connection: FailoverConnection = try connect()
+        if try client({ () throws(ClientError) in try replacement.oldDocumentCount(over: connection) }) > 0 {
+            throw .unusable("\(source.file.name) has no records; to empty a collection, drop it in the shell")
+        }
+    }
+
+    /// Renames the staging collection. Returns what the old collection had besides its documents.
+    package func replace() throws(TransferError) -> CollectionCatalog {
+        guard let replacement else { preconditionFailure("the plan drops the collection") }
+        let connection: FailoverConnection = try connect()
+        let old: CollectionCatalog = try client { () throws(ClientError) in try replacement.oldCatalog(over: connection) }
+        do throws(ClientError) { try replacement.publish(over: connection) } catch {
+            mayHaveReplaced = FailureClass(error) != .permanent || [nil, "STORAGE_FAILED"].contains(error.code)
+            throw .client(error)
+        }
+        stateFile?.remove()
+        return old
+    }
+
+    /// Drops the staging collection of a run that has not replaced the collection, unless the same
+    /// command can finish it.
+    package func abandonReplacement(_ summary: inout ImportSummary) throws(TransferError) {
+        guard let replacement, !summary.endedInCheck else { return }
+        if summary.isResumable {
+            switch summary.end {
+            case .stopped, .failed(.system), .failed(.interrupted): return
+            case .failed(.client(let error)) where FailureClass(error) != .permanent: return
+            default: break
+            }
+        }
+        stateFile?.remove()
+        summary.isResumable = false
+        if !mayHaveReplaced {
+            summary.progress.counts = ImportCounts(written: 0, present: 0, rejected: summary.progress.counts.rejected)
+            summary.progress.countsBefore = ImportCounts(written: 0, present: 0, rejected: countsBefore.rejected)
+        }
+        let connection: FailoverConnection = try connect()
+        try client { () throws(ClientError) in try replacement.discard(over: connection) }
+    }
+
     // MARK: Before the first batch
 
     /// Throws if the import is resumed, and the collection lacks what the earlier runs have written.
     package func checkTarget() throws(TransferError) {
-        if let refusal = try targetRefusal(written: countsBefore.written) { throw refusal }
+        if resumed != nil { try checkTarget(written: countsBefore.written) }
     }
 
-    private func targetRefusal(written: UInt64) throws(TransferError) -> TransferError? {
-        guard resumed != nil, !plan.forcesResume, !drops else { return nil }
+    private func checkTarget(written: UInt64) throws(TransferError) {
+        guard !plan.forcesResume else { return }
         let connection: FailoverConnection = try connect()
         var target: ImportTarget = state.target
         target.sampleID = target.sampleID ?? exchange.sampleID
-        return try client { () throws(ClientError) in try target.objection(plan, written: written, connection) }.map {
-            .unusable(
-                "\(plan.statePath ?? ""): \($0); --restart starts over, --force-resume continues without the missing documents")
-        }
+        guard let objection = try client({ () throws(ClientError) in try target.objection(plan, written: written, connection) })
+        else { return }
+        guard resumed != nil else { throw .incomplete("\(objection): does another command write to \(plan.collection)?") }
+        let force: String = replacement == nil ? ", --force-resume continues without the missing documents" : ""
+        throw .unusable("\(plan.statePath ?? ""): \(objection); --restart starts over\(force)")
     }
 
     /// Connects without retries, so that a wrong address fails at once.
     private func connect() throws(TransferError) -> FailoverConnection {
-        try client { () throws(ClientError) in try FailoverConnection(topology, readsFromLeader: drops || resumed != nil) }
+        let readsFromLeader: Bool = replacement != nil || resumed != nil
+        return try client { () throws(ClientError) in try FailoverConnection(topology, readsFromLeader: readsFromLeader) }
     }
 
     private func client<R>(_ body: () throws(ClientError) -> R) throws(TransferError) -> R {
         do throws(ClientError) { return try body() } catch { throw .client(error) }
     }
 
-    /// Reads the input once in advance where a fault in it would cost data: all records before a drop, and the checksums of a
-    /// compressed file, which come after the data that they protect.
-    private func check(_ connection: FailoverConnection, _ tick: (ImportProgress) -> Bool) throws(TransferError) {
-        var progress = try progress()
-        var lastTick = ContinuousClock.now
-        func goesOn(_ byteCount: UInt64) -> Bool {
-            guard ContinuousClock.now - lastTick >= .nanoseconds(Int64(Self.tickNanoseconds)) else { return true }
-            lastTick = .now
-            progress.elapsed = .now - began.time
-            progress.bytesChecked = byteCount
-            return tick(progress)
-        }
-        if drops {
-            try source.file.spool { goesOn(0) }
-            try checkRecords(connection, while: goesOn)
-        } else if source.isCompressed && source.file.isFile && resumed == nil {
-            let window = try InputWindow(try InputFile(rereading: source.file), plan.input)
-            while !window.isAtEnd {
-                guard goesOn(window.offset) else { throw .interrupted }
-                try window.fill()
-                window.consume(window.bytes.count)
+    /// Reads a compressed file once in advance, because its checksums come after the data that they
+    /// protect.
+    private func verifyChecksums(_ tick: (ImportProgress) -> Bool) throws(TransferError) {
+        guard source.isCompressed && source.file.isFile && resumed == nil else { return }
+        var progress: ImportProgress = try progress()
+        var lastTick: ContinuousClock.Instant = .now
+        let window: InputWindow = try InputWindow(try InputFile(rereading: source.file), plan.input)
+        while !window.isAtEnd {
+            if ContinuousClock.now - lastTick >= .nanoseconds(Int64(Self.tickNanoseconds)) {
+                lastTick = .now
+                progress.elapsed = .now - began.time
+                progress.bytesChecked = window.offset
+                guard tick(progress) else { throw .interrupted }
             }
-            bytesTotal = window.offset
+            try window.fill()
+            window.consume(window.bytes.count)
         }
+        bytesTotal = window.offset
     }
 
-    /// Makes a dry run, and throws unless the input can take the place of the collection.
-    private func checkRecords(_ connection: FailoverConnection, while goesOn: (UInt64) -> Bool) throws(TransferError) {
-        let trial = try Importer(try InputFile(rereading: source.file), givenPlan, endpoint, .init(), isDryRun: true)
-        trial.documentByteCountMax = try client { () throws(ClientError) in
-            ImportSender.documentByteCountMax(of: try connection.usable())
-        }
-        let stops = plan.onError == .stop
-        let summary = try trial.run { goesOn($0.bytesDone) && !(stops && $0.counts.rejected > 0) }
-        if stops, let first = summary.rejects.first { throw .refused(first) }
-        if let reject = trial.exchange.findings.brokenQuote { throw .unusable(reject.description) }
-        switch summary.end {
-        case .failed(let error): throw error
-        case .stopped: throw .interrupted
-        case .complete: bytesTotal = summary.progress.bytesDone
-        }
-        guard summary.progress.counts.written == 0 else { return }
-        if let first = summary.rejects.first { throw .unusable("all records are refused, first \(first)") }
-        // An empty input is mostly the output of a command that failed.
-        if try request(.count, over: connection)?["count"]?.intValue ?? 0 > 0 {
-            throw .unusable("\(source.file.name) has no records; to empty a collection, drop it in the shell")
-        }
-    }
-
-    /// Drops the collection if requested. Returns the leader if it is known, otherwise the node.
-    private func begin(_ didDrop: (CollectionCatalog) -> Void) throws(TransferError) -> Endpoint {
+    /// Returns the leader if it is known, otherwise the node.
+    private func begin() throws(TransferError) -> Endpoint {
         let connection = try connect()
         if stateFile != nil {
             state.target.serverIDs = try client { () throws(ClientError) in try ImportTarget.serverIDs(connection) }
         }
-        if drops {
-            let catalog = try client { () throws(ClientError) in
-                try CollectionCatalog(database: plan.database, collection: plan.collection) { type, payload throws(ClientError) in
-                    try connection.request(type, payload).payload
-                }
-            }
-            // Proves that the state can be saved. A run that resumes from this one drops the collection, too.
-            try record(sending: 0)
-            // The node refuses a write concern that it cannot meet before it drops anything.
-            var options: [MessagePackValue.Entry] = []
-            if case .nodes(let count)? = plan.writeConcern { options.append(.init("w", .int(Int64(count)))) }
-            if plan.writeConcern == .majority { options.append(.init("w", "majority")) }
-            do throws(TransferError) { _ = try request(.dropCollection, options, over: connection) } catch {
-                try? forget(restoring: false)
-                throw error
-            }
-            didDrop(catalog)
-        }
+        try client { () throws(ClientError) in try replacement?.begin(over: connection) }
         let node = try client { () throws(ClientError) in try connection.usable() }
         return node.isLeader ? node.endpoint : node.leaderHint ?? node.endpoint
-    }
-
-    /// The response to a request for the collection; nil if it does not exist.
-    private func request(
-        _ type: MessageType, _ options: [MessagePackValue.Entry] = [], over connection: FailoverConnection
-    ) throws(TransferError) -> MessagePackValue? {
-        let names: [MessagePackValue.Entry] = [
-            .init("database", .string(plan.database)), .init("collection", .string(plan.collection)),
-        ]
-        do throws(ClientError) {
-            return try connection.request(type, .map(names + options)).payload
-        } catch {
-            if ["NO_SUCH_COLLECTION", "NO_SUCH_DATABASE"].contains(error.code) { return nil }
-            throw .client(error)
-        }
     }
 
     // MARK: Batches
@@ -350,10 +336,9 @@ package final class Importer {
         let seen: SeenIDs? = isDryRun && plan.mode == .insert ? SeenIDs() : nil
         return (0..<plan.connections).map { _ in
             exchange.enter()
-            return NexaThread(name: "import") { [plan, exchange, topology, isDryRun, documentByteCountMax] in
+            return NexaThread(name: "import") { [plan, exchange, topology, isDryRun] in
                 if isDryRun {
-                    DryRun(plan, columns: columns, importID: id, exchange, seen: seen, documentByteCountMax: documentByteCountMax)
-                        .run()
+                    DryRun(plan, columns: columns, importID: id, exchange, seen: seen).run()
                 } else {
                     ImportSender(plan, columns: columns, importID: id, exchange, topology, leader: leader).run()
                 }

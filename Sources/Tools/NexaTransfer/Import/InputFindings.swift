@@ -4,8 +4,6 @@ import NexaWire
 struct InputFindings: Sendable {
     /// Whether a record has a `_created_at` or `_updated_at` that no export wrote.
     var hasOwnTimes: Bool = false
-    /// The first row that a wrong quote has merged with later ones, or that ends inside quotes.
-    var brokenQuote: Reject?
     /// The columns of a sheet that have a date cell.
     var dateColumns: Set<Int> = []
     var conversions = Conversions()
@@ -14,7 +12,6 @@ struct InputFindings: Sendable {
 
     mutating func merge(_ other: InputFindings) {
         hasOwnTimes = hasOwnTimes || other.hasOwnTimes
-        if let reject = other.brokenQuote, reject.record < brokenQuote?.record ?? .max { brokenQuote = reject }
         dateColumns.formUnion(other.dateColumns)
         conversions.merge(other.conversions)
         matchedIDCount += other.matchedIDCount
