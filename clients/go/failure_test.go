@@ -82,3 +82,18 @@ func TestMissingGrantsAreNotSent(t *testing.T) {
 		})(), ErrValidation, "databases")
 	}
 }
+
+func TestARetriedUpdateReturnsItsOwnResult(t *testing.T) {
+	var tap tap
+	c := fresh[item](t, tap.install)
+	fill(t, c, 1)
+	other, increment := NewCollection[item](connect(t), c.Name()), M{"$inc": M{"n": 1}}
+	results := make(chan item)
+	tap.hold.Lock()
+	tap.loseAfter.Store(int32(CommandUpdate))
+	go func() { results <- must(c.Update(ctx, "k0", increment)) }()
+	eventually(t, "the first attempt", func() bool { return must(other.Get(ctx, "k0")).N == 1 })
+	second := must(other.Update(ctx, "k0", increment))
+	tap.hold.Unlock()
+	equal(t, []int{(<-results).N, second.N}, []int{1, 2})
+}
