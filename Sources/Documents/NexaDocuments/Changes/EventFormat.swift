@@ -12,20 +12,14 @@ package protocol EventProjection: AnyObject {
 /// Encodes the payloads of one subscription's CHANGE_EVENTs. Without a projection, documents are
 /// copied as they are stored.
 package struct EventFormat {
-    /// The parts of an event that are left out if it would be too large.
+    /// The optional parts of an event.
     package struct Parts: OptionSet, Sendable {
         package let rawValue: UInt8
         package init(rawValue: UInt8) { self.rawValue = rawValue }
 
-        package static var document: Parts { Parts(rawValue: 1) }
-        package static var description: Parts { Parts(rawValue: 2) }
-        package static var before: Parts { Parts(rawValue: 4) }
-        package static var all: Parts { Parts(rawValue: 7) }
-
-        /// What to try next if the event is too large with these.
-        package var reduced: Parts {
-            contains(.before) ? subtracting(.before) : rawValue == 3 ? .document : self == .document ? .description : []
-        }
+        package static var description: Parts { Parts(rawValue: 1) }
+        package static var before: Parts { Parts(rawValue: 2) }
+        package static var all: Parts { Parts(rawValue: 3) }
     }
 
     package var subscription: UInt64
@@ -38,7 +32,7 @@ package struct EventFormat {
 
     /// `position` is the one behind the change.
     package func append(_ change: Change, at position: StreamPosition, parts: Parts = .all, to output: OutputBytes) {
-        let document: DocumentView? = parts.contains(.document) ? change.document : nil
+        let document: DocumentView? = change.document
         let before: DocumentView? = parts.contains(.before) ? change.before : nil
         let describes: Bool = change.kind == .update && change.note.count > 0 && parts.contains(.description)
         var count: Int = change.key.isEmpty && change.newName == nil ? 7 : 8

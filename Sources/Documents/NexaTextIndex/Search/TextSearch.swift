@@ -64,7 +64,8 @@ package final class TextSearch {
     init(
         _ store: DocumentStore, _ collection: Collection, _ spec: TextSearchSpec, at snapshot: Snapshot?, _ context: WorkContext
     ) throws(DocumentError) {
-        try Self.checkRange(spec.limit, of: "limit")
+        // One more result shows the caller that the maximum has cut the ranking.
+        if spec.limit != TextSearchSpec.limitMax + 1 { try Self.checkRange(spec.limit, of: "limit") }
         try Self.checkRange(spec.skip, of: "skip")
         let index: TextIndex = try collection.requireTextIndex()
         let query: TextQuery

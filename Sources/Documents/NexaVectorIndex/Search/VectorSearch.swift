@@ -61,7 +61,9 @@ package final class VectorSearch {
         _ context: WorkContext
     ) throws(DocumentError) {
         self.context = context
-        for (value, name) in [(spec.limit, "limit"), (spec.skip, "skip")] as [(Int, String)]
+        // One more result shows the caller that the maximum has cut the ranking.
+        let checked: Int = spec.limit == VectorSearchSpec.limitMax + 1 ? VectorSearchSpec.limitMax : spec.limit
+        for (value, name) in [(checked, "limit"), (spec.skip, "skip")] as [(Int, String)]
         where !(0...VectorSearchSpec.limitMax).contains(value) {
             throw DocumentError(
                 .badRequest, "'\(name)' of a vector search must be 0 to \(VectorSearchSpec.limitMax)",

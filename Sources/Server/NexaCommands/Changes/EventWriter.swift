@@ -32,7 +32,7 @@ package final class EventWriter: @unchecked Sendable {
         (self.selector, self.format, self.requestID, self.compresses) = (selector, format, requestID, compresses)
         self.visibility = Mutex(visibility)
         self.frameByteCountMax = frameByteCountMax
-        parts = showsBeforeImages ? .all : [.document, .description]
+        parts = showsBeforeImages ? .all : .description
         weight = selector.weight
     }
 
@@ -105,17 +105,30 @@ package final class EventWriter: @unchecked Sendable {
             if change.isExcluded, change.kind.operation != nil { return false }
         }
         // An event is one frame of the size limit known to client and node.
-        var parts: EventFormat.Parts = change.before == nil ? parts.subtracting(.before) : parts
+        var parts: EventFormat.Parts = parts
         while true {
             let mark = output.beginFrame(.changeEvent, requestID: requestID)
             format.append(change, at: position, parts: parts, to: output)
-            if output.payloadByteCount(since: mark) <= frameByteCountMax || parts.isEmpty {
+            if output.payloadByteCount(since: mark) <= frameByteCountMax {
                 if compresses { output.endFrameCompressed(mark, codec: .liblz4) } else { output.endFrame(mark) }
                 return true
             }
             output.abandonFrame(mark)
-            parts = parts.reduced
+            // Without its description an update reads as a replacement, which is as true.
+            guard parts.remove(.description) != nil else { throw tooLarge(change, at: position) }
         }
+    }
+
+    /// The token is not named `resume_token`, with which a client might resume by itself.
+    private func tooLarge(_ change: Change, at position: StreamPosition) -> DocumentError {
+        DocumentError(
+            .resultTooLarge,
+            "The event of document '\(change.key.idText)' exceeds \(frameByteCountMax) bytes (max-frame): resume with a "
+                + "projection or without before-images, raise max-frame, or resume after 'skip_token' to omit the event",
+            details: [
+                .init("limit", .int(Int64(frameByteCountMax))), .init("id", MessagePackValue(key: change.key)),
+                .init("skip_token", .binary(ResumeToken.encode(position))),
+            ])
     }
 
     package func write(marker: StaticString, at position: StreamPosition, to output: OutputBytes) {

@@ -21,9 +21,6 @@ private final class ToonQuery: LongOperation {
     fileprivate var documentCount: Int = 0
     fileprivate var text = ToonDocuments()
 
-    /// EXPORT_TOON takes at most this many documents.
-    static let exportCountMax = 10_000
-
     init(_ cursor: QueryCursor, collection: Collection, isExport: Bool) {
         self.cursor = cursor
         self.collection = collection
@@ -69,7 +66,6 @@ struct ToonCommands: RequestHandler {
         let isExport = call.type == .exportToon
         var spec = try QueryCommand(executor: executor).querySpec(&call, session)
         spec.shape.remove(.addsID)
-        if isExport { spec.limit = min(spec.limit ?? ToonQuery.exportCountMax, ToonQuery.exportCountMax) }
         guard let collection = try collection(call, session, create: false, missing: "Missing 'collection' field") else {
             try CompiledFilter.validate(spec.filter, worker.context)
             let names = fields.requestedNames(session)

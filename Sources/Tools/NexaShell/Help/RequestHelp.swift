@@ -1035,7 +1035,7 @@ enum RequestHelp {
             #"""
             CREATE_USER {"username": "bob", "password": "correct horse", "databases":
             {"shop": "read"}}
-                Creates a user. The response in the envelope dialect also has password.
+                Creates a user.
             username: string
                 The name of the user.
             password: string
@@ -1044,7 +1044,7 @@ enum RequestHelp {
                 Default: read.
             databases?: map<DatabaseRole>
                 Restricts the user to these databases, and to collections named
-                database/collection.
+                database/collection. It must not be empty. Default: all databases.
             api_key_ttl_s?: uint
                 The API key expires after this many seconds. Default: never.
             limits?: Limits
@@ -1061,13 +1061,18 @@ enum RequestHelp {
             role?: Role
                 The role of the user.
             databases?: map<DatabaseRole>
-                Restricts the user to these databases and collections; empty for all.
+                Replaces the user's grants on databases and collections. It must not be
+                empty.
+            all_databases?: bool
+                Instead of databases: removes the grants, so that the role applies to all
+                databases.
             new_password?: string
                 The new password.
             new_api_key?: bool
                 Replaces the API key.
             api_key_ttl_s?: uint
-                With new_api_key: it expires after this many seconds. Default: never.
+                With new_api_key: it expires after this many seconds. Default: the
+                lifetime of the old key.
             api_key_overlap_s?: uint
                 With new_api_key: the old key holds for this many seconds more. Default:
                 it ends at once.
@@ -1391,7 +1396,7 @@ enum RequestHelp {
         case "EXPORT_TOON":
             #"""
             EXPORT_TOON {"collection": "users"}
-                Returns up to 10,000 documents as TOON text.
+                Returns the documents of a collection as TOON text.
             collection: string
                 The collection.
             filters?: filter

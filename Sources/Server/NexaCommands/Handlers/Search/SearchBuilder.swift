@@ -110,7 +110,7 @@ struct SearchBuilder {
         spec.match = own.match
         spec.scoreMin = own.scoreMin
         if let filter: Bytes = try fields.mapBytes(.filters) { spec.filter = filter }
-        if let limit: Int = try fields.count(.limit) { spec.limit = min(limit, SearchFields.countMax) }
+        if let limit: Int = try fields.count(.limit) { spec.limit = SearchLimit.searched(limit) }
         spec.skip = try fields.count(.skip) ?? 0
         guard spec.skip <= SearchFields.countMax else { throw SearchFields.wrong("skip", "at most \(SearchFields.countMax)") }
         spec.shape = try fields.shape(session)

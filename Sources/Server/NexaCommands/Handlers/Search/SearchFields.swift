@@ -6,7 +6,7 @@ import NexaWire
 /// The fields of a text or hybrid search that `RequestFields` does not index. `text` is a slice of
 /// the payload.
 struct SearchFields {
-    /// The maximum of `limit`, `skip` and `candidates`.
+    /// The maximum of `skip`, `candidates` and the number of results.
     static let countMax: Int = TextSearchSpec.limitMax
     private static let weightMax: Int = 1_000_000
     /// A search stage takes only these of the indexed fields: the others belong to the AGGREGATE.

@@ -108,7 +108,7 @@ package final class SearchResponse {
     func step(budget: StepBudget) throws(DocumentError) -> StepOutcome {
         let clock = StepClock(budget, deadline: deadline)
         if encodedCount == nil {
-            guard try results.search.step(budget: budget) == .done else { return .paused }
+            guard try results.search.checkedStep(budget: budget) == .done else { return .paused }
             encodedCount = 0
         }
         while let index: Int = encodedCount, index < results.search.resultCount {
@@ -134,7 +134,7 @@ final class SearchRows: PipelineInput {
     var lsn: LSN { results.search.lsn }
     var examinedCount: Int { results.search.examinedCount }
 
-    func step(budget: StepBudget) throws(DocumentError) -> StepOutcome { try results.search.step(budget: budget) }
+    func step(budget: StepBudget) throws(DocumentError) -> StepOutcome { try results.search.checkedStep(budget: budget) }
 
     func nextRow() -> DocumentView? {
         guard nextIndex < results.search.resultCount else { return nil }

@@ -78,8 +78,7 @@ struct VectorSearchCommand: RequestHandler {
         spec.cache = node.store.vectorCache
         if let filter = try fields.mapBytes(.filters) { spec.filter = filter }
         if let field = try fields.text(.field) { spec.field = field }
-        // A client that asks for more than there can be gets what there is.
-        if let limit = try fields.count(.limit) { spec.limit = min(limit, VectorSearchSpec.limitMax) }
+        if let limit = try fields.count(.limit) { spec.limit = SearchLimit.searched(limit) }
         if let skip = try fields.count(.skip) { spec.skip = skip }
         if let name = try fields.text(.metric) {
             guard let metric = VectorMetric(rawValue: String(decoding: name, as: UTF8.self)) else {
@@ -98,6 +97,7 @@ struct VectorSearchCommand: RequestHandler {
     fileprivate func respondToSearch(
         _ search: VectorSearch, _ collection: Collection, _ call: Call, _ session: Session, _ output: OutputBytes
     ) throws(DocumentError) {
+        for target in 0..<search.targetCount { try SearchLimit.check(resultCount: search.resultCount(of: target)) }
         var memory = MemoryReservation(worker.context, for: "The result")
         let byteCount: Int = min(responseByteCount(of: search), node.limits.frameByteCountMax)
         // The response exists twice while it is copied to its connection.
