@@ -2,22 +2,26 @@
 /// requests to any address under a host name of its own ("DNS rebinding"), but it cannot remove
 /// that name from `Host`.
 
+import NIOCore
 import NexaSettings
 
 package struct HostCheck: Sendable {
-    /// The gateway listens beyond loopback and was not told its names, so it cannot check them.
-    let answersAnyHost: Bool
+    /// The gateway listens beyond loopback and was not told its names.
+    let lacksNames: Bool
     let allowedHosts: [String]
 
     package init(listensOn host: String, allowedHosts: [String]) {
-        answersAnyHost = !ServerConfiguration.isLoopback(host) && allowedHosts.isEmpty
+        lacksNames = !ServerConfiguration.isLoopback(host) && allowedHosts.isEmpty
         self.allowedHosts = allowedHosts
     }
 
-    package func accepts(_ authority: String?) -> Bool {
-        if answersAnyHost { return true }
+    /// Without known names, a login keeps such a page out, because the browser has no credentials
+    /// for its name. An IP address cannot be rebound.
+    package func accepts(_ authority: String?, requiresLogIn: Bool = false) -> Bool {
+        if lacksNames, requiresLogIn { return true }
         guard let name = authority.flatMap(Self.name)?.lowercased() else { return false }
-        return ServerConfiguration.isLoopback(name) || allowedHosts.contains(name)
+        if ServerConfiguration.isLoopback(name) || allowedHosts.contains(name) { return true }
+        return lacksNames && (try? SocketAddress(ipAddress: name, port: 0)) != nil
     }
 
     /// The host in `HOST`, `HOST:PORT`, `[V6]` or `[V6]:PORT`; nil if the text has another form.

@@ -27,7 +27,8 @@ final class HTTPSession: @unchecked Sendable {
     }
 
     func hasAcceptedHost(_ headers: RequestHeaders, by hosts: HostCheck) -> Bool {
-        guard hostVersion == headers.accessVersion || hosts.accepts(headers[.host]) else { return false }
+        if hostVersion == headers.accessVersion { return true }
+        guard hosts.accepts(headers[.host], requiresLogIn: node.authenticator.isRequired) else { return false }
         hostVersion = headers.accessVersion
         return true
     }

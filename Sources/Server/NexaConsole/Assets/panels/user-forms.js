@@ -57,10 +57,13 @@ function accessFields(initialRole, initialGrants) {
     return grant.database;
   }
   const more = button("Add database", () => add("", role.value).focus(), { icon: "plus", kind: "ghost" });
+  const wasRestricted = Object.keys(initialGrants).length > 0;
+  const everywhere = h("input", { type: "checkbox" });
   const section = h("div.field", { hidden: !hasGrants() },
     h("span.label", "Databases"),
-    h("span.muted.small", "With none listed, the role applies to all databases. Name a collection as database/collection."),
-    list, h("div", more),
+    h("span.muted.small", !wasRestricted && "With none listed, the role applies to all databases. ",
+      "Name a collection as database/collection."),
+    list, h("div", more), wasRestricted && h("label.row", everywhere, "Allow all databases instead"),
     h("datalist", { id: names }, [...catalog.keys()].map((value) => h("option", { value }))));
   for (const [name, right] of Object.entries(initialGrants)) add(name, right);
   return {
@@ -70,7 +73,11 @@ function accessFields(initialRole, initialGrants) {
         [database.value, access.value]));
       // Skipping the row could leave the user without any restriction.
       if (databases.has("")) throw new Error("Name each database, or remove its row.");
-      return { role: role.value, databases };
+      if (!hasGrants()) return { role: role.value };
+      if (everywhere.checked) return { role: role.value, all_databases: true };
+      if (databases.size) return { role: role.value, databases };
+      if (wasRestricted) throw new Error("Add a database, or allow all databases.");
+      return { role: role.value };
     },
   };
 }
