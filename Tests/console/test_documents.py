@@ -5,10 +5,11 @@ import struct
 
 import msgpack
 import pytest
-from browser_rig import MARKUP, open_document, save
+from browser_rig import MARKUP, NODE_OPTIONS, Api, open_document, save
 from playwright.sync_api import expect
 
 from rig import wire
+from rig.node import Node
 from rig.scale import scaled
 
 EXACT = ('"z":1,"10":"ten","2":"two","__proto__":{"x":1},"max":18446744073709551615,"min":-9223372036854775808,"one":1.0,'
@@ -203,6 +204,19 @@ def test_live_changes_miss_nothing_during_a_pause(console, api, name):
     console.check("changes")
     api("POST", f"/collections/{name}/bulk", [{"n": n} for n in range(500)])
     expect(page.get_by_text("503 changes, the last 100 shown")).to_be_visible()
+
+
+def test_live_changes_report_an_event_that_is_too_large_and_go_on(make_console, tmp_path):
+    with Node(tmp_path / "node", *NODE_OPTIONS, "--max-frame", "64KiB") as node:
+        api, console = Api(node), make_console(node)
+        api("PUT", "/collections/c/large", {"a": "x" * 40_000})
+        page = console.open("#/d/default/c/c/changes").page
+        expect(page.get_by_text("Live", exact=True)).to_be_visible()
+        api("PATCH", "/collections/c/large", {"b": "x" * 40_000})
+        api("PUT", "/collections/c/small", {})
+        expect(page.get_by_text("A change is missing")).to_be_visible()
+        expect(page.locator("tbody .badge")).to_have_text(["insert"])
+        page.goto("about:blank")
 
 
 def test_json_is_parsed_and_written_without_loss(console):

@@ -114,6 +114,7 @@ def test_a_dropped_file_is_imported_and_its_rejected_records_are_listed(console,
     page.get_by_label("sku", exact=True).select_option("text")
     expect(console.dialog).to_contain_text("zip stays text because of “00” on line 2.")
     console.check("import")
+    console.allow(422)
     start.click()
     expect(page.get_by_role("status").filter(has_text="1,500 documents imported, 2 rejected.")).to_be_visible()
     expect(console.dialog.locator("tbody td")).to_contain_text(["1502", "Duplicate key", "1503", "stock: “many” does not have the type number"])

@@ -197,7 +197,7 @@ def test_a_large_change_is_stopped_and_continued(console, api, name):
     console.check("update-running")
     console.button("Stop").click()
     held[0].continue_(headers={**held[0].request.headers, "x-nexa-timeout-ms": "1"})
-    console.allow(504)
+    console.allow(409, 504)
     expect(console.dialog.locator("progress")).to_have_count(0)
     done = hits(api, name)[1]
     assert done < count - 1

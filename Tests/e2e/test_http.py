@@ -11,7 +11,7 @@ import time
 
 import pytest
 
-from rig.gateway import Http, raw
+from rig.gateway import Http, broken_lines, raw
 from rig.node import ROOT, environment
 from rig.waiting import holds, wait_until
 
@@ -97,12 +97,11 @@ def test_lines_are_stored_as_they_come(api, name):
     body = "\r\n".join(lines[:100]) + "\n\n" + "\n".join(lines[100:])
     ndjson = {"Content-Type": "application/x-ndjson"}
     status, summary = api("POST", f"/collections/{name}/bulk", body, **ndjson)
-    assert (status, summary["status"], summary["count"], summary["error_count"]) == (200, "partial", 2_998, 2)
+    assert (status, summary["count"], summary["error_count"]) == (422, 2_998, 2)
     assert [(each["index"], each["code"]) for each in summary["errors"]] == [(7, "BAD_PAYLOAD"), (1_500, "DUPLICATE")]
     assert api("POST", f"/collections/{name}/count", {})[1]["count"] == 2_998
-    status, told = api("POST", f"/collections/{name}/bulk", body, Accept="application/x-ndjson", **ndjson)
-    told = [json.loads(line) for line in told.splitlines()]
-    assert status == 200 and [each["index"] for each in told] == list(range(3_000))
+    *told, last = broken_lines(api, "POST", f"/collections/{name}/bulk", body, **ndjson)
+    assert last["error"]["code"] == "DOCUMENTS_REJECTED" and [each["index"] for each in told] == list(range(3_000))
     assert {each["status"] for each in told} == {409, 400} and told[3]["error"]["code"] == "DUPLICATE"
     status, told = api("POST", f"/collections/{name}/bulk", '{"a": 1}\n{"a": 2}', Accept="application/x-ndjson", **ndjson)
     assert all(json.loads(line)["status"] == 201 and json.loads(line)["id"] for line in told.splitlines())

@@ -62,7 +62,7 @@ def test_errors_of_the_node_name_the_operation(api, operation, status, code):
 def test_a_batch_that_is_not_atomic_lists_its_failures(api):
     for ordered, expected in [(True, (1, 0)), (False, (1, 1))]:
         status, done = api("POST", "/batch", {"operations": [TAKE, TAKE, ORDER], "atomic": False, "ordered": ordered})
-        assert (status, done["status"], done["errors"][-1]["index"], state(api)) == (200, "partial", 1, expected)
+        assert (status, done["code"], done["errors"][-1]["index"], state(api)) == (422, "DOCUMENTS_REJECTED", 1, expected)
 
 
 def test_an_idempotency_key_applies_the_batch_once(api):

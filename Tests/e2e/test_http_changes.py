@@ -1,5 +1,6 @@
 """Change streams over HTTP. The events themselves are those of the protocol, and tested with it."""
 import contextlib
+import http.client
 import json
 import socket
 from urllib.parse import quote
@@ -39,6 +40,10 @@ class Stream:
     def summary(self, count: int) -> list[tuple]:
         events = [self.event() for _ in range(count)]
         return [(event["operationType"], event.get("documentKey", {}).get("_id"), event.get("cause")) for event in events]
+
+    def expect_break(self) -> None:
+        with pytest.raises(http.client.IncompleteRead, match="0 bytes read"):
+            self.response.read()
 
     def close(self):
         self.response.close()
@@ -165,7 +170,8 @@ def test_rights_apply_at_the_start_and_during_the_stream(make_node):
     assert stream.keys(1) == ["shown"]
     root("PUT", "/users/ann", {"databases": {"other": "read"}})
     error = stream.event()["error"]
-    assert (error["code"], error["reason"], stream.response.read()) == ("SUBSCRIPTION_LOST", "forbidden", b"")
+    assert (error["code"], error["reason"]) == ("SUBSCRIPTION_LOST", "forbidden")
+    stream.expect_break()
 
 
 def test_a_shutdown_ends_it_with_a_token_for_the_next_start(make_node):
@@ -175,7 +181,8 @@ def test_a_shutdown_ends_it_with_a_token_for_the_next_start(make_node):
     assert stream.keys(1) == ["before"]
     assert node.stop() == 0
     error = stream.event()["error"]
-    assert (error["code"], error["reason"], error["retryable"], stream.response.read()) == ("SUBSCRIPTION_LOST", "shutting down", True, b"")
+    assert (error["code"], error["reason"], error["retryable"]) == ("SUBSCRIPTION_LOST", "shutting down", True)
+    stream.expect_break()
     Http(node.start())("PUT", "/collections/c/after", {})
     assert Stream(node, f"collection=c&resume_after={error['resume_token']}").keys(1) == ["after"]
 

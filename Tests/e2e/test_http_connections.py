@@ -43,9 +43,7 @@ def test_clients_of_old_are_served_in_their_way(api, node, name):
         for _ in range(2):
             peer.sendall(b"GET /status HTTP/1.0\r\nHost: localhost\r\nConnection: keep-alive\r\n\r\n")
             assert re.search(rb"(?i)\r\nconnection: keep-alive\r\n", peer.recv(1 << 16))
-        # No chunks: the end of the connection is the end of the lines.
-        peer.sendall(f"GET /collections/{name} HTTP/1.0\r\nHost: localhost\r\nConnection: keep-alive\r\n"
-                     f"Accept: application/x-ndjson\r\n\r\n".encode())
+        peer.sendall(f"GET /collections/{name} HTTP/1.0\r\nHost: localhost\r\nAccept: application/x-ndjson\r\n\r\n".encode())
         head, lines = until_end(peer).split(b"\r\n\r\n", 1)
     assert b"chunked" not in head.lower() and len([json.loads(line) for line in lines.splitlines()]) == 50
 
@@ -375,6 +373,6 @@ def test_lines_that_max_frame_has_no_room_for_hold_up_no_others(make_node, name)
     # Many that fit one by one, and grow when they become MessagePack; then large ones among small ones.
     lines = ['{"n": [' + ",".join(["-0"] * 120) + ']}'] * 300 + ['{"n": 1}'] * 3 + ['{"text": "' + "x" * 3_500 + '"}'] + ['{"n": 1}', '{"text": "' + "x" * 2_500 + '"}']
     status, loaded = api("POST", f"/collections/{name}/bulk", "\n".join(lines), Content_Type="application/x-ndjson")
-    assert (status, loaded["count"], loaded["error_count"]) == (200, 305, 1), loaded
+    assert (status, loaded["count"], loaded["error_count"]) == (422, 305, 1), loaded
     assert [(error["index"], error["code"]) for error in loaded["errors"]] == [(303, "TOO_LARGE")]
     assert api("POST", f"/collections/{name}/count", {})[1]["count"] == 305

@@ -1,4 +1,4 @@
-"""What log shippers need of HTTP: compressed bodies, a strict status, and channels."""
+"""What log shippers need of HTTP: compressed bodies, a true status, and channels."""
 import gzip
 import json
 import shutil
@@ -79,19 +79,19 @@ def test_other_codings_are_refused(node, path, coding):
     assert "identity" in api.last.headers["Accept-Encoding"]
 
 
-def test_strict_fails_for_a_rejected_line_and_stores_the_others(api, name):
+def test_a_rejected_line_fails_the_request_and_the_others_are_stored(api, name):
     path, body = f"/collections/{name}/bulk", lines([1]) + b"{oops\n" + lines([2])
-    assert api("POST", path, body, **LINES)[0] == 200
+    assert api("POST", path, body, **LINES)[0] == 422
     status, problem = api("POST", path + "?strict=true", body, **LINES)
     assert (status, problem["code"], problem["count"], problem["errors"][0]["index"]) == (422, "DOCUMENTS_REJECTED", 2, 1)
     assert api("POST", path + "?strict=true", lines([3]), **LINES)[0] == 201
-    status, problem = api("POST", path + "?strict=true&atomic=false&ordered=false", [7, {"n": 4}])
+    status, problem = api("POST", path + "?atomic=false&ordered=false", [7, {"n": 4}])
     assert (status, problem["count"], problem["error_count"]) == (422, 1, 1)
     assert numbers(api, name) == [1, 1, 2, 2, 3, 4]
 
 
 @pytest.mark.parametrize("query, headers", [
-    ("strict=true", {**LINES, "Accept": "application/x-ndjson"}), ("channel=c", {**LINES, "Accept": "application/x-ndjson"}),
+    ("strict=false", LINES), ("channel=c", {**LINES, "Accept": "application/x-ndjson"}),
     ("channel=c", {}), ("dead_letters=d", LINES), ("channel=", LINES), ("strict=maybe", LINES)])
 def test_an_option_that_cannot_apply_is_refused(node, name, query, headers):
     assert Http(node)("POST", f"/collections/{name}/bulk?{query}", b"[{}]", **headers)[0] == 400
@@ -126,12 +126,12 @@ def test_an_upload_stops_before_a_bad_line_or_keeps_it_as_a_dead_letter(node, na
     assert numbers(api, name) == list(range(1501))
 
 
-@pytest.mark.parametrize("query", ["", "?channel=log&dead_letters=dead"])
-def test_json_that_is_no_storable_document_fails_alone(api, name, query):
+@pytest.mark.parametrize("query, expected", [("", 422), ("?channel=log&dead_letters=dead", 200), ("?channel=log&dead_letters=dead&strict=true", 422)])
+def test_json_that_is_no_storable_document_fails_alone(api, name, query, expected):
     bad = [b"null", b"42", b'"s"', b"[1]", *(b'{"a":' + b"[" * depth + b"]" * depth + b"}" for depth in (98, 99, 100))]
     body = b"".join(lines([n]) + line + b"\n" for n, line in enumerate(bad))
     status, result = api("POST", f"/collections/{name}/bulk{query}", body, **LINES)
-    assert (status, [each["index"] for each in result["errors"]]) == (200, list(range(1, 14, 2)))
+    assert (status, [each["index"] for each in result["errors"]]) == (expected, list(range(1, 14, 2)))
     assert numbers(api, name) == list(range(7))
 
 

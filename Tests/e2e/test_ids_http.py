@@ -59,12 +59,13 @@ def test_an_id_in_a_url_finds_the_document_of_another_type(node, db, name, key, 
     assert found(db, name) == found(db, name, dict.fromkeys("abcde", 1)) == [key]
     assert api("GET", f"/collections/{name}/0{text}")[0] == 404
 
-    # The string wins, and a retry does not go on to the other document.
+    # The string wins, except for a DELETE, whose retry would go on to the other document.
     assert api("PUT", url + "?id_type=string", {})[0] == 201
     assert api("GET", url)[1]["document"]["_id"] == text and "X-Nexa-Warning" not in api.last.headers
-    for attempt, left in (("first", [key]), ("second", [])):
-        response = api("DELETE", url, Idempotency_Key=attempt)
-        assert response[0] == 200 and api("DELETE", url, Idempotency_Key=attempt) == response
+    assert api("DELETE", url)[0] == 409
+    for query, left in (("?id_type=string", [key]), ("", [])):
+        response = api("DELETE", url + query, Idempotency_Key="once")
+        assert response[0] == 200 and api("DELETE", url + query, Idempotency_Key="once") == response
         assert found(db, name) == left
     assert api("DELETE", url)[0] == 404 and api("PUT", url, {})[0] == 201 and found(db, name) == [text]
 
@@ -77,8 +78,10 @@ def test_extended_json_in_a_url_is_a_typed_id(node, db, name, key, id_type, text
     assert api("PUT", url, {})[0] == 200 and "string" in api.last.headers["X-Nexa-Warning"] and found(db, name) == [text]
     assert api("PUT", url + "?keep_types=true", {})[0] == 201 and found(db, name) == [text, key]
     assert api("PUT", url + "?id_type=string", {})[0] == 201
-    for left in ([text, key], [text], []):
-        assert api("DELETE", url)[0] == 200 and found(db, name) == left
+    for query, left in (("?id_type=string", [text, key]), ("?keep_types=true", [text])):
+        assert api("DELETE", url)[0] == 409
+        assert api("DELETE", url + query)[0] == 200 and found(db, name) == left
+    assert api("DELETE", url)[0] == 200 and found(db, name) == []
     assert api("PATCH", url + "?upsert=true", {"n": 1})[0] in (200, 201) and found(db, name) == [key]
 
 
@@ -146,7 +149,8 @@ def test_without_a_type_a_url_finds_such_an_id_but_creates_a_string(api, db, nam
     assert found(db, name) == found(db, name, {"a": 1, "b": 1}) == [key]
     assert api("DELETE", url)[0] == 200 and api("PUT", url, {})[0] == 201 and found(db, name) == [text]
     db.create(name, {"_id": key})
-    assert api("DELETE", url)[0] == 200 and found(db, name) == [key]
+    assert api("DELETE", url)[0] == 409
+    assert api("DELETE", url + "?id_type=string")[0] == 200 and found(db, name) == [key]
 
 
 def test_a_batch_takes_an_object_key_only_under_id(api, db, name):

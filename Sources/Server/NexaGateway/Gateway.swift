@@ -67,7 +67,7 @@ final class Gateway: Sendable {
             answer = try await exchange.answer()
         } catch var problem {
             if session.state.losesTypes, problem.status == 400 { problem.detail += ". " + RequestJSON.warning }
-            answer = self.answer(to: request, problem, admission.requestID)
+            answer = self.answer(to: request, problem, admission.requestID, style: exchange.style)
         }
         if session.state.losesTypes { answer.fields[values: .nexaWarning].append(RequestJSON.warning) }
         return answer
@@ -122,16 +122,20 @@ final class Gateway: Sendable {
         return .serve(route)
     }
 
-    private func answer(to request: Request, _ problem: Problem, _ requestID: RequestID) -> Answer {
+    /// `style` applies to the ids in the problem, which a client may send back.
+    private func answer(to request: Request, _ problem: Problem, _ requestID: RequestID, style: JSONText.Style = .compact)
+        -> Answer
+    {
         var problem: Problem = problem
         if let origin = problem.owningGateway {
             problem.status = 307
             problem.fields[.location] = origin + request.path + (request.query.map { "?" + $0 } ?? "")
         }
-        let body = JSONBody(style: .compact)
+        let body = JSONBody(style: style)
         body.append(problem, instance: request.path, requestID: requestID.text)
         var answer = Answer(status: problem.status, json: body.output, type: MediaType.problem)
         answer.fields = problem.fields
+        answer.token = problem.token
         if problem.status == 401 {
             // A Basic challenge would open the browser's login dialog over a page that has its own.
             answer.fields[.wwwAuthenticate] =

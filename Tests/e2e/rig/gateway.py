@@ -29,6 +29,16 @@ class Http:
         return self.last.status, data
 
 
+def broken_lines(api: Http, method: str, path: str, body: object = None, **headers: str) -> list[dict]:
+    """The lines of a response whose transfer must break after them."""
+    try:
+        status, _ = api(method, path, body, Accept="application/x-ndjson", **headers)
+    except http.client.IncompleteRead as cut:
+        api.connection.close()
+        return [json.loads(line) for line in cut.partial.splitlines()]
+    raise AssertionError(f"the transfer was complete, with status {status}")
+
+
 def raw(node, data: bytes) -> bytes:
     with opened(node) as peer:
         peer.sendall(data)

@@ -4,6 +4,7 @@
 import NexaWire
 
 struct NodeRequest: ~Copyable {
+    let type: MessageType
     let output: OutputBytes
     private let mark: FrameMark
     private var count: UInt16 = 0
@@ -12,6 +13,7 @@ struct NodeRequest: ~Copyable {
 
     /// `output` is empty. The flag `token` asks for the node's position in every answer.
     init(_ type: MessageType, into output: OutputBytes) {
+        self.type = type
         self.output = output
         mark = output.beginFrame(type, flags: .token)
         // The header of a map with a two-byte count; `frame` fills in the count.

@@ -60,6 +60,8 @@ struct AmbiguousID {
         }
     }
 
+    func candidates(after id: DocumentKey) -> [DocumentKey] { candidates.drop { $0 != id }.filter { $0 != id } }
+
     /// Only the canonical text counts, in either case: `007` is not the integer 7.
     private static func key(printedAs text: String) -> DocumentKey? {
         let type: IDType =

@@ -1,6 +1,7 @@
 /// The map in the body of a request, as MessagePack. Its fields are copied by name into the request to the node, without being
 /// decoded. The positions of the fields are computed once, so that finding one does not read the values of the others.
 
+import CSupport
 import NexaWire
 
 struct RequestMap {
@@ -11,6 +12,9 @@ struct RequestMap {
     private var fields: [(name: String, value: Range<Int>)]
 
     var byteCount: Int { bytes.count }
+
+    /// Tells a retry from another request where the node compares only names, as for a change of the catalog.
+    var digest: UInt64 { bytes.withUnsafeBytes { nexa_xxh3($0.baseAddress, $0.count, 0) } }
 
     /// A map without fields.
     init() { (bytes, fields) = ([], []) }

@@ -35,9 +35,18 @@ extension NodeRequest {
         try add("timeout_ms", .nexaTimeout, fields)
     }
 
-    /// Adds the options for what a write's answer waits for and, if the write may be repeated, its operation id. `part` numbers
-    /// the writes that belong to one HTTP request.
-    mutating func addWriteOptions(_ exchange: Exchange, isRepeatable: Bool = true, part: Int = 0) throws(Problem) {
+    /// Adds the options for what a write's answer waits for, and its operation id. `part` numbers the writes that belong to one
+    /// HTTP request. `digest` stands for the write's data when the node compares a retry with the first attempt.
+    mutating func addWriteOptions(_ exchange: Exchange, part: Int = 0, digest: UInt64? = nil) throws(Problem) {
+        try addAcknowledgementOptions(exchange)
+        guard let key = exchange.request.headers[.idempotencyKey] else { return }
+        guard type.takes(.opID) else { return try exchange.checkKeyless() }
+        let suffix: [UInt8] = digest.map { withUnsafeBytes(of: $0.bigEndian) { Array($0) } } ?? []
+        add("op_id", binary: try Self.operationID(key, exchange, part: part) + suffix)
+    }
+
+    /// Adds only what the answer waits for, to a write that is applied once without an operation id.
+    mutating func addAcknowledgementOptions(_ exchange: Exchange) throws(Problem) {
         let fields = exchange.request.headers
         if let text = fields[.nexaWriteConcern] {
             if let count = Int(text) { add("w", count) } else { add("w", text) }
@@ -45,9 +54,6 @@ extension NodeRequest {
         try add("wtimeout_ms", .nexaWriteTimeout, fields)
         try add("timeout_ms", .nexaTimeout, fields)
         add("durability", optional: fields[.nexaDurability])
-        if isRepeatable, let key = fields[.idempotencyKey] {
-            add("op_id", binary: try Self.operationID(key, exchange, part: part))
-        }
     }
 
     private mutating func add(_ field: StaticString, _ name: RequestHeader, _ fields: RequestHeaders) throws(Problem) {
@@ -72,8 +78,16 @@ extension NodeRequest {
         return Array(id.bytes)
     }
 
-    private static func bad(_ name: RequestHeader, _ what: String) -> Problem {
+    fileprivate static func bad(_ name: RequestHeader, _ what: String) -> Problem {
         Problem(.badRequest, "The header \(name.rawName) \(what)", details: [.init("header", .string(name.rawName.description))])
+    }
+}
+
+extension Exchange {
+    /// Refuses an `Idempotency-Key` on a request whose retry the node would apply again.
+    func checkKeyless() throws(Problem) {
+        guard request.headers.contains(.idempotencyKey) else { return }
+        throw NodeRequest.bad(.idempotencyKey, "does not apply to this request: a retry would be executed again")
     }
 }
 

@@ -181,7 +181,7 @@ extension RouteFields {
         RouteFields(
             .put, "/users/{name}",
             parameters: FieldNames("", tolerated: "bigints keep_types _ nocache bare include_vector rev"),
-            body: FieldNames("password|new_password role databases|database_permissions limits new_api_key api_key_ttl_s api_key_overlap_s", tolerated: "comment")),
+            body: FieldNames("password|new_password role databases|database_permissions limits all_databases new_api_key api_key_ttl_s api_key_overlap_s", tolerated: "comment")),
         RouteFields(
             .delete, "/users/{name}",
             parameters: FieldNames("", tolerated: "bigints keep_types _ nocache bare include_vector rev"),

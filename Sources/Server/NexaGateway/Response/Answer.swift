@@ -12,8 +12,12 @@ struct Answer {
         case bytes(ByteBuffer)
         case large(LargeBody)
         /// Writes the parts of the body, without its end.
-        case stream(@Sendable (AnswerWriter) async throws -> Void)
+        case stream(@Sendable (AnswerWriter) async throws -> Ending)
     }
+
+    /// A streamed body can fail after its status was sent. The connection then closes without the
+    /// last chunk, which every HTTP/1.1 client reports as an error (RFC 9112, 8).
+    enum Ending { case complete, failed }
 
     /// Sent in pieces, so that it is never in memory twice. `@unchecked Sendable`: only read.
     struct LargeBody: @unchecked Sendable {

@@ -37,7 +37,10 @@ final class AnswerWriter: @unchecked Sendable {
             try await codec.waitUntilWritable()
         case .stream(let writeBody):
             writeHead(answer, stamp, byteCount: nil)
-            try await writeBody(self)
+            guard try await writeBody(self) == .complete else {
+                codec.finish()
+                return false
+            }
             try await codec.waitUntilWritable()
             if isChunked { codec.output.append(text: "0\r\n\r\n") }
         }

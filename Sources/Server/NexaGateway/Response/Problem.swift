@@ -21,6 +21,7 @@ package struct Problem: Error {
         case methodNotAllowed = "METHOD_NOT_ALLOWED"
         case conflict = "CONFLICT"
         case rejected = "DOCUMENTS_REJECTED"
+        case incomplete = "INCOMPLETE"
         case notAcceptable = "NOT_ACCEPTABLE"
         case requestTimeout = "REQUEST_TIMEOUT"
         case preconditionFailed = "PRECONDITION_FAILED"
@@ -30,6 +31,7 @@ package struct Problem: Error {
         case unsupported = "UNSUPPORTED"
         case shuttingDown = "SHUTTING_DOWN"
         case overloaded = "OVERLOADED"
+        case timeout = "TIMEOUT"
         case `internal` = "INTERNAL"
 
         var status: Int {
@@ -41,7 +43,8 @@ package struct Problem: Error {
             case .methodNotAllowed: 405
             case .notAcceptable: 406
             case .requestTimeout: 408
-            case .conflict: 409
+            // Proxies and HTTP clients repeat a request after a 5xx, which would apply its first part twice.
+            case .conflict, .incomplete: 409
             case .preconditionFailed: 412
             case .tooLarge: 413
             case .unsupportedMediaType: 415
@@ -51,6 +54,7 @@ package struct Problem: Error {
             case .internal: 500
             case .unsupported: 501
             case .shuttingDown: 503
+            case .timeout: 504
             }
         }
     }
@@ -62,6 +66,8 @@ package struct Problem: Error {
     var details: [MessagePackValue.Entry]
     /// Headers that the answer needs.
     var fields = HTTPFields()
+    /// The position of what the request has written before it failed.
+    var token: PositionToken?
     /// Whether the connection to the node can be used for other requests.
     var leavesConnectionUsable = true
     /// Whether the HTTP connection closes after the answer, because the rest of the request's body is not read.

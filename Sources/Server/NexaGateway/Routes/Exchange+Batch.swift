@@ -17,6 +17,7 @@ extension Exchange {
             try operationsFrame(database ?? self.database, try RequestMap(try json.parse(text, as: .request)))
         }
         let response: LocalFrame = try await ask(frame, isWrite: true)
+        try await checkAllWritten(response)
         let result: OutputBytes = try await work(on: response.payload.readableBytes) { () throws(Problem) in
             try batchResult(try RequestMap(Array(buffer: response.payload)))
         }
@@ -33,12 +34,11 @@ extension Exchange {
         return batch.frame()
     }
 
-    /// `{status, document_ids, count, errors?}`. The node's `message` speaks of inserts only.
+    /// `{status, document_ids, count}`. The node's `message` speaks of inserts only.
     private func batchResult(_ response: RequestMap) throws(Problem) -> OutputBytes {
         let body = JSONBody(style: style)
-        body.append("{\"status\":")
-        body.appendString(response.value("errors") == nil ? "success" : "partial")
-        for name: StaticString in ["document_ids", "count", "errors"] {
+        body.append("{\"status\":\"success\"")
+        for name: StaticString in ["document_ids", "count"] {
             guard let value = response.value("\(name)") else { continue }
             body.append(string: ",\"\(name)\":")
             let isWritten: Bool = value.withUnsafeBytes { (try? body.append(raw: $0)) != nil }

@@ -19,6 +19,9 @@ extension Exchange {
         if parameters.text("dead_letters") != nil, parameters.text("channel") == nil {
             throw QueryParameters.bad("dead_letters", "does not apply without 'channel'")
         }
+        if try parameters.flag("strict") == false, parameters.text("dead_letters") == nil {
+            throw QueryParameters.bad("strict", "can be false only with 'dead_letters': a rejected document fails the request")
+        }
         return sendsLines ? try await bulkLines(into: target) : try await bulkList(into: target)
     }
 
@@ -26,30 +29,9 @@ extension Exchange {
     private func bulkList(into target: Target) async throws(Problem) -> Answer {
         let text = try await BodyReader(self).all()
         let frame = try await work(on: text.readableBytes) { () throws(Problem) in try batchFrame(target, text) }
-        let isStrict: Bool = try parameters.flag("strict") ?? false
         let response: LocalFrame = try await ask(frame, isWrite: true)
-        if isStrict, response.payload.withUnsafeReadableBytes({ findValue("errors", in: $0) != nil }) {
-            throw try await work(on: response.payload.readableBytes) { () throws(Problem) in
-                let result = response.payload.withUnsafeReadableBytes { try? MessagePackValue(decoding: $0) }
-                guard let count = result?["count"]?.intValue, let errors = result?["errors"]?.arrayValue else {
-                    throw JSONBody.unreadable
-                }
-                return Self.rejection(count: Int(count), errors.count, Array(errors.prefix(Self.failureCountMax)))
-            }
-        }
+        try await checkAllWritten(response)
         return try await success(response, status: 201)
-    }
-
-    private static func summary(count: Int, _ failureCount: Int, _ failures: [MessagePackValue]) -> [MessagePackValue.Entry] {
-        [.init("count", .int(Int64(count))), .init("error_count", .int(Int64(failureCount))), .init("errors", .array(failures))]
-    }
-
-    /// The response of a strict request. It is a 4xx, because a retry would duplicate what is stored.
-    private static func rejection(count: Int, _ failureCount: Int, _ failures: [MessagePackValue]) -> Problem {
-        let first: String = failures.first?["error"]?.stringValue ?? ""
-        return Problem(
-            .rejected, "Documents stored: \(count); rejected: \(failureCount). The first error: \(first)",
-            details: summary(count: count, failureCount, failures))
     }
 
     private func batchFrame(_ target: Target, _ text: ByteBuffer) throws(Problem) -> OutputBytes {
@@ -77,20 +59,17 @@ extension Exchange {
 
     // MARK: Lines
 
-    /// Number of failures that a summary lists; further ones are only counted.
-    private static let failureCountMax = 1_000
-
-    /// Stores one document a line, in batches that are acknowledged one by one. A line that cannot be stored is reported, and
-    /// the others are stored all the same.
+    /// Stores one document a line, in batches that are acknowledged one by one. A line that cannot be stored fails the
+    /// request at its end, so the others are stored all the same.
     ///
     /// The answer is a summary, or with `Accept: application/x-ndjson` one line for each line of the request. Such a client has
     /// to read the answer while it sends; otherwise both sides would wait for each other.
     private func bulkLines(into target: Target) async throws(Problem) -> Answer {
         guard Acceptance(request.headers[.accept]).prefersLines else { return try await bulkSummary(into: target) }
-        if try parameters.flag("strict") == true || parameters.text("channel") != nil {
-            throw QueryParameters.bad(
-                parameters.text("channel") == nil ? "strict" : "channel", "needs a summary: send no Accept: \(MediaType.lines)")
+        if parameters.text("channel") != nil {
+            throw QueryParameters.bad("channel", "needs a summary: send no Accept: \(MediaType.lines)")
         }
+        if request.head.isOld { throw Problem(.notAcceptable, Self.streamAdvice) }
         var answer = Answer(status: 200, type: MediaType.lines)
         answer.body = .stream { writer in try await self.writeOutcomes(of: target, to: writer) }
         return answer
@@ -98,59 +77,32 @@ extension Exchange {
 
     /// `{status, collection, count, error_count, errors: [{index, code, error}], skipped?}`
     private func bulkSummary(into target: Target) async throws(Problem) -> Answer {
-        var (count, failureCount) = (0, 0)
-        var failures: [MessagePackValue] = []
-        var token: PositionToken?
-        var isSlowDown = false
-        let isStrict: Bool = try parameters.flag("strict") ?? false
+        let allowsRejected: Bool = try parameters.flag("strict") != true && parameters.text("dead_letters") != nil
         let upload: ChannelUpload? = try await ChannelUpload.open(self, target)
-        let load = try BulkLoad(self, target, through: upload)
-        let stopped = await load.run { (batch: BulkLoad.Batch) async in
-            token = batch.token ?? token
-            isSlowDown = batch.isSlowDown
-            for outcome in batch.outcomes {
-                guard case .failed(let line, let code, let error) = outcome else {
-                    count += 1
-                    continue
-                }
-                failureCount += 1
-                guard failures.count < Self.failureCountMax else { continue }
-                failures.append(["index": .int(Int64(line)), "code": .string(code), "error": .string(error)])
-            }
+        var summary = BulkSummary()
+        let stopped = try await BulkLoad(self, target, through: upload).run { (batch: BulkLoad.Batch) async in summary.add(batch)
         }
-        if var problem = stopped {
-            // The documents that were acknowledged before the error stay stored.
-            problem.details.append(.init("count", .int(Int64(count))))
-            throw problem
-        }
-        if isStrict, failureCount > 0 { throw Self.rejection(count: count, failureCount, failures) }
+        if let problem = summary.problem(stoppedBy: stopped, allowsRejected: allowsRejected) { throw problem }
+        let isWhole: Bool = summary.errorCount == 0
         var entries: [MessagePackValue.Entry] =
-            [.init("status", failureCount == 0 ? "success" : "partial"), .init("collection", .string(target.collection))]
-            + Self.summary(count: count, failureCount, failures)
+            [.init("status", isWhole ? "success" : "partial"), .init("collection", .string(target.collection))] + summary.entries
         if let upload { entries.append(.init("skipped", .int(Int64(upload.committed.lineCount)))) }
-        var answer = Answer(status: failureCount == 0 ? 201 : 200, value: .map(entries))
-        answer.token = token
-        if isSlowDown { answer.fields[.nexaSlowDown] = "1" }
+        var answer = Answer(status: isWhole ? 201 : 200, value: .map(entries))
+        answer.token = summary.token
+        if summary.isSlowDown { answer.fields[.nexaSlowDown] = "1" }
         return answer
     }
 
     /// `{index, status: 201, id}` or `{index, status, error: {code, error}}` for each line.
-    private func writeOutcomes(of target: Target, to writer: AnswerWriter) async throws {
+    private func writeOutcomes(of target: Target, to writer: AnswerWriter) async throws -> Answer.Ending {
+        var summary = BulkSummary()
         let stopped = try await BulkLoad(self, target).run { (batch: BulkLoad.Batch) async throws in
+            summary.add(batch)
             let text = JSONBody(style: style, capacity: 64 << 10)
             for outcome in batch.outcomes { text.append(outcome) }
             try await writer.write(ByteBuffer(bytes: text.output.bytes))
         }
-        if let stopped { try await writer.write(ByteBuffer(string: lastLine(stopped))) }
-    }
-
-    /// The last line of a streamed answer that fails: the status was already sent, so the error is in the body.
-    func lastLine(_ problem: Problem) -> String {
-        let body = JSONBody(style: .compact)
-        body.append("{\"error\":")
-        body.append(problem, instance: request.path, requestID: requestID.text)
-        body.append("}\n")
-        return body.text
+        return try await endLines(with: summary.problem(stoppedBy: stopped, allowsRejected: false), writer)
     }
 }
 

@@ -1,6 +1,8 @@
 /// Updates and deletes documents that match a filter: UPDATE_BY_FILTER and DELETE_BY_FILTER.
 
 import HTTPTypes
+import NIOCore
+import NexaServer
 import NexaWire
 
 extension Exchange {
@@ -12,12 +14,24 @@ extension Exchange {
             throw Problem(
                 .badRequest, "'fields' does not apply unless 'return' asks for the document", details: [.init("field", "fields")])
         }
+        if try map.flag("upsert") == true, map.value("start_after") != nil {
+            throw Problem(
+                .badRequest, "'upsert' does not apply with 'start_after': a document before that key may have matched",
+                details: [.init("field", "upsert")])
+        }
         var change = NodeRequest(type)
         change.add(target, self)
         change.add(map, renaming: ["update": "updates", "fields": "projection"])
         change.add("include_vector", try parameters.flag("include_vector") ?? true)
         if try parameters.flag("rev") == true { change.add("rev", true) }
         try change.addWriteOptions(self)
-        return try await success(try await ask(change.frame(), isWrite: true))
+        let response: LocalFrame = try await ask(change.frame(), isWrite: true)
+        guard response.payload.withUnsafeReadableBytes({ findValue("next", in: $0) == nil }) else {
+            throw unfinished(
+                .incomplete,
+                "The change was interrupted, and the documents up to 'next' stay changed: to do the rest, repeat the request "
+                    + "with 'next' as 'start_after' and another Idempotency-Key, if it has one", response)
+        }
+        return try await success(response)
     }
 }

@@ -46,7 +46,7 @@ extension Exchange {
         var create = NodeRequest(.createCollection)
         create.add(target, self)
         create.add(map, renaming: ["name": nil])
-        try create.addWriteOptions(self)
+        try create.addWriteOptions(self, digest: map.digest)
         var answer = try await success(try await ask(create.frame(), isWrite: true), status: 201)
         answer.fields[.location] = Location.collection(target, database: self.database)
         return answer
@@ -68,7 +68,7 @@ extension Exchange {
         var alter = NodeRequest(.alterCollection)
         alter.add(target, self)
         alter.add(map)
-        try alter.addWriteOptions(self)
+        try alter.addWriteOptions(self, digest: map.digest)
         return try await success(try await ask(alter.frame(), isWrite: true))
     }
 

@@ -35,7 +35,7 @@ extension Exchange {
         if isEventStream { answer.fields[.cacheControl] = "no-store" }
         answer.body = .stream { writer in
             try await writer.write(first)
-            try await self.write(subscription, isEventStream: isEventStream, to: writer)
+            return try await self.write(subscription, isEventStream: isEventStream, to: writer)
         }
         return answer
     }
@@ -81,7 +81,9 @@ extension Exchange {
         return request.frame()
     }
 
-    private func write(_ subscription: NodeSubscription, isEventStream: Bool, to writer: AnswerWriter) async throws {
+    private func write(_ subscription: NodeSubscription, isEventStream: Bool, to writer: AnswerWriter) async throws
+        -> Answer.Ending
+    {
         var end: Problem?
         while end == nil {
             // The frames hold their buffer claims until their lines are written.
@@ -105,8 +107,10 @@ extension Exchange {
             }
             try await writer.write(lines)
         }
-        guard let end else { return }
-        try await writer.write(ByteBuffer(string: isEventStream ? "event: end\ndata: \(lastLine(end))\n" : lastLine(end)))
+        guard isEventStream, let end else { return try await endLines(with: end, writer) }
+        // An `EventSource` takes any end for an interruption, and may lose the event in a broken transfer.
+        try await writer.write(ByteBuffer(string: "event: end\ndata: \(lastLine(end))\n"))
+        return .complete
     }
 
     /// The starting position as a heartbeat, so that a client can resume before any event.
@@ -124,11 +128,11 @@ extension Exchange {
         return ByteBuffer(string: "retry: 1000\nid: \(text(ofToken: token).stringValue ?? "")\nevent: heartbeat\ndata: \(line)\n")
     }
 
-    /// The node's error with its token as text, and without the id of the subscription.
+    /// The node's error with its tokens as text, and without the id of the subscription.
     static func withTextToken(_ problem: Problem) -> Problem {
         var problem = problem
         problem.details = problem.details.filter { $0.key != "subscription" }
-            .map { $0.key == "resume_token" ? .init("resume_token", text(ofToken: $0.value)) : $0 }
+            .map { $0.key == "resume_token" || $0.key == "skip_token" ? .init(key: $0.key, value: text(ofToken: $0.value)) : $0 }
         return problem
     }
 

@@ -32,20 +32,21 @@ extension Exchange {
                 return write.frame()
             }
         } else {
+            try checkKeyless()
             if method == .put { _ = try await optionalMap() }
             frame = try channelRequest(method == .put ? .openChannel : .dropChannel, name, of: target).frame()
         }
         return try await success(try await ask(frame, isWrite: true))
     }
 
-    /// Channels are idempotent, so an `Idempotency-Key` has nothing to add.
+    /// A channel applies each batch once, so an `Idempotency-Key` has nothing to add to a write.
     func channelRequest(_ type: MessageType, _ name: String, of target: Target, capacity: Int = 256) throws(Problem)
         -> NodeRequest
     {
         var request = NodeRequest(type, capacity: capacity)
         request.add(target, self)
         request.add("name", name)
-        try request.addWriteOptions(self, isRepeatable: false)
+        try request.addAcknowledgementOptions(self)
         return request
     }
 }

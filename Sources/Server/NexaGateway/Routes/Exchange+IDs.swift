@@ -14,7 +14,14 @@ extension Exchange {
         guard method != .get, method != .head else { return try await read(target, named: text, id) }
         let body = method == .delete ? ByteBuffer() : try await self.body()
         guard let ambiguous = ambiguousID(text) else { return try await write(target, id, body) }
-        let resolved = try await storedID(among: ambiguous.candidates, target) ?? ambiguous.fallback
+        let stored: DocumentKey? = try await storedID(among: ambiguous.candidates, target)
+        // After a DELETE the id would name the next candidate, which a retry would delete too.
+        if method == .delete, let stored, try await storedID(among: ambiguous.candidates(after: stored), target) != nil {
+            throw Problem(
+                .conflict, "The id in the URL matches documents with several types of _id: select one with id_type",
+                details: [.init("parameter", "id_type")])
+        }
+        let resolved: DocumentKey = stored ?? ambiguous.fallback
         do throws(Problem) {
             return warned(try await write(target, resolved, body), of: resolved, ambiguous)
         } catch var problem {

@@ -1,6 +1,8 @@
 /// Indexes of a collection.
 
 import HTTPTypes
+import NIOCore
+import NexaServer
 import NexaWire
 
 extension Exchange {
@@ -12,8 +14,7 @@ extension Exchange {
         return try await success(try await ask(list.frame()))
     }
 
-    /// POST /collections/{c}/indexes: answers when the index is built or the request's time limit has passed; `state` says
-    /// which.
+    /// POST /collections/{c}/indexes: succeeds when the index is built, unless the body has `wait: false`.
     func createIndex(_ target: Target) async throws(Problem) -> Answer {
         let text = try await body()
         do throws(Problem) {
@@ -21,7 +22,7 @@ extension Exchange {
                 target, try await map(text, with: WrapperResolver(convertsData: false, storesFilters: true)))
         } catch {
             // An index that was defined with the conversions of Extended JSON before is not a conflict.
-            guard error.code == ErrorCode.conflict.rawValue, !json.keepsTypes else { throw error }
+            guard error.code == ErrorCode.conflict.rawValue || error.isOfOtherRequest, !json.keepsTypes else { throw error }
             return try await createIndex(target, try applied(try RequestMap(try json.parse(text, .mongoTypes))))
         }
     }
@@ -30,8 +31,13 @@ extension Exchange {
         var create = NodeRequest(.createIndex)
         create.add(target, self)
         create.add(map)
-        try create.addWriteOptions(self)
-        return try await success(try await ask(create.frame(), isWrite: true), status: 201)
+        try create.addWriteOptions(self, digest: map.digest)
+        let response: LocalFrame = try await ask(create.frame(), isWrite: true)
+        // The build may still fail, and until it ends a unique index is no promise.
+        if try map.flag("wait") != false, try response.payload.text("state") == "building" {
+            throw unfinished(.timeout, "The index is still being built: repeat the request to keep waiting", response)
+        }
+        return try await success(response, status: 201)
     }
 
     /// PATCH /collections/{c}/indexes/{name}
@@ -42,7 +48,7 @@ extension Exchange {
         alter.add(target, self)
         alter.add("name", name)
         alter.add(map)
-        try alter.addWriteOptions(self)
+        try alter.addWriteOptions(self, digest: map.digest)
         return try await success(try await ask(alter.frame(), isWrite: true))
     }
 

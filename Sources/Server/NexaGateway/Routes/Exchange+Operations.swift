@@ -26,6 +26,7 @@ extension Exchange {
     /// DELETE /operations/{id}
     func killOperation(_ text: String) async throws(Problem) -> Answer {
         try checkTagless()
+        try checkKeyless()
         let id: UInt64 = try Self.operationID(text)
         var kill = NodeRequest(.killOperation)
         kill.add("operation", id)
@@ -37,6 +38,7 @@ extension Exchange {
 
     /// POST /compactions
     func startCompaction() async throws(Problem) -> Answer {
+        try checkKeyless()
         let scope: RequestMap? = try await optionalMap()
         let databaseName: String? = try RequestMap.agreed("database", scope?.text("database"), parameters.text("database"))
         let collectionName: String? = try scope?.text("collection")

@@ -93,8 +93,8 @@ extension Exchange {
     }
 
     /// A batch with one operation: the only write that replaces a whole document. `write` appends the document.
-    func putFrame(
-        _ step: PutStep, _ target: Target, _ id: DocumentKey, isRepeatable: Bool = true, byteCount: Int,
+    private func putFrame(
+        _ step: PutStep, _ target: Target, _ id: DocumentKey, byteCount: Int,
         _ write: (OutputBytes) throws(Problem) -> Void
     ) throws(Problem) -> OutputBytes {
         var batch = nodeRequest(.batchWrite, capacity: byteCount + 256)
@@ -117,7 +117,7 @@ extension Exchange {
             output.writeString("data")
             try write(output)
         }
-        try batch.addWriteOptions(self, isRepeatable: isRepeatable)
+        try batch.addWriteOptions(self)
         return batch.frame()
     }
 

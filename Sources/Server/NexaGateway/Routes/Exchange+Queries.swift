@@ -140,28 +140,44 @@ extension Exchange {
         var find = NodeRequest(.query)
         find.add(target, self)
         query.add(to: &find, limit: query.limit)
-        find.add("stream", true)
         try find.addReadOptions(self)
         return try await lines(find)
     }
 
     /// The streamed answer to `request`.
     private func lines(_ request: consuming NodeRequest) async throws(Problem) -> Answer {
+        request.add("stream", !self.request.head.isOld)
         let frame = request.frame()
+        if self.request.head.isOld { return try await wholeLines(frame) }
         let opened = try await access.openStream(frame, state, traceparent: self.request.traceparent)
         var answer = finish(Answer(status: 200, type: MediaType.lines), opened.first)
         answer.body = .stream { writer in try await self.write(opened, to: writer) }
         return answer
     }
 
-    private func write(_ stream: NodeStream, to writer: AnswerWriter) async throws {
+    /// HTTP/1.0 has no chunks, so only a `Content-Length` lets its client notice a cut.
+    private func wholeLines(_ request: OutputBytes) async throws(Problem) -> Answer {
+        let frame: LocalFrame
+        do throws(Problem) { frame = try await ask(request) } catch var problem {
+            if problem.code == ErrorCode.resultTooLarge.rawValue { problem.detail += ". " + Self.streamAdvice }
+            throw problem
+        }
+        let text: OutputBytes = try await work(on: frame.payload.readableBytes) { () throws(Problem) in
+            try Self.lines(of: frame, style: style)
+        }
+        return finish(Answer(json: text, type: MediaType.lines), frame)
+    }
+
+    static let streamAdvice: String = "Lines are streamed only over HTTP/1.1; in nginx, set proxy_http_version 1.1"
+
+    private func write(_ stream: NodeStream, to writer: AnswerWriter) async throws -> Answer.Ending {
         var failure: Problem?
         var frame: LocalFrame? = stream.first
         while let current = frame {
             let lines: ByteBuffer
             do throws(Problem) {
                 lines = try await work(on: current.payload.readableBytes) { () throws(Problem) in
-                    try Self.lines(of: current, style: style)
+                    try Self.lines(of: current, style: style).withUnsafeBytes { ByteBuffer(bytes: $0) }
                 }
             } catch {
                 failure = error
@@ -173,9 +189,23 @@ extension Exchange {
                 break
             }
         }
-        if let failure {
-            try await writer.write(ByteBuffer(string: lastLine(failure)))
-        }
+        return try await endLines(with: failure, writer)
+    }
+
+    /// Ends a body of lines. Its status was already sent, so an error is the last line.
+    func endLines(with failure: Problem?, _ writer: AnswerWriter) async throws -> Answer.Ending {
+        guard let failure else { return .complete }
+        try await writer.write(ByteBuffer(string: lastLine(failure)))
+        // Chromium discards the unread part of a broken transfer, and the console has to show that line.
+        return request.headers[.requestedWith] == "nexadb-console" ? .complete : .failed
+    }
+
+    func lastLine(_ problem: Problem) -> String {
+        let body = JSONBody(style: style)
+        body.append("{\"error\":")
+        body.append(problem, instance: request.path, requestID: requestID.text)
+        body.append("}\n")
+        return body.text
     }
 
     static func compact(_ value: MessagePackValue) -> String {
@@ -184,7 +214,7 @@ extension Exchange {
         return String(decoding: output.bytes, as: UTF8.self)
     }
 
-    private static func lines(of frame: LocalFrame, style: JSONText.Style) throws(Problem) -> ByteBuffer {
+    private static func lines(of frame: LocalFrame, style: JSONText.Style) throws(Problem) -> OutputBytes {
         let output = OutputBytes(capacity: frame.payload.readableBytes * 2)
         try frame.payload.withMessagePack { (reader: inout MessagePackReader) throws(MessagePackError) in
             for _ in 0..<(try reader.readMapHeader()) {
@@ -198,7 +228,7 @@ extension Exchange {
                 }
             }
         }
-        return ByteBuffer(bytes: output.bytes)
+        return output
     }
 
     // MARK: Counts, values, pipelines
@@ -230,9 +260,9 @@ extension Exchange {
         var aggregate = NodeRequest(.aggregate)
         aggregate.add(target, self)
         aggregate.add(map)
-        aggregate.add("stream", givesLines)
         try aggregate.addReadOptions(self)
         if givesLines { return try await lines(aggregate) }
+        aggregate.add("stream", false)
         return try await success(try await ask(aggregate.frame()))
     }
 

@@ -50,7 +50,7 @@ extension Exchange {
         let map = try await map()
         var create = NodeRequest(.createUser)
         create.add(map)
-        try create.addWriteOptions(self, isRepeatable: false)
+        try create.addWriteOptions(self)
         var answer = try await success(try await ask(create.frame(), isWrite: true), status: 201)
         if let name = try map.text("username") { answer.fields[.location] = "/users/" + PercentCoding.encode(name) }
         return answer
@@ -61,13 +61,15 @@ extension Exchange {
         try checkTagless()
         let map = try await map()
         let changesPassword = map.value("password") != nil
-        let changesMore = ["role", "databases", "limits", "new_api_key", "api_key_ttl_s", "api_key_overlap_s"].contains {
+        let changesMore = [
+            "role", "databases", "all_databases", "limits", "new_api_key", "api_key_ttl_s", "api_key_overlap_s",
+        ].contains {
             map.value($0) != nil
         }
         var change = NodeRequest(changesPassword && !changesMore ? .changePassword : .alterUser)
         change.add("username", name)
         change.add(map, renaming: ["password": "new_password"])
-        try change.addWriteOptions(self, isRepeatable: false)
+        try change.addWriteOptions(self)
         return try await success(try await ask(change.frame(), isWrite: true))
     }
 
@@ -76,7 +78,7 @@ extension Exchange {
         var change = NodeRequest(.alterDatabase)
         change.add("database", name)
         try await map().bytes.withUnsafeBytes { change.add("limits", raw: $0) }
-        try change.addWriteOptions(self, isRepeatable: false)
+        try change.addWriteOptions(self)
         return try await success(try await ask(change.frame(), isWrite: true))
     }
 
@@ -84,7 +86,7 @@ extension Exchange {
         try checkTagless()
         var delete = NodeRequest(.deleteUser)
         delete.add("username", name)
-        try delete.addWriteOptions(self, isRepeatable: false)
+        try delete.addWriteOptions(self)
         return try await success(try await ask(delete.frame(), isWrite: true))
     }
 }

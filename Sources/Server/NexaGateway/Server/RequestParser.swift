@@ -191,7 +191,9 @@ private struct State {
         // a CONNECT may already be meant for the tunnel, so the connection closes.
         let isConnect: Bool = UInt32(parser.pointee.method) == HTTP_CONNECT.rawValue
         parser.pointee.upgrade = isConnect ? 1 : 0
-        head.keepsAlive = !isConnect && c_nio_llhttp_should_keep_alive(parser) != 0
+        // HTTP/1.0 has no Transfer-Encoding, so a proxy may see another end of the body (RFC 9112, 6.1).
+        let hasFaultyFraming: Bool = head.isOld && head.headers.contains(.transferEncoding)
+        head.keepsAlive = !isConnect && !hasFaultyFraming && c_nio_llhttp_should_keep_alive(parser) != 0
         guard hostCount == 1 || (hostCount == 0 && head.isOld) else { return fail(.badHost) }
         // llhttp accepts other codings before `chunked`, and leaves them undecoded.
         if let coding = head.headers[.transferEncoding], coding.lowercased() != "chunked" { return fail(.badTransferEncoding) }

@@ -67,9 +67,13 @@ def receive_http(connection: socket.socket) -> Response:
     with http.client.HTTPResponse(connection) as response:
         response.begin()
         count, tail = 0, b""
-        while part := response.read(1 << 20):
-            count, tail = count + len(part), (tail + part[-DECODED_BYTES_MAX:])[-DECODED_BYTES_MAX:]
-        # An error in a stream of lines is its last line.
+        try:
+            while part := response.read1(1 << 20):
+                count, tail = count + len(part), (tail + part[-DECODED_BYTES_MAX:])[-DECODED_BYTES_MAX:]
+        except http.client.IncompleteRead:
+            # An error in a stream of lines is its last line, and the transfer breaks after it.
+            if not tail.rstrip().rpartition(b"\n")[2].startswith(b'{"error":'):
+                raise
         is_lines = "ndjson" in response.getheader("Content-Type", "")
         last = tail.rstrip().rpartition(b"\n")[2] if is_lines else tail
         value = json.loads(last) if is_lines or count <= DECODED_BYTES_MAX else None

@@ -60,7 +60,7 @@ export default function (page) {
   async function follow() {
     if (isPaused) return;
     const { signal } = stream = childController(page.signal);
-    const query = { database, collection, resume_after: token, include_vector: false, ...TYPED };
+    const query = { database, collection, resume_after: token, include_vector: false, before_images: false, ...TYPED };
     try {
       for await (const lines of streamLines("GET", "/changes", { query, signal })) {
         const events = lines.map((line) => /** @type {JsonObject} */ (parse(line)));
@@ -74,6 +74,10 @@ export default function (page) {
       }
     } catch (error) {
       if (!isAbort(error)) showState("Reconnecting", "warn");
+      if (error instanceof ApiError && error.problem.skip_token) {
+        token = error.problem.skip_token;
+        return fill(gap, notice("warn", "A change is missing: its document exceeds the node's max-frame."));
+      }
       if (!(error instanceof ApiError && /^(HISTORY|TOKEN)_LOST$/.test(error.code))) throw error;
       token = undefined;
       fill(gap, notice("warn", "Some changes are missing: the node's log no longer has them."));

@@ -68,6 +68,9 @@ async function send(page, texts, lines) {
   try {
     return await fetchJson("POST", collectionPath(page, "bulk"), options);
   } catch (error) {
+    if (error instanceof ApiError && error.code === "DOCUMENTS_REJECTED") {
+      return { count: error.problem.count, errors: error.problem.errors };
+    }
     if (error instanceof ApiError && (error.status === 0 || error.status >= 500)) {
       error.message += ` Lines ${lines[0]} to ${lines[lines.length - 1]} may or may not have been imported.`;
     }

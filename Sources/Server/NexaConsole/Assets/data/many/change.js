@@ -1,7 +1,7 @@
 // One update or delete of all documents that match a filter, as a series of requests.
 //
 // Each request has a time limit, and the next starts after its last key. A request keeps its
-// Idempotency-Key and body until it succeeds, so the node does the rest of a repeated one and
+// Idempotency-Key and body until it ends well, so the node does the rest of a repeated one and
 // returns its totals. No document is therefore changed twice, as long as the node remembers the key.
 
 import { ApiError, collectionPath, fetchExact } from "../../core/api.js";
@@ -14,7 +14,7 @@ import { randomHex } from "../../core/literals.js";
 /** Short requests show progress and stop soon. Each searches anew, so later ones are longer. */
 const FIRST_TIME_LIMIT_MS = 1000;
 const TIME_LIMIT_MS_MAX = 16000;
-/** The node returns these before the first batch. After it, it returns `done: false`. */
+/** The node returns these before the first batch. After it, it returns INCOMPLETE. */
 const REFUSALS = /^(BAD_(REQUEST|PAYLOAD|UPDATE)|UNAUTHENTICATED|FORBIDDEN|NOT_LEADER|OVERLOADED|READ_ONLY)$/;
 
 export class ManyChange {
@@ -81,7 +81,7 @@ export class ManyChange {
     this.failedId = undefined;
     try {
       const body = { ...this.#body, start_after: this.#next };
-      this.#settle(await fetchExact("POST", this.#path, { body, headers, signal }));
+      this.#settle(await fetchExact("POST", this.#path, { body, headers, signal }).catch(progressOf));
     } catch (error) {
       this.#note(error);
       if (this.isUncertain || this.#partial.changed) this.#writtenAt ??= sentAt;
@@ -112,6 +112,12 @@ export class ManyChange {
       this.isUncertain = false;
     } else if (!problem.has("id") && !REFUSALS.test(problem.get("code"))) this.isUncertain = true;
   }
+}
+
+/** @param {unknown} error Returns the progress of a request that ended at its time limit, or throws. */
+function progressOf(error) {
+  if (error instanceof ApiError && error.code === "INCOMPLETE") return /** @type {JsonObject} */ (parse(error.text));
+  throw error;
 }
 
 /** @param {JsonObject} response */
