@@ -160,10 +160,10 @@ def test_a_route_that_cannot_honour_the_key_refuses_it(api, route):
 @pytest.mark.parametrize("dropped", ["/k", ""])
 def test_a_merge_patch_is_repeated_after_its_document_is_gone(api, name, dropped):
     path = f"/collections/{name}"
-    tag = '"%d"' % api("PUT", f"{path}/k", {"n": 1})[1]["_rev"]
+    revision = api("PUT", f"{path}/k", {"n": 1})[1]["_rev"]
 
     def send(patch: dict, key: str = "once") -> tuple:
-        return api("PATCH", f"{path}/k", patch, Idempotency_Key=key, If_Match=tag, **MERGE_PATCH)
+        return api("PATCH", f"{path}/k", patch, Idempotency_Key=key, If_Match=f'"{revision}"', **MERGE_PATCH)
 
     first = send({"n": 2})
     assert first[0] == 200 and send({"n": 2}) == first
