@@ -74,7 +74,7 @@ def test_a_short_index_lookup_becomes_a_stream_too(make_node):
 
 def test_a_document_beyond_the_limit_is_exported_and_refused_in_the_plain_dialect(node, link, name):
     link.insert(name, [{"_id": key, "text": "x" * 40_000} for key in "abc"], batch=1)
-    ask(link, wire.UPDATE, collection=name, key="b", updates={"more": "y" * 40_000})
+    ask(link, wire.UPDATE, collection=name, key="b", updates={"more": "y" * 40_000}, **{"return": "id"})
     rows, last = streamed(link, wire.QUERY, collection=name, stream=True)
     assert len(rows) == 1 and last.code == "RESULT_TOO_LARGE" and "max-frame" in last.value["error"]
     for lines in (tool("export", name, "-", "--format", "jsonl", "--port", str(node.port)).stdout,
