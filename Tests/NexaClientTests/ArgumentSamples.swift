@@ -145,7 +145,7 @@ enum ArgumentSamples {
             let writer = c.bulkWriter(
                 a.options(.init(), ["batchCount": { $0.batchCount = 1 }, "batchByteCount": { $0.batchByteCount = 1 }]))
             for _ in 0..<2 { try await writer.put(new) }
-            _ = await writer.finish()
+            try await writer.finish()
         }
 
         add("updateOne") { c, a in
@@ -283,14 +283,15 @@ enum ArgumentSamples {
         }
         add("createUser") { c, a in
             _ = try await c.client.createUser(
-                "no name", password: "p", role: a("role", .read, .admin), databases: a("databases", [:], ["d": .read]),
+                "no name", password: "p", role: a("role", .read, .admin), databases: a("databases", ["d": .read]),
                 apiKeyTTLSeconds: a("apiKeyTTLSeconds", 7))
         }
         add("renewAPIKey") { c, a in
             _ = try await c.client.renewAPIKey(of: "u", ttlSeconds: a("ttlSeconds", 7), overlapSeconds: a("overlapSeconds", 7))
         }
         add("alterUser") { c, a in
-            try await c.client.alterUser("u", role: a("role", .admin), databases: a("databases", ["d": .read]))
+            try await c.client.alterUser(
+                "u", role: a("role", .admin), databases: a("databases", ["d": .read]), allDatabases: a.flag("allDatabases"))
         }
         return calls
     }

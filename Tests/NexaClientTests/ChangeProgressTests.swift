@@ -29,6 +29,14 @@ struct ChangeProgressTests {
         #expect(error.details == ["matched": 2, "modified": 2, "next": "b"])
     }
 
+    @Test func aRequestInDoubtOffersNoPositionToResumeAt() throws {
+        var progress = ChangeProgress(startAfter: nil)
+        _ = try progress.take(["matched": 2, "modified": 1, "done": false, "next": "b"])
+        let error = progress.ended(by: NexaError(.unknownOutcome, "no response"))
+        #expect(error.kind == .unknownOutcome)
+        #expect(error.details == ["matched": 2, "modified": 1])
+    }
+
     /// A node that stops at a document tells how far that request had come.
     @Test func whatTheRefusalOfADocumentTellsIsCounted() throws {
         var progress = ChangeProgress(startAfter: nil)

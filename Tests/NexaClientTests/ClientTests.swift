@@ -142,7 +142,7 @@ struct ClientTests {
             let many = client.collection("many")
             let writer = many.bulkWriter()
             for number in 0..<5000 { try await writer.put(["n": .int(Int64(number))]) }
-            #expect(await writer.finish().acknowledged == 5000)
+            #expect(try await writer.finish().acknowledged == 5000)
             for _ in 0..<30 {
                 var seen = 0
                 for try await _ in many.find([:], QueryOptions(batchSize: 100)) {
@@ -171,7 +171,10 @@ struct ClientTests {
             options.batchCount = 10
             let writer = documents.bulkWriter(options)
             for number in 0..<95 { try await writer.create(["_id": .string("k\(number)")]) }
-            let summary = await writer.finish()
+            let error = await failure { try await writer.finish() }
+            #expect(error?.kind == .bulkWrite && error?.partialResult?.count == 94)
+            #expect(error?.partialResult?.failures.map(\.index) == [7])
+            let summary = await writer.summary
             #expect(summary.acknowledged == 94 && summary.failureCount == 1)
             #expect(summary.failures.first?.index == 7)
             #expect(summary.failures.first?.error.kind == .duplicateKey)

@@ -71,7 +71,11 @@ private final class CaseRunner {
                     Issue.record("\(place): \(error)")
                     continue
                 }
-                #expect(wanted["kind"]?.stringValue == error.kind.rawValue, "\(place): \(error)")
+                if let kind = wanted["kind"]?.stringValue { #expect(kind == error.kind.rawValue, "\(place): \(error)") }
+                if let expected = wanted["result"] {
+                    let result: Document? = error.partialResult.map(answer) ?? error.details
+                    #expect(matches(result.map { .document($0) }, expected), "\(place): \(String(describing: result))")
+                }
                 if let code = wanted["code"]?.stringValue { #expect(code == error.code, "\(place)") }
                 if let word = wanted["mentions"]?.stringValue { #expect(error.message.contains(word), "\(place): \(error)") }
             }
@@ -148,10 +152,8 @@ private final class CaseRunner {
         case "find": return .array(try await collect(documents.find(filter, options), step["take"]?.intValue))
         case "count": return .int(Int64(try await documents.count(filter)))
         case "batch": return .document(try await batch(documents, step))
-        case "bulk":
-            let writer = documents.bulkWriter()
-            for document in step["documents"]?.arrayValue ?? [] { try await writer.put(document.documentValue ?? [:]) }
-            return .int(Int64(await writer.finish().acknowledged))
+        case "bulkWrite": return .document(try await bulkWrite(documents, step))
+        case "bulk": return .int(Int64(try await bulk(documents, step)))
         case "vectorSearch":
             let options = VectorSearchOptions(
                 limit: step["limit"]?.intValue ?? 10, skip: step["skip"]?.intValue, filter: filter,
@@ -239,16 +241,60 @@ private final class CaseRunner {
             }
             result = try await documents.batchWrite(guarded: operations, atomic: atomic, ordered: ordered)
         }
+        return answer(result)
+    }
+
+    private func answer(_ result: BatchResult) -> Document {
         var answer: Document = [
             "ids": .array(result.ids.map { $0.map { .string($0) } ?? .null }), "count": .int(Int64(result.count)),
         ]
-        if !result.failures.isEmpty {
-            answer["errors"] = .array(
-                result.failures.map {
-                    ["index": .int(Int64($0.index)), "code": .string($0.error.code ?? ""), "error": .string($0.error.message)]
-                })
-        }
+        if !result.failures.isEmpty { answer["errors"] = errors(result.failures) }
         return answer
+    }
+
+    private func errors(_ failures: [BatchResult.Failure]) -> DocumentValue {
+        .array(failures.map { ["index": .int(Int64($0.index)), "code": .string($0.error.code ?? "")] })
+    }
+
+    /// A `BulkWriteError` becomes the kind `bulkWrite`, with its result as the details.
+    private func bulkWrite(_ documents: NexaCollection<Document>, _ step: Document) async throws(NexaError) -> Document {
+        func answer(_ result: BulkWriteResult) -> Document {
+            var answer: Document = ["inserted": .int(Int64(result.insertedIDs.count)), "matched": .int(Int64(result.matched))]
+            answer["modified"] = .int(Int64(result.modified))
+            answer["deleted"] = .int(Int64(result.deleted))
+            if !result.failures.isEmpty { answer["errors"] = errors(result.failures) }
+            return answer
+        }
+        let entries: [Document] = (step["operations"]?.arrayValue ?? []).compactMap(\.documentValue)
+        let models: [WriteModel<Document>] = entries.map { (entry: Document) -> WriteModel<Document> in
+            let filter: Document = entry["filters"]?.documentValue ?? [:]
+            switch entry["op"]?.stringValue {
+            case "insertOne": return .insertOne(entry["data"]?.documentValue ?? [:])
+            case "updateOne": return .updateOne(filter, entry["updates"]?.documentValue ?? [:])
+            default: return .deleteOne(filter)
+            }
+        }
+        do throws(BulkWriteError) {
+            return answer(try await documents.bulkWrite(models, ordered: step["ordered"]?.boolValue ?? true))
+        } catch {
+            throw NexaError(.bulkWrite, error.error.message, code: error.error.code, details: answer(error.result))
+        }
+    }
+
+    /// This client's bulk writer has only puts. An update or delete becomes a put of an empty document.
+    private func bulk(_ documents: NexaCollection<Document>, _ step: Document) async throws(NexaError) -> Int {
+        var options = BulkWriter<Document>.Options()
+        options.batchCount = step["batchSize"]?.intValue ?? options.batchCount
+        let writer = documents.bulkWriter(options)
+        for document in step["documents"]?.arrayValue ?? [] { try await writer.put(document.documentValue ?? [:]) }
+        for _ in 0..<(step["times"]?.intValue ?? 1) {
+            for entry: Document in (step["operations"]?.arrayValue ?? []).compactMap(\.documentValue) {
+                var document: Document = entry["data"]?.documentValue ?? [:]
+                document["_id"] = entry["key"]
+                try await writer.put(document)
+            }
+        }
+        return try await writer.finish().acknowledged
     }
 
     private func operation(_ entry: Document) -> BatchOperation? {

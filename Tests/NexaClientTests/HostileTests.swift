@@ -1,5 +1,6 @@
 import Foundation
 import NexaClient
+import NexaClientTLS
 import Testing
 
 /// clients/conformance/hostile.json: a node that misbehaves. Every failure has its name, in its time; nothing is left open.
@@ -37,6 +38,23 @@ import Testing
         }
     }
 
+    @Test func aWeakCertificateIsRefused() async throws {
+        let directory = temporaryDirectory()
+        try FileManager.default.createDirectory(atPath: directory, withIntermediateDirectories: true)
+        defer { remove(directory) }
+        let script = ConnectionStringTests.conformance.appendingPathComponent("tls_files.sh")
+        try await offPool { try Process.run(script, arguments: [directory]).waitUntilExit() }
+        for name in ["new", "weak/short-key", "weak/short-ca-key", "weak/sha1"] {
+            let node = try await offPool { try HostileNode("good", "\(directory)/\(name)") }
+            defer { node.stop() }
+            let options = "tlsCAFile=\(directory)/\(name)/ca.pem&serverSelectionTimeoutMS=\(name == "new" ? 30_000 : 1500)"
+            let client = try NexaClient("nexadb://\(node.seeds)/?\(options)") { $0.transport = NexaTLSTransport() }
+            defer { client.close() }
+            let error = await failure { _ = try await client.get("c", "k") }
+            #expect(error?.kind == (name == "new" ? nil : .serverSelection), "\(name)")
+        }
+    }
+
     /// All times of the file are for a machine of one's own; these cases share two cores with each other and with who knows what.
     private static let slowness = 4
 
@@ -62,6 +80,7 @@ import Testing
             let kinds = step["kinds"]?.arrayValue?.compactMap(\.stringValue) ?? []
             if let error = outcome {
                 #expect(kinds.contains(error.kind.rawValue), "\(place): \(error)")
+                if let progress = step["progress"] { #expect(error.details?["modified"] == progress, "\(place): \(error)") }
                 if let mentioned = step["mentions"]?.stringValue {
                     #expect(error.message.contains(mentioned), "\(place): \(error)")
                 }
@@ -94,7 +113,15 @@ import Testing
         case "distinct": _ = try await client.collection("c").distinct("n")
         case "watch":
             var changes = client.collection("c").watch().makeAsyncIterator()
-            #expect(try await changes.next()?.key == "k")
+            let key = try await changes.next()?.key
+            #expect(key == "k")
+        case "bulk":
+            var options = BulkWriter<Document>.Options()
+            options.batchCount = 1
+            let writer = client.collection("c").bulkWriter(options)
+            for value in ["first", "second"] { try await writer.put(["_id": "k", "v": .string(value)]) }
+            let count = try await writer.finish().acknowledged
+            #expect(count == step["expect"]?.intValue)
         case "deleteMany":
             let count = try await client.collection("c").deleteMany([:])
             #expect(count == step["expect"]?.intValue)
@@ -119,9 +146,10 @@ private final class HostileNode: @unchecked Sendable {
     private let output = Pipe()
     private var buffered = Data()
 
-    init(_ scenario: String) throws {
+    init(_ scenario: String, _ more: String...) throws {
         process.executableURL = URL(fileURLWithPath: "/usr/bin/env")
-        process.arguments = ["python3", ConnectionStringTests.conformance.appendingPathComponent("hostile.py").path, scenario]
+        process.arguments =
+            ["python3", ConnectionStringTests.conformance.appendingPathComponent("hostile.py").path, scenario] + more
         process.standardInput = input
         process.standardOutput = output
         try process.run()

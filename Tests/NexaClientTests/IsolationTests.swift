@@ -42,7 +42,7 @@ struct IsolationTests {
             try await writer.create(Item())
             #expect(await failure { try await writer.create(Item(isValid: false)) }?.kind == .validation)
             try await writer.create(Item())
-            #expect(await writer.finish().acknowledged == 2)
+            #expect(try await writer.finish().acknowledged == 2)
         }
     }
 

@@ -26,7 +26,7 @@ func tour(_ address: String) async throws -> Int {
     try await users.createMany([User(name: "Bob", age: 20), User(name: "Cid", age: 44)])
     let writer = users.bulkWriter()
     for number in 0..<1000 { try await writer.create(User(name: "user \(number)", age: number % 90)) }
-    let summary = await writer.finish()
+    let summary = try await writer.finish()
 
     // Vectors travel as float32.
     let nearest = try await users.vectorSearch([1, 0, 0], limit: 1, field: "embedding")

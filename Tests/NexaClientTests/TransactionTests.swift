@@ -74,14 +74,33 @@ func increment(_ transaction: NexaTransaction, _ name: String) async throws -> I
         }
     }
 
+    @Test func aWriteThatCannotBePartOfItAbortsIt() async throws {
+        let calls: [@Sendable (NexaCollection<Document>) async throws -> Void] = [
+            { try await $0.drop() }, { try await $0.bulkWriter().put([:]) }, { _ = try await $0.channel("main") },
+            { try await $0.materialize([["$out": "d"]]) }, { try await $0.client.transaction { _ in } },
+        ]
+        try await run { client throws in
+            for call in calls {
+                let error = await failure {
+                    try await client.transaction { transaction in
+                        let items = transaction.collection("c")
+                        try await items.insert([:])
+                        let refusal = await failure { try await call(items) }
+                        #expect(refusal?.message.hasSuffix("part of a transaction") == true)
+                    }
+                }
+                #expect(error?.kind == .transactionAborted)
+            }
+            #expect(try await client.count("c") == 0)
+        }
+    }
+
     @Test func misuseIsRefusedByName() async throws {
         try await run { client in
             var (items, cursor) = try await client.transaction { transaction in
                 let items = transaction.collection("c")
                 let calls: [() async throws -> Void] = [
-                    { try await items.drop() }, { _ = try await items.textSearch("a") },
-                    { try await items.bulkWriter().put([:]) }, { for try await _ in items.watch() {} },
-                    { try await items.client.transaction { _ in } },
+                    { _ = try await items.textSearch("a") }, { for try await _ in items.watch() {} },
                 ]
                 for call in calls { #expect(await failure(call)?.message.hasSuffix("part of a transaction") == true) }
                 try await items.createMany(Array(repeating: ["n": 1], count: 20))

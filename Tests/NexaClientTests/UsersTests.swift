@@ -38,6 +38,30 @@ import Testing
         }
     }
 
+    @Test func onlyAllDatabasesLiftsARestriction() async throws {
+        try await ClientNode.run { stranger, node in
+            try await stranger.createUser("ann", password: "first secret", role: .admin)
+            let admin = try NexaClient("nexadb://ann:first%20secret@127.0.0.1:\(node.port)")
+            defer { admin.close() }
+            func read(_ key: String) async throws -> NexaError? {
+                let client = try NexaClient("nexadb://127.0.0.1:\(node.port)/shop") { $0.apiKey = key }
+                defer { client.close() }
+                var others = client.collection("c")
+                others.database = "other"
+                return await failure { _ = try await others.get("k") }
+            }
+            let created = await failure { try await admin.createUser("app", password: "second secret", databases: [:]) }
+            #expect(created?.kind == .validation)
+            let key = try await admin.createUser("app", password: "second secret", role: .write, databases: ["shop": .read])
+            let altered = await failure { try await admin.alterUser("app", databases: [:]) }
+            #expect(altered?.kind == .validation)
+            try await admin.alterUser("app", role: .read)
+            #expect(try await read(key)?.kind == .permission)
+            try await admin.alterUser("app", allDatabases: true)
+            #expect(try await read(key) == nil)
+        }
+    }
+
     @Test func aUserAndAKeyAtOnceAreAMistake() {
         #expect(throws: NexaError.self) { try NexaClient("nexadb://ann:x@localhost") { $0.apiKey = "nxdb_x" } }
     }

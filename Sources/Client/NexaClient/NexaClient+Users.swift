@@ -9,11 +9,11 @@ public enum UserRole: String, Sendable, CaseIterable {
 }
 
 extension NexaClient {
-    /// Creates a user. `databases` restricts the user to these databases, each with `read` or `write`; empty: no restriction.
+    /// Creates a user. `databases` restricts the user to these databases, each with `read` or `write`; nil: no restriction.
     /// Returns the user's API key, which the node never shows again. By default it does not expire.
     @discardableResult
     public func createUser(
-        _ name: String, password: String, role: UserRole = .read, databases: [String: UserRole] = [:],
+        _ name: String, password: String, role: UserRole = .read, databases: [String: UserRole]? = nil,
         apiKeyTTLSeconds: Int? = nil
     ) async throws(NexaError) -> String {
         try Request.check(text: name, "name of the user")
@@ -21,18 +21,23 @@ extension NexaClient {
         return try await apiKey(
             .createUser(
                 username: name, password: password, role: role.rawValue,
-                databases: databases.isEmpty ? nil : Self.permissions(databases), apiKeyTtlS: apiKeyTTLSeconds))
+                databases: Self.permissions(databases), apiKeyTtlS: apiKeyTTLSeconds))
     }
 
-    /// Changes the role of a user, or the databases to which the user is restricted (an empty map removes the restriction); nil
-    /// changes nothing.
-    public func alterUser(_ name: String, role: UserRole? = nil, databases: [String: UserRole]? = nil) async throws(NexaError) {
+    /// Changes the role of a user, or the databases to which the user is restricted; nil changes
+    /// nothing. Only `allDatabases` removes a restriction.
+    public func alterUser(_ name: String, role: UserRole? = nil, databases: [String: UserRole]? = nil, allDatabases: Bool = false)
+        async throws(NexaError)
+    {
         try Request.check(text: name, "name of the user")
-        _ = try await perform(.alterUser(username: name, role: role?.rawValue, databases: databases.map(Self.permissions)))
+        _ = try await perform(
+            .alterUser(
+                username: name, role: role?.rawValue, databases: Self.permissions(databases), allDatabases: allDatabases.trueOrNil
+            ))
     }
 
-    /// Gives a user a new API key, which expires after `ttlSeconds`. The old one stays valid for
-    /// `overlapSeconds`; by default it is invalid at once.
+    /// Gives a user a new API key, which expires after `ttlSeconds`, by default the lifetime of the
+    /// old one. That stays valid for `overlapSeconds`; by default it is invalid at once.
     public func renewAPIKey(of name: String, ttlSeconds: Int? = nil, overlapSeconds: Int? = nil) async throws(NexaError) -> String
     {
         try Request.check(text: name, "name of the user")
@@ -65,7 +70,10 @@ extension NexaClient {
         return key
     }
 
-    private static func permissions(_ databases: [String: UserRole]) -> DocumentValue {
-        .document(Document(databases.sorted { $0.key < $1.key }.map { ($0.key, .string($0.value.rawValue)) }))
+    /// Refuses an empty map, which a node of release 1.1.0 takes for all databases.
+    private static func permissions(_ databases: [String: UserRole]?) throws(NexaError) -> DocumentValue? {
+        guard let databases else { return Optional.none }
+        guard !databases.isEmpty else { throw NexaError(.validation, "'databases' must name at least one database") }
+        return .document(Document(databases.sorted { $0.key < $1.key }.map { ($0.key, .string($0.value.rawValue)) }))
     }
 }

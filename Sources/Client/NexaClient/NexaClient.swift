@@ -29,7 +29,7 @@ public final class NexaClient: Service, Sendable {
     @TaskLocal public static var traceparent: String?
 
     public let configuration: ClientConfiguration
-    /// Warnings about options in the address that are dangerous or have no effect.
+    /// Warnings about options in the address that are dangerous.
     public let warnings: [String]
     /// What `warnOnce` has logged.
     private let warned: NIOLockedValueBox<Set<String>>
@@ -87,6 +87,9 @@ public final class NexaClient: Service, Sendable {
         guard configuration.tls == nil || configuration.transport != nil else {
             throw NexaError(
                 .validation, "TLS needs a transport: import NexaClientTLS and set configuration.transport = NexaTLSTransport()")
+        }
+        guard (configuration.tls?.certificateFile == nil) == (configuration.tls?.keyFile == nil) else {
+            throw NexaError(.validation, "The certificateFile and keyFile of TLS must be given together")
         }
         guard configuration.apiKey == nil || configuration.username == nil else {
             throw NexaError(.validation, "specify either a user or an API key, not both")

@@ -116,7 +116,7 @@ public struct NexaCollection<Element: Codable & Sendable>: Sendable {
         try await vectorSearch(vector, VectorSearchOptions(limit: limit, filter: filter, field: field, metric: metric))
     }
 
-    /// Creates all `elements`; atomic: all or none.
+    /// Creates all `elements`; atomic: all or none. Otherwise a failed one causes the error `bulkWrite`.
     @discardableResult
     public func createMany(
         _ elements: [Element], atomic: Bool = true, ordered: Bool = true
@@ -126,10 +126,11 @@ public struct NexaCollection<Element: Codable & Sendable>: Sendable {
         do throws(NexaError) { documents = try EncodedValue(newDocuments: elements) } catch { throw client.failedWrite(error) }
         let request = Request.batchWrite(
             database: database, collection: name, documents: documents, atomic: atomic, ordered: ordered)
-        return BatchResult(try await client.write(request).document())
+        return try await write(batch: request)
     }
 
     /// Executes several operations in one request. `atomic`: all or none. `ordered`: the first failure stops the rest.
+    /// If an operation of a batch that is not atomic fails, the error is `bulkWrite`.
     @discardableResult
     public func batchWrite(
         _ operations: [BatchOperation], atomic: Bool = true, ordered: Bool = true
@@ -149,12 +150,18 @@ public struct NexaCollection<Element: Codable & Sendable>: Sendable {
         var request = Request.batchWrite(
             database: database, collection: name, operations: items, atomic: atomic, ordered: ordered)
         request.hasGuards = operations.contains { $0.filter != nil }
-        return BatchResult(try await client.write(request).document())
+        return try await write(batch: request)
     }
 
     /// Drops the collection.
     public func drop() async throws(NexaError) {
         _ = try await client.perform(.dropCollection(database: database, collection: name))
+    }
+
+    private func write(batch request: Request) async throws(NexaError) -> BatchResult {
+        let result = BatchResult(try await client.write(request).document())
+        if let error: NexaError = result.error { throw client.failedWrite(error) }
+        return result
     }
 
     func encode(_ element: Element) throws(NexaError) -> EncodedValue {

@@ -2,7 +2,7 @@
 /// docs/reference/connection-strings.md; clients/conformance/uris.json has the test cases.
 package struct ConnectionString: Sendable {
     package var configuration: ClientConfiguration
-    /// Warnings about options that are dangerous or have no effect.
+    /// Warnings about options that are dangerous.
     package private(set) var warnings: [String] = []
     /// The options of the address in their order, percent-decoded.
     package private(set) var options: [(name: String, value: String)] = []
@@ -112,9 +112,14 @@ package struct ConnectionString: Sendable {
             try configuration.apply(option: name, value, isSecure: isSecure)
             options.append((name, value))
         }
-        let files = options.filter { $0.name.hasPrefix("tls") && $0.name != "tls" }
-        if !files.isEmpty, configuration.tls == nil { warnings.append("TLS options require nexadbs:// or tls=true") }
-        for (name, value) in files { configuration.tls?.apply(option: name, value) }
+        // Whoever sets an option of TLS expects that the password is encrypted.
+        for (name, value) in options where name.hasPrefix("tls") && name != "tls" {
+            guard !options.contains(where: { $0 == ("tls", "false") }) else {
+                throw AddressError("\(name) and tls=false contradict each other")
+            }
+            if configuration.tls == nil { configuration.tls = TLSSettings() }
+            configuration.tls?.apply(option: name, value)
+        }
         if options.contains(where: { $0.name == "tlsKeyFile" }) != options.contains(where: { $0.name == "tlsCertFile" }) {
             throw AddressError("tlsCertFile and tlsKeyFile must be given together")
         }

@@ -56,7 +56,7 @@ enum ChannelProgram {
         if kind == "plain" {
             let writer: BulkWriter<Event> = events.bulkWriter()
             for n in 1...count { try await writer.create(event(n)) }
-            if let failure = await writer.finish().failures.first { throw failure.error }
+            try await writer.finish()
         } else {
             let channel = try await events.channel("run-\(UInt64.random(in: 0...UInt64.max))")
             start = .now

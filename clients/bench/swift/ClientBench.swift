@@ -60,10 +60,8 @@ enum ClientBench {
             document["_id"] = .string(key)
             try await writer.put(document)
         }
-        guard await writer.finish().failureCount == 0 else { throw SetUpError() }
+        try await writer.finish()
     }
-
-    struct SetUpError: Error {}
 
     static func operations(_ client: NexaClient) -> [Operation] {
         let users = client.collection("users", of: User.self)

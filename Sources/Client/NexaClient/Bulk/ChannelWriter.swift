@@ -193,7 +193,7 @@ extension NexaCollection {
     public func channel(
         _ name: String, _ options: ChannelWriter<Element>.Options = .init()
     ) async throws(NexaError) -> sending ChannelWriter<Element> {
-        guard client.scope == nil else { throw .unsupportedInTransaction("A channel") }
+        guard client.scope == nil else { throw client.failedWrite(.unsupportedInTransaction("A channel")) }
         guard options.batchCount > 0, options.batchByteCount > 0, options.concurrency > 0 else {
             throw NexaError(.validation, "batchCount, batchByteCount and concurrency must be positive")
         }

@@ -105,7 +105,7 @@ extension NexaCollection {
             result.add(matched: done.matched, modified: done.modified, isDelete: isDelete)
             result.upsertedIDs[result.acknowledged] = done.upsertedIDValue
         } catch {
-            if error.kind == .incompleteWrite, let done: Document = error.details {
+            if isMany, let done: Document = error.details {
                 result.add(matched: done["matched"]?.intValue ?? 0, modified: done["modified"]?.intValue ?? 0, isDelete: isDelete)
             }
             guard client.scope == nil, operationErrors.contains(error.code ?? "") else { throw error }

@@ -98,6 +98,7 @@ extension NexaCollection {
     /// The node works in the order of keys, in batches. Each batch is atomic, the whole change is not. If the time limit passes
     /// or something fails after some documents were changed, the error is `incompleteWrite`: its `details` hold how many
     /// documents were `matched` and `modified`, and the same call with their `next` as `startAfter` continues from there.
+    /// If the last request may have been applied, the error keeps its own kind, and has no `next`.
     @discardableResult
     public func updateMany(
         _ filter: Document, _ updates: Document, upsert: Bool = false, startAfter: (any KeyConvertible)? = nil,

@@ -51,17 +51,19 @@ package struct ChangeProgress {
     package var result: UpdateResult { UpdateResult(matched: matched, modified: modified, upsertedIDValue: upsertedID) }
 
     /// The error for the caller when a request failed: `error` itself if no document was changed before it.
+    /// A request that may have been applied keeps the kind of its error, and gets no `next`:
+    /// resuming there would change its documents twice.
     package func ended(by error: NexaError) -> NexaError {
         var progress = self
         // If a document refuses the update, the node's error holds the counts from before it.
         if let details = error.details, details["next"] != nil { try? progress.count(details) }
         guard progress.matched > 0, let next = progress.next else { return error }
+        var details: Document = ["matched": .int(Int64(progress.matched)), "modified": .int(Int64(progress.modified))]
+        let isInDoubt: Bool = [.unknownOutcome, .cancelled, .writeConcern].contains(error.kind)
+        if !isInDoubt { details["next"] = next }
         return NexaError(
-            .incompleteWrite,
+            isInDoubt ? error.kind : .incompleteWrite,
             "\(progress.matched) documents were processed, up to the key '\(next.keyText ?? "")', before this error: \(error.message)",
-            code: error.code, isTimeout: error.isTimeout,
-            details: [
-                "matched": .int(Int64(progress.matched)), "modified": .int(Int64(progress.modified)), "next": next,
-            ])
+            code: error.code, isTimeout: error.isTimeout, details: details)
     }
 }

@@ -4,7 +4,8 @@ import NexaWire
 ///
 /// The stream survives lost connections and failed nodes: for any temporary failure the client subscribes again after the last
 /// delivered event, on any suitable node. So no event is missed or delivered twice. If that is impossible, the loop throws:
-/// `HISTORY_LOST` when no log holds the position any more.
+/// `HISTORY_LOST` when no log holds the position any more. Opening it is bounded by the client's
+/// `timeout`.
 public struct ChangeStream<Element: Codable & Sendable>: AsyncSequence, Sendable {
     let client: NexaClient
     let database: String?

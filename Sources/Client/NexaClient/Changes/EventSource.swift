@@ -31,6 +31,11 @@ final class EventSource: @unchecked Sendable {
     /// Set by the first subscription, if the options name one.
     private(set) var consumer: ConsumerPosition?
     private var failureCount = 0
+    /// The time limit of opening the stream. It starts with the first read, and is `.max` once a node
+    /// has confirmed a subscription.
+    private lazy var openDeadline: UInt64 = client.deadlineFromNow
+    /// Why the last attempt to subscribe failed.
+    private var lastError: NexaError?
     /// The last node had stopped receiving changes. The read preference might select it again.
     private var wasStale = false
     /// From HISTORY_LOST to the next subscription: that error, and the nodes asked.
@@ -57,7 +62,7 @@ final class EventSource: @unchecked Sendable {
                 try await subscribe()
                 continue
             }
-            switch await current.stream.next() {
+            switch try await nextFrame(of: current) {
             case .reply(let reply):
                 if let event = try await take(reply) { return event }
             case .end(let error):
@@ -67,7 +72,7 @@ final class EventSource: @unchecked Sendable {
                 if current.stream.isOverflowing { continue }
                 switch error?.kind {
                 case .cancelled: return nil
-                case .connection: try await rest()
+                case .connection: try await rest(after: error)
                 case _ where historyLost != nil: continue
                 default: throw error ?? NexaError(.protocolViolation, "A subscription ended unexpectedly")
                 }
@@ -75,6 +80,28 @@ final class EventSource: @unchecked Sendable {
         }
         leave()
         return nil
+    }
+
+    /// Waits for a frame; while the stream is being opened, only up to `openDeadline`.
+    private func nextFrame(of current: Subscription) async throws(NexaError) -> AnswerStream.Element {
+        guard openDeadline != .max else { return await current.stream.next() }
+        let waiter: Task<AnswerStream.Element, Never> = Task { await current.stream.next() }
+        let timer: Scheduled<Void> = current.connection.loop.scheduleTask(deadline: .uptimeNanoseconds(openDeadline)) {
+            waiter.cancel()
+        }
+        defer { timer.cancel() }
+        let element: AnswerStream.Element = await withTaskCancellationHandler {
+            await waiter.value
+        } onCancel: {
+            waiter.cancel()
+        }
+        guard case .end(let error?) = element, error.kind == .cancelled, !Task.isCancelled else { return element }
+        leave()
+        throw notOpened
+    }
+
+    private var notOpened: NexaError {
+        NexaError(.timeout, "The change stream was not opened in time" + (lastError.map { ": \($0.message)" } ?? ""))
     }
 
     /// Handles one frame of the subscription; answers it if it is an event for the reader.
@@ -98,6 +125,7 @@ final class EventSource: @unchecked Sendable {
                 ])
             }
             (historyLost, asked, redirects) = (nil, [], nil)
+            openDeadline = .max
             return nil
         case .error:
             // ERROR is the last frame: the node has ended the subscription, so no UNSUBSCRIBE_CHANGES is sent.
@@ -113,7 +141,8 @@ final class EventSource: @unchecked Sendable {
                     throw refusal
                 }
                 (cluster, historyLost, asked) = (next, nil, [])
-                var (pace, deadline): (Redirects, UInt64) = redirects.take() ?? (Redirects(), client.deadlineFromNow)
+                var (pace, deadline): (Redirects, UInt64) =
+                    redirects.take() ?? (Redirects(), min(openDeadline, client.deadlineFromNow))
                 try await pace.wait(after: refusal, deadline: deadline)
                 redirects = (pace, deadline)
                 return nil
@@ -136,12 +165,12 @@ final class EventSource: @unchecked Sendable {
                     let mayBeFull = connection.subscriptionCount.load(ordering: .relaxed) > 0
                     if mayBeFull, failureCount < Self.fullFailuresMax { asked.remove(connection.host) }
                 }
-                try await rest()
+                try await rest(after: refusal)
                 return nil
             case "UNAUTHENTICATED" where client.configuration.hasCredentials:
                 // If the credentials are wrong, the next subscription finds no connection and throws.
                 if let connection { cluster.logInAgain(connection) }
-                try await rest()
+                try await rest(after: refusal)
                 return nil
             case _ where historyLost != nil: return nil
             default: throw refusal
@@ -152,6 +181,7 @@ final class EventSource: @unchecked Sendable {
 
     private func subscribe() async throws(NexaError) {
         guard client.scope == nil else { throw .unsupportedInTransaction("A change stream") }
+        guard NIODeadline.now().uptimeNanoseconds < openDeadline else { throw notOpened }
         if consumer == nil, let name = options.consumer {
             guard resumeAfter == nil else { throw NexaError(.validation, "'consumer' and 'resumeAfter' exclude each other") }
             resumeAfter = try await client.createConsumer(name, database: database, isLive: options.isLive)
@@ -164,7 +194,8 @@ final class EventSource: @unchecked Sendable {
             asked.insert(other.host)
             connection = other
         } else {
-            connection = try await client.router.acquire(.read(preference), on: cluster, deadline: client.deadlineFromNow)
+            connection = try await client.router.acquire(
+                .read(preference), on: cluster, deadline: min(openDeadline, client.deadlineFromNow))
         }
         guard connection.hello.hasRequestIDs else {
             throw NexaError(
@@ -180,16 +211,18 @@ final class EventSource: @unchecked Sendable {
         if let refusal = connection.open(stream, request, Attempt(), StandingFields(), ticket: ticket, deadline: .max) {
             // The connection ended before it accepted the request.
             guard refusal.kind == .connection else { throw refusal }
-            return try await rest()
+            return try await rest(after: refusal)
         }
         subscription = Subscription(connection: connection, stream: stream, ticket: ticket)
     }
 
     /// Waits before the next attempt, so that subscriptions that fail at once do not cause a busy loop.
-    private func rest() async throws(NexaError) {
+    private func rest(after error: NexaError?) async throws(NexaError) {
         failureCount += 1
+        lastError = error
         let delay = BackOff.connecting.delay(failures: failureCount, random: .random(in: 0..<1))
-        do { try await Task.sleep(for: delay) } catch { throw .cancelled }
+        let left: UInt64 = openDeadline - min(openDeadline, NIODeadline.now().uptimeNanoseconds)
+        do { try await Task.sleep(for: min(delay, .nanoseconds(Int64(clamping: left)))) } catch { throw .cancelled }
     }
 
     /// Ends the subscription on the node, in the background. Its slot in the connection is free after the node's confirmation.

@@ -7,7 +7,9 @@ extension NexaCollection {
     public func createIndex(
         _ keys: [QueryOptions.Order], _ options: IndexOptions = IndexOptions(), waits: Bool = true
     ) async throws(NexaError) -> IndexDescription {
-        guard var keys = keys.value else { throw NexaError(.validation, "An index must have at least one field") }
+        guard var keys = keys.value else {
+            throw client.failedWrite(NexaError(.validation, "An index must have at least one field"))
+        }
         if options.text != nil {
             // A node without text indexes ignores the option `text`, but refuses `{title: "text"}`.
             let paths: [String] = (keys.arrayValue ?? []).compactMap { $0.arrayValue?.first?.stringValue }
@@ -42,7 +44,7 @@ extension NexaCollection {
     }
 
     public func dropIndex(_ index: String) async throws(NexaError) {
-        try Request.check(text: index, "name")
+        do throws(NexaError) { try Request.check(text: index, "name") } catch { throw client.failedWrite(error) }
         _ = try await client.write(.dropIndex(database: database, collection: name, name: index))
     }
 

@@ -85,14 +85,21 @@ public struct BatchResult: Sendable {
         public let error: NexaError
     }
 
-    /// Keys in the order of the operations; nil where one failed.
+    /// Keys in the order of the operations; nil where one failed. A bulk writer keeps none.
     public let idValues: [DocumentValue?]
     /// The keys as text, such as `Long('7')` for one that is not a string.
     public let ids: [String?]
     /// Operations that succeeded.
     public let count: Int
-    /// Always empty for an atomic batch, which throws if an operation fails.
+    /// Empty, except in the `partialResult` of an error.
     public let failures: [Failure]
+
+    init(count: Int, failures: [Failure]) {
+        idValues = []
+        ids = []
+        self.count = count
+        self.failures = failures
+    }
 
     init(_ answer: Document) {
         idValues = (answer["ids"]?.arrayValue ?? []).map { $0.isNull ? Optional.none : Optional.some($0) }
@@ -103,6 +110,9 @@ public struct BatchResult: Sendable {
             return Failure(index: index, error: NexaError(refusal: document))
         }
     }
+
+    /// The error that reports the failed operations; nil if there are none.
+    var error: NexaError? { failures.first.map { NexaError(self, first: $0) } }
 }
 
 /// One match of a vector search.

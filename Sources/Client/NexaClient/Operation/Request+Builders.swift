@@ -562,13 +562,14 @@ extension Request {
     /// Changes the given properties of a user atomically.
     static func alterUser(
         database: String? = nil, username: String, role: String? = nil, databases: DocumentValue? = nil,
-        newPassword: String? = nil, newAPIKey: Bool? = nil, apiKeyTtlS: Int? = nil, apiKeyOverlapS: Int? = nil,
-        limits: DocumentValue? = nil
+        allDatabases: Bool? = nil, newPassword: String? = nil, newAPIKey: Bool? = nil, apiKeyTtlS: Int? = nil,
+        apiKeyOverlapS: Int? = nil, limits: DocumentValue? = nil
     ) -> Request {
         var request = Request(.alterUser, isWrite: true, database: database)
         request.add("username", scalar: username)
         request.add("role", scalar: role)
         request.add("databases", databases)
+        request.add("all_databases", scalar: allDatabases)
         request.add("new_password", scalar: newPassword)
         request.add("new_api_key", scalar: newAPIKey)
         request.add("api_key_ttl_s", scalar: apiKeyTtlS)

@@ -39,6 +39,8 @@ public struct NexaError: Error, Sendable {
         /// `updateMany` or `deleteMany` failed after some documents were changed. `details` hold `matched`, `modified` and
         /// `next`.
         case incompleteWrite = "IncompleteWrite"
+        /// Items of a batch that is not atomic, or of a bulk writer, failed. See `partialResult`.
+        case bulkWrite = "BulkWrite"
         /// Data that a transaction read has changed, in its last attempt.
         case transactionConflict = "TransactionConflict"
         /// The leadership or the connection was lost before a transaction committed.
@@ -63,13 +65,15 @@ public struct NexaError: Error, Sendable {
         let code: String?
         let isTimeout: Bool
         let details: Document?
+        let partialResult: BatchResult?
 
-        init(kind: Kind, message: String, code: String?, isTimeout: Bool, details: Document?) {
+        init(kind: Kind, message: String, code: String?, isTimeout: Bool, details: Document?, partialResult: BatchResult?) {
             self.kind = kind
             self.message = message
             self.code = code
             self.isTimeout = isTimeout
             self.details = details
+            self.partialResult = partialResult
         }
     }
 
@@ -84,9 +88,21 @@ public struct NexaError: Error, Sendable {
     public var isTimeout: Bool { storage.isTimeout }
     /// The whole ERROR payload of the node, with fields such as `operator`, `path` and `limit`.
     public var details: Document? { storage.details }
+    /// For the kind `bulkWrite`: what was written, and which items failed.
+    public var partialResult: BatchResult? { storage.partialResult }
 
     package init(_ kind: Kind, _ message: String, code: String? = nil, isTimeout: Bool = false, details: Document? = nil) {
-        storage = Storage(kind: kind, message: message, code: code, isTimeout: isTimeout || kind == .timeout, details: details)
+        storage = Storage(
+            kind: kind, message: message, code: code, isTimeout: isTimeout || kind == .timeout, details: details,
+            partialResult: nil)
+    }
+
+    /// For a result whose first failed item is `first`.
+    init(_ result: BatchResult, first: BatchResult.Failure) {
+        let message: String = "Item \(first.index) failed, and \(result.count) items were written: \(first.error.message)"
+        storage = Storage(
+            kind: .bulkWrite, message: message, code: first.error.code, isTimeout: first.error.isTimeout,
+            details: first.error.details, partialResult: result)
     }
 
     /// From the payload of an ERROR or DUPLICATE answer.

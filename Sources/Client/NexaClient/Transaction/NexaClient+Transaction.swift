@@ -20,7 +20,7 @@ extension NexaClient {
         _ options: TransactionOptions = TransactionOptions(), isolation: isolated (any Actor)? = #isolation,
         _ body: (NexaTransaction) async throws -> Result
     ) async throws -> Result {
-        guard scope == nil else { throw NexaError.unsupportedInTransaction("Another transaction") }
+        guard scope == nil else { throw failedWrite(.unsupportedInTransaction("Another transaction")) }
         if options.isReadOnly, options.writeConcern != nil || options.writeConcernTimeout != nil || options.durability != nil {
             warnOnce("'writeConcern', 'writeConcernTimeout' and 'durability' have no effect on a read-only transaction")
         }

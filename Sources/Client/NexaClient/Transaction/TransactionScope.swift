@@ -72,7 +72,10 @@ final class TransactionScope: Sendable {
             var request = request
             request.add("txn", scalar: number)
             return request
-        default: throw .unsupportedInTransaction(request.type.name)
+        default:
+            let error: NexaError = .unsupportedInTransaction(request.type.name)
+            if request.isWrite { fail(error) }
+            throw error
         }
     }
 
