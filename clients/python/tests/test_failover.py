@@ -69,13 +69,13 @@ def test_an_idle_client_learns_members_that_are_added_later(make_cluster, tmp_pa
 def test_a_counter_that_is_incremented_through_five_failovers_is_exact(make_cluster):
     cluster = make_cluster()
     uri = f"nexadb://{','.join(node.address for node in cluster.nodes)}/?serverSelectionTimeoutMS=30000"
-    counts = dict.fromkeys(FLAVOURS, 0)
+    counts, numbers = dict.fromkeys(FLAVOURS, 0), []
     is_done = threading.Event()
 
     async def increment(flavour):
         async with client(flavour, uri) as db:
             while not is_done.is_set():
-                await db.update("counters", "hits", {"$inc": {"n": 1}}, upsert=True)
+                numbers.append((await db.update("counters", "hits", {"$inc": {"n": 1}}, upsert=True))["n"])
                 counts[flavour] += 1
 
     def wait_for_increments():
@@ -94,6 +94,7 @@ def test_a_counter_that_is_incremented_through_five_failovers_is_exact(make_clus
         assert [each.result() for each in workers] == [None, None]
     with NexaClient(uri) as db:
         assert db.get("counters", "hits")["n"] == sum(counts.values())
+    assert sorted(numbers) == list(range(1, len(numbers) + 1))
 
 
 def test_a_write_that_waits_on_a_deposed_leader_is_retried_and_waits_for_its_write_concern_again(make_cluster):

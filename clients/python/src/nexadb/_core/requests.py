@@ -491,6 +491,7 @@ if TYPE_CHECKING:
         "username": Required[str],
         "role": str | None,
         "databases": Mapping[str, str] | None,
+        "all_databases": bool | None,
         "new_password": str | None,
         "new_api_key": bool | None,
         "api_key_ttl_s": int | None,
