@@ -41,6 +41,36 @@ import Testing
         #expect(empty.node.role == .follower)
     }
 
+    /// Any silent voter may be the one that holds the cluster's data.
+    @Test(arguments: 2...5, [false, true]) func aFounderCampaignsOnlyWhenEveryVoterHasResponded(count: Int, hasCoordinator: Bool)
+    {
+        let names: [String] = Array(["a", "b", "c", "d", "e"].prefix(count))
+        let state = DurableState(clusterID: drawn, vote: Vote(epoch: 0, leader: nil, standing: .founder))
+        for respondingCount in 0..<count {
+            var bench = Bench("a", of: names, state: state, hasCoordinator: hasCoordinator)
+            if hasCoordinator { bench.tell(.coordination(.present(nil))) }
+            var effects: [NodeEffect] = bench.effects
+            for peer in names.dropFirst().prefix(respondingCount) {
+                var response = bench.reply(of: peer, epoch: 0, isGranted: false, isPreVote: true)
+                response.isNewcomer = true
+                effects += bench.tell(.peer(NodeID(name: peer), .voteResponse(response)))
+            }
+            effects += bench.tell(.tick, after: ReplicationOptions().preVoteTimeout)
+            #expect(campaigns(effects) == (respondingCount == count - 1), "\(respondingCount) responses")
+            #expect(!bench.node.holdsClusterData)
+        }
+    }
+
+    @Test func onlyAForcedPromotionFoundsAClusterWithoutTheOthers() {
+        var bench = founder()
+        #expect(bench.tell(.promote(.none)).failure == .unconfirmedFounder([b, NodeID(name: "c")]))
+        #expect(campaigns(bench.tell(.promote(.acceptLoss))))
+    }
+
+    private func campaigns(_ effects: [NodeEffect]) -> Bool {
+        effects.contains { if case .coordinate(.acquire) = $0 { true } else { false } }
+    }
+
     @Test func aFounderWithRecordsKeepsItsCluster() {
         var bench = Bench.leader(of: ["a", "b", "c"], standing: .founder)
         bench.tell(.peer(b, .promoted(Promoted(clusterID: drawn, epoch: 8, firstLSN: 1, leader: b, address: "b:1"))))

@@ -70,6 +70,7 @@ import Testing
                 var report = NodeReport(name: "r", address: "h:3", formatCount: 3)
                 (report.age, report.clock, report.isLowOnSpace) = (5, 6...7, true)
                 (topology.nodes, topology.timestamps) = ([report], Topology.Timestamps(sentAt: 1, echo: 2, held: 3))
+                topology.hasManualFailover = true
                 return topology
             }()),
         .ack(

@@ -243,6 +243,7 @@ import Testing
     }
 
     private static func lag(behind node: NexaNode) throws {
+        try foundCluster(on: node)
         // What the status tells is a moment old.
         try wait("a leader") {
             node.context.replicationState.leads

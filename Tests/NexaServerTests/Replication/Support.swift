@@ -1,5 +1,6 @@
 import Glibc
 import NexaReplication
+import NexaServer
 import NexaTestKit
 import NexaWire
 
@@ -10,6 +11,15 @@ extension ReplicationMessage {
         writeFrame(into: output)
         return [UInt8](output.bytes)
     }
+}
+
+/// Makes a new node lead, although the other members of its cluster never start.
+func foundCluster(on node: NexaNode) throws {
+    let administrator = try RawClient(port: node.port)
+    administrator.setTimeout(seconds: 30)
+    _ = try administrator.call(.connect, ["purpose": "replication"])
+    let response = try administrator.call(.promote, ["force": true])
+    guard response.type == .success else { throw RawClientError("not promoted: \(response.value)") }
 }
 
 /// Waits until `condition` holds, at most thirty seconds.

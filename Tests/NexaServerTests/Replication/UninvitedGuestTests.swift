@@ -28,6 +28,7 @@ import Testing
             }, fileSystem: fileSystem)
         let result = await Swift.Result.catching {
             try await Task.detached {
+                if node.context.configuration.members.count > 1 { try foundCluster(on: node) }
                 try wait("a leader") {
                     node.context.replicationState.leads && node.context.replicationState.status?.role == "leader"
                 }

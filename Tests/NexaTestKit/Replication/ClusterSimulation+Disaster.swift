@@ -2,7 +2,8 @@
 // `nexadb promote --accept-loss`.
 //
 //     strike: disks are lost
-//     burning: the rest runs without a leader, until an operator forces the newest voter
+//     burning: the rest runs without a leader, until an operator forces the newest voter. Before that, the lost machines may
+//         run for a while with empty disks and their usual settings, while the rest is down
 //     forced: it leads
 //     over: the lost machines join with empty disks
 //
@@ -25,12 +26,16 @@ struct SimulatedDisaster: Sendable {
     var claimant: Int?
     /// From then on no frame of a lost machine is still in transit.
     var settledAt: Microseconds = 0
+    /// When the lost machines that run with empty disks are switched off again.
+    var emptyRunEnd: Microseconds?
 
     init(count: Int) { isHeld = Array(repeating: false, count: count) }
 }
 
 extension ClusterSimulation {
     static let settleTime: Microseconds = 150_000
+    /// The ID that an emptied member draws.
+    static let secondCluster = ClusterID(high: 2, low: 2)
 
     /// Destroys the leader, the candidates and other voters, until neither a vote quorum nor a commit quorum is left.
     func strike() {
@@ -47,6 +52,25 @@ extension ClusterSimulation {
         disaster.stage = .burning
         disaster.settledAt = now + ClusterSimulation.settleTime
         for index in voters where !survivors.contains(index) { burn(index) }
+        // A separate generator, so that other seeds keep their runs.
+        var fate = SeededGenerator(seed: ~seed &* 37)
+        if coordinator == nil, survivors.allSatisfy({ machines[$0].standing == .member }), fate.chance(0.5) {
+            runEmpty(voters.filter { !survivors.contains($0) }, whileDown: survivors)
+        }
+    }
+
+    /// The emptied machines are a majority, and look like a new cluster to the one that follows nobody.
+    private func runEmpty(_ emptied: [Int], whileDown survivors: [Int]) {
+        let end: Microseconds = now + 300_000
+        disaster.emptyRunEnd = end
+        for index in survivors {
+            crash(index)
+            schedule.add(.restart(index), at: end)
+        }
+        let founder: Int = emptied[0]
+        machines[founder].disk = SimulatedDisk(clusterID: Self.secondCluster)
+        machines[founder].disk.vote.standing = .founder
+        for index in emptied { start(index, follow: index == founder ? nil : machines[founder].address) }
     }
 
     /// Whether the node has joined the cluster. Otherwise it cannot be promoted, not even by force.
@@ -63,6 +87,11 @@ extension ClusterSimulation {
     /// The operator's actions while no node can be promoted.
     func recover() {
         schedule.add(.operate, at: now + 50_000 + UInt64(random.below(100_000)))
+        if let end = disaster.emptyRunEnd {
+            guard now >= end else { return }
+            for index in machines.indices where disaster.isHeld[index] { burn(index) }
+            (disaster.emptyRunEnd, disaster.settledAt) = (nil, now + ClusterSimulation.settleTime)
+        }
         if let chosen = disaster.chosen {
             // The chosen node crashed before it became leader: start again.
             if machines[chosen.index].life != chosen.life || !machines[chosen.index].isRunning { disaster.chosen = nil }

@@ -25,7 +25,9 @@ extension ClusterSimulation {
         case .truncate(let lsn, let generation): queue(.truncate(to: lsn, generation: generation), on: index)
         case .installSnapshot(let session, let generation):
             queue(.install(session, generation: generation), on: index, slowly: true)
-        case .appendEpochStart(let epoch): queue(.epochStart(epoch), on: index)
+        case .appendEpochStart(let epoch):
+            if machines[index].core.clusterID == Self.secondCluster { judge.violate("n\(index) founds a second cluster") }
+            queue(.epochStart(epoch), on: index)
         case .sealWrites: queue(.seal, on: index)
         case .persistVote(let vote, let cluster):
             queue(.vote(vote, cluster, committed: machines[index].core.log.commitHint), on: index)

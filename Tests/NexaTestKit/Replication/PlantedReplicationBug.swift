@@ -38,6 +38,7 @@ package enum PlantedReplicationBug: String, CaseIterable, Sendable {
     case readmitsUnconfirmed = "catching up readmits a copy"
     case keepsStoredAddresses = "stored addresses override edited ones"
     case leadsAlone = "a member starts as a cluster of one"
+    case foundsWithMajority = "emptied members found a second cluster"
 
     /// All rules except the disabled one.
     package var rules: SafetyRules {
@@ -78,6 +79,7 @@ package enum PlantedReplicationBug: String, CaseIterable, Sendable {
         case .readmitsUnconfirmed: SafetyRules.all.subtracting(.confirmsReadmission)
         case .keepsStoredAddresses: SafetyRules.all.subtracting(.adoptsEditedAddresses)
         case .leadsAlone: SafetyRules.all.subtracting(.refusesToLeadAlone)
+        case .foundsWithMajority: SafetyRules.all.subtracting(.foundsUnanimously)
         }
     }
 }
