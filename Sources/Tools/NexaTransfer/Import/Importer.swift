@@ -229,7 +229,7 @@ package final class Importer {
         guard counts.written + counts.present == 0 else { return }
         // An empty input is mostly the output of a command that failed.
         let connection: FailoverConnection = try connect()
-        if try client({ () throws(ClientError) in try replacement.oldDocumentCount(over: connection) }) > 0 {
+        if try client({ () throws(ClientError) in try replacement.wouldEmpty(over: connection) }) {
             throw .unusable("\(source.file.name) has no records; to empty a collection, drop it in the shell")
         }
     }
@@ -238,6 +238,10 @@ package final class Importer {
     package func replace() throws(TransferError) -> CollectionCatalog {
         guard let replacement else { preconditionFailure("the plan drops the collection") }
         let connection: FailoverConnection = try connect()
+        // If it was dropped since its documents were counted, CREATE_INDEX has created it again.
+        if try client({ () throws(ClientError) in try replacement.wouldEmpty(over: connection) }) {
+            throw .incomplete("the imported documents have all expired, or another import of the collection has dropped them")
+        }
         let old: CollectionCatalog = try client { () throws(ClientError) in try replacement.oldCatalog(over: connection) }
         do throws(ClientError) { try replacement.publish(over: connection) } catch {
             mayHaveReplaced = FailureClass(error) != .permanent || [nil, "STORAGE_FAILED"].contains(error.code)

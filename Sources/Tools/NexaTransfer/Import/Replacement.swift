@@ -37,8 +37,12 @@ struct Replacement {
         if !names.contains(staging) { _ = try request(.createCollection, staging, over: connection) }
     }
 
-    func oldDocumentCount(over connection: FailoverConnection) throws(ClientError) -> Int64 {
-        try requestIfExists(.count, plan.collection, over: connection)?["count"]?.intValue ?? 0
+    /// Whether `publish` would put an empty collection in the place of one with documents.
+    func wouldEmpty(over connection: FailoverConnection) throws(ClientError) -> Bool {
+        func count(_ name: String) throws(ClientError) -> Int64 {
+            try requestIfExists(.count, name, over: connection)?["count"]?.intValue ?? 0
+        }
+        return try count(staging) == 0 ? count(plan.collection) > 0 : false
     }
 
     /// The indexes and options that `publish` will drop.
