@@ -264,6 +264,7 @@ def test_new_formats_wait_for_a_member_that_was_never_seen(tmp_path):
     try:
         c[0].start()
         c[1].start()
+        assert admin(c[0], "promote", "--accept-loss").returncode == 0
         c.wait(c[0].takes_writes, "a leader")
         c.wait_followers(c[1])
         refused = write(c[0], 1)

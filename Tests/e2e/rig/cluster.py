@@ -128,6 +128,7 @@ class Cluster(Members):
         if self.elects_by_majority:
             # Until then the loss of the leader would leave the cluster without one.
             self.wait(lambda: all(node.votes() for node in self.nodes[1:]), "followers that vote")
+            self.wait(lambda: self.nodes[0].replication()["committed_lsn"] > 0, "a commit")
         else:
             self.wait(lambda: all(node.replication()["staleness_seconds"] is not None for node in self.nodes[1:]), "followers that serve reads")
         return self
