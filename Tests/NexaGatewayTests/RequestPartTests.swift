@@ -83,7 +83,14 @@ import Testing
             #expect(!check.accepts(host), "\(host)")
         }
         #expect(!check.accepts(nil))
-        #expect(HostCheck(listensOn: "0.0.0.0", allowedHosts: []).accepts("anything"))
+        #expect(!check.accepts("evil.example", requiresLogIn: true))
+    }
+
+    @Test func withoutKnownNamesAnotherNameNeedsALogIn() {
+        let check = HostCheck(listensOn: "0.0.0.0", allowedHosts: [])
+        #expect(check.accepts("10.0.0.7:6969") && check.accepts("[fd00::7]") && check.accepts("localhost"))
+        #expect(!check.accepts("evil.example") && !check.accepts("10.0.0.7.evil.example") && !check.accepts(nil))
+        #expect(check.accepts("db.example", requiresLogIn: true))
     }
 
     @Test func acceptedTypesAreRecognised() {

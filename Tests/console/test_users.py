@@ -76,6 +76,15 @@ def test_an_admin_turns_authentication_on_and_manages_users(fresh, make_console)
         assert admin("GET", "/users")["users"][BOB].items() >= {"role": role, "database_permissions": {"shop": role}}.items()
     console.check("users")
 
+    console.button(f"Edit access of {BOB}").click()
+    console.button("Remove database").click()
+    console.button("Save").click()
+    expect(console.dialog.get_by_role("alert")).to_contain_text("Add a database, or allow all")
+    console.dialog.get_by_label("Allow all databases instead").check()
+    console.button("Save").click()
+    expect(console.dialog).to_have_count(0)
+    assert admin("GET", "/users")["users"][BOB]["database_permissions"] == {}
+
     console.button(f"Replace API key of {BOB}").click()
     console.confirm(BOB)
     assert take_key(console, fresh)("GET", "/auth/session")["username"] == BOB

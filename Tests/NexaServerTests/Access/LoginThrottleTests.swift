@@ -44,12 +44,36 @@ import Testing
         #expect(throttle.admit(user: "ann", address: here, now: 12 * second) == .now)
     }
 
-    @Test func failuresCountForTheUserFromEverywhereAndForTheAddressWithEveryUser() {
+    @Test func failuresOfOneUserDelayThatUserEverywhereAndNobodyElse() {
         var throttle = LoginThrottle()
-        failing(6, &throttle, user: "ann", from: here, at: second)
+        failing(50, &throttle, user: "ann", from: here, at: second)
         #expect(throttle.admit(user: "ann", address: there, now: second) != .now)
-        #expect(throttle.admit(user: "bob", address: here, now: second) != .now)
+        #expect(throttle.admit(user: "bob", address: here, now: second) == .now)
+    }
+
+    @Test func guessesAtManyUsersDelayTheAddress() {
+        var throttle = LoginThrottle()
+        for index in 0..<12 { failing(1, &throttle, user: "user\(index)", from: here, at: second) }
         #expect(throttle.admit(user: "bob", address: there, now: second) == .now)
+        #expect(throttle.admit(user: "bob", address: here, now: second) == .refuse(milliseconds: 10_000))
+        // Once the delay has passed, right passwords do not start another.
+        for user in ["bob", "cat", "dan"] {
+            #expect(throttle.admit(user: user, address: here, now: 12 * second) == .now)
+            throttle.succeeded(user: user, address: here, now: 12 * second)
+        }
+        // A known user's log-in does not give back the turn of a guess.
+        #expect(throttle.admit(user: "eve", address: here, now: 12 * second) == .now)
+        throttle.succeeded(user: "bob", address: here, now: 12 * second)
+        #expect(throttle.admit(user: "fay", address: here, now: 12 * second) != .now)
+    }
+
+    @Test func mistakesThatALogInFollowsDoNotAddUpForTheAddress() {
+        var throttle = LoginThrottle()
+        for index in 0..<50 {
+            failing(2, &throttle, user: "user\(index)", from: here, at: second)
+            throttle.succeeded(user: "user\(index)", address: here, now: second)
+        }
+        #expect(throttle.admit(user: "bob", address: here, now: second) == .now)
     }
 
     @Test func whoGuessesFromElsewhereDoesNotKeepAKnownUserOut() {

@@ -69,6 +69,15 @@ import Testing
         }
     }
 
+    @Test func aKeyThatExpiresAfterAnUnknownLifetimeIsReplacedOnlyWithOne() throws {
+        let old = User.StoredKey(hash: [1], prefix: "", expiresAt: 5)
+        var user = User(name: "app", role: .read, passwordHash: "", apiKey: old, createdAt: 0)
+        #expect(throws: (any Error).self) { try APIKey().assign(to: &user, lifetime: nil, overlap: nil, now: 9) }
+        #expect(user.apiKey == old)
+        try APIKey().assign(to: &user, lifetime: 2, overlap: nil, now: 9)
+        #expect(user.apiKey?.expiresAt == 2_000_009)
+    }
+
     @Test func apiKeysLookAsClientsExpectAndHashAlike() throws {
         let key = APIKey()
         #expect(key.text.hasPrefix("nxdb_") && key.text.count == 48)
