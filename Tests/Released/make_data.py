@@ -288,7 +288,7 @@ def make_store(binary: str, work: Path, out: Path) -> dict:
             keys = {"ann": link.ask(wire.CREATE_USER, {**ANN, "role": "admin"})["api_key"]}
         store.connect(running.port)
         for name, (secret, role, databases) in USERS.items():
-            made = store.link.ask(wire.CREATE_USER, {"username": name, "password": "replaced later", "role": role, "databases": databases})
+            made = store.link.ask(wire.CREATE_USER, {"username": name, "password": "replaced later", "role": role, "databases": databases or None})
             store.link.ask(wire.CHANGE_PASSWORD, {"username": name, "new_password": secret})
             keys[name] = made["api_key"]
         flush = flusher(running.port)

@@ -50,7 +50,7 @@ def add_grants(link: wire.Wire, sessions: Sessions, tenant: str) -> None:
            "orders notes", "orders")
     rights(add_user(link, f"{tenant}_guest", "read", databases={f"{tenant}/notes": "write"}), "notes", "")
     lifted = add_user(link, f"{tenant}_lifted", "write", databases={tenant: "read"})
-    link.ask(wire.ALTER_USER, {"username": f"{tenant}_lifted", "databases": {}})
+    link.ask(wire.ALTER_USER, {"username": f"{tenant}_lifted", "all_databases": True})
     rights(lifted, everything, everything, True)
 
 
