@@ -393,8 +393,9 @@ var specs = [256]*spec{
 	}},
 
 	CommandAlterUser: {"ALTER_USER", true, false, []string{
-		"username", "role", "databases", "new_password", "new_api_key", "api_key_ttl_s",
-		"api_key_overlap_s", "limits", "database", "durability", "w", "wtimeout_ms", "timeout_ms",
+		"username", "role", "databases", "all_databases", "new_password", "new_api_key",
+		"api_key_ttl_s", "api_key_overlap_s", "limits", "database", "durability", "w",
+		"wtimeout_ms", "timeout_ms",
 	}},
 
 	CommandChangePassword: {"CHANGE_PASSWORD", true, false, []string{

@@ -227,7 +227,7 @@ func WithRole(value Role) Option {
 }
 
 // WithDatabaseRoles sets "databases". Restricts the user to these databases, and to collections
-// named database/collection.
+// named database/collection. It must not be empty. Default: all databases.
 func WithDatabaseRoles(value map[string]DatabaseRole) Option {
 	return Option{"databases", value}
 }

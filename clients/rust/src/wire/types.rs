@@ -221,7 +221,7 @@ request_types! {
     ];
     /// Changes the given properties of a user atomically.
     AlterUser = 0x12, Write, [
-        "username" "role" "databases" "new_password" "new_api_key" "api_key_ttl_s"
+        "username" "role" "databases" "all_databases" "new_password" "new_api_key" "api_key_ttl_s"
         "api_key_overlap_s" "limits" "database" "durability" "w" "wtimeout_ms" "timeout_ms"
     ];
     /// Changes a password.

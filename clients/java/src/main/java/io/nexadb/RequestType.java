@@ -153,7 +153,8 @@ public enum RequestType {
             "role databases api_key_ttl_s limits database"),
     /** Changes the given properties of a user atomically. */
     ALTER_USER(0x12, Access.WRITE, "username",
-            "role databases new_password new_api_key api_key_ttl_s api_key_overlap_s limits database"),
+            "role databases all_databases new_password new_api_key api_key_ttl_s api_key_overlap_s"
+                + " limits database"),
     /** Changes a password. */
     CHANGE_PASSWORD(0x11, Access.WRITE, "username new_password",
             "database"),
