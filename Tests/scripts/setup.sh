@@ -150,7 +150,7 @@ group_clients() {
 group_released_manual() {
     for group in test clients; do "group_$group"; done
     want curl command -v curl
-    environment .venv-e2e Tests/Released/requirements.txt
+    environment .venv-e2e Tests/Released/requirements-manual.txt
 }
 
 group_round_trips() { for group in python_client clients browser; do "group_$group"; done; }
