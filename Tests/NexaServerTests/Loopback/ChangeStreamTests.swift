@@ -226,7 +226,7 @@ struct ChangeStreamTests {
         }
     }
 
-    @Test func anEventBeyondTheFrameLimitComesWithoutItsDocument() async throws {
+    @Test func anEventBeyondTheFrameLimitEndsTheStream() async throws {
         let smallFrames: (inout ServerConfiguration) -> Void = { $0.frameByteCountMax = ByteCount(64 << 10) }
         try await LoopbackNode.run(smallFrames) { port in
             let (watcher, writer) = (try RawClient(port: port), try RawClient(port: port))
@@ -237,9 +237,10 @@ struct ChangeStreamTests {
             #expect(try writer.call(.update, ["collection": "c", "key": "k", "updates": ["text": text]]).type == .success)
             let twice = try Self.event(watcher)
             #expect(twice["fullDocument"] != nil && twice["updateDescription"] == nil)
-            #expect(try writer.call(.update, ["collection": "c", "key": "k", "updates": ["more": text]]).type == .success)
-            let large = try Self.event(watcher)
-            #expect(large["fullDocument"] == nil && large["updateDescription"]?["updatedFields"] == ["more": text])
+            let grow: MessagePackValue = ["collection": "c", "key": "k", "updates": ["more": text], "return": "id"]
+            #expect(try writer.call(.update, grow).type == .success)
+            let end = try #require(try watcher.receive())
+            #expect(end.code == "RESULT_TOO_LARGE" && end["id"] == "k" && end["skip_token"] != nil)
         }
     }
 
