@@ -66,6 +66,8 @@ def test_a_replacement_appears_with_its_indexes(node, filled, tmp_path):
     result = summary(node, filled, file, "--drop-collection", "--index", "n")
     assert (result["state"], result["written"], result["resumable"]) == ("complete", 1, False)
     assert dump(node, filled) == [{"_id": "new", "n": 1}] and list(indexes(node, filled)) == ["n_1"]
+    with node.wire() as link:
+        assert link.ok(wire.LIST_CHANNELS, collection=filled)["channels"] == []
     assert staged(node) == [] and list(tmp_path.iterdir()) == [file]
 
 
@@ -103,6 +105,20 @@ def test_of_two_replacements_the_overtaken_one_fails(node, filled, tmp_path):
     code, _, said = first.wait()
     assert code == 1 and "has written 1000 documents, but the collection has 500" in said
     assert dump(node, filled) == [{"_id": "second"}] and staged(node) == []
+
+
+@pytest.mark.parametrize("mode", ["upsert", "replace"])
+def test_an_overtaken_replacement_fails_although_its_first_keys_recur(node, filled, tmp_path, mode):
+    first = Running(node, filled, "-", "--format", "jsonl", "--drop-collection", "--mode", mode, stdin=subprocess.PIPE)
+    rows = [f'{{"_id": {n}}}\n' for n in range(1_000)]
+    first.process.stdin.write("".join(rows))
+    first.process.stdin.flush()
+    wait_until(lambda: [len(dump(node, each)) for each in staged(node)] == [1_000], "the first batches")
+    summary(node, filled, written(tmp_path / "in.jsonl", b"oops\n"), "--drop-collection", code=1)
+    first.process.stdin.write("".join(rows[:500]))
+    code, _, said = first.wait()
+    assert code == 1 and "dropped or renamed meanwhile" in said
+    assert dump(node, filled) == OLD and staged(node) == []
 
 
 # Dumps

@@ -229,7 +229,7 @@ package final class Importer {
         guard counts.written + counts.present == 0 else { return }
         // An empty input is mostly the output of a command that failed.
         let connection: FailoverConnection = try connect()
-        if try client({ () throws(ClientError) in try replacement.wouldEmpty(over: connection) }) {
+        if try client({ () throws(ClientError) in try replacement.oldDocumentCount(over: connection) }) > 0 {
             throw .unusable("\(source.file.name) has no records; to empty a collection, drop it in the shell")
         }
     }
@@ -238,9 +238,9 @@ package final class Importer {
     package func replace() throws(TransferError) -> CollectionCatalog {
         guard let replacement else { preconditionFailure("the plan drops the collection") }
         let connection: FailoverConnection = try connect()
-        // If it was dropped since its documents were counted, CREATE_INDEX has created it again.
-        if try client({ () throws(ClientError) in try replacement.wouldEmpty(over: connection) }) {
-            throw .incomplete("the imported documents have all expired, or another import of the collection has dropped them")
+        guard try client({ () throws(ClientError) in try replacement.isIntact(over: connection) }) else {
+            throw .incomplete(
+                "\(replacement.staging) was dropped or renamed meanwhile: has another import of the collection begun?")
         }
         let old: CollectionCatalog = try client { () throws(ClientError) in try replacement.oldCatalog(over: connection) }
         do throws(ClientError) { try replacement.publish(over: connection) } catch {
@@ -248,6 +248,8 @@ package final class Importer {
             throw .client(error)
         }
         stateFile?.remove()
+        mayHaveReplaced = true
+        try client { () throws(ClientError) in try replacement.removeMarker(over: connection) }
         return old
     }
 

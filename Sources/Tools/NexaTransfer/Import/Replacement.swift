@@ -9,7 +9,13 @@ import NexaWire
 /// Invariant: the old collection is untouched until `publish`, which is one atomic rename. The
 /// staging name identifies the collection and the import, so a resumed run finds its documents, and
 /// another import of that collection finds those that were abandoned.
+///
+/// If the staging collection is dropped or swapped away, the next batch creates another one with its
+/// name. An ingest channel tells the two apart: it is opened only in the first, and stays with it
+/// through failovers and moves.
 struct Replacement {
+    private static let marker: MessagePackValue = "nexadb-import"
+
     let staging: String
     private let plan: ImportPlan
     /// Shared by all imports that replace this collection.
@@ -34,15 +40,17 @@ struct Replacement {
         for name in names where name.hasPrefix(prefix) && name != staging {
             _ = try requestIfExists(.dropCollection, name, over: connection)
         }
-        if !names.contains(staging) { _ = try request(.createCollection, staging, over: connection) }
+        if !names.contains(staging) { _ = try request(.openChannel, staging, [.init("name", Self.marker)], over: connection) }
     }
 
-    /// Whether `publish` would put an empty collection in the place of one with documents.
-    func wouldEmpty(over connection: FailoverConnection) throws(ClientError) -> Bool {
-        func count(_ name: String) throws(ClientError) -> Int64 {
-            try requestIfExists(.count, name, over: connection)?["count"]?.intValue ?? 0
-        }
-        return try count(staging) == 0 ? count(plan.collection) > 0 : false
+    /// Whether the staging name still means the collection that `begin` has created.
+    func isIntact(over connection: FailoverConnection) throws(ClientError) -> Bool {
+        let listed: MessagePackValue? = try requestIfExists(.listChannels, staging, over: connection)
+        return listed?["channels"]?.arrayValue?.contains { $0["name"] == Self.marker } == true
+    }
+
+    func oldDocumentCount(over connection: FailoverConnection) throws(ClientError) -> Int64 {
+        try requestIfExists(.count, plan.collection, over: connection)?["count"]?.intValue ?? 0
     }
 
     /// The indexes and options that `publish` will drop.
@@ -55,6 +63,11 @@ struct Replacement {
     func publish(over connection: FailoverConnection) throws(ClientError) {
         _ = try request(
             .renameCollection, staging, [.init("to", .string(plan.collection)), .init("drop_target", true)], over: connection)
+    }
+
+    /// After `publish`.
+    func removeMarker(over connection: FailoverConnection) throws(ClientError) {
+        _ = try request(.dropChannel, plan.collection, [.init("name", Self.marker)], over: connection)
     }
 
     func discard(over connection: FailoverConnection) throws(ClientError) {
