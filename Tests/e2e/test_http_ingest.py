@@ -126,6 +126,13 @@ def test_an_upload_stops_before_a_bad_line_or_keeps_it_as_a_dead_letter(node, na
     assert numbers(api, name) == list(range(1501))
 
 
+def test_the_retry_of_a_strict_upload_fails_again(api, name):
+    path, body = f"/collections/{name}/bulk?channel=log&dead_letters=dead&strict=true", lines([1]) + b"{oops\n" + lines([2])
+    for count in (2, 0):
+        status, problem = api("POST", path, body, **LINES)
+        assert (status, problem["count"], problem["error_count"]) == (422, count, 1)
+
+
 @pytest.mark.parametrize("query, expected", [("", 422), ("?channel=log&dead_letters=dead", 200), ("?channel=log&dead_letters=dead&strict=true", 422)])
 def test_json_that_is_no_storable_document_fails_alone(api, name, query, expected):
     bad = [b"null", b"42", b'"s"', b"[1]", *(b'{"a":' + b"[" * depth + b"]" * depth + b"}" for depth in (98, 99, 100))]

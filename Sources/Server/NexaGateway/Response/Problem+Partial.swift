@@ -9,7 +9,7 @@ import NexaWire
 extension Problem {
     /// A 4xx, because a retry would duplicate what is stored. `errors` may be only the first ones.
     static func rejection(count: Int, errorCount: Int, errors: [MessagePackValue]) -> Problem {
-        let first: String = errors.first?["error"]?.stringValue ?? ""
+        let first: String = errors.first?["error"]?.stringValue ?? "see the dead letters of an earlier attempt"
         return Problem(
             .rejected, "Documents written: \(count); rejected: \(errorCount). The first error: \(first)",
             details: batchDetails(count: count, errorCount: errorCount, errors: errors))

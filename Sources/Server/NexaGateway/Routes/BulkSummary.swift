@@ -7,9 +7,11 @@ struct BulkSummary {
 
     private var count: Int = 0
     private var errors: [MessagePackValue] = []
-    private(set) var errorCount: Int = 0
+    private(set) var errorCount: Int
     private(set) var token: PositionToken?
     private(set) var isSlowDown: Bool = false
+
+    init(errorCount: Int = 0) { self.errorCount = errorCount }
 
     mutating func add(_ batch: BulkLoad.Batch) {
         token = batch.token ?? token

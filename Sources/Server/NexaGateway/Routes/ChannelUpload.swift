@@ -35,6 +35,8 @@ struct UploadPosition: Equatable {
 struct ChannelUpload {
     let name: String
     let committed: UploadPosition
+    /// How many of the committed lines are dead letters.
+    let rejectedCount: Int
     private let owner: UInt64
     private let deadLetters: String?
     private let exchange: Exchange
@@ -50,7 +52,8 @@ struct ChannelUpload {
             throw conflict("The offset of channel '\(name)' is not that of an upload: use another channel")
         }
         return ChannelUpload(
-            name: name, committed: committed, owner: UInt64(owner), deadLetters: exchange.parameters.text("dead_letters"),
+            name: name, committed: committed, rejectedCount: Int(opened?["rejected"]?.intValue ?? 0), owner: UInt64(owner),
+            deadLetters: exchange.parameters.text("dead_letters"),
             exchange: exchange, target: target)
     }
 

@@ -77,9 +77,11 @@ extension Exchange {
 
     /// `{status, collection, count, error_count, errors: [{index, code, error}], skipped?}`
     private func bulkSummary(into target: Target) async throws(Problem) -> Answer {
-        let allowsRejected: Bool = try parameters.flag("strict") != true && parameters.text("dead_letters") != nil
+        let isStrict: Bool = try parameters.flag("strict") == true
+        let allowsRejected: Bool = !isStrict && parameters.text("dead_letters") != nil
         let upload: ChannelUpload? = try await ChannelUpload.open(self, target)
-        var summary = BulkSummary()
+        // A retry skips the lines that were rejected before, and must fail as the first attempt did.
+        var summary = BulkSummary(errorCount: isStrict ? upload?.rejectedCount ?? 0 : 0)
         let stopped = try await BulkLoad(self, target, through: upload).run { (batch: BulkLoad.Batch) async in summary.add(batch)
         }
         if let problem = summary.problem(stoppedBy: stopped, allowsRejected: allowsRejected) { throw problem }
