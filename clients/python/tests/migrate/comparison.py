@@ -82,7 +82,7 @@ def assert_same(source, node):
     listed = {each["name"]: each["options"] for each in source.list_collections()}
     with connect(node, source.name) as link:
         response = link.ask(wire.LIST_COLLECTIONS, {})
-        assert sorted(response.value.get("collections", [])) == sorted(listed)
+        assert sorted(response.value.get("collections", [])) == sorted(listed), f"the node has {response.value}, MongoDB {sorted(listed)}"
         for name, options in listed.items():
             assert link.ok(wire.DESCRIBE_COLLECTION, collection=name).get("validator", {}) == options.get("validator", {})
             ours = {
