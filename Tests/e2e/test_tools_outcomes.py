@@ -109,8 +109,8 @@ def test_of_two_replacements_the_overtaken_one_fails(node, filled, tmp_path):
 
 @pytest.mark.parametrize("mode", ["upsert", "replace"])
 def test_an_overtaken_replacement_fails_although_its_first_keys_recur(node, filled, tmp_path, mode):
-    first = Running(node, filled, "-", "--format", "jsonl", "--drop-collection", "--mode", mode, stdin=subprocess.PIPE)
-    rows = [f'{{"_id": {n}}}\n' for n in range(1_000)]
+    first = Running(node, filled, "-", "--format", "jsonl", "--drop-collection", "--mode", mode, "--connections", 1, stdin=subprocess.PIPE)
+    rows = [json.dumps({"_id": n, "pad": "x" * 150}) + "\n" for n in range(1_000)]
     first.process.stdin.write("".join(rows))
     first.process.stdin.flush()
     wait_until(lambda: [len(dump(node, each)) for each in staged(node)] == [1_000], "the first batches")
