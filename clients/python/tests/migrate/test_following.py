@@ -6,7 +6,8 @@ from datetime import datetime, timezone
 
 import pytest
 from bson import Timestamp
-from comparison import assert_same, assert_same_documents
+from comparison import assert_same, assert_same_documents, connect
+from rig import wire
 from rig.waiting import wait_until
 
 from nexadb import NexaClient
@@ -164,6 +165,24 @@ def test_a_write_during_the_finish_is_not_missed(migrate, source, node):
     for key, seat in ((0, -1), (1, 0), (0, 1)):
         source.seats.update_one({"_id": key}, {"$set": {"seat": seat}})
     assert "not finished: the source has changed" in tool.exits()
+    assert_same(source, node)
+
+
+@pytest.mark.parametrize("is_in_source", [False, True])
+def test_a_collection_that_a_fenced_run_still_adds_is_dropped(migrate, source, target, node, is_in_source):
+    source.items.insert_one({"_id": 1})
+    tool = migrate("--finish", "--quiet-time", "3")
+
+    def has_begun():
+        source.items.update_one({"_id": 1}, {"$inc": {"n": 1}})
+        return "items" in target.list_collections()
+
+    wait_until(has_begun, lambda: tool.output)
+    with connect(node, source.name) as link:
+        link.ok(wire.OPEN_CHANNEL, collection="late", name="mongodb-" + "00" * 16)
+    if is_in_source:
+        source.late.insert_one({"_id": 1})
+    assert "safe to switch" in tool.exits()
     assert_same(source, node)
 
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 import functools
 import time
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from concurrent.futures import Executor, Future
 from dataclasses import replace
 
@@ -72,10 +72,7 @@ class Migration:
         for channel in channels:
             if channel.opened_at and len(found[channel.database, channel.name]) == 1 and (is_finished or not restarts):
                 self._add(channel, Definition(channel.uuid, channel.database, channel.name))
-        kept = {(each.channel.database, each.channel.name) for each in self.mirrors.values()}
-        for name in found.keys() - kept:
-            if found[name] or name[1].startswith(SCRATCH):
-                self._target.drop(*name)
+        self._drop_strays(found)
         self._position = min([self._source.now(is_committed=True), *(each.checkpoint.position for each in self.mirrors.values())])
         for mirror in self.mirrors.values():
             # Events are repeated also for a collection that was ahead, which sets it back.
@@ -83,6 +80,22 @@ class Migration:
             if reverifies:
                 mirror.restart_verification()
         return is_finished
+
+    def _drop_strays(self, found: Mapping[tuple[str, str], Mapping[bytes, object]]) -> None:
+        """Drops what other runs have created and this one does not continue.
+
+        A channel fences only its own collection, so a run that was taken over may still add one.
+        """
+        kept = {(each.channel.database, each.channel.name) for each in self.mirrors.values()}
+        for name in found.keys() - kept:
+            if found[name] or name[1].startswith(SCRATCH):
+                self._target.drop(*name)
+
+    def _drop_strays_unless_fenced(self) -> None:
+        """The collections of a successor look like strays, so the fence is checked after they are listed."""
+        found = list_channels(self._target, self._selection)
+        self.save()
+        self._drop_strays(found)
 
     def _add(self, channel: Channel, definition: Definition) -> Mirror:
         self.mirrors[channel.uuid] = Mirror(self._source, self._losses, self._track, channel, definition)
@@ -168,8 +181,9 @@ class Migration:
         for uuid, definition in definitions.items():
             if uuid not in self.mirrors:
                 if definition.name in taken[definition.database]:
-                    self.save()
-                    raise Stop(f"the target already has a collection {definition.namespace}: drop it, or rename it")
+                    self._drop_strays_unless_fenced()
+                    if definition.name in self._target.collections(definition.database):
+                        raise Stop(f"the target already has a collection {definition.namespace}: drop it, or rename it")
                 channel = Channel(self._target, self._senders, definition.database, definition.name, uuid)
                 self._add(channel, definition).write([], position=self._position)
             mirror = self.mirrors[uuid]
@@ -188,6 +202,7 @@ class Migration:
             raise Stop("the source has no collection under the chosen names that can be carried over")
         if not self.is_verified:
             return None
+        self._drop_strays_unless_fenced()
         catalog, change_count = repr(definitions), self.change_count
         counts: list[tuple[int, int]] = []
         difference: Different | None = None
