@@ -29,7 +29,8 @@ extension Exchange {
         guard response.payload.withUnsafeReadableBytes({ findValue("next", in: $0) == nil }) else {
             throw unfinished(
                 .incomplete,
-                "The change was interrupted, and the documents up to 'next' stay changed: to do the rest, repeat the request "
+                "The change was interrupted by its time limit (request-timeout or timeout_ms), by overload or by a failover. "
+                    + "The documents up to 'next' stay changed: to do the rest, repeat the request "
                     + "with 'next' as 'start_after' and another Idempotency-Key, if it has one", response)
         }
         return try await success(response)

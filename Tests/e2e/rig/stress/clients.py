@@ -17,7 +17,7 @@ from .kinds import Request, Response
 DECODED_BYTES_MAX = 64 << 10
 # A node that sends nothing for this long hangs: it is several times `request-timeout`.
 SILENCE_SECONDS = 120
-CODES = {"OVERLOADED", "TIMEOUT", "TOO_LARGE", "RESULT_TOO_LARGE", "SUBSCRIPTION_LOST"}
+CODES = {"OVERLOADED", "TIMEOUT", "INCOMPLETE", "TOO_LARGE", "RESULT_TOO_LARGE", "SUBSCRIPTION_LOST"}
 # A setting, or the figure of a limit of the protocol.
 NAMES_LIMIT = re.compile(r"\bmemory\b|max[-_](buffers|temp-space|frame)|(request|stream)-timeout|timeout_ms|change-log-bytes"
                          r"|(more than|at most|must not exceed) \d+")
