@@ -13,8 +13,10 @@ const path = require('node:path');
 const { createSecureContext, DEFAULT_CIPHERS } = require('node:tls');
 const { ConfigurationError } = require('./errors');
 
+/** The level of `node --tls-cipher-list`, in which the last one counts. */
+const GIVEN_LEVEL = Number(/.*@SECLEVEL=(\d)/.exec(DEFAULT_CIPHERS)?.[1] ?? 0);
 /** OpenSSL's security level 2 refuses RSA keys below 2,048 bits and signatures with SHA-1. */
-const CIPHERS = `${DEFAULT_CIPHERS}:@SECLEVEL=2`;
+const CIPHERS = `${DEFAULT_CIPHERS}:@SECLEVEL=${Math.max(GIVEN_LEVEL, 2)}`;
 const CERTIFICATE = /-----BEGIN (?:TRUSTED |X509 )?CERTIFICATE-----[^-]+-----END [^-]+-----/g;
 
 /** @param {string | undefined} file */

@@ -5,11 +5,13 @@
 const { describe, it, before, after } = require('node:test');
 const assert = require('node:assert/strict');
 const { execFileSync } = require('node:child_process');
-const { readFileSync } = require('node:fs');
+const { mkdtempSync, readFileSync, rmSync } = require('node:fs');
 const net = require('node:net');
+const { tmpdir } = require('node:os');
 const path = require('node:path');
 const tls = require('node:tls');
 const { NexaClient, ServerSelectionError, ConfigurationError } = require('..');
+const { program } = require('./support/child');
 const { startNode } = require('./support/node');
 
 /** A server that decrypts TLS and forwards the bytes to the node. */
@@ -150,4 +152,19 @@ describe('TLS', () => {
       (error) => error instanceof ConfigurationError && error.message.includes('/nowhere/ca.pem'),
     );
   });
+});
+
+it("the security level of Node's cipher list is raised, but never lowered", async (t) => {
+  const directory = mkdtempSync(path.join(tmpdir(), 'nexa-'));
+  t.after(() => rmSync(directory, { recursive: true }));
+  function load(bits, level) {
+    const [tlsKeyFile, tlsCertFile] = ['key', 'cert'].map((name) => path.join(directory, name));
+    const request = ['req', '-x509', '-nodes', '-subj', '/CN=app', '-newkey', `rsa:${bits}`];
+    execFileSync('openssl', [...request, '-keyout', tlsKeyFile, '-out', tlsCertFile], { stdio: 'ignore' });
+    const env = { NODE_OPTIONS: `--tls-cipher-list=DEFAULT:@SECLEVEL=${level}` };
+    return program(`new (require('nexaclient'))(${JSON.stringify({ tlsKeyFile, tlsCertFile })})`, { env });
+  }
+  await load(2048, 1);
+  await assert.rejects(load(1024, 1), /key too small/);
+  await assert.rejects(load(2048, 3), /key too small/);
 });
