@@ -51,7 +51,7 @@ async function drive() {
     const count = (operator) => outcome(() => stored.countDocuments({ name, [field]: { [operator]: read[field] } }));
     await results.insertOne({
       _id: name,
-      write: await outcome(() => written.insertOne({ _id: key, name, value }).then(() => '')),
+      write: await outcome(() => written.insertOne({ _id: key, name, [field === 'id' ? 'id' : 'value']: value }).then(() => '')),
       built: show(value),
       read: show(read[field]),
       eq: await count('$eq'),

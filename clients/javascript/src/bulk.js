@@ -17,7 +17,7 @@ const { Encoder } = require('./msgpack/encoder');
 const { toOperation, failureOf, failuresOf, partialFailure } = require('./batch');
 const { KeySet } = require('./keyset');
 const { checkMap, checkKey } = require('./names');
-const { limitArguments, warnIgnored } = require('./ignored');
+const { inapplicable, limitArguments } = require('./arguments');
 const { none, noOptions, checkOptions } = require('./request');
 const { NexaError, OverloadedError, ClosedError, ValidationError } = require('./errors');
 
@@ -81,7 +81,7 @@ class BulkWriter {
     ) {
       if (!Number.isSafeInteger(value) || value < least) throw new ValidationError(`${name} must be an integer from ${least}`);
     }
-    if (options.ordered && options.concurrency > 1) warnIgnored('The option concurrency of bulk', 'the writer is ordered');
+    if (options.ordered && options.concurrency > 1) throw inapplicable('concurrency', 'bulk', 'the writer is ordered');
     if (this.#options.ordered) this.#options.concurrency = 1;
     this.#next = this.#checkpoint = startAt;
   }
@@ -248,7 +248,10 @@ class BulkWriter {
   }
 }
 
-limitArguments(BulkWriter, { 0: 'flush close abandon', 1: 'insert put add', 2: 'delete', 3: 'update' });
+limitArguments(BulkWriter, {
+  throwing: { 1: 'insert put add', 2: 'delete', 3: 'update' },
+  rejecting: { 0: 'flush close abandon' },
+});
 
 if (Symbol.asyncDispose) {
   BulkWriter.prototype[Symbol.asyncDispose] = async function dispose() {

@@ -74,7 +74,8 @@ async function writeEach(client, byFilter, collection, writes, ordered, options)
       if (write.name === 'insertOne') {
         while (writes[end]?.name === 'insertOne' && end - index < INSERT_COUNT_MAX) end++;
         const documents = writes.slice(index, end).map(({ document }) => document);
-        addInserts(await client.batchWrite(collection, documents, { ...options, atomic: byFilter.isTransaction, ordered }));
+        const mode = byFilter.isTransaction ? { atomic: true } : { atomic: false, ordered };
+        addInserts(await client.batchWrite(collection, documents, { ...options, ...mode }));
         continue;
       }
       const request = [write.name, collection, write.filter, write.change, { ...options, ...write.own }];

@@ -11,7 +11,7 @@ const { Encoder } = require('./msgpack/encoder');
 const { toOperation } = require('./batch');
 const { ChannelWindow } = require('./channelwindow');
 const { checkMap, checkKey, checkName, checkText } = require('./names');
-const { limitArguments } = require('./ignored');
+const { limitArguments } = require('./arguments');
 const { none, noOptions, checkOptions } = require('./request');
 const { ClosedError, TooLargeError, ValidationError } = require('./errors');
 
@@ -207,7 +207,10 @@ class ChannelWriter {
   }
 }
 
-limitArguments(ChannelWriter, { 0: 'flush close', 1: 'advance', 2: 'insert put delete reject', 3: 'update' });
+limitArguments(ChannelWriter, {
+  throwing: { 1: 'advance', 2: 'insert put delete reject', 3: 'update' },
+  rejecting: { 0: 'flush close' },
+});
 
 if (Symbol.asyncDispose) {
   ChannelWriter.prototype[Symbol.asyncDispose] = function dispose() {

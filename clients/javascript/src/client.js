@@ -9,17 +9,17 @@
 
 const { EventEmitter } = require('node:events');
 const { parseAddress, readHost, formatHost, INSECURE } = require('./address');
-const { defaults, usesTLS, checkReadPreference, checkOptions: checkClientOptions } = require('./options');
-const { targetsOf, greetingOf, tlsSettings, warnUnused } = require('./settings');
-const { limitArguments, warnIgnored, warnOptions, warnSurplus, warnUnlessObject } = require('./ignored');
+const { defaults, usesTLS, checkConcerns, checkOptions: checkClientOptions } = require('./options');
+const { targetsOf, greetingOf, tlsSettings, mergeArguments } = require('./settings');
+const { inapplicable, limitArguments, refuseOptions, refuseSurplus } = require('./arguments');
+const { withKeyAsID } = require('./created');
 const { encode, decode } = require('./msgpack');
 const { toSort } = require('./sort');
 const { Dispatcher } = require('./dispatcher');
 const { WITHOUT_DATABASE } = require('./router');
 const { Operation } = require('./operation');
-const { RequestWriter, none, noOptions, readOptions, writeOptions, checkOptions, checkTimeout, checkRevision } = require(
-  './request',
-);
+const { RequestWriter, none, noOptions, readOptions, writeOptions } = require('./request');
+const { checkObject, checkOptions, checkTimeout, checkRevision } = require('./request');
 const { toOperation, checkBatch } = require('./batch');
 const { checkUpdate, checkConditions } = require('./filter');
 const { Type } = require('./wire/protocol');
@@ -80,11 +80,9 @@ class NexaClient extends EventEmitter {
       this.database = options.database;
       return;
     }
-    warnSurplus('new NexaClient', arguments, 2);
-    if (address instanceof URL) address = address.href;
+    refuseSurplus('new NexaClient', arguments, 2);
     this.#writer = new RequestWriter();
-    const given = typeof address === 'string' ? { ...options, uri: address } : { ...address, ...options };
-    const { uri, host, port, hosts, username, password, apiKey, database, ...rest } = given;
+    const { uri, host, port, hosts, username, password, apiKey, database, ...rest } = mergeArguments(address, options);
     const parsed = uri === undefined ? null : parseAddress(uri);
     const checked = checkClientOptions(rest);
     // `tlsInsecure: false` only repeats the default, so it does not ask for TLS.
@@ -104,7 +102,6 @@ class NexaClient extends EventEmitter {
         apiKey,
       }),
     };
-    warnUnused(address, options, this.#settings);
   }
 
   // Life
@@ -130,11 +127,10 @@ class NexaClient extends EventEmitter {
    * the client again.
    */
   async disconnect(options = none) {
-    // `process.on('SIGTERM', db.close.bind(db))` passes the name of the signal.
-    if (typeof options === 'object') checkOptions(options, noOptions, ['graceMS']);
-    if (typeof options !== 'string') {
-      if (options !== false) warnUnlessObject('disconnect', options);
-      warnSurplus('NexaClient.disconnect', arguments, 1);
+    // `process.on('SIGTERM', db.close.bind(db))` passes the signal, and MongoDB's `close(false)` is the default.
+    if (!(typeof options === 'string' && options.startsWith('SIG'))) {
+      if (options !== false) checkOptions(options, noOptions, ['graceMS']);
+      refuseSurplus('NexaClient.disconnect', arguments, 1);
     }
     const { graceMS = 2_000 } = options;
     await Promise.all([...this.#streams].map((stream) => stream.close()));
@@ -196,12 +192,12 @@ class NexaClient extends EventEmitter {
 
   /**
    * Stores a new document; if it has an `_id`, that is its key.
-   * @returns {Promise<object>} the stored document with `id`
+   * @returns {Promise<object>} the stored document; see `withKeyAsID`
    */
   create(collection, data, options = none) {
     return this.#write('create', Type.CREATE, collection, options, [], (writer) => {
       writer.data(checkMap(data, 'A document'));
-    }, asDocument);
+    }, asCreated);
   }
 
   /** The document with this key, or null. */
@@ -282,17 +278,13 @@ class NexaClient extends EventEmitter {
    * batch that is not atomic fails
    */
   batchWrite(collection, items, options = none) {
-    if (Array.isArray(collection)) {
-      warnUnlessObject('batchWrite', items);
-      warnSurplus('NexaClient.batchWrite', arguments, 2);
-      return this.batchWrite(undefined, collection, { operations: true, ...items });
-    }
-    if (options?.ordered === false && options.atomic !== false) {
-      warnIgnored('ordered: false', 'insertMany, batchWrite without atomic: false, and transactions write all or nothing');
-    }
+    if (Array.isArray(collection)) return this.#writeOperations(...arguments);
     const known = ['operations', 'atomic', 'ordered'];
     return this.#write('batchWrite', Type.BATCH_WRITE, collection, options, known, (writer, operation) => {
       if (!Array.isArray(items)) throw new ValidationError('A batch must be an array');
+      if (options.ordered === false && options.atomic !== false) {
+        throw inapplicable('ordered', 'batchWrite', 'an atomic batch writes all or nothing; add atomic: false');
+      }
       if (options.operations) {
         const operations = items.map((item) => toOperation(item, options.ignoreUndefined === true));
         operation.hasGuards = operations.some(({ filters }) => filters !== undefined);
@@ -303,6 +295,11 @@ class NexaClient extends EventEmitter {
       }
       writer.atomic(options.atomic).ordered(options.ordered);
     }).then(checkBatch);
+  }
+
+  async #writeOperations(operations, options = none) {
+    refuseSurplus('NexaClient.batchWrite', arguments, 2);
+    return await this.batchWrite(undefined, operations, { operations: true, ...checkObject(options) });
   }
 
   /**
@@ -360,8 +357,9 @@ class NexaClient extends EventEmitter {
   async transaction(body, options = none) {
     if (typeof body !== 'function') throw new ValidationError('A transaction must be a function');
     checkOptions(options, noOptions, TRANSACTION_OPTIONS);
-    checkReadPreference(options.readPreference);
-    if (options.readOnly) warnOptions('transaction', options, ['w', 'wtimeoutMS', 'durability'], 'it is read-only');
+    checkConcerns(options);
+    if (options.readOnly) refuseOptions('transaction', options, ['w', 'wtimeoutMS', 'durability'], 'it is read-only');
+    else if (options.readPreference !== 'primary') refuseOptions('transaction', options, ['readPreference'], 'it is not readOnly');
     if (options.signal !== undefined && options.signal !== null) checkSignal(options.signal);
     const commit = (number, isWrite) => {
       const writer = this.#writer.start();
@@ -480,9 +478,8 @@ class NexaClient extends EventEmitter {
     return this.#writeDatabase('dropDatabase', Type.DROP_DATABASE, database, options);
   }
 
-  #writeDatabase(name, type, database, options) {
-    warnUnlessObject(name, options);
-    if (options?.database !== database) warnOptions(name, options, ['database'], 'the first argument replaces it');
+  async #writeDatabase(name, type, database, options) {
+    if (checkObject(options).database !== database) refuseOptions(name, options, ['database'], 'its first argument names it');
     return this.#write(name, type, undefined, { ...options, database }, [], () => {
       checkName(database, 'database');
     });
@@ -564,7 +561,6 @@ class NexaClient extends EventEmitter {
    * @returns {Promise<object>} the index as in `listIndexes`
    */
   createIndex(collection, keys, options = none) {
-    warnUnlessObject('createIndex', options);
     return this.#indexes.create(collection, keys, options);
   }
 
@@ -583,7 +579,6 @@ class NexaClient extends EventEmitter {
 
   /** The plan of a query, and how many documents it examined. */
   explain(collection, filters = none, options = none) {
-    warnUnlessObject('explain', options);
     return this.#indexes.explain(collection, filters, options);
   }
 
@@ -818,7 +813,7 @@ class NexaClient extends EventEmitter {
       if (this.#attempt !== null) return this.#statement(writer, operation, options);
       const concern = options.readConcern ?? this.options.readConcern;
       if (concern !== undefined && !STRICT.has(type)) writer.text('read_concern', concern);
-      checkReadPreference(options.readPreference);
+      checkConcerns(options);
       operation.readPreference = options.readPreference ?? this.options.readPreference;
       operation.maxStalenessMS = (options.maxStalenessSeconds ?? this.options.maxStalenessSeconds) * 1000;
       return this.#finish(writer, operation, options);
@@ -870,6 +865,7 @@ class NexaClient extends EventEmitter {
   }
 
   #finishWrite(writer, operation, options) {
+    checkConcerns(options);
     const { durability = this.options.durability, w = this.options.w, wtimeoutMS = this.options.wtimeoutMS } = options;
     writer.value('durability', durability).value('w', w ?? undefined);
     if (wtimeoutMS > 0) writer.value('wtimeout_ms', wtimeoutMS);
@@ -899,20 +895,23 @@ class NexaClient extends EventEmitter {
       writer.text('collection', collection === this.#lastName ? collection : this.#lastName = checkName(collection));
     } else if (!WITHOUT_COLLECTION.has(type)) checkName(collection);
     if (options.database === undefined) return;
-    if (WITHOUT_DATABASE.has(type)) warnIgnored('The option database', 'this call concerns the whole node');
+    if (WITHOUT_DATABASE.has(type)) throw inapplicable('database', 'This call', 'it concerns the whole node');
     writer.text('database', checkName(options.database, 'database'));
   }
 }
 
 limitArguments(NexaClient, {
-  1: `connect ping listDatabases listCollections databaseStats status listOperations slowQueries collectionLoad compact
-      listUsers listConsumers db`,
-  2: `transaction createCollection alterCollection describeCollection dropCollection collectionStats createDatabase dropDatabase
-      killOperation listIndexes alterUser deleteUser collection watch bulk createConsumer dropConsumer listChannels`,
-  3: `create get getMany delete query count batchWrite vectorSearch vectorSearchMany explainVectorSearch textSearch
-      explainTextSearch renameCollection createIndex alterIndex dropIndex explain createUser changePassword find aggregate
-      materialize channel dropChannel`,
-  4: 'update hybridSearch explainHybridSearch',
+  throwing: { 1: 'db', 2: 'collection watch bulk', 3: 'find aggregate' },
+  rejecting: {
+    1: `connect ping listDatabases listCollections databaseStats status listOperations slowQueries collectionLoad compact
+        listUsers listConsumers`,
+    2: `transaction createCollection alterCollection describeCollection dropCollection collectionStats createDatabase
+        dropDatabase killOperation listIndexes alterUser deleteUser createConsumer dropConsumer listChannels`,
+    3: `create get getMany delete query count batchWrite vectorSearch vectorSearchMany explainVectorSearch textSearch
+        explainTextSearch renameCollection createIndex alterIndex dropIndex explain createUser changePassword materialize
+        channel dropChannel`,
+    4: 'update hybridSearch explainHybridSearch',
+  },
 });
 Transaction.refuseOthers(NexaClient);
 
@@ -956,6 +955,10 @@ function checkSignal(signal) {
 function asDocument(answer) {
   if (answer === null || typeof answer !== 'object' || (answer._id ?? null) === null) throw new TypeError('it is not a document');
   return answer;
+}
+
+function asCreated(answer) {
+  return withKeyAsID(asDocument(answer));
 }
 
 function asResumeToken(answer) {

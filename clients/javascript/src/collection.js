@@ -11,11 +11,10 @@ const { checkName, checkKey, checkText } = require('./names');
 const { checkFilter, checkTarget, checkUpdate, updatesOf, replacementOf, requestKeyOf } = require('./filter');
 const { readOptions, writeOptions, checkOptions, checkObject } = require('./request');
 const { ValidationError } = require('./errors');
-const { limitArguments, warnOptions, warnUnlessObject } = require('./ignored');
+const { inapplicable, limitArguments, refuseOptions } = require('./arguments');
 const { toWrite, writeEach } = require('./bulkwrite');
 const { changeEach } = require('./changeeach');
 
-const BY_KEY = 'the _id selects the document';
 const RESULT_OPTIONS = ['returnDocument', 'projection'];
 const NO_DOCUMENT = 'it returns no document, unlike the findOneAnd methods';
 
@@ -46,15 +45,14 @@ class Collection {
     // Otherwise the undefined condition would be omitted, and the result would be any document.
     if (filter !== null && Object.hasOwn(filter, '_id') && filter._id === undefined) checkKey(undefined, '_id');
     checkOptions(options, readOptions, ['sort', 'projection', 'hint', 'collation', 'skip', 'limit', 'withRevision']);
-    const { sort, projection, hint, collation, ...common } = options;
+    const { sort, projection, hint, collation, skip, limit, ...common } = options;
+    if (limit !== 1) refuseOptions('findOne', options, ['limit'], 'it returns one document');
     const key = requestKeyOf(filter, options);
-    if (key !== undefined && projection === undefined && collation === undefined && hint === undefined) {
+    if (key !== undefined && (sort ?? projection ?? hint ?? collation ?? skip ?? null) === null) {
       checkFilter(filter);
-      if (sort !== undefined) warnOptions('findOne', options, ['sort'], BY_KEY);
       return this.#client.get(this.name, key, this.#with(common));
     }
-    if (options.limit !== 1) warnOptions('findOne', options, ['limit'], 'it returns one document');
-    const all = this.#with({ ...common, sort, projection, hint, collation, limit: 1 });
+    const all = this.#with({ ...common, sort, projection, hint, collation, skip, limit: 1 });
     const [document] = await this.#client.query(this.name, filter, all);
     return document ?? null;
   }
@@ -84,8 +82,7 @@ class Collection {
 
   /** All pages in order, starting with the first or after `token`. */
   async *pages(filter = {}, options = {}) {
-    warnUnlessObject('pages', options);
-    let { token } = options;
+    let { token } = checkObject(options);
     do {
       const page = await this.page(filter, { ...options, token });
       if (page.documents.length > 0) yield page;
@@ -134,10 +131,11 @@ class Collection {
     return { insertedId: stored._id };
   }
 
-  /** Stores all documents or none. */
+  /** Stores all documents or none; with `ordered: false`, each one that can be stored. */
   async insertMany(documents, options = {}) {
     checkOptions(options, writeOptions, ['ordered']);
-    const { ids, count } = await this.#client.batchWrite(this.name, documents, this.#with({ ...options, atomic: true }));
+    const all = this.#with({ ...options, atomic: options.ordered !== false });
+    const { ids, count } = await this.#client.batchWrite(this.name, documents, all);
     return { insertedIds: ids, insertedCount: count };
   }
 
@@ -149,12 +147,12 @@ class Collection {
     if (key !== undefined && 'ifMatch' in checkObject(options) && !options.upsert && options.collation === undefined) {
       // Only a request by key takes a revision. It writes even if nothing changes.
       const { sort, upsert, hint, collation, anyOrder, ...common } = options;
-      warnOptions('updateOne', options, ['sort', 'hint', 'anyOrder'], BY_KEY);
+      refuseOptions('updateOne', options, ['sort', 'hint', 'anyOrder'], 'it has ifMatch');
       const count = await this.#client.update(this.name, key, updates, this.#with(common)) === null ? 0 : 1;
       return withModified({ matchedCount: count, upsertedId: null }, count);
     }
     if (key !== undefined) checkKey(key, '_id');
-    warnOptions('updateOne', options, RESULT_OPTIONS, NO_DOCUMENT);
+    refuseOptions('updateOne', options, RESULT_OPTIONS, NO_DOCUMENT);
     return resultOf(await this.#byFilter.changeOne('updateOne', this.name, filter, { updates }, this.#with(options)));
   }
 
@@ -169,29 +167,24 @@ class Collection {
   async replaceOne(filter, document, options = {}) {
     filter = checkTarget(filter, 'replaceOne', options);
     const change = { data: replacementOf(document, 'replaceOne') };
-    warnOptions('replaceOne', options, RESULT_OPTIONS, NO_DOCUMENT);
+    refuseOptions('replaceOne', options, RESULT_OPTIONS, NO_DOCUMENT);
     return resultOf(await this.#byFilter.changeOne('replaceOne', this.name, filter, change, this.#with(options)));
   }
 
   async deleteOne(filter, options = {}) {
     filter = checkTarget(filter, 'deleteOne', options);
     const key = requestKeyOf(filter, options);
-    if (key !== undefined && options.collation === undefined) {
-      const { sort, hint, collation, anyOrder, ...common } = checkObject(options);
-      if (sort !== undefined || hint !== undefined || anyOrder !== undefined) {
-        warnOptions('deleteOne', options, ['sort', 'hint', 'anyOrder'], BY_KEY);
-      }
+    const { sort, hint, collation, anyOrder, ...common } = checkObject(options);
+    if (key !== undefined && (sort ?? hint ?? collation ?? anyOrder ?? null) === null) {
       return { deletedCount: await this.#client.delete(this.name, key, this.#with(common)) ? 1 : 0 };
     }
-    warnOptions('deleteOne', options, RESULT_OPTIONS, NO_DOCUMENT);
+    refuseOptions('deleteOne', options, RESULT_OPTIONS, NO_DOCUMENT);
     const { deleted } = await this.#byFilter.changeOne('deleteOne', this.name, filter, null, this.#with(options));
     return { deletedCount: deleted };
   }
 
-  /** Without arguments, it deletes all documents; a filter that is undefined is an error. */
-  async deleteMany(...given) {
-    const [target, options = {}] = given.length === 0 ? [{}] : given;
-    const filter = checkTarget(target, 'deleteMany', options);
+  async deleteMany(filter, options = {}) {
+    filter = checkTarget(filter, 'deleteMany', options);
     const { matched } = await this.#byFilter.changeAll('deleteMany', this.name, filter, null, this.#with(options));
     return { deletedCount: matched };
   }
@@ -223,8 +216,8 @@ class Collection {
    */
   async bulkWrite(operations, options = {}) {
     checkOptions(options, writeOptions, ['ordered', 'byFilter']);
-    const { ordered = true, byFilter: _, ...common } = this.#with(options);
-    warnOptions('bulkWrite', options, ['byFilter'], 'every operation selects by its filter');
+    const { ordered = true, byFilter = true, ...common } = this.#with(options);
+    if (byFilter !== true) throw inapplicable('byFilter', 'bulkWrite', 'every operation selects by its filter');
     const writes = operations.map((operation) => toWrite(operation, options));
     return writeEach(this.#client, this.#byFilter, this.name, writes, ordered, common);
   }
@@ -358,11 +351,14 @@ class Collection {
 }
 
 limitArguments(Collection, {
-  1: 'estimatedDocumentCount watch bulk listChannels listIndexes dropIndexes describe alter drop stats',
-  2: `find findOne countDocuments page pages vectorSearch vectorSearchMany explainVectorSearch textSearch explainTextSearch
-      insertOne insertMany deleteOne deleteMany findOneAndDelete bulkWrite createIndex createIndexes indexExists alterIndex
-      dropIndex explain aggregate materialize rename channel dropChannel`,
-  3: 'distinct hybridSearch explainHybridSearch updateOne updateMany replaceOne findOneAndUpdate findOneAndReplace',
+  throwing: { 1: 'watch bulk', 2: 'find pages aggregate' },
+  rejecting: {
+    1: 'estimatedDocumentCount listChannels listIndexes dropIndexes describe alter drop stats',
+    2: `findOne countDocuments page vectorSearch vectorSearchMany explainVectorSearch textSearch explainTextSearch
+        insertOne insertMany deleteOne deleteMany findOneAndDelete bulkWrite createIndex createIndexes indexExists alterIndex
+        dropIndex explain materialize rename channel dropChannel`,
+    3: 'distinct hybridSearch explainHybridSearch updateOne updateMany replaceOne findOneAndUpdate findOneAndReplace',
+  },
 });
 
 /** The result of changing one document. */

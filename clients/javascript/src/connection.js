@@ -195,7 +195,7 @@ class Connection {
     this.frameByteCount = end - start;
     let value;
     try {
-      value = this.read(flags, buffer, start + prefix, end);
+      value = this.read(flags, buffer, start + prefix, end, type === Type.SUCCESS && receiver.type === Type.CREATE);
     } catch (error) {
       if (!(error instanceof NexaError)) throw error;
       // More frames of the stream may follow, but the result would be incomplete.
@@ -238,6 +238,9 @@ class Connection {
     this.info = info;
     this.features = new Set(Array.isArray(info.features) ? info.features : []);
     if (!this.features.has('request_id')) throw new ProtocolError(`${this.address} is too old: it does not support request ids`);
+    if (this.settings.verbatim && !this.features.has('verbatim')) {
+      throw new ProtocolError(`${this.address} is too old: it does not support verbatim`);
+    }
     if (Number.isSafeInteger(info.max_frame) && info.max_frame >= 1024) this.maxFrame = this.reader.maxFrame = info.max_frame;
     this.hasToken = this.features.has('token');
     this.hasOperationID = this.features.has('op_id');
@@ -250,13 +253,13 @@ class Connection {
     this.settleOpening?.();
   }
 
-  read(flags, buffer, start, end) {
-    if ((flags & Flag.COMPRESSED) === 0) return this.decoder.decode(buffer, start, end);
+  read(flags, buffer, start, end, isCreated = false) {
+    if ((flags & Flag.COMPRESSED) === 0) return this.decoder.decode(buffer, start, end, isCreated);
     const rawLength = buffer.readUInt32BE(start - 4);
     if (rawLength > this.maxFrame) {
       throw new ProtocolError(`${this.address} announced ${rawLength} uncompressed bytes for a compressed frame`);
     }
-    return this.decoder.decode(decompress(buffer, start, end, rawLength));
+    return this.decoder.decode(decompress(buffer, start, end, rawLength), 0, rawLength, isCreated);
   }
 
   // Sending

@@ -12,7 +12,7 @@
  */
 
 const { CancelledError, ValidationError } = require('./errors');
-const { limitArguments } = require('./ignored');
+const { limitArguments } = require('./arguments');
 const { withDirection } = require('./sort');
 const { none, noOptions, checkOptions } = require('./request');
 
@@ -292,9 +292,8 @@ class Cursor {
 }
 
 limitArguments(Cursor, {
-  0: 'next hasNext close',
-  1: 'hint limit skip project collation batchSize map forEach toArray',
-  2: 'sort',
+  throwing: { 1: 'hint limit skip project collation batchSize map', 2: 'sort' },
+  rejecting: { 0: 'next hasNext close', 1: 'forEach toArray' },
 });
 
 if (Symbol.asyncDispose) {

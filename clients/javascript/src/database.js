@@ -4,7 +4,7 @@
 
 const { Cursor } = require('./cursor');
 const { ValidationError } = require('./errors');
-const { limitArguments } = require('./ignored');
+const { limitArguments } = require('./arguments');
 const { checkMap, checkName } = require('./names');
 const { none, readOptions, checkObject, checkOptions } = require('./request');
 
@@ -98,9 +98,8 @@ class Db {
 }
 
 limitArguments(Db, {
-  1: 'collections dropDatabase stats watch',
-  2: 'collection listCollections createCollection dropCollection',
-  3: 'renameCollection',
+  throwing: { 1: 'watch', 2: 'collection listCollections' },
+  rejecting: { 1: 'collections dropDatabase stats', 2: 'createCollection dropCollection', 3: 'renameCollection' },
 });
 
 module.exports = { Db };

@@ -12,6 +12,7 @@
 const { types } = require('node:util');
 const { encode, decode } = require('./msgpack');
 const { isContainer } = require('./msgpack/encoder');
+const { ownValue } = require('./msgpack/typed');
 const { DEPTH_MAX } = require('./msgpack/values');
 const { ValidationError } = require('./errors');
 const { checkMap, isBasicKey, isKey } = require('./names');
@@ -126,7 +127,9 @@ function hasPlainPrototype(value) {
 /** The key if the filter is `{_id: key}` without other conditions. */
 function keyOf(filter) {
   const names = Object.keys(filter ?? {});
-  return names.length === 1 && names[0] === '_id' && isKey(filter._id) ? filter._id : undefined;
+  if (names.length !== 1 || names[0] !== '_id') return undefined;
+  const key = ownValue(filter._id);
+  return isKey(key) ? key : undefined;
 }
 
 /**

@@ -16,7 +16,7 @@ const { parseAddress } = require('./address');
 const { encode, decode, Extension, Timestamp, bigintsAsText } = require('./msgpack');
 const { Decimal128, ObjectId, UUID } = require('./msgpack/typed');
 const { fromBytes } = require('./vector');
-const { limited } = require('./ignored');
+const { limited } = require('./arguments');
 const { errorFromAnswer, ...errors } = require('./errors');
 
 module.exports = Object.assign(NexaClient, {

@@ -4,7 +4,8 @@
 
 const { UnknownOutcomeError, ValidationError } = require('./errors');
 const { checkMap, checkText } = require('./names');
-const { warnOptions } = require('./ignored');
+const { refuseOptions } = require('./arguments');
+const { checkObject } = require('./request');
 const { toSort } = require('./sort');
 const { Type } = require('./wire/protocol');
 
@@ -40,25 +41,11 @@ class Indexes {
    * `timeoutMS` of the call, which is an error, and with `wait: false`, which returns the `state` 'building'.
    * @returns {Promise<object>} the index as in `list`
    */
-  async create(
-    collection,
-    keys,
-    {
-      name,
-      unique,
-      sparse,
-      filters,
-      partialFilterExpression,
-      expireAfterSeconds,
-      vector,
-      text,
-      collation,
-      wait = true,
-      ...options
-    },
-  ) {
-    if (filters) warnOptions('createIndex', { partialFilterExpression }, ['partialFilterExpression'], 'filters replaces it');
-    filters ??= partialFilterExpression;
+  async create(collection, keys, given) {
+    const { name, unique, sparse, expireAfterSeconds, vector, text, collation, wait = true, ...rest } = checkObject(given);
+    const { filters: ownFilters, partialFilterExpression, ...options } = rest;
+    if (ownFilters) refuseOptions('createIndex', { partialFilterExpression }, ['partialFilterExpression'], 'it has filters');
+    const filters = ownFilters ?? partialFilterExpression;
     if (typeof keys !== 'string' && !Array.isArray(keys)) checkMap(keys, 'The keys of an index');
     if (filters !== undefined) checkMap(filters, 'The filter of an index');
     if (vector !== undefined && typeof vector !== 'boolean') checkMap(vector, 'The vector of an index');
@@ -99,7 +86,8 @@ class Indexes {
   }
 
   /** Runs a query and returns its plan and cost instead of the documents. */
-  explain(collection, filter, { sort, projection, limit, skip, hint, collation, ...options }) {
+  async explain(collection, filter, given) {
+    const { sort, projection, limit, skip, hint, collation, ...options } = checkObject(given);
     const known = ['sort', 'projection', 'limit', 'skip', 'hint', 'collation'];
     return this.#read('explain', Type.EXPLAIN, collection, options, known, (writer) => {
       writer.filters(filter).sort(toSort(sort)).projection(projection);

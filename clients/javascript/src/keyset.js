@@ -6,7 +6,7 @@
  */
 
 const { types } = require('node:util');
-const { ObjectId, UUID } = require('./msgpack/typed');
+const { ObjectId, UUID, ownValue } = require('./msgpack/typed');
 
 /** Stands for the key of a document that is only known once it is encoded. */
 const UNKNOWN = Symbol('unknown key');
@@ -19,7 +19,7 @@ class KeySet {
   add(operation) {
     const { op, key, document_id, _id, id, data, document } = operation;
     this.#addKey(key ?? document_id ?? _id ?? id);
-    if (op === 'create' || op === 'put') this.#addKey(keyOfDocument(data ?? document));
+    if (op === 'create' || op === 'put') this.#addKey(ownValue(keyOfDocument(data ?? document)));
   }
 
   /** @param {KeySet} other @returns {boolean} */
@@ -40,10 +40,7 @@ class KeySet {
 
 function keyOfDocument(document) {
   if (typeof document?.toJSON === 'function') return UNKNOWN;
-  if (types.isMap(document)) return document.get('_id') ?? document.get('id');
-  // The encoder omits an `_id` that is inherited, so `id` may be the key despite it.
-  if (document?._id !== undefined && !Object.prototype.propertyIsEnumerable.call(document, '_id')) return UNKNOWN;
-  return document?._id ?? document?.id;
+  return types.isMap(document) ? document.get('_id') : document?._id;
 }
 
 module.exports = { KeySet };

@@ -9,17 +9,17 @@
  */
 
 const { types } = require('node:util');
-const { Decimal128, ObjectId, UUID } = require('./msgpack/typed');
-const { Extension, Timestamp } = require('./msgpack/values');
+const { Decimal128, ObjectId, UUID, ownValue } = require('./msgpack/typed');
+const { Extension, TYPE } = require('./msgpack/values');
+const { Timestamp } = require('./msgpack/timestamp');
+const { isBSON } = require('./msgpack/bson');
 const { isContainer } = require('./msgpack/encoder');
 const { ValidationError, TooLargeError } = require('./errors');
 
 const KEY_BYTES_MAX = 1024;
 /** In key order, lesser strings precede the numbers. */
 const FIRST_STRING_AFTER_NUMBERS = '\0\u0080';
-/** The extension type of binary data with a BSON subtype in its first byte. */
-const SUBTYPED_BINARY = 100;
-const isSubtyped = (value) => value instanceof Extension && value.type === SUBTYPED_BINARY;
+const isSubtyped = (value) => value instanceof Extension && value.type === TYPE.subtypedBinary;
 /** In key order. */
 const KEY_TYPES = [
   { least: -Infinity, has: (key) => typeof key === 'number' || typeof key === 'bigint' || key instanceof Decimal128 },
@@ -27,10 +27,10 @@ const KEY_TYPES = [
   { least: {}, has: isObject },
   { least: Buffer.alloc(0), has: types.isUint8Array },
   { least: false, has: (key) => typeof key === 'boolean' },
-  { least: new Timestamp(-(2n ** 63n)), has: (key) => types.isDate(key) || key instanceof Timestamp },
+  { least: new Timestamp(-(2n ** 63n)), has: types.isDate },
   { least: new UUID(Buffer.alloc(16)), has: (key) => key instanceof UUID },
   { least: new ObjectId(Buffer.alloc(12)), has: (key) => key instanceof ObjectId },
-  { least: new Extension(SUBTYPED_BINARY, Buffer.alloc(1)), has: isSubtyped },
+  { least: new Extension(TYPE.subtypedBinary, Buffer.alloc(1)), has: isSubtyped },
 ];
 const KEY_TYPE_NAMES = 'a string, a number (a BigInt for an integer beyond 2^53 - 1), binary data, a boolean, a date, a UUID, ' +
   'an ObjectId or {_id: object}';
@@ -62,7 +62,7 @@ function isKey(value) {
   if (typeof value === 'number') return Number.isInteger(value) ? value < -(2 ** 63) || value > 2 ** 64 : !Number.isNaN(value);
   if (isObject(value)) return namesOf(value).every((name) => !String(name).startsWith('$') || REFERENCE_FIELDS.has(name));
   if (value instanceof Decimal128) return String(value) !== 'NaN';
-  return types.isUint8Array(value) || types.isDate(value) || value instanceof Timestamp || isSubtyped(value);
+  return types.isUint8Array(value) || types.isDate(value) || isSubtyped(value);
 }
 
 /** Whether the value is encoded as a map of its own fields. */
@@ -74,7 +74,8 @@ function isObject(value) {
 const namesOf = (object) => (types.isMap(object) ? [...object.keys()] : Object.keys(object));
 
 /** Conditions for the keys after `key`, in key order. There is one for each type, because a comparison matches only its own. */
-function rangesAfter(key) {
+function rangesAfter(given) {
+  const key = ownValue(given);
   const from = (start) => KEY_TYPES.slice(start).map(({ least }) => ({ $gte: least }));
   const isLowString = typeof key === 'string' && key < FIRST_STRING_AFTER_NUMBERS;
   if (isLowString) return [{ $gt: key, $lt: FIRST_STRING_AFTER_NUMBERS }, ...from(0)];
@@ -87,6 +88,7 @@ function rangesAfter(key) {
  * @param {unknown} key @param {string} field the name of the argument
  */
 function checkKey(key, field = 'key') {
+  key = ownValue(key);
   if (isObject(key)) {
     const names = namesOf(key);
     if (names.length !== 1 || names[0] !== '_id') {
@@ -94,7 +96,7 @@ function checkKey(key, field = 'key') {
         details: { field },
       });
     }
-    key = types.isMap(key) ? key.get('_id') : key._id;
+    key = ownValue(types.isMap(key) ? key.get('_id') : key._id);
   }
   if (isMissing(key)) throw missing(field, key);
   if (!isKey(key)) {
@@ -119,7 +121,7 @@ function checkText(text, field) {
 function checkMap(value, what) {
   if (
     value === null || typeof value !== 'object' || Array.isArray(value) || ArrayBuffer.isView(value) || types.isDate(value) ||
-    types.isRegExp(value) || value instanceof Extension
+    types.isRegExp(value) || value instanceof Extension || isBSON(value)
   ) {
     throw new ValidationError(`${what} must be a map: ${show(value)}`);
   }
@@ -134,6 +136,7 @@ function missing(field, value) {
 
 function show(value) {
   if (typeof value === 'string') return `'${value.slice(0, 60)}'`;
+  if (isBSON(value)) return value._bsontype;
   return value === null ? 'null' : Array.isArray(value) ? 'an array' : typeof value;
 }
 

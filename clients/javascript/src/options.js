@@ -2,8 +2,7 @@
 
 /** The options of a client with their names, valid values and defaults. They are the same in all clients. */
 
-const { ConfigurationError } = require('./errors');
-const { warnIgnored } = require('./ignored');
+const { ConfigurationError, ValidationError } = require('./errors');
 const { suggestion } = require('./spelling');
 
 const TIME_MAX = 2_147_483_647;
@@ -32,6 +31,7 @@ const addressOptions = {
   w: { kind: 'w' },
   wtimeoutMS: time,
   readConcern: oneOf('local', 'committed', 'linearizable'),
+  verbatim: flag,
   compress: oneOf('lz4', 'none'),
   appName: text,
   tls: flag,
@@ -72,6 +72,7 @@ const defaults = Object.freeze({
   w: undefined,
   wtimeoutMS: 0,
   readConcern: undefined,
+  verbatim: false,
   compress: 'none',
   appName: undefined,
   tls: false,
@@ -164,10 +165,17 @@ function usesTLS(options, isRequired) {
   return options.tls === true || reason !== undefined;
 }
 
-/** Warns about the read preference of a call if it is none of the modes. */
-function checkReadPreference(preference) {
-  if (preference === undefined || preference === null || READ_PREFERENCES.includes(preference)) return;
-  warnIgnored('An unknown readPreference', `any node may serve the read; use one of ${READ_PREFERENCES.join(', ')}`);
+/** Checks the options of a call that the client evaluates itself, so that the node cannot refuse them. */
+function checkConcerns({ readPreference, maxStalenessSeconds, wtimeoutMS }) {
+  if (!isUnset(readPreference) && !READ_PREFERENCES.includes(readPreference)) {
+    throw invalid('readPreference', describe(addressOptions.readPreference));
+  }
+  if (!isUnset(maxStalenessSeconds) && !isDuration(maxStalenessSeconds)) throw invalid('maxStalenessSeconds', 'a number from 0');
+  if (!isUnset(wtimeoutMS) && !isDuration(wtimeoutMS)) throw invalid('wtimeoutMS', 'a number from 0');
 }
 
-module.exports = { defaults, usesTLS, readOption, checkOptions, checkReadPreference, unknownOption };
+const isUnset = (value) => value === undefined || value === null;
+const isDuration = (value) => typeof value === 'number' && value >= 0;
+const invalid = (field, expected) => new ValidationError(`The option ${field} must be ${expected}`, { details: { field } });
+
+module.exports = { defaults, usesTLS, readOption, checkOptions, checkConcerns, unknownOption };

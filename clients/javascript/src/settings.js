@@ -7,16 +7,18 @@ const { readHost } = require('./address');
 const { encode } = require('./msgpack');
 const { DEFAULT_PORT } = require('./wire/protocol');
 const { ConfigurationError } = require('./errors');
-const { warnOptions, warnUnlessObject } = require('./ignored');
 const { unknownOption } = require('./options');
 const { TlsFiles } = require('./tlsfiles');
 const { version } = require('../package.json');
 
-/** The features requested from every node; `lz4` is added if the options contain it. */
+/** The features requested from every node; `lz4` and `verbatim` depend on the options. */
 const FEATURES = ['request_id', 'token', 'stream', 'duplicate', 'op_id', 'guard', 'traceparent', 'transactions', 'collation'];
 
 function targetsOf({ host, port, hosts }, parsed) {
-  if (hosts !== undefined) return hosts.map((one) => (typeof one === 'string' ? readHost(one) : checkTarget(one)));
+  if (hosts !== undefined) {
+    if ((host ?? port ?? null) !== null) throw new ConfigurationError('The option hosts cannot be combined with host or port');
+    return hosts.map((one) => (typeof one === 'string' ? readHost(one) : checkTarget(one)));
+  }
   if (host === undefined && port === undefined && parsed !== null) return parsed.hosts;
   return [{
     host: checkHost(host ?? parsed?.hosts[0].host ?? 'localhost'),
@@ -49,7 +51,9 @@ function checkHost(given) {
 
 /** The content of CONNECT. Only this object contains the password and the key, and it is never printed. */
 function greetingOf(options, database, { username, password, apiKey }) {
-  const features = options.compress === 'lz4' ? [...FEATURES, 'lz4'] : FEATURES;
+  const features = [...FEATURES];
+  if (options.compress === 'lz4') features.push('lz4');
+  if (options.verbatim) features.push('verbatim');
   const greeting = { client: 'nexaclient-javascript', version, dialect: 'plain', features, database };
   if (options.appName !== undefined) greeting.app_name = options.appName;
   if (apiKey !== null && apiKey !== undefined) greeting.api_key = String(apiKey);
@@ -58,6 +62,8 @@ function greetingOf(options, database, { username, password, apiKey }) {
     // Without a password, the client certificate can be the login.
     const usesCertificate = (password === null || password === undefined) && options.tlsCertFile !== undefined;
     if (!usesCertificate) greeting.password = String(password ?? '');
+  } else if (password !== null && password !== undefined) {
+    throw new ConfigurationError('The option password needs a username');
   }
   try {
     // In the handler of a socket, the error would end the process.
@@ -72,15 +78,16 @@ function tlsSettings(options) {
   return { files: new TlsFiles(options), rejectUnauthorized: !options.tlsInsecure, servername: options.tlsServerName };
 }
 
-/** Warns about arguments of the constructor that others override or make inapplicable. `settings` are the resulting ones. */
-function warnUnused(address, options, settings) {
-  const call = 'new NexaClient';
-  const given = typeof address === 'string' ? options : { ...address, ...options };
-  if (typeof address === 'string') warnOptions(call, options, ['uri'], 'the first argument replaces it');
-  else warnUnlessObject(call, address);
-  warnUnlessObject(call, options);
-  if (given?.hosts !== undefined) warnOptions(call, given, ['host', 'port'], 'hosts replaces it');
-  if (settings.greeting.username === undefined) warnOptions(call, given, ['password'], 'there is no username');
+/** The two arguments of the constructor as one object of options. */
+function mergeArguments(address, options) {
+  const isOptions = (value) => typeof value === 'object' && !Array.isArray(value);
+  if (!isOptions(options)) throw new ConfigurationError('The options of a client must be an object');
+  if (typeof address === 'string' || address instanceof URL) {
+    if ((options?.uri ?? null) !== null) throw new ConfigurationError('The option uri cannot be combined with an address');
+    return { ...options, uri: String(address) };
+  }
+  if (!isOptions(address)) throw new ConfigurationError('A client takes an address such as nexadb://host, or an object of options');
+  return { ...address, ...options };
 }
 
-module.exports = { warnUnused, targetsOf, greetingOf, tlsSettings };
+module.exports = { mergeArguments, targetsOf, greetingOf, tlsSettings };

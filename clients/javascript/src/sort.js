@@ -3,7 +3,7 @@
 /** Converts the sort orders of MongoDB's driver to those of the protocol. The node refuses what is neither. */
 
 const { types } = require('node:util');
-const { warnIgnored } = require('./ignored');
+const { inapplicable } = require('./arguments');
 
 const DIRECTIONS = new Map([['1', 1], ['asc', 1], ['ascending', 1], ['-1', -1], ['desc', -1], ['descending', -1]]);
 
@@ -35,8 +35,7 @@ function pathToPair(path) {
 function withDirection(sort, direction) {
   if (direction === undefined) return sort;
   if (typeof sort === 'string' && !sort.startsWith('-') && toDirection(direction) !== undefined) return [[sort, direction]];
-  warnIgnored('The direction of Cursor.sort', "it must be 1, -1, 'asc' or 'desc', and follow a path without the prefix '-'");
-  return sort;
+  throw inapplicable('direction', 'Cursor.sort', "it must be 1, -1, 'asc' or 'desc', and follow a path without the prefix '-'");
 }
 
 module.exports = { toSort, withDirection };

@@ -16,8 +16,8 @@ const { encode } = require('./msgpack');
 const { checkText } = require('./names');
 const { Type } = require('./wire/protocol');
 const { backOff } = require('./topology/selection');
-const { limitArguments, warnOptions } = require('./ignored');
-const { checkReadPreference } = require('./options');
+const { limitArguments, refuseOptions } = require('./arguments');
+const { checkConcerns } = require('./options');
 const { checkOptions, checkTimeout } = require('./request');
 const errors = require('./errors');
 
@@ -117,8 +117,8 @@ class ChangeStream {
    */
   constructor(client, settings, dispatcher, collection, options, onEnd, advanceConsumer, ping) {
     checkOptions(options, known, []);
-    checkReadPreference(options.readPreference);
-    if (options.resumeAfter !== undefined) warnOptions('watch', options, ['startAfter'], 'resumeAfter replaces it');
+    checkConcerns(options);
+    if (options.resumeAfter !== undefined) refuseOptions('watch', options, ['startAfter'], 'it has resumeAfter');
     this.#selection = encodeSelection(options, (options.ignoreUndefined ?? settings.ignoreUndefined) === true);
     const timeoutMS = checkTimeout(options.timeoutMS ?? settings.timeoutMS);
     const { consumer, database } = options;
@@ -459,7 +459,7 @@ function writeRequest(encoder, request, selection) {
   }
 }
 
-limitArguments(ChangeStream, { 0: 'ready next tryNext ack close' });
+limitArguments(ChangeStream, { throwing: { 0: 'tryNext' }, rejecting: { 0: 'ready next ack close' } });
 
 if (Symbol.asyncDispose) {
   ChangeStream.prototype[Symbol.asyncDispose] = function dispose() {

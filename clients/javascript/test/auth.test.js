@@ -70,7 +70,7 @@ describe('a node that asks for a log-in', () => {
     const address = new NexaClient(`nexadb://bob:pw%20of%20bob@${node.address}`);
     open.push(address);
     for (const bob of [client({ username: 'bob', password: 'pw of bob' }), client({ apiKey }), address]) {
-      assert.equal((await bob.get('c', 'k')).id, 'k');
+      assert.equal((await bob.get('c', 'k'))._id, 'k');
       await assert.rejects(bob.create('c', {}), (error) => error instanceof PermissionError && error.code === 'FORBIDDEN');
     }
     assert.deepEqual(Object.keys(await admin.listUsers()).sort(), ['ann', 'bob']);
@@ -79,11 +79,11 @@ describe('a node that asks for a log-in', () => {
     await admin.changePassword('bob', 'another');
     await assert.rejects(address.get('c', 'k'), AuthenticationError);
     const renewed = client({ username: 'bob', password: 'another' });
-    assert.equal((await renewed.get('c', 'k')).id, 'k');
+    assert.equal((await renewed.get('c', 'k'))._id, 'k');
     const altered = await admin.alterUser('bob', { role: 'read', newPassword: 'a third', newAPIKey: true });
     await assert.rejects(renewed.get('c', 'k'), AuthenticationError);
     for (const bob of [client({ username: 'bob', password: 'a third' }), client({ apiKey: altered.api_key })]) {
-      assert.equal((await bob.get('c', 'k')).id, 'k');
+      assert.equal((await bob.get('c', 'k'))._id, 'k');
       await assert.rejects(bob.create('c', {}), PermissionError);
     }
     await admin.alterUser('bob', { newAPIKey: true, apiKeyTTLSeconds: 9000, apiKeyOverlapSeconds: 1000 });
@@ -91,7 +91,7 @@ describe('a node that asks for a log-in', () => {
     const { bob, eve } = await admin.listUsers();
     assert.equal(Math.round(bob.api_key_expires_at - bob.previous_api_key_expires_at), 8000);
     assert.equal(Math.round(eve.api_key_expires_at - eve.created_at), 5000);
-    assert.equal((await client({ apiKey: altered.api_key }).get('c', 'k')).id, 'k');
+    assert.equal((await client({ apiKey: altered.api_key }).get('c', 'k'))._id, 'k');
     await admin.deleteUser('bob');
     await assert.rejects(renewed.get('c', 'k'), AuthenticationError);
   });
@@ -106,7 +106,7 @@ describe('a node that begins to ask', () => {
     try {
       await second.create('c', { _id: 'k' });
       await first.createUser('ann', 'secret', { role: 'admin' });
-      assert.equal((await second.get('c', 'k')).id, 'k');
+      assert.equal((await second.get('c', 'k'))._id, 'k');
       await assert.rejects(first.get('c', 'k'), AuthenticationError);
     } finally {
       await first.disconnect({ graceMS: 0 });

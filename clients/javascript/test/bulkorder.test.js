@@ -23,7 +23,7 @@ const HEX = '65a1b2c3d4e5f60718293a4b';
 it('a batch waits for an earlier one with the same key, however that is spelled', async () => {
   const pairs = [
     [put({ _id: 'a' }), put({ _id: 'a' })],
-    [put({ id: 'a' }), { op: 'delete', key: 'a' }],
+    [put({ _id: 'a', id: 'b' }), { op: 'delete', key: 'a' }],
     [put(new Map([['_id', 'a']])), { op: 'update', document_id: 'a', updates: {} }],
     [put(new Model()), put({ _id: 'a' })],
     [put({ _id: 7 }), put({ _id: 7n })],
@@ -43,7 +43,7 @@ it('a batch waits for an earlier one with the same key, however that is spelled'
 });
 
 it('batches with different or generated keys are in flight together', async () => {
-  for (const documents of [[{ _id: 'a' }, { _id: 'b' }], [{}, {}]]) {
+  for (const documents of [[{ _id: 'a' }, { _id: 'b' }], [{}, {}], [{ id: 'a' }, { id: 'a' }]]) {
     const { writer, sent } = held();
     for (const document of documents) await writer.put(document);
     assert.equal(sent.length, 2);

@@ -93,7 +93,7 @@ describe('an older node', () => {
   }
 
   it('that ignores pages is found out', async () => {
-    const { users } = await answering([{ _id: 'a', id: 'a' }]);
+    const { users } = await answering([{ _id: 'a' }]);
     await assert.rejects(users.page(), { message: /too old for pages/ });
   });
 });

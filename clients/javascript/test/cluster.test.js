@@ -145,7 +145,7 @@ describe('a cluster', () => {
     await db.create('gone', { _id: 'a' });
     await follower.kill();
     await db.create('gone', { _id: 'b' });
-    assert.equal((await db.get('gone', 'b')).id, 'b');
+    assert.equal((await db.get('gone', 'b'))._id, 'b');
     await follower.start();
     await cluster.settle();
     assert.equal(await db.count('gone'), 2);

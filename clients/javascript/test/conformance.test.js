@@ -166,6 +166,8 @@ async function perform(db, step, value, saved) {
     }
     case 'distinct':
       return db.collection(collection).distinct(value('field'), value('filters'));
+    case 'createVectorIndex':
+      return db.createIndex(collection, 'vector', { vector: { metric: step.metric, dimensions: step.dimensions } });
     case 'listCollections':
       return db.listCollections();
     case 'dropCollection':
@@ -349,7 +351,7 @@ describe('a hostile other side', { concurrency: 2 }, () => {
       assert.equal(result.length, take);
     } else {
       assert.ok(answered, `${op} succeeded: ${show(result)}`);
-      assert.equal(result.id, 'k');
+      assert.equal(result._id, 'k');
     }
   }
 });
@@ -366,7 +368,7 @@ it('a weak certificate is refused', async (t) => {
     });
     return await db.get('c', 'k').finally(() => Promise.all([db.disconnect(), other.stop()]));
   }
-  assert.equal((await get('new', 30_000)).id, 'k');
+  assert.equal((await get('new', 30_000))._id, 'k');
   for (const name of ['short-key', 'short-ca-key', 'sha1']) {
     await assert.rejects(get(`weak/${name}`, 1500), { code: 'SERVER_SELECTION' }, name);
   }

@@ -62,11 +62,11 @@ describe('requests', () => {
     const started = performance.now();
     await assert.rejects(db.get('c', 'slow', { timeoutMS: 60 }), { name: 'TimeoutError', code: 'TIMEOUT', outcome: 'none' });
     assert.ok(performance.now() - started < BUDGET_MS / 2);
-    for (let i = 0; i < 5; i++) assert.equal((await db.get('c', `k${i}`)).id, `k${i}`);
+    for (let i = 0; i < 5; i++) assert.equal((await db.get('c', `k${i}`))._id, `k${i}`);
     const slow = node.requests.find(({ value }) => value.key === 'slow');
     assert.deepEqual(node.requests.find(({ type }) => type === Type.CANCEL).value, { request_id: slow.id });
     ok(slow, node);
-    assert.equal((await db.get('c', 'last')).id, 'last');
+    assert.equal((await db.get('c', 'last'))._id, 'last');
     assert.equal(node.accepted, 1);
   });
 
@@ -106,7 +106,7 @@ describe('requests', () => {
     for (const request of held) ok(request, node);
     held = { push: (request) => ok(request, node) };
     assert.equal((await Promise.all(results.slice(0, 10))).length, 10);
-    assert.equal((await db.get('c', 'again')).id, 'again');
+    assert.equal((await db.get('c', 'again'))._id, 'again');
   });
 
   it('larger than the node takes are refused here, and harm nobody', async () => {
@@ -115,7 +115,7 @@ describe('requests', () => {
     await db.ping();
     const [large, small] = [db.create('c', { text: 'x'.repeat(2 << 20) }), db.get('c', 'k')];
     await assert.rejects(large, (error) => error instanceof nexaclient.TooLargeError && error.limit === 1 << 20);
-    assert.equal((await small).id, 'k');
+    assert.equal((await small)._id, 'k');
   });
 
   it('with large results wait while the node allows no more streams, and all get their result', async () => {
@@ -196,7 +196,7 @@ describe('a lost connection', () => {
   it('has a read sent again, once', async () => {
     let count = 0;
     const node = await scripted((request, self) => (++count === 1 ? self.cut() : ok(request, self)));
-    assert.equal((await client(node).get('c', 'k')).id, 'k');
+    assert.equal((await client(node).get('c', 'k'))._id, 'k');
     const other = await scripted((request, self) => self.cut());
     await assert.rejects(client(other).get('c', 'k'), { code: 'CONNECTION' });
     assert.equal(other.requests.length, 2);
@@ -238,7 +238,7 @@ describe('a lost connection', () => {
     node = new ScriptedNode(ok);
     closing(await node.start(port));
     const back = performance.now();
-    assert.equal((await waiting).id, 'k');
+    assert.equal((await waiting)._id, 'k');
     // While an operation waits, pauses are at most a quarter of a second; in an unused client they grow to five seconds.
     assert.ok(performance.now() - back < 4000, `${performance.now() - back} ms`);
   });
@@ -265,7 +265,7 @@ describe('refusals', () => {
       } else self.error(request, 'NOT_LEADER', { leader: leader.address, epoch: 2 });
     }, { role_in_cluster: 'leader' });
     const db = client(old);
-    assert.equal((await db.create('c', {})).id, 'k');
+    assert.equal((await db.create('c', {}))._id, 'k');
     assert.equal(leader.requests.length, 1);
     await db.create('c', {});
     assert.equal(old.requests.length, 1, 'the leader is remembered');
@@ -380,7 +380,7 @@ describe('several nodes', () => {
     const db = client([leader, follower]);
     await db.ping();
     await until(() => db.hosts.every(({ role }) => role !== 'unknown'));
-    assert.equal((await db.get('c', 'k', { readPreference: 'secondaryPreferred' })).id, 'k');
+    assert.equal((await db.get('c', 'k', { readPreference: 'secondaryPreferred' }))._id, 'k');
     await assert.rejects(db.get('c', 'k', { readPreference: 'secondary' }), { code: 'STALE_READ' });
   });
 
@@ -485,11 +485,11 @@ describe('the client', () => {
     await db.connect();
     const pending = db.get('c', 'k');
     await db.disconnect();
-    assert.equal((await pending).id, 'k');
+    assert.equal((await pending)._id, 'k');
     await assert.rejects(db.get('c', 'k'), { code: 'CLOSED' });
     await until(() => node.sockets.size === 0);
     await db.connect();
-    assert.equal((await db.get('c', 'k')).id, 'k');
+    assert.equal((await db.get('c', 'k'))._id, 'k');
   });
 
   it('says to tracing tools what it does, and nothing of documents', async () => {

@@ -126,7 +126,7 @@ describe('a read', () => {
     });
     const db = client(node);
     await assert.rejects(db.get('c', 'odd'), { code: 'PROTOCOL' });
-    assert.equal((await db.get('c', 'k')).id, 'k');
+    assert.equal((await db.get('c', 'k'))._id, 'k');
     assert.equal(node.accepted, 1);
   });
 

@@ -100,7 +100,7 @@ describe('a client with default options', () => {
     assert.ok(!isSettled, 'the write ended although only two nodes have it');
     await absent.start();
     const { id } = await write;
-    assert.deepEqual((await db.find('c').toArray()).map((document) => document.id), [id]);
+    assert.deepEqual((await db.find('c').toArray()).map((document) => document._id), [id]);
   });
 
   it('logs in on every node when the first user appears, and still finds the next leader', async () => {
@@ -134,7 +134,7 @@ describe('a client with default options', () => {
     const anonymous = client(node);
     await eventually(async () => assert.equal((await anonymous.status()).connections, 5));
     await anonymous.createUser('ann', 'secret', { role: 'admin' });
-    assert.equal((await db.get('c', 'k')).id, 'k');
+    assert.equal((await db.get('c', 'k'))._id, 'k');
   });
 
   it('moves a change stream away from a frozen leader before its heartbeats are missed', async () => {
@@ -193,7 +193,7 @@ describe('a client with default options', () => {
         return count++ === 0 ? self.error(request, 'CORRUPTION') : ok(request, self);
       };
     };
-    assert.equal((await client(await scripted(once(), { role_in_cluster: 'leader' })).get('c', 'k')).id, 'k');
+    assert.equal((await client(await scripted(once(), { role_in_cluster: 'leader' })).get('c', 'k'))._id, 'k');
     await assert.rejects(client(await scripted(once())).get('c', 'k'), { code: 'CORRUPTION' });
   });
 

@@ -1,17 +1,16 @@
 'use strict';
 
 /**
- * No call accepts and ignores an argument: each one changes the requests or the result, is refused,
- * or causes a warning. The calls come from the exports, and the options from types/api.d.ts, so a
- * new method fails here until it has an example.
+ * No call accepts and ignores an argument: each one changes the requests or the result, or is
+ * refused. The calls come from the exports, and the options from types/api.d.ts, so a new method
+ * fails here until it has an example.
  */
 
-const { it, beforeEach, afterEach, mock } = require('node:test');
+const { it } = require('node:test');
 const assert = require('node:assert/strict');
 const { readFileSync } = require('node:fs');
 const { inspect } = require('node:util');
 const nexaclient = require('..');
-const { emitted } = require('../src/ignored');
 const { Type } = require('../src/wire/protocol');
 const { scripted, clientOf } = require('./support/scene');
 
@@ -129,17 +128,10 @@ const SITUATIONAL = [
   [/\.bulk$/, 'flushMS', 'onError', 'ordered'],
   [/\.watch$/, 'resumeTimeoutMS', 'readPreference'],
   [/\.transaction$/, 'readPreference'],
+  [/\.bulkWrite$/, 'byFilter'],
 ];
 const TYPES = readFileSync(require.resolve('../types/api.d.ts'), 'utf8');
 const OPTIONS = new Set(['surplus', ...[...TYPES.matchAll(/(?<![$\w])(\w+)\?:/g)].map(([, name]) => name)]);
-
-let warnings;
-beforeEach(() => {
-  emitted.clear();
-  warnings = [];
-  mock.method(process, 'emitWarning', (message) => warnings.push(message));
-});
-afterEach(() => mock.restoreAll());
 
 function respond(request, node) {
   const { type, value } = request;
@@ -186,8 +178,6 @@ async function observer(className, method) {
   return async (given) => {
     const receiver = method === 'constructor' ? null : await receivers[className]();
     for (const node of nodes) node.requests.length = 0;
-    emitted.clear();
-    warnings.length = 0;
     const values = given.map((value) => (value?.node === 'the leader' ? { ...value, node: nodes[0].address } : value));
     try {
       const result = await consume(await (receiver === null ? new nexaclient[className](...values) : receiver[method](...values)));
@@ -195,7 +185,7 @@ async function observer(className, method) {
       if (className === 'ChannelWriter' && method !== 'close') await consume(receiver);
       if (className === 'Cursor') await receiver.close();
       const sent = nodes.map(({ requests }) => requests.filter(({ type }) => type !== Type.CANCEL).map(withoutIDs));
-      return { text: inspect([sent, result], { depth: null }), warnings: [...warnings] };
+      return { text: inspect([sent, result], { depth: null }) };
     } catch (error) {
       if (!(error instanceof NexaError)) throw error;
       return { error };
@@ -211,7 +201,7 @@ function withoutIDs({ type, value: { op_id: _, txn: _txn, ...fields } }) {
 function methodsOf(Class) {
   const owners = Class === NexaClient ? [] : [Class];
   for (let owner = Class.prototype; owner !== Object.prototype; owner = Object.getPrototypeOf(owner)) {
-    if (owner.constructor.name !== 'EventEmitter') owners.push(owner);
+    if (owner.constructor.name !== 'EventEmitter' && owner !== Date.prototype) owners.push(owner);
   }
   const isPrivate = Class === NexaClient || new RegExp(`class ${Class.name}\\b.*\\n  private constructor`).test(TYPES);
   const descriptors = owners.flatMap((owner) => Object.entries(Object.getOwnPropertyDescriptors(owner)));
@@ -235,7 +225,7 @@ for (const [className, method] of CALLS) {
       const implied = example === examples[1] && method === 'batchWrite' ? 'operations' : undefined;
       const filled = (options) => example.map((value) => (value === O ? options : value));
       const plain = await observe(filled({}));
-      assert.deepEqual([plain.error, plain.warnings], [undefined, []]);
+      assert.equal(plain.error, undefined);
       const variants = [-1, () => {}, { surplus: 1 }].map((surplus) => [...filled({}), surplus]);
       if (example.includes(O)) {
         const exempt = SITUATIONAL.filter(([calls]) => calls.test(call)).flat();
@@ -244,59 +234,63 @@ for (const [className, method] of CALLS) {
       }
       for (const variant of variants) {
         const seen = await observe(variant);
-        if (seen.text === plain.text && seen.warnings.length === 0) ignored.push(inspect(variant, { breakLength: Infinity }));
+        if (seen.text === plain.text) ignored.push(inspect(variant, { breakLength: Infinity }));
       }
     }
     assert.deepEqual(ignored, []);
   });
 }
 
-it('the constructor warns about an argument that another one overrides or makes inapplicable', () => {
+it('the constructor refuses an argument that another one overrides or makes inapplicable', () => {
   const uri = 'nexadb://localhost';
   const cases = [
     [[uri, {}, () => {}], /surplus argument.*callbacks/],
-    [[uri, () => {}], /last argument/],
-    [[6970], /last argument/],
+    [[uri, () => {}], /must be an object/],
+    [[6970], /takes an address/],
     [[uri, { uri }], /option uri/],
-    [[{ hosts: ['localhost'], port: 1 }], /option port/],
+    [[{ hosts: ['localhost'], port: 1 }], /hosts .* port/],
     [[{ password: 'secret' }], /option password/],
   ];
-  for (const [given, expected] of cases) {
-    emitted.clear();
-    assert.ok(new NexaClient(...given));
-    assert.match(warnings.splice(0).join('\n'), expected);
-  }
+  for (const [given, message] of cases) assert.throws(() => new NexaClient(...given), { message });
   assert.equal(new NexaClient(new URL('nexadb://localhost:7000/shop')).hosts[0].address, 'localhost:7000');
   assert.ok(new NexaClient('nexadbs://ann@localhost', { password: 'secret', tlsInsecure: true }));
-  assert.deepEqual(warnings, []);
 });
 
-it('an option that another one overrides or makes inapplicable causes one warning', async () => {
-  const db = clientOf(await scripted(respond), 60_000);
+it('an option that another one overrides or makes inapplicable is refused, and nothing is sent', async () => {
+  const node = await scripted(respond);
+  const db = clientOf(node, 60_000);
   const items = db.collection('c');
   const cases = [
-    [() => items.insertMany([{}], { ordered: false }), /ordered: false/],
+    [() => db.batchWrite('c', [{}], { ordered: false }), /cannot take ordered/],
     [() => items.createIndex('n', { filters: FILTER, partialFilterExpression: KEY }), /partialFilterExpression/],
     [() => items.bulk({ ordered: true, concurrency: 4 }), /concurrency/],
     [() => items.watch({ resumeAfter: Buffer.of(1), startAfter: [1, 1] }), /startAfter/],
-    [() => items.bulkWrite([], { byFilter: true }), /byFilter/],
-    [() => items.updateOne(FILTER, FILTER, { returnDocument: 'after' }), /returnDocument of updateOne/],
-    [() => items.findOne(FILTER, { readPreference: 'Primary' }), /unknown readPreference/],
+    [() => items.bulkWrite([], { byFilter: false }), /byFilter/],
+    [() => items.updateOne(FILTER, FILTER, { returnDocument: 'after' }), /updateOne cannot take returnDocument/],
+    [() => items.findOne(FILTER, { readPreference: 'Primary' }), /readPreference must be one of/],
+    [() => items.findOne(FILTER, { maxStalenessSeconds: 'few' }), /maxStalenessSeconds/],
+    [() => items.insertOne({}, { wtimeoutMS: -1 }), /wtimeoutMS/],
+    [() => items.findOne(FILTER, { limit: 5 }), /cannot take limit/],
+    [() => db.transaction(() => {}, { readPreference: 'secondary' }), /cannot take readPreference/],
     [() => items.find().sort('n', 'down'), /direction/],
-    [() => db.listUsers({ database: 'shop' }), /option database/],
-    [() => db.transaction(() => {}, { readOnly: true, w: 1 }), /option w of transaction/],
+    [() => db.listUsers({ database: 'shop' }), /cannot take database/],
+    [() => db.transaction(() => {}, { readOnly: true, w: 1 }), /transaction cannot take w/],
   ];
-  for (const [call, expected] of cases) {
-    await consume(await call());
-    await consume(await call());
-    assert.equal(warnings.length, 1, String(call));
-    assert.match(warnings.pop(), expected);
-  }
+  for (const [call, message] of cases) await assert.rejects(async () => call(), { code: 'VALIDATION', message }, String(call));
+  assert.equal(node.accepted, 0);
 });
 
-it('the arguments that an array or a signal passes to its callback cause no warning', async () => {
+it('a surplus argument rejects a call that returns a promise, and fails its transaction', async () => {
+  const db = clientOf(await scripted(respond), 60_000);
+  const refusal = { code: 'VALIDATION', message: /surplus argument/ };
+  await assert.rejects(db.collection('c').findOne(FILTER, {}, { projection: { password: 0 } }), refusal);
+  assert.throws(() => db.collection('c').find(FILTER, {}, { limit: 1 }), refusal);
+  const body = (tx) => assert.rejects(tx.collection('c').insertOne({}, {}, 1), refusal);
+  await assert.rejects(db.transaction(body), { code: 'TRANSACTION_ABORTED' });
+});
+
+it('the arguments that an array or a signal passes to its callback are accepted', async () => {
   assert.deepEqual([HEX, 'x'].map(ObjectId.isValid), [true, false]);
   assert.deepEqual([1, 2].map(nexaclient.encode).map(nexaclient.decode), [1, 2]);
   await new NexaClient().close('SIGTERM', 15);
-  assert.deepEqual(warnings, []);
 });

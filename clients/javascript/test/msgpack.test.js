@@ -273,7 +273,8 @@ describe('bytes, extensions, time', () => {
     const fine = from('d7ff0000000400000005');
     assert.deepEqual(fine, new Timestamp(5, 1));
     assert.equal(hex(fine), 'd7ff0000000400000005');
-    assert.deepEqual(from('c70cff000000007fffffffffffffff'), new Timestamp(2n ** 63n - 1n, 0));
+    const last = from('c70cff000000007fffffffffffffff');
+    assert.deepEqual([last instanceof Timestamp, last.seconds, last.nanoseconds], [true, 2n ** 63n - 1n, 0]);
     for (const bytes of ['d5ff0000', 'd7ffffffffff00000000', 'c70cffffffffff0000000000000000']) {
       assert.throws(() => from(bytes), ProtocolError);
     }

@@ -349,7 +349,7 @@ describe('collections', () => {
   it('live in the database that is named', async () => {
     await db.collection('things', { database: 'elsewhere' }).insertOne({ _id: 'x' });
     assert.equal(await db.get('things', 'x'), null);
-    assert.equal((await db.get('things', 'x', { database: 'elsewhere' })).id, 'x');
+    assert.equal((await db.get('things', 'x', { database: 'elsewhere' }))._id, 'x');
     assert.ok((await db.listDatabases()).includes('elsewhere'));
   });
 });

@@ -129,7 +129,8 @@ describe('a write of many documents', () => {
     assert.deepEqual(await db.collection('all').deleteMany({ n: { $lt: 4 } }), { deletedCount: 4 });
     assert.deepEqual(await db.collection('all').deleteMany({}), { deletedCount: 6 });
     await fill('all', 3);
-    assert.deepEqual(await db.collection('all').deleteMany(), { deletedCount: 3 });
+    await assert.rejects(db.collection('all').deleteMany(), { code: 'VALIDATION', message: /filter of deleteMany is missing/ });
+    assert.equal(await db.count('all'), 3);
   });
 
   it('is no failure where others remove the same documents', async () => {

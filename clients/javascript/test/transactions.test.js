@@ -188,7 +188,7 @@ describe('a transaction', () => {
       else if (request.type === Type.READ && begins === 1) self.reply(request, Type.ERROR, { code: 'TRANSACTION_ABORTED' });
       else ok(request, self);
     }, { features: ['request_id', 'transactions'] });
-    assert.equal((await clientOf(busy, BUDGET_MS).transaction((tx) => tx.get('c', 'a').catch(() => null))).id, 'a');
+    assert.equal((await clientOf(busy, BUDGET_MS).transaction((tx) => tx.get('c', 'a').catch(() => null)))._id, 'a');
     assert.equal(begins, 2);
   });
 

@@ -9,45 +9,71 @@ declare global {
 
 /** The values that a document can contain. */
 export type Value =
-  | null | boolean | number | bigint | string | Date | Uint8Array | Float32Array | Extension | Timestamp | RegExp
+  | null | boolean | number | bigint | string | Date | Uint8Array | Float32Array | Extension | BSONValue | RegExp
   | readonly Value[] | { readonly [name: string]: Value | undefined };
+
+/** A value of MongoDB's package `bson`. It is read as the equivalent of this client. */
+export interface BSONValue { readonly _bsontype: string }
 
 /** A document with unknown fields. */
 export interface AnyDocument { [name: string]: any }
 
 /** The fields that the node adds to every document. */
 export interface Stored {
-  /** The key; the same as `_id`. */
-  id: string;
   _id: string;
-  /** ISO 8601 in UTC, with microseconds. */
+  /** ISO 8601 with microseconds and the zone `Z`. */
   _created_at: string;
   _updated_at: string;
 }
 
-type ScalarKey = string | number | bigint | boolean | Date | Timestamp | Uint8Array | Decimal128 | UUID | ObjectId | Extension;
+type ScalarKey = string | number | bigint | boolean | Date | Uint8Array | Decimal128 | UUID | ObjectId | Extension | BSONValue;
 
 /** The `_id` of a document, or `{_id: value}`, which an object needs. An integer of 64 bits beyond 2^53 - 1 is a BigInt. */
 export type Key = ScalarKey | { readonly _id: ScalarKey | object };
 
-/** The type of the keys of `T`: that of its `_id`, or else `string`. */
-export type KeyOf<T> = string extends keyof T ? any : '_id' extends keyof T ? NonNullable<T['_id' & keyof T]> : string;
+declare const verbatim: unique symbol;
 
-/** The fields that the node adds, with keys of the type `K`. */
-type StoredWith<K> = Omit<Stored, 'id' | '_id'> & { id: K; _id: K };
+/** Marks the documents of a client with the option `verbatim`. It exists only in types. */
+interface Verbatim { readonly [verbatim]?: true }
 
-/** A document from the node. If it has its own field `id`, that is kept. */
-export type WithId<T> = T & Omit<StoredWith<KeyOf<T>>, keyof T>;
+/** `T` as the documents of a client whose option `verbatim` is `V`. */
+type In<V, T> = [V] extends [true] ? T & Verbatim : T;
+
+/** The type of the keys that the node generates. */
+type Generated<T> = typeof verbatim extends keyof T ? ObjectId : string;
+
+/** The type of the keys of `T`: that of its `_id`, or else that of generated keys. */
+export type KeyOf<T> = string extends keyof T ? any : '_id' extends keyof T ? NonNullable<T['_id' & keyof T]> : Generated<T>;
+
+/** The times of a document, which a verbatim client lacks. */
+type Times<T, V> = typeof verbatim extends keyof T ? {} : { _created_at: V; _updated_at: V };
+
+/** The fields that the node adds to `T`. */
+type Added<T, Time = string> = Omit<{ _id: KeyOf<T> } & Times<T, Time>, keyof T>;
+
+/** A document from the node. */
+export type WithId<T> = T & Added<T>;
+
+/** The result of `create`. Unless `T` has a field `id`, that is the key, and is not enumerable. */
+export type Created<T> = WithId<T> & Omit<{ id: KeyOf<T> }, keyof T>;
 
 /** A document with its revision for `ifMatch`. */
 export type WithRevision<T> = WithId<T> & { _rev: number };
 
-/** A new document. Its key is optional. */
-export type NewDocument<T> = Omit<T, '_id'> & { _id?: string | KeyOf<T> };
+/** A document that takes its key from the one it replaces. */
+export type Replacement<T> = Omit<T, '_id'> & { _id?: OrBSON<KeyOf<T>> } & Partial<Omit<Times<T, string | Date>, keyof T>>;
+
+/** A new document. It needs its key unless a generated one has the declared type. */
+export type NewDocument<T> = Replacement<T> & (Generated<T> extends KeyOf<T> ? unknown : { _id: OrBSON<KeyOf<T>> });
+
+/** The key of an upsert whose filter may have no `_id`. */
+type Upserted<T> = KeyOf<T> | Generated<T>;
+
+type OrBSON<V> = V | (V extends Extension ? BSONValue : never);
 
 // ------------------------------------------------------------------------------------------------------------------- filters
 
-type Scalar = null | undefined | boolean | number | bigint | string | Date | Uint8Array | Float32Array | Extension | Timestamp | RegExp;
+type Scalar = null | undefined | boolean | number | bigint | string | Date | Uint8Array | Float32Array | Extension | BSONValue | RegExp;
 
 /** The greatest depth of dotted paths that the types check; deeper paths are accepted as any text. */
 type Previous = [never, 0, 1, 2, 3];
@@ -69,12 +95,12 @@ export type PathValue<T, P extends string> =
   : never;
 
 /** A condition on a value: the value, an element if it is an array, or operators. */
-export type Condition<V> = V | (V extends readonly (infer Element)[] ? Element : never) | Pattern<V> | Operators<V>;
+export type Condition<V> = Comparable<V> | Pattern<V> | Operators<V>;
 
 /** A regular expression is a condition on text. */
 type Pattern<V> = V extends string | readonly string[] ? RegExp : never;
 
-type Comparable<V> = V extends readonly (infer Element)[] ? Element | V : V;
+type Comparable<V> = V extends readonly (infer Element)[] ? OrBSON<Element> | V : OrBSON<V>;
 
 export interface Operators<V> {
   $eq?: Comparable<V> | null;
@@ -129,7 +155,7 @@ type ElementCondition<E> = Operators<E> | (E extends Scalar ? never : Conditions
 type Conditions<T> = { [P in Path<T>]?: Condition<PathValue<T, P>> | null };
 
 /** Conditions on the fields of `T`, all of which have to be true. */
-export type Filter<T = AnyDocument> = (string extends keyof T ? { [path: string]: any } : Conditions<T> & Conditions<'_id' extends keyof T ? Omit<StoredWith<KeyOf<T>>, keyof T> : Stored>) & {
+export type Filter<T = AnyDocument> = (string extends keyof T ? { [path: string]: any } : Conditions<T> & Conditions<Added<T, string | Date>>) & {
   /** Needs a text index. */
   $text?: { $search: string };
   $and?: readonly Filter<T>[];
@@ -142,7 +168,7 @@ type NoOperators = { [name: `$${string}`]: never };
 /** Paths to elements of an array, such as `visits.$[].pages` and `visits.$[long].pages`. */
 type OfAllElements<V> = { [path: `${string}.$[${string}]${string}`]: V };
 
-type Changeable<T> = Path<Omit<T, '_id' | 'id'>>;
+type Changeable<T> = Path<Omit<T, '_id'>>;
 type ValuesAt<T> = string extends keyof T ? AnyDocument : { [P in Changeable<T>]?: PathValue<T, P> } & OfAllElements<any>;
 type At<T, V> = string extends keyof T ? { [path: string]: V } : { [P in Changeable<T>]?: V } & OfAllElements<V>;
 type ElementAt<T, P extends string> = PathValue<T, P> extends readonly (infer Element)[] ? Element : never;
@@ -177,12 +203,12 @@ export interface UpdateOperators<T = AnyDocument> {
   $arrayFilters?: readonly AnyDocument[];
 }
 
-/** New values for fields, operators, or the stages of a pipeline. */
-export type Update<T = AnyDocument> = (string extends keyof T ? AnyDocument : Partial<Omit<T, '_id' | 'id'>> & NoOperators)
+/** New values by field or dotted path, operators, or the stages of a pipeline. */
+export type Update<T = AnyDocument> = (string extends keyof T ? AnyDocument : ValuesAt<T> & NoOperators)
   | UpdateOperators<T> & (string extends keyof T ? unknown : { [P in keyof T]?: never })
   | readonly AnyDocument[];
 
-export type Fields<T = AnyDocument> = string extends keyof T ? AnyDocument : Partial<Omit<T, '_id' | 'id'>>;
+export type Fields<T = AnyDocument> = string extends keyof T ? AnyDocument : Partial<Omit<T, '_id'>>;
 
 export type Direction = 1 | -1;
 type SortName<T> = string extends keyof T ? string : Path<T> | keyof Stored;
@@ -236,6 +262,8 @@ export interface ClientOptions {
   w?: number | 'majority';
   wtimeoutMS?: number;
   readConcern?: ReadConcern;
+  /** Documents are read as they were written, without `_created_at` and `_updated_at`, and generated keys are ObjectIds. */
+  verbatim?: boolean;
   compress?: 'lz4' | 'none';
   /** A name for this application in the log of the node. */
   appName?: string;
@@ -436,6 +464,7 @@ export interface VectorSearchOptions<T = AnyDocument> extends ReadOptions {
   /** The default is 10. */
   limit?: number;
   filters?: Filter<T>;
+  /** The default is the metric of the field's index, or cosine without one. */
   metric?: VectorMetric;
   field?: string;
   /** How much of a vector index is read: a word, or the percentage from 1 to 100. The default is balanced. */
@@ -512,7 +541,7 @@ export interface Guard<T = AnyDocument> {
 
 export type BatchOperation<T = AnyDocument> = { collection?: string } & (
   | { op: 'create'; data: NewDocument<T> }
-  | { op: 'put'; data: NewDocument<T>; key?: Key; upsert?: boolean } & Guard<T>
+  | { op: 'put'; upsert?: boolean } & ({ data: NewDocument<T>; key?: Key } | { data: Replacement<T>; key: Key }) & Guard<T>
   | { op: 'update'; key: Key; updates: Update<T>; upsert?: boolean } & Guard<T>
   | { op: 'delete'; key: Key } & Guard<T>);
 
@@ -632,7 +661,10 @@ export interface HostDescription { address: string; role: string; features: stri
 
 // -------------------------------------------------------------------------------------------------------------------- client
 
-export class NexaClient {
+/** `V` is the option `verbatim`. If only the address has it, write `new NexaClient<true>(address)`. */
+export class NexaClient<V extends boolean = false> {
+  constructor(options: ClientOptions & { verbatim: V });
+  constructor(address: string, options: Omit<ClientOptions, 'uri'> & { verbatim: V });
   constructor(options?: ClientOptions);
   constructor(address: string, options?: Omit<ClientOptions, 'uri'>);
 
@@ -655,29 +687,29 @@ export class NexaClient {
   close(options?: { graceMS?: number }): Promise<void>;
   [Symbol.asyncDispose](): Promise<void>;
 
-  create<T extends object = AnyDocument>(collection: string, data: NewDocument<T>, options?: WriteOptions): Promise<WithId<T>>;
+  create<T extends object = AnyDocument>(collection: string, data: NewDocument<In<V, T>>, options?: WriteOptions): Promise<Created<In<V, T>>>;
   /** The document, or null. */
-  get<T extends object = AnyDocument>(collection: string, key: Key, options: ReadOptions & { withRevision: true }): Promise<WithRevision<T> | null>;
-  get<T extends object = AnyDocument>(collection: string, key: Key, options?: ReadOptions & { withRevision?: boolean }): Promise<WithId<T> | null>;
-  getMany<T extends object = AnyDocument>(collection: string, keys: readonly Key[], options?: ReadOptions): Promise<(WithId<T> | null)[]>;
+  get<T extends object = AnyDocument>(collection: string, key: Key, options: ReadOptions & { withRevision: true }): Promise<WithRevision<In<V, T>> | null>;
+  get<T extends object = AnyDocument>(collection: string, key: Key, options?: ReadOptions & { withRevision?: boolean }): Promise<WithId<In<V, T>> | null>;
+  getMany<T extends object = AnyDocument>(collection: string, keys: readonly Key[], options?: ReadOptions): Promise<(WithId<In<V, T>> | null)[]>;
   /** The updated document, or null if it does not exist. */
-  update<T extends object = AnyDocument>(collection: string, key: Key, updates: Update<T>, options?: UpdateOptions): Promise<WithId<T> | null>;
+  update<T extends object = AnyDocument>(collection: string, key: Key, updates: Update<T>, options?: UpdateOptions): Promise<WithId<In<V, T>> | null>;
   /** Whether the document existed. */
   delete(collection: string, key: Key, options?: WriteOptions & { ifMatch?: number }): Promise<boolean>;
-  query<T extends object = AnyDocument>(collection: string, filters?: Filter<T>, options?: QueryOptions<T>): Promise<WithId<T>[]>;
-  find<T extends object = AnyDocument>(collection: string, filters?: Filter<T>, options?: FindOptions<T>): Cursor<WithId<T>>;
-  count<T extends object = AnyDocument>(collection: string, filters?: Filter<T>, options?: ReadOptions & HintOption): Promise<number>;
-  batchWrite<T extends object = AnyDocument>(collection: string, documents: readonly NewDocument<T>[], options?: BatchOptions & { operations?: false }): Promise<BatchResult<KeyOf<T>>>;
-  batchWrite<T extends object = AnyDocument>(collection: string, operations: readonly BatchOperation<T>[], options: BatchOptions & { operations: true }): Promise<BatchResult<KeyOf<T>>>;
+  query<T extends object = AnyDocument>(collection: string, filters?: Filter<In<V, T>>, options?: QueryOptions<T>): Promise<WithId<In<V, T>>[]>;
+  find<T extends object = AnyDocument>(collection: string, filters?: Filter<In<V, T>>, options?: FindOptions<T>): Cursor<WithId<In<V, T>>>;
+  count<T extends object = AnyDocument>(collection: string, filters?: Filter<In<V, T>>, options?: ReadOptions & HintOption): Promise<number>;
+  batchWrite<T extends object = AnyDocument>(collection: string, documents: readonly NewDocument<In<V, T>>[], options?: BatchOptions & { operations?: false }): Promise<BatchResult<KeyOf<In<V, T>>>>;
+  batchWrite<T extends object = AnyDocument>(collection: string, operations: readonly BatchOperation<In<V, T>>[], options: BatchOptions & { operations: true }): Promise<BatchResult<KeyOf<In<V, T>>>>;
   batchWrite(operations: readonly BatchOperation[], options?: BatchOptions): Promise<BatchResult<any>>;
-  vectorSearch<T extends object = AnyDocument>(collection: string, vector: Vector, options?: VectorSearchOptions<T> | number): Promise<VectorHit<T>[]>;
-  vectorSearch<T extends object = AnyDocument>(collection: string, vector: null | undefined, options: VectorSearchOptions<T> & LikeOption): Promise<VectorHit<T>[]>;
+  vectorSearch<T extends object = AnyDocument>(collection: string, vector: Vector, options?: VectorSearchOptions<T> | number): Promise<VectorHit<In<V, T>>[]>;
+  vectorSearch<T extends object = AnyDocument>(collection: string, vector: null | undefined, options: VectorSearchOptions<T> & LikeOption): Promise<VectorHit<In<V, T>>[]>;
   /** Several searches in one request: the results for each vector. */
-  vectorSearchMany<T extends object = AnyDocument>(collection: string, vectors: readonly Vector[], options?: VectorSearchOptions<T>): Promise<VectorHit<T>[][]>;
+  vectorSearchMany<T extends object = AnyDocument>(collection: string, vectors: readonly Vector[], options?: VectorSearchOptions<T>): Promise<VectorHit<In<V, T>>[][]>;
   /** The documents that best match a text query, ranked by BM25. It needs a text index. */
-  textSearch<T extends object = AnyDocument>(collection: string, text: string, options?: TextSearchOptions<T>): Promise<TextHit<T>[]>;
+  textSearch<T extends object = AnyDocument>(collection: string, text: string, options?: TextSearchOptions<T>): Promise<TextHit<In<V, T>>[]>;
   /** Fuses the rankings of a text search and a vector search at one snapshot. */
-  hybridSearch<T extends object = AnyDocument>(collection: string, text: string, vector: Vector, options?: HybridSearchOptions<T>): Promise<HybridHit<T>[]>;
+  hybridSearch<T extends object = AnyDocument>(collection: string, text: string, vector: Vector, options?: HybridSearchOptions<T>): Promise<HybridHit<In<V, T>>[]>;
   explainTextSearch<T extends object = AnyDocument>(collection: string, text: string, options?: Omit<TextSearchOptions<T>, 'highlight'>): Promise<Explanation>;
   explainHybridSearch<T extends object = AnyDocument>(collection: string, text: string, vector: Vector, options?: Omit<HybridSearchOptions<T>, 'highlight'>): Promise<Explanation>;
   /** What a vector search read and compared. */
@@ -694,16 +726,16 @@ export class NexaClient {
   dropIndex(collection: string, name: string, options?: WriteOptions): Promise<AnyDocument>;
   listIndexes(collection: string, options?: ReadOptions): Promise<IndexDescription[]>;
   /** Runs the query and returns its plan and cost. */
-  explain<T extends object = AnyDocument>(collection: string, filters?: Filter<T>, options?: QueryOptions<T>): Promise<Explanation>;
+  explain<T extends object = AnyDocument>(collection: string, filters?: Filter<In<V, T>>, options?: QueryOptions<T>): Promise<Explanation>;
 
-  collection<T extends object = AnyDocument>(name: string, options?: { database?: string }): Collection<T>;
-  bulk<T extends object = AnyDocument>(collection: string, options?: BulkOptions): BulkWriter<T>;
-  channel<T extends object = AnyDocument>(collection: string, name: string, options?: ChannelOptions): Promise<ChannelWriter<T>>;
+  collection<T extends object = AnyDocument>(name: string, options?: { database?: string }): Collection<In<V, T>>;
+  bulk<T extends object = AnyDocument>(collection: string, options?: BulkOptions): BulkWriter<In<V, T>>;
+  channel<T extends object = AnyDocument>(collection: string, name: string, options?: ChannelOptions): Promise<ChannelWriter<In<V, T>>>;
   listChannels(collection: string, options?: ReadOptions): Promise<ChannelDescription[]>;
   dropChannel(collection: string, name: string, options?: WriteOptions): Promise<boolean>;
   /** A database with the methods of MongoDB's `Db`; by default that of the client. */
-  db(name?: string): Db;
-  watch<T extends object = AnyDocument>(collection?: string, options?: WatchOptions<T>): ChangeStream<T>;
+  db(name?: string): Db<V>;
+  watch<T extends object = AnyDocument>(collection?: string, options?: WatchOptions<T>): ChangeStream<In<V, T>>;
   /** Creates a named consumer unless it exists, and resolves to its position as a resume token. */
   createConsumer(name: string, options?: ConsumerOptions): Promise<Uint8Array>;
   listConsumers(options?: ReadOptions): Promise<Consumer[]>;
@@ -714,7 +746,7 @@ export class NexaClient {
    * Runs `body` in a serializable transaction, commits it exactly once, and resolves to the result of `body`. After a conflict or
    * a failover `body` runs again, so it should have no other side effects.
    */
-  transaction<R>(body: (tx: Transaction) => R | PromiseLike<R>, options?: TransactionOptions): Promise<R>;
+  transaction<R>(body: (tx: Transaction<V>) => R | PromiseLike<R>, options?: TransactionOptions): Promise<R>;
 
   listDatabases(options?: ReadOptions): Promise<string[]>;
   listCollections(options?: ReadOptions): Promise<string[]>;
@@ -779,17 +811,20 @@ export class Collection<T extends object = AnyDocument> {
   explainVectorSearch(vector: null | undefined, options: ExplainVectorSearchOptions<T> & LikeOption): Promise<AnyDocument>;
   watch(options?: WatchOptions<T>): ChangeStream<T>;
   insertOne(document: NewDocument<T>, options?: WriteOptions): Promise<{ insertedId: KeyOf<T> }>;
-  insertMany(documents: readonly NewDocument<T>[], options?: WriteOptions): Promise<{ insertedIds: KeyOf<T>[]; insertedCount: number }>;
-  updateOne(filter: Filter<T>, update: Update<T>, options?: ChangeOptions<T>): Promise<UpdateResult<KeyOf<T>>>;
-  updateMany(filter: Filter<T>, update: Update<T>, options?: ChangeManyOptions & { upsert?: boolean }): Promise<UpdateManyResult<KeyOf<T>>>;
-  replaceOne(filter: Filter<T>, document: NewDocument<T>, options?: ChangeOptions<T>): Promise<UpdateResult<KeyOf<T>>>;
+  /** Stores all documents or none; with `ordered: false`, each one that can be stored. */
+  insertMany(documents: readonly NewDocument<T>[], options?: WriteOptions & { ordered?: boolean }): Promise<{ insertedIds: KeyOf<T>[]; insertedCount: number }>;
+  updateOne(filter: Filter<T> & { _id: KeyOf<T> }, update: Update<T>, options?: ChangeOptions<T>): Promise<UpdateResult<KeyOf<T>>>;
+  updateOne(filter: Filter<T>, update: Update<T>, options?: ChangeOptions<T>): Promise<UpdateResult<Upserted<T>>>;
+  updateMany(filter: Filter<T>, update: Update<T>, options?: ChangeManyOptions & { upsert?: boolean }): Promise<UpdateManyResult<Upserted<T>>>;
+  replaceOne(filter: Filter<T> & { _id: KeyOf<T> }, document: Replacement<T>, options?: ChangeOptions<T>): Promise<UpdateResult<KeyOf<T>>>;
+  replaceOne(filter: Filter<T>, document: Replacement<T>, options?: ChangeOptions<T>): Promise<UpdateResult<Upserted<T>>>;
   deleteOne(filter: Filter<T>, options?: Omit<ChangeOptions<T>, 'upsert'>): Promise<{ deletedCount: number }>;
-  deleteMany(filter?: Filter<T>, options?: ChangeManyOptions): Promise<{ deletedCount: number }>;
+  deleteMany(filter: Filter<T>, options?: ChangeManyOptions): Promise<{ deletedCount: number }>;
   /** Changes the first matching document and returns it as it was before or is after the change; null if there is none. */
   findOneAndUpdate(filter: Filter<T>, update: Update<T>, options?: FindAndChangeOptions<T>): Promise<WithId<T> | null>;
-  findOneAndReplace(filter: Filter<T>, document: NewDocument<T>, options?: FindAndChangeOptions<T>): Promise<WithId<T> | null>;
+  findOneAndReplace(filter: Filter<T>, document: Replacement<T>, options?: FindAndChangeOptions<T>): Promise<WithId<T> | null>;
   findOneAndDelete(filter: Filter<T>, options?: Omit<FindAndChangeOptions<T>, 'upsert' | 'returnDocument'>): Promise<WithId<T> | null>;
-  bulkWrite(operations: readonly BulkWriteOperation<T>[], options?: WriteOptions & { ordered?: boolean; byFilter?: boolean }): Promise<BulkWriteResult<KeyOf<T>>>;
+  bulkWrite(operations: readonly BulkWriteOperation<T>[], options?: WriteOptions & { ordered?: boolean; byFilter?: true }): Promise<BulkWriteResult<KeyOf<T>, Upserted<T>>>;
   bulk(options?: BulkOptions): BulkWriter<T>;
   /** Opens an ingest channel, which is created if it is new, and fences its previous writer. */
   channel(name: string, options?: ChannelOptions): Promise<ChannelWriter<T>>;
@@ -829,10 +864,10 @@ export interface TransactionOptions extends Omit<WriteOptions, 'database' | 'ign
 }
 
 /** The argument of a transaction's function. It and its collections and cursors are valid until the function returns. */
-export interface Transaction
-  extends Pick<NexaClient, 'create' | 'get' | 'getMany' | 'update' | 'delete' | 'query' | 'find' | 'count' | 'aggregate' | 'explain' | 'batchWrite'> {
-  collection<T extends object = AnyDocument>(name: string, options?: { database?: string }): TransactionCollection<T>;
-  db(name?: string): { readonly databaseName: string; collection<T extends object = AnyDocument>(name: string): TransactionCollection<T> };
+export interface Transaction<V extends boolean = false>
+  extends Pick<NexaClient<V>, 'create' | 'get' | 'getMany' | 'update' | 'delete' | 'query' | 'find' | 'count' | 'aggregate' | 'explain' | 'batchWrite'> {
+  collection<T extends object = AnyDocument>(name: string, options?: { database?: string }): TransactionCollection<In<V, T>>;
+  db(name?: string): { readonly databaseName: string; collection<T extends object = AnyDocument>(name: string): TransactionCollection<In<V, T>> };
 }
 
 export type TransactionCollection<T extends object = AnyDocument> = Omit<
@@ -861,21 +896,21 @@ type DistinctValue<T, P extends string> = string extends keyof T ? any
 type Target<T> = { filter: Filter<T>; hint?: string; collation?: Collation };
 
 /** `ids` are the keys of the inserts, and `count` is the number of operations that succeeded. */
-export interface BulkWriteResult<K = string> extends BatchResult<K> {
+export interface BulkWriteResult<K = string, U = K> extends BatchResult<K> {
   insertedCount: number;
   matchedCount: number;
   modifiedCount: number;
   deletedCount: number;
   upsertedCount: number;
   /** By the index of the operation. */
-  upsertedIds: Record<number, K>;
+  upsertedIds: Record<number, U>;
 }
 
 export type BulkWriteOperation<T = AnyDocument> =
   | { insertOne: { document: NewDocument<T> } }
   | { updateOne: Target<T> & AnyOrderOption & { update: Update<T>; upsert?: boolean; sort?: Sort<T> } }
   | { updateMany: Target<T> & { update: Update<T>; upsert?: boolean } }
-  | { replaceOne: Target<T> & AnyOrderOption & { replacement: NewDocument<T>; upsert?: boolean; sort?: Sort<T> } }
+  | { replaceOne: Target<T> & AnyOrderOption & { replacement: Replacement<T>; upsert?: boolean; sort?: Sort<T> } }
   | { deleteOne: Target<T> & AnyOrderOption }
   | { deleteMany: Target<T> };
 
@@ -907,19 +942,19 @@ export class Cursor<D = AnyDocument> implements AsyncIterable<D> {
 }
 
 /** One database of a client, from `client.db(name)`. */
-export class Db {
+export class Db<V extends boolean = false> {
   private constructor();
   readonly databaseName: string;
-  collection<T extends object = AnyDocument>(name: string): Collection<T>;
+  collection<T extends object = AnyDocument>(name: string): Collection<In<V, T>>;
   collections(options?: Omit<ReadOptions, 'database'>): Promise<Collection[]>;
   listCollections(filter?: { name?: string }, options?: Omit<ReadOptions, 'database'> & { nameOnly?: true }): Cursor<{ name: string; type: 'collection' }>;
-  createCollection<T extends object = AnyDocument>(name: string, options?: Omit<ValidationOptions, 'database'>): Promise<Collection<T>>;
-  renameCollection<T extends object = AnyDocument>(name: string, to: string, options?: Omit<RenameOptions, 'database'>): Promise<Collection<T>>;
+  createCollection<T extends object = AnyDocument>(name: string, options?: Omit<ValidationOptions, 'database'>): Promise<Collection<In<V, T>>>;
+  renameCollection<T extends object = AnyDocument>(name: string, to: string, options?: Omit<RenameOptions, 'database'>): Promise<Collection<In<V, T>>>;
   /** Resolves to whether it existed, as does `dropDatabase`. */
   dropCollection(name: string, options?: Omit<WriteOptions, 'database'>): Promise<boolean>;
   dropDatabase(options?: Omit<WriteOptions, 'database'>): Promise<boolean>;
   stats(options?: Omit<ReadOptions, 'database'>): Promise<AnyDocument>;
-  watch<T extends object = AnyDocument>(options?: Omit<WatchOptions<T>, 'database'>): ChangeStream<T>;
+  watch<T extends object = AnyDocument>(options?: Omit<WatchOptions<T>, 'database'>): ChangeStream<In<V, T>>;
 }
 
 export interface BulkOptions extends Omit<WriteOptions, 'signal'> {
@@ -1150,7 +1185,7 @@ export class Decimal128 extends Extension {
 
 /** MongoDB's ObjectId, from 24 hexadecimal digits, from 12 bytes, or new. */
 export class ObjectId extends Extension {
-  constructor(value?: string | Uint8Array | ObjectId);
+  constructor(value?: string | Uint8Array | ObjectId | BSONValue);
   /** Whether the value is an ObjectId, 24 hexadecimal digits or 12 bytes. */
   static isValid(value: unknown): boolean;
   static createFromHexString(hex: string): ObjectId;
@@ -1171,8 +1206,8 @@ export class UUID extends Extension {
   toJSON(): string;
 }
 
-/** A timestamp that a `Date` cannot represent. */
-export class Timestamp {
+/** A `Date` that keeps digits below a millisecond, or a time outside the range of `Date`, until it is changed. */
+export class Timestamp extends Date {
   constructor(seconds: number | bigint, nanoseconds?: number);
   readonly seconds: number | bigint;
   readonly nanoseconds: number;

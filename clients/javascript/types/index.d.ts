@@ -2,7 +2,7 @@
 
 import * as api from './api';
 
-declare class NexaClient extends api.NexaClient {}
+declare class NexaClient<V extends boolean = false> extends api.NexaClient<V> {}
 
 declare namespace NexaClient {
   /** The class as its own property, for `const { NexaClient } = require('nexaclient')`. */
@@ -15,6 +15,9 @@ declare namespace NexaClient {
   export import WithId = api.WithId;
   export import WithRevision = api.WithRevision;
   export import NewDocument = api.NewDocument;
+  export import Replacement = api.Replacement;
+  export import Created = api.Created;
+  export import BSONValue = api.BSONValue;
   export import Path = api.Path;
   export import PathValue = api.PathValue;
   export import Condition = api.Condition;

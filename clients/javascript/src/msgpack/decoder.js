@@ -8,7 +8,8 @@
  * integers become numbers if that is exact, otherwise BigInts. A map with keys that are not strings becomes a `Map`.
  */
 
-const { Timestamp, DEPTH_MAX } = require('./values');
+const { DEPTH_MAX } = require('./values');
+const { Timestamp } = require('./timestamp');
 const { fromExtension } = require('./typed');
 const { ProtocolError } = require('../errors');
 const { KeyCache } = require('./keycache');
@@ -37,10 +38,16 @@ class Decoder {
     this.buffer = Buffer.alloc(0);
     this.position = 0;
     this.end = 0;
+    this.isCreated = false;
   }
 
-  /** Decodes a single value; additional bytes after it are an error. */
-  decode(buffer, start = 0, end = buffer.length) {
+  /**
+   * Decodes a single value; additional bytes after it are an error.
+   * @param {boolean} [isCreated] it is the response to CREATE. A stored document begins with `_id`,
+   * so a first entry `id` is the node's addition. Skipping it is much cheaper than deleting it.
+   */
+  decode(buffer, start = 0, end = buffer.length, isCreated = false) {
+    this.isCreated = isCreated;
     this.buffer = buffer;
     this.position = start;
     this.end = end;
@@ -224,6 +231,7 @@ class Decoder {
   readMap(count, depth) {
     if (depth >= DEPTH_MAX) this.fail(`nesting deeper than ${DEPTH_MAX}`);
     if (count > (this.end - this.position) / 2) this.fail('the map is truncated');
+    if (depth === 0 && this.isCreated && count > 0 && this.skipID()) count--;
     const object = {};
     let floats = null;
     let names = null;
@@ -248,6 +256,15 @@ class Decoder {
       else object[key] = value;
     }
     return floats === null && names === null ? object : StoredForm.attach(object, floats, names);
+  }
+
+  /** Skips the next entry of a map if it is named `id`, and returns whether it was. */
+  skipID() {
+    const { buffer, position } = this;
+    if (buffer[position] !== 0xa2 || buffer[position + 1] !== 0x69 || buffer[position + 2] !== 0x64) return false;
+    this.take(3);
+    this.readValue(1);
+    return true;
   }
 
   rareKey(at, length) {

@@ -10,9 +10,11 @@
  */
 
 const { types } = require('node:util');
-const { Extension, Timestamp, DEPTH_MAX } = require('./values');
+const { IS_EXTENSION, DEPTH_MAX, refusal } = require('./values');
+const { isBSON, fromBSON } = require('./bson');
+const { partsOf } = require('./timestamp');
 const { regexToExtension } = require('./typed');
-const { FLOAT32, StoredForm, orderedNames, unchangedFloats } = require('./storedform');
+const { FLOAT32, FLOAT64, StoredForm, orderedNames, unchangedFloats } = require('./storedform');
 const { ValidationError } = require('../errors');
 
 const f64 = new Float64Array(1);
@@ -255,8 +257,8 @@ class Encoder {
     if (types.isUint8Array(value)) return this.writeBinary(value);
     if (types.isDate(value)) return this.writeDate(value);
     if (types.isMap(value)) return this.writeEntries(value, depth);
-    if (value instanceof Timestamp) return this.writeTimestamp(BigInt(value.seconds), value.nanoseconds);
-    if (value instanceof Extension) return this.writeExtension(value.type, value.data);
+    if (value[IS_EXTENSION]) return this.writeExtension(value.type, value.data);
+    if (isBSON(value)) return this.writeBSON(value, depth);
     if (types.isFloat32Array(value)) return this.writeBinary(float32Bytes(value));
     if (types.isAnyArrayBuffer(value)) return this.writeBinary(new Uint8Array(value));
     if (types.isDataView(value)) return this.writeBinary(new Uint8Array(value.buffer, value.byteOffset, value.byteLength));
@@ -273,6 +275,12 @@ class Encoder {
     if (types.isNativeError(value)) return this.writeMap({ name: value.name, message: value.message, ...value }, depth);
     if (hidesContent(value)) this.refuse(value);
     return this.writeMap(value.valueOf() === value ? value : this.refuse(value), depth);
+  }
+
+  writeBSON(value, depth) {
+    const equivalent = fromBSON(value);
+    if (value._bsontype === 'Double') this.writeFloat(equivalent, FLOAT64);
+    else this.writeValue(equivalent, depth - 1);
   }
 
   refuse(value) {
@@ -305,8 +313,9 @@ class Encoder {
   }
 
   writeEntries(map, depth) {
-    this.writeMapHeader(map.size);
-    for (const [key, value] of map) {
+    const entries = [...map].filter(([, value]) => value !== undefined);
+    this.writeMapHeader(entries.length);
+    for (const [key, value] of entries) {
       try {
         this.writeValue(key, depth);
         this.writeValue(value, depth);
@@ -324,10 +333,9 @@ class Encoder {
   }
 
   writeDate(date) {
-    const milliseconds = date.getTime();
-    if (Number.isNaN(milliseconds)) throw refusal('An invalid Date cannot be stored');
-    const seconds = Math.floor(milliseconds / 1000);
-    this.writeTimestamp(BigInt(seconds), (milliseconds - seconds * 1000) * 1e6);
+    const { seconds, nanoseconds } = partsOf(date);
+    if (Number.isNaN(seconds)) throw refusal('An invalid Date cannot be stored');
+    this.writeTimestamp(BigInt(seconds), nanoseconds);
   }
 
   writeTimestamp(seconds, nanoseconds) {
@@ -366,11 +374,6 @@ class Encoder {
   }
 }
 
-/** The error for a value that cannot be encoded. The containers around the value add its path. */
-function refusal(reason) {
-  return new ValidationError(reason, { details: { reason, path: '' } });
-}
-
 /** Adds the name or index of an entry to the front of the path of a `refusal`. */
 function within(name, error) {
   if (!(error instanceof ValidationError) || error.details.reason === undefined) return error;
@@ -397,7 +400,7 @@ function hidesContent(value) {
 
 /** Only values that contain other values count for the depth; a Date or bytes do not. */
 function isContainer(value) {
-  return !(ArrayBuffer.isView(value) || types.isDate(value) || value instanceof Timestamp || value instanceof Extension ||
+  return !(ArrayBuffer.isView(value) || types.isDate(value) || value[IS_EXTENSION] || isBSON(value) ||
     types.isAnyArrayBuffer(value) || types.isRegExp(value));
 }
 

@@ -2,10 +2,11 @@
 
 /** MessagePack as two functions, for use without a client. */
 
-const { warnIgnored } = require('../ignored');
+const { inapplicable } = require('../arguments');
 const { Encoder } = require('./encoder');
 const { Decoder } = require('./decoder');
-const { Extension, Timestamp, bigintsAsText } = require('./values');
+const { Timestamp } = require('./timestamp');
+const { Extension, bigintsAsText } = require('./values');
 
 /** Encodes a value. @returns {Buffer} */
 function encode(value) {
@@ -22,7 +23,7 @@ function encode(value) {
 function decode(bytes, options) {
   // `buffers.map(decode)` passes an index.
   if (options !== undefined && !Array.isArray(arguments[2]) && !areOptions(options)) {
-    warnIgnored('An option of decode', "there is only bigints: 'auto', 'bigint' or 'number'");
+    throw inapplicable('options', 'decode', "there is only bigints: 'auto', 'bigint' or 'number'");
   }
   return new Decoder(options).decode(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength));
 }

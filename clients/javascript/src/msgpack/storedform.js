@@ -61,4 +61,4 @@ function orderedNames(object, { names }) {
   return [...names.filter((name) => added.delete(name)), ...added];
 }
 
-module.exports = { FLOAT32, StoredForm, losesFloatType, orderedNames, unchangedFloats };
+module.exports = { FLOAT32, FLOAT64, StoredForm, losesFloatType, orderedNames, unchangedFloats };

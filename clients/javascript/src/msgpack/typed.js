@@ -4,16 +4,16 @@
 
 const { randomUUID } = require('node:crypto');
 const { inspect } = require('node:util');
-const { limitArguments, warnIgnored, warnSurplus } = require('../ignored');
+const { inapplicable, limitArguments, refuseSurplus } = require('../arguments');
+const { isBSON, fromBSON } = require('./bson');
 const { nextObjectId } = require('./objectid');
-const { Extension } = require('./values');
-
-const TYPE = { uuid: 96, objectId: 97, decimal: 98, regex: 99 };
+const { Extension, TYPE, DECIMAL_MARKER } = require('./values');
 
 /** An extension with a text form, which is also its JSON. */
 class TypedValue extends Extension {
   /** Whether the other value has the same type and bytes. */
-  equals(other) {
+  equals(value) {
+    const other = ownValue(value);
     return other instanceof Extension && other.type === this.type && Buffer.compare(this.data, other.data) === 0;
   }
 
@@ -34,7 +34,7 @@ function isIdentifier(value, count) {
 /** The bytes of an id in the encoding that `toString` was given; undefined for its usual text. */
 function encoded(id, encoding) {
   if (encoding === 'hex' || encoding === 'base64') return id.data.toString(encoding);
-  if (encoding !== undefined) warnIgnored(`The encoding of ${id.constructor.name}.toString`, "it must be 'hex' or 'base64'");
+  if (encoding !== undefined) throw inapplicable('encoding', `${id.constructor.name}.toString`, "it must be 'hex' or 'base64'");
 }
 
 function identifier(value, count, name) {
@@ -46,7 +46,7 @@ class UUID extends TypedValue {
   /** @param {string | Uint8Array} [value] without it, a random one */
   constructor(value = randomUUID()) {
     super(TYPE.uuid, identifier(typeof value === 'string' ? value.replaceAll('-', '') : value, 16, 'a UUID'));
-    warnSurplus('new UUID', arguments, 1);
+    refuseSurplus('new UUID', arguments, 1);
   }
 
   toString(encoding) {
@@ -57,14 +57,15 @@ class UUID extends TypedValue {
 class ObjectId extends TypedValue {
   /** @param {string | Uint8Array | ObjectId} [value] without it, a new one that is greater than the earlier ones */
   constructor(value) {
-    const given = value instanceof ObjectId ? value.data : value;
+    const own = ownValue(value);
+    const given = own instanceof ObjectId ? own.data : value;
     super(TYPE.objectId, given === undefined ? nextObjectId() : identifier(given, 12, 'an ObjectId'));
-    warnSurplus('new ObjectId', arguments, 1);
+    refuseSurplus('new ObjectId', arguments, 1);
   }
 
   /** Whether the value is an ObjectId, 24 hexadecimal digits or 12 bytes. */
   static isValid(value) {
-    return value instanceof ObjectId || isIdentifier(value, 12);
+    return ownValue(value) instanceof ObjectId || isIdentifier(value, 12);
   }
 
   /** @param {string} hex */
@@ -96,7 +97,6 @@ class ObjectId extends TypedValue {
   }
 }
 
-const DECIMAL_MARKER = Buffer.from('d128');
 const DIGIT_COUNT_MAX = 34;
 const EXPONENT_MIN = -6176;
 const EXPONENT_MAX = 6111;
@@ -134,7 +134,7 @@ class Decimal128 extends TypedValue {
     super(TYPE.decimal, Buffer.concat([DECIMAL_MARKER], 20));
     this.data.writeBigUInt64LE(BigInt.asUintN(64, bits), 4);
     this.data.writeBigUInt64LE(bits >> 64n, 12);
-    warnSurplus('new Decimal128', arguments, 1);
+    refuseSurplus('new Decimal128', arguments, 1);
   }
 
   toString() {
@@ -155,9 +155,11 @@ class Decimal128 extends TypedValue {
   }
 }
 
-limitArguments(UUID, { 1: 'equals toString' });
-limitArguments(ObjectId, { 0: 'getTimestamp toHexString', 1: 'equals toString isValid createFromHexString createFromTime' });
-limitArguments(Decimal128, { 0: 'toString', 1: 'equals' });
+limitArguments(UUID, { throwing: { 1: 'equals toString' } });
+limitArguments(ObjectId, {
+  throwing: { 0: 'getTimestamp toHexString', 1: 'equals toString isValid createFromHexString createFromTime' },
+});
+limitArguments(Decimal128, { throwing: { 0: 'toString', 1: 'equals' } });
 
 /** Undefined if a flag changes what matches in a way that the node lacks. `g` and `d` do not. */
 function regexToExtension(regex) {
@@ -187,4 +189,11 @@ function fromExtension(type, data) {
   return (type === TYPE.regex ? toRegex(data) : undefined) ?? new Extension(type, data);
 }
 
-module.exports = { Decimal128, ObjectId, UUID, fromExtension, regexToExtension };
+/** A value of the package `bson` in the classes of this client; any other value as it is. */
+function ownValue(value) {
+  if (!isBSON(value)) return value;
+  const equivalent = fromBSON(value);
+  return equivalent instanceof Extension ? fromExtension(equivalent.type, equivalent.data) : equivalent;
+}
+
+module.exports = { Decimal128, ObjectId, UUID, fromExtension, ownValue, regexToExtension };

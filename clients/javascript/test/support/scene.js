@@ -41,7 +41,7 @@ async function until(condition) {
   }
 }
 
-const document = (request) => ({ _id: request.value.key ?? 'k', id: request.value.key ?? 'k' });
+const document = (request) => ({ _id: request.value.key ?? 'k' });
 const ok = (request, node) => node.success(request, document(request));
 
 module.exports = { closing, scripted, clientOf, until, document, ok };

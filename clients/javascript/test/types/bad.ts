@@ -77,3 +77,19 @@ users.channel('web').then((channel) => channel.insert({ logins: 1 }));
 users.bulkWrite([{ updateMany: { update: { age: 1 } } }]);
 // @ts-expect-error an event that is never told
 db.on('error', () => {});
+// @ts-expect-error a document has no id of its own
+users.findOne().then((user) => user?.id);
+// @ts-expect-error all documents are {}
+users.deleteMany();
+const numbered = db.collection<{ _id: number; n: number }>('numbered');
+// @ts-expect-error the generated key would be a string
+numbered.insertOne({ n: 1 });
+// @ts-expect-error a key of another type
+numbered.insertOne({ _id: 'a', n: 1 });
+// @ts-expect-error an upsert without a key generates a string
+numbered.updateOne({ n: 1 }, { n: 2 }, { upsert: true }).then(({ upsertedId }) => upsertedId?.toFixed());
+const rows = new NexaClient({ verbatim: true }).collection<{ n: number }>('rows');
+// @ts-expect-error a verbatim document has no times
+rows.findOne().then((row) => row?._created_at);
+// @ts-expect-error a verbatim client generates ObjectIds
+rows.insertOne({ n: 1 }).then(({ insertedId }) => insertedId.length);

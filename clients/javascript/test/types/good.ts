@@ -1,6 +1,6 @@
 // Valid uses of the types. The file is checked by tsc and deno, but never run.
 
-import NexaClient, { Collection, DuplicateKeyError, type ChangeEvent, type Filter, type WatchOptions, type WithId } from 'nexaclient';
+import NexaClient, { Collection, DuplicateKeyError, ObjectId, Timestamp, type ChangeEvent, type ClientOptions, type Filter, type WatchOptions, type WithId } from 'nexaclient';
 
 interface User {
   name: string;
@@ -144,7 +144,7 @@ void main;
 export async function keys(db: NexaClient): Promise<void> {
   const numbered = db.collection<{ _id: number; name: string }>('numbered');
   const inserted: number = (await numbered.insertOne({ _id: 7, name: 'Ann' })).insertedId;
-  const found: number | undefined = (await numbered.findOne({ _id: { $gte: inserted } }))?.id;
+  const found: number | undefined = (await numbered.findOne({ _id: { $gte: inserted } }))?._id;
   const upserted: number | null = (await numbered.updateOne({ _id: 8 }, { name: 'Bo' }, { upsert: true })).upsertedId;
   const generated: string = (await db.collection('loose').insertOne({})).insertedId;
   await db.create('loose', { _id: 7 });
@@ -171,4 +171,27 @@ export async function keys(db: NexaClient): Promise<void> {
   const indexes: string[] = await users.createIndexes([{ key: { email: 1 }, unique: true }]);
   const names = users.find({}, { sort: ['age', 'desc'] }).sort('age', -1).hint(indexes[0] ?? 'none').map((user) => user.name);
   if (await names.hasNext()) await names.forEach((name) => name.length > 0);
+}
+
+// `id` is an ordinary field, times can be supplied, and a dotted name is a path.
+{
+  const db = new NexaClient();
+  const key: string = (await db.create<{ name: string }>('users', { name: 'Ann', _created_at: new Date() })).id;
+  const own: number = (await db.create<{ id: number }>('orders', { id: 7 })).id;
+  await db.collection<{ id: number }>('orders').updateOne({ id: own, _created_at: { $lt: new Timestamp(1, 1) } }, { $inc: { id: 1 } });
+  await db.update<User>('users', key, { 'address.city': 'Rome', email: undefined });
+  await db.collection<{ _id: number; n: number }>('numbered').replaceOne({ n: 1 }, { n: 2 });
+}
+
+// A verbatim client generates ObjectIds, and takes those of the package bson.
+export async function verbatim(options: ClientOptions, foreign: { _bsontype: 'ObjectId' }): Promise<NexaClient> {
+  const db = new NexaClient('nexadb://localhost', { verbatim: true });
+  const rows = db.db('shop').collection<{ n: number }>('rows');
+  const _id: ObjectId = (await rows.insertOne({ n: 1 })).insertedId;
+  (await rows.findOne({ _id: { $in: [_id, foreign] } }))?._id.getTimestamp();
+  (await db.transaction((tx) => tx.create<{ n: number }>('rows', { n: 1 })))._id.getTimestamp();
+  await new NexaClient<true>('nexadb://localhost/?verbatim=true').collection<{ _id: ObjectId }>('rows').insertOne({});
+  (await db.get('rows', foreign))?.anything;
+  await db.collection<{ n: number }>('rows').insertMany([{ n: 1 }], { ordered: false });
+  return new NexaClient(options);
 }
