@@ -310,6 +310,35 @@ import Testing
         }
     }
 
+    /// The relay has lost the leader, while c still streams from the relay.
+    @Test func aLeaderHeardThroughTheCandidateDoesNotBlockIt() {
+        var history = EpochHistory()
+        history.begin(1, at: 1)
+        let state = DurableState(
+            clusterID: Bench.cluster, vote: Vote(epoch: 1, leader: Self.a), history: history, end: 1, chain: 11)
+        var bench = Bench("c", of: ["a", "b", "c", "d"], follow: "b:1", state: state)
+        let session = bench.effects.dialed!
+        bench.tell(.upstreamConnected(session))
+        let welcome = Welcome(
+            decision: .stream, reason: "", clusterID: Bench.cluster, node: Self.b, epoch: 1, leader: Self.a, leaderAddress: "a:1",
+            history: history, from: 2, truncateTo: 0, chain: 11, end: 1, committed: 1, windowByteCount: 0, heartbeatInterval: 0,
+            retryAfter: 0, features: [], via: [Self.a])
+        bench.tell(.upstream(session, .welcome(welcome)))
+        bench.tell(.receiving(session))
+        func ask(as peer: NodeID, isPreVote: Bool) -> [VoteResponse] {
+            let request = VoteRequest(
+                clusterID: Bench.cluster, epoch: isPreVote ? 1 : 6, candidate: peer, isPreVote: isPreVote, isAutomatic: true,
+                last: position(1))
+            return answers(bench.tell(.peer(peer, .voteRequest(request))))
+        }
+        let d = NodeID(name: "d")
+        #expect(ask(as: d, isPreVote: true).map(\.leader) == [Self.a])
+        #expect(ask(as: d, isPreVote: false).map(\.isGranted) == [false])
+        #expect(ask(as: Self.b, isPreVote: true).map(\.leader) == [nil])
+        #expect(ask(as: Self.b, isPreVote: false).isEmpty)
+        #expect(answers(bench.tell(.votePersisted(Vote(epoch: 6, leader: Self.b)))).map(\.isGranted) == [true])
+    }
+
     @Test func aLeaderTransfersAtShutdownOnlyIfTheRestCanCommit() {
         var bench = Bench.leader(of: ["a", "b", "c"])
         bench.attach("b", session: 1)

@@ -35,7 +35,7 @@ extension ReplicaNode {
         if isIndispensableFounder && !founderYields(to: request) { return false }
         if request.members < configuration.stamp { return false }
         // Leader stickiness (Raft dissertation, section 4.2.3).
-        if request.isAutomatic && hasActiveLeader { return false }
+        if request.isAutomatic && hasActiveLeader(against: request.candidate) { return false }
         // The election restriction (section 3.6.1). A forced candidate sends no position.
         return !(request.last.map(isBehind) ?? false)
     }
@@ -72,7 +72,7 @@ extension ReplicaNode {
 
     /// A response that grants nothing.
     func voteResponse(to peer: NodeID, epoch: Epoch) -> VoteResponse {
-        let active = activeLeader
+        let active = activeLeader(independentOf: peer)
         var response = VoteResponse(
             node: setup.id, epoch: epoch, isGranted: false, votedEpoch: vote.epoch,
             last: log.durablePosition, committed: log.committed, leader: active?.node, leaderEpoch: active?.epoch ?? 0,
@@ -119,9 +119,18 @@ extension ReplicaNode {
         return announced.leader
     }
 
+    /// `activeLeader`, unless `peer` relays the stream: what this node has heard through it is older
+    /// than what the peer knows itself.
+    private func activeLeader(independentOf peer: NodeID) -> LeaderHint? {
+        let isRelay: Bool = role == .follower && following.phase == .streaming && following.via.dropLast().contains(peer)
+        return isRelay ? nil : activeLeader
+    }
+
     /// A leader counts itself as long as it passes check quorum.
-    private var hasActiveLeader: Bool {
-        guard case .leader(let leading) = state, setup.rules.contains(.sticksToLeader) else { return activeLeader != nil }
+    private func hasActiveLeader(against candidate: NodeID) -> Bool {
+        guard case .leader(let leading) = state, setup.rules.contains(.sticksToLeader) else {
+            return activeLeader(independentOf: candidate) != nil
+        }
         return !hasLostQuorum(leading)
     }
 
