@@ -46,8 +46,10 @@ final class TLSContext: @unchecked Sendable {
         if allowsTLS12 { try allowTLS12() }
         nexa_ssl_set_modes(pointer)
         // Handshakes take the level from the context, and other verifications from its store.
-        SSL_CTX_set_security_level(pointer, Self.securityLevel)
-        X509_VERIFY_PARAM_set_auth_level(X509_STORE_get0_param(SSL_CTX_get_cert_store(pointer)), Self.securityLevel)
+        // A stricter level of the system's OpenSSL configuration stays.
+        let level: Int32 = max(Self.securityLevel, SSL_CTX_get_security_level(pointer))
+        SSL_CTX_set_security_level(pointer, level)
+        X509_VERIFY_PARAM_set_auth_level(X509_STORE_get0_param(SSL_CTX_get_cert_store(pointer)), level)
         // Without a name for the context, OpenSSL ends connections that resume a session with a client's certificate.
         let name = Array("nexadb".utf8)
         guard SSL_CTX_set_session_id_context(pointer, name, UInt32(name.count)) == 1 else { throw Self.notSetUp }
