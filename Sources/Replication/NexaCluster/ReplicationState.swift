@@ -66,6 +66,7 @@ package final class ReplicationState: Sendable {
     nonisolated(unsafe) private var published: NodeStatus?  // guarded by `lock`
     nonisolated(unsafe) private var older: OlderNode?  // guarded by `lock`
     nonisolated(unsafe) private var withoutValueIDs: OlderNode?  // guarded by `lock`
+    nonisolated(unsafe) private var withoutWideTypes: OlderNode?  // guarded by `lock`
     nonisolated(unsafe) private var history = History()  // guarded by `lock`
     nonisolated(unsafe) private var leaderships = LeadershipLedger()  // guarded by `lock`
 
@@ -166,13 +167,15 @@ package final class ReplicationState: Sendable {
     nonisolated(unsafe) package var storedFormats: @Sendable () -> StoredFormats = { StoredFormats() }
     /// `ReplicaNode.nodeWithoutValueIDs`.
     var nodeWithoutValueIDs: OlderNode? { lock.withLock { withoutValueIDs } }
+    /// `ReplicaNode.nodeWithoutWideTypes`.
+    var nodeWithoutWideTypes: OlderNode? { lock.withLock { withoutWideTypes } }
     /// `ReplicaNode.olderNode`.
     var olderNode: OlderNode? { lock.withLock { older } }
 
     package static let otherClusterAdvice =
-        "this node and its upstream belong to different clusters (BAD_CLUSTER). Compare them with nexadb cluster status. "
-        + "Restart the nodes that are empty with --follow; one that has the wrong data needs an empty data directory too, "
-        + "or a restore with --as-follower"
+        "this node and its upstream belong to different clusters (BAD_CLUSTER). Either may hold the data that you need: "
+        + "compare them with nexadb cluster status, and keep that one as it is. Start the other with --follow and a new, "
+        + "empty data directory, or restore it with --as-follower"
 
     /// Position up to which no later leader can lack a record.
     package var committedLSN: LSN { committed.load(ordering: .acquiring) }
@@ -337,6 +340,7 @@ package final class ReplicationState: Sendable {
     }
 
     func publish(nodeWithoutValueIDs node: OlderNode?) { lock.withLock { withoutValueIDs = node } }
+    func publish(nodeWithoutWideTypes node: OlderNode?) { lock.withLock { withoutWideTypes = node } }
     func publish(_ status: NodeStatus) { lock.withLock { published = status } }
     package func publish(_ history: History) { lock.withLock { self.history = history } }
 }
