@@ -120,6 +120,8 @@ group_javascript() {
     want nodejs command -v node
     want npm command -v npm
     want node-typescript command -v tsc
+    # For its copy of the package bson.
+    want_packages node-mongodb
     environment .venv-clients-javascript clients/javascript/test/requirements.txt
     group_launcher
 }
@@ -144,6 +146,8 @@ group_clients() {
         lib{lz4,msgpack,hamcrest,jackson2-{core,databind,annotations}}-java \
         librust-{bytes,futures-core,getrandom,log,openssl,rmp-serde,serde-derive,serde-json}-dev \
         librust-{serde-path-to-error,tokio,tokio-macros,tokio-openssl}-dev
+    # Libraries whose values the clients accept, for their tests.
+    want_packages golang-{mongodb-mongo-driver,github-google-uuid}-dev libmongodb-java librust-{chrono,time,uuid}-dev
     [ -z "${NEXA_SOAK:-}" ] || want_packages go-staticcheck
 }
 
