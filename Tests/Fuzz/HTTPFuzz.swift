@@ -17,7 +17,6 @@ import NexaWire
 @_cdecl("LLVMFuzzerTestOneInput")
 public func fuzzHTTP(_ data: UnsafePointer<UInt8>, _ count: Int) -> CInt {
     guard let input = Input(data, count) else { return -1 }
-    let json = RequestJSON(keepsTypes: input.letter == "B", state: ExchangeState())
     switch input.letter {
     case "p":
         for method in [HTTPRequest.Method.get, .post, .put, .delete] { _ = try? Route(path: input.text, method: method) }
@@ -31,7 +30,7 @@ public func fuzzHTTP(_ data: UnsafePointer<UInt8>, _ count: Int) -> CInt {
         try? parser.finish()
     case "q":
         guard let parameters = try? QueryParameters(input.text) else { break }
-        _ = (try? parameters.document(), try? QueryDescription(parameters, json))
+        _ = (try? parameters.document(), try? QueryDescription(parameters))
     case "h":
         let text = input.text
         _ = (Acceptance(text).quality(of: "application/json"), EntityTag.Condition(text), Preference(text))
@@ -42,7 +41,7 @@ public func fuzzHTTP(_ data: UnsafePointer<UInt8>, _ count: Int) -> CInt {
         inflate(input.bytes, GzipDecoder())
         inflate(input.bytes, ZstdDecoder(windowLogMax: 23, advice: ""))
     case "i":
-        _ = (IDType.allCases.map { $0.key(input.text) }, AmbiguousID(input.text, keepsTypes: true))
+        _ = (IDType.allCases.map { $0.key(input.text) }, AmbiguousID(input.text))
     case "c":
         for text in [input.text, Base64URL.encode(input.bytes)] {
             if let cursor = PageCursor(text) { precondition(PageCursor(cursor.text) == cursor) }
@@ -51,8 +50,8 @@ public func fuzzHTTP(_ data: UnsafePointer<UInt8>, _ count: Int) -> CInt {
         guard let token = input.packed.withUnsafeBytes(RetryToken.init(decoding:)) else { break }
         precondition(token.encoded.withUnsafeBytes(RetryToken.init(decoding:)) == token)
     case "b", "B":
-        guard let body = try? json.parse(ByteBuffer(bytes: input.bytes), as: .request) else { break }
-        _ = (try? QueryDescription(RequestMap(body), QueryParameters(nil), json), PageOrder(body), PageProjection(body))
+        guard let body = try? RequestJSON.parse(ByteBuffer(bytes: input.bytes)) else { break }
+        _ = (try? QueryDescription(RequestMap(body), QueryParameters(nil)), PageOrder(body), PageProjection(body))
     case "l":
         var lines = LineSplitter()
         for piece in input.array.split(separator: UInt8(ascii: "|")) {

@@ -18,11 +18,11 @@ public func fuzzJSON(_ data: UnsafePointer<UInt8>, _ count: Int) -> CInt {
     return 0
 }
 
-/// With all that an import forgives and MongoDB's types, a file comes back from its export.
+/// With all that an import forgives, a file comes back from its export.
 private func readAsFile(_ input: UnsafeRawBufferPointer) {
     let (once, text, again) = (OutputBytes(), OutputBytes(), OutputBytes())
-    guard (try? JSONParser.parse(input, into: once, extensions: [.mongoTypes, .slips])) != nil else { return }
+    guard (try? JSONParser.parse(input, into: once, extensions: .slips)) != nil else { return }
     precondition((try? JSONText.write(once.bytes, into: text, style: .file)) != nil)
-    precondition((try? JSONParser.parse(text.bytes, into: again, extensions: .mongoTypes)) != nil)
+    precondition((try? JSONParser.parse(text.bytes, into: again)) != nil)
     precondition(again.bytes.elementsEqual(once.bytes))
 }

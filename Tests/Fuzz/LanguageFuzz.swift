@@ -11,7 +11,7 @@ public func fuzzLanguage(_ data: UnsafePointer<UInt8>, _ count: Int) -> CInt {
     guard let input = Input(data, count) else { return -1 }
     switch input.letter {
     case "s", "S":
-        _ = try? ShellParser.parse(input.text, keepsTypes: input.letter == "S")
+        _ = try? ShellParser.parse(input.text)
     case "e":
         _ = (HistoryLine.of(input.text), CompletionPlace(before: input.text))
         var lines = StatementLines()

@@ -44,7 +44,7 @@ private final class Store {
             #"{"_id":"l","n":9223372036854775807,"s":"","a":[],"d":{"$date":1000000000000},"g":{"type":"Point","coordinates":[3,4]}}"#,
             #"{"_id":"m","n":{"$numberDecimal":"2.5"},"a":[null,["x"]],"d":{"$date":-1}}"#,
         ] {
-            let document = try JSONParser.parse(text, extensions: .keptTypes)
+            let document = try JSONParser.parse(text)
             _ = try document.withUnsafeBytes { try worker.create(things, document: $0, options: WriteOptions()) }
             if first.isEmpty { first = document }
         }

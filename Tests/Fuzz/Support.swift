@@ -21,7 +21,7 @@ struct Input {
     /// JSON as MessagePack, which keeps seeds readable; anything else as it is.
     var packed: [UInt8] {
         let output = OutputBytes()
-        guard (try? JSONParser.parse(bytes, into: output, extensions: .keptTypes)) != nil else { return array }
+        guard (try? JSONParser.parse(bytes, into: output)) != nil else { return array }
         return Array(output.bytes)
     }
 }

@@ -27,8 +27,8 @@ import Testing
         #expect(try ShellParser.parse("db.users.drop({writeConcern: {w: 1}})") == [.drop(collection: "users", options: ["w": 1])])
         #expect(try ShellParser.parse("db.dropDatabase({w: 'majority'})") == [.dropDatabase(options: ["w": "majority"])])
         #expect(
-            try ShellParser.parse("db.users.insertMany([{a: 1}], {ordered: false})") == [
-                .insertMany(collection: "users", documents: [["a": 1]], options: ["ordered": false])
+            try ShellParser.parse("db.users.insertMany([{a: 1}], {atomic: false})") == [
+                .insertMany(collection: "users", documents: [["a": 1]], options: ["atomic": false])
             ])
         #expect(
             try ShellParser.parse("db.users.delete('a', {if_match: 7})") == [

@@ -52,10 +52,10 @@ private final class MemorySpool: RowSpool {
         #expect(lines(.box, people, width: 30).last == "and 1 more: tags")
     }
 
-    @Test func theOtherNameOfTheKeyTakesNoColumnOfABox() {
-        #expect(lines(.box, [["id": "a", "_id": "a", "n": 1]])[1] == "│ _id │ n │")
+    @Test func aFieldNamedIDHasItsColumn() {
+        #expect(lines(.box, [["id": "a", "_id": "a", "n": 1]])[1] == "│ id │ _id │ n │")
         #expect(lines(.box, [["id": "other", "_id": "a"]])[1] == "│ id    │ _id │")
-        #expect(lines(.csv, [["id": "a", "_id": "a"]])[0] == "id,_id", "other programs get all")
+        #expect(lines(.csv, [["id": "a", "_id": "a"]])[0] == "id,_id")
     }
 
     @Test(arguments: [(30, 2), (12, 1), (6, 1), (34, 3)])

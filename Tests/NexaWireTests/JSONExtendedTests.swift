@@ -13,8 +13,7 @@ import Testing
     }
 
     @Test(arguments: [
-        #"{"$binary":5}"#, #"{"$binary":"AAE=","a":1}"#, #"{"$double":"1"}"#, #"{"$date":null}"#, #"{"$other":"AAE="}"#,
-        #"{"$":1}"#,
+        #"{"$other":"AAE="}"#, #"{"$":1}"#,
         #"{"":{"$a":[]}}"#, #"{"$aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa":1}"#,
     ])
     func whatOnlyLooksLikeItStaysAMap(_ text: String) throws {
@@ -22,6 +21,7 @@ import Testing
     }
 
     @Test(arguments: [
+        #"{"$binary":5}"#, #"{"$binary":"AAE=","a":1}"#, #"{"$double":"1"}"#, #"{"$date":null}"#,
         #"{"$binary":"A"}"#, #"{"$date":"today"}"#, #"{"$ext":5}"#, #"{"$ext":{}}"#, #"{"$ext":{"type":128,"data":""}}"#,
         #"{"$ext":{"type":1,"data":"A"}}"#, #"{"$ext":{"type":1,"data":"","more":1}}"#,
         #"{"$ext":{"$ext":{"type":1,"data":""}}}"#,
@@ -34,7 +34,7 @@ import Testing
     @Test func nestingCostsNothingForEachLevel() throws {
         let depth = 90
         let numbers = Array(repeating: "1", count: 2_000_000).joined(separator: ",")
-        for key in ["$a", "$double"] {
+        for key in ["$a", "$type"] {
             let open = String(repeating: "{\"\(key)\":", count: depth)
             let text = open + "[\(numbers)]" + String(repeating: "}", count: depth)
             let clock = ContinuousClock()

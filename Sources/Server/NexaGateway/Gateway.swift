@@ -62,15 +62,11 @@ final class Gateway: Sendable {
         }
         // Such a client sends its body only after this response, so it is sent only if the head is accepted.
         if request.expectsContinue { try await writer.writeContinue() }
-        var answer: Answer
         do throws(Problem) {
-            answer = try await exchange.answer()
-        } catch var problem {
-            if session.state.losesTypes, problem.status == 400 { problem.detail += ". " + RequestJSON.warning }
-            answer = self.answer(to: request, problem, admission.requestID, style: exchange.style)
+            return try await exchange.answer()
+        } catch {
+            return answer(to: request, error, admission.requestID, style: exchange.style)
         }
-        if session.state.losesTypes { answer.fields[values: .nexaWarning].append(RequestJSON.warning) }
-        return answer
     }
 
     /// Counts and logs a request whose response is ready.

@@ -48,7 +48,7 @@ class Loader:
         self.indexed = self.index(fields.section("index", ("fields", "synonyms")))
         self.http = Section.read(folder, "http.toml", ("parameter_sets", "synonyms", "tolerated", "path_parameters", "routes"))
         self.tolerated = lists(fields.section("tolerated", ("always", "defaults")))
-        self.tolerated |= lists(self.http.section("tolerated", ("parameters", "write_parameters", "body")))
+        self.tolerated |= lists(self.http.section("tolerated", ("parameters", "body")))
         self.messages = Section.read(folder, "messages.toml", {"reserved", *RANGES} - {"requests"})
         #: The owner of each type byte.
         self.bytes = dict.fromkeys(self.messages.array("reserved", int), "an older server")

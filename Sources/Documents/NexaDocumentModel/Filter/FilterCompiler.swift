@@ -20,8 +20,6 @@ package struct FilterCompiler {
     /// The number of `$nor` around it.
     var norCount = 0
     var geoBudget = GeoBudget()
-    /// The members of `$in` that are further representations of a `TypeWrapper`.
-    private var extraRepresentationCount = 0
 
     init(limits: FilterLimits, elementName: UnsafeRawBufferPointer? = nil) {
         self.limits = limits
@@ -47,7 +45,6 @@ package struct FilterCompiler {
         program.pool.reserveCapacity(filter.count + 16)
         try compileMap(&reader, depth: 0, bindsKey: elementName == nil)
         keyRange.settle()
-        program.computedIDRange.settle()
     }
 
     /// A condition on its own: its path has no segments.
@@ -126,7 +123,6 @@ package struct FilterCompiler {
         if subject.hidesTimes, searches.count == 0, subject.holdsTime(at: path.name) {
             throw StoredLayout.reservedName(path.name.text, .badFilter)
         }
-        noteComputedField(path.name)
         if try holdsOperators(reader, path) {
             try compileOperators(path, &reader, depth: depth, bindsKey: bindsKey)
         } else {
@@ -178,7 +174,6 @@ package struct FilterCompiler {
             case .size: try compileSize(name, path, &reader)
             case .all: try compileAll(name, path, &reader, depth: depth, bindsKey: bindsKey)
             case .elemMatch: try compileElemMatch(name, path, &reader, depth: depth)
-            case .anyOf: try compileAnyOf(name, path, &reader, depth: depth, bindsKey: bindsKey)
             case .regex: pattern = try value(&reader)
             case .options: options = try value(&reader)
             case .geoWithin: try compileRegion(name, path, try value(&reader), intersects: false)
@@ -219,10 +214,7 @@ package struct FilterCompiler {
         guard reader.nextKind == .array, let count = try? reader.readArrayHeader() else {
             throw refuse(name, at: path, "needs an array of values")
         }
-        // The three representations of a `TypeWrapper` count as one value. A long list without them
-        // is refused unread.
-        let hasRepresentations = count > limits.memberCountMax / 3 && Self.beginsWithRepresentations(reader)
-        try checkMemberCount(adding: (hasRepresentations ? count / 3 : count) - extraRepresentationCount)
+        try checkMemberCount(adding: count)
         var members: [UnsafeRawBufferPointer] = []
         var patterns: [UnsafeRawBufferPointer] = []
         members.reserveCapacity(count)
@@ -231,10 +223,7 @@ package struct FilterCompiler {
             if limits.refusesOperatorsInLists, MessagePackReader(member).nextKind == .map,
                 FilterCompiler.beginsWithOperator(member)
             {
-                guard limits.takesWrappers, let typed = members.last, TypeWrapper.spells(member, typed) else {
-                    throw refuse(name, at: path, "cannot hold operators in its array")
-                }
-                extraRepresentationCount += 2
+                throw refuse(name, at: path, "cannot hold operators in its array")
             }
             if limits.refusesOperatorsInLists, member.kind == .ext, FilterCompiler.isRegex(member) {
                 patterns.append(member)
@@ -243,7 +232,6 @@ package struct FilterCompiler {
             members.append(member)
             noteComputedField(path.name, operand: member)
         }
-        try checkMemberCount(adding: count - extraRepresentationCount)
         let alternatives = patterns.isEmpty ? nil : begin(NEXA_FILTER_OR)
         let node = begin(NEXA_FILTER_IN, path)
         let times = addTimes(to: &members, at: path)

@@ -3,7 +3,7 @@
 /// An operator of the filter language.
 enum FilterOperator {
     case eq, ne, gt, gte, lt, lte, `in`, nin, exists, not
-    case type, mod, size, all, elemMatch, anyOf
+    case type, mod, size, all, elemMatch
     case regex, options
     case geoWithin, geoIntersects, near, distance
     case and, or, nor, text, expr
@@ -32,7 +32,6 @@ enum FilterOperator {
         case "$size": self = .size
         case "$all": self = .all
         case "$elemMatch": self = .elemMatch
-        case "$_anyOf": self = .anyOf
         case "$regex": self = .regex
         case "$options": self = .options
         case "$geoWithin": self = .geoWithin

@@ -8,7 +8,6 @@ import NexaWire
 ///     {"a": 1, "b.c": {"$eq": 2}, "n": {"$gt": 5}, "$and": [{"d": {"$in": [3]}}]}   ->   {"$set": {"a": 1, "b.c": 2, "d": 3}}
 ///
 /// An equality is implied if it is written as `$in`, `$all` or `$or` with a single value or branch.
-/// The representations of a `TypeWrapper` in `$in` are a single value, the first of them.
 struct UpsertSeed {
     private struct Equality {
         let path: UnsafeRawBufferPointer
@@ -35,7 +34,7 @@ struct UpsertSeed {
         if !takesImplied { all.removeAll(where: \.isImplied) }
         if spec.action == .replace {
             // A replacement takes only its key from the filter.
-            all.removeAll { !Self.isWithinID($0.path) && !(spec.options.usesIDField && $0.path.elementsEqual("id".utf8)) }
+            all.removeAll { !Self.isWithinID($0.path) }
         }
         var fields: [Equality] = []
         for field in all {
@@ -127,26 +126,18 @@ struct UpsertSeed {
             }
             return key.bytes
         }
-        let usesIDField: Bool = spec.options.usesIDField
-        func key(ofUpdate update: UnsafeRawBufferPointer) -> [UInt8]? {
-            Self.id(ofUpdate: update, usesIDField: usesIDField).flatMap(DocumentKey.init(id:))?.bytes
-        }
-        let given: [UInt8]? =
-            spec.action == .replace
-            ? try IncomingDocument(spec.body, usesIDField: usesIDField).copyOfGivenKey() : key(ofUpdate: spec.body)
-        return given ?? (usesIDField ? update.withUnsafeBytes(key(ofUpdate:)) : nil)
+        if spec.action == .replace { return try IncomingDocument(spec.body, spec.options).copyOfGivenKey() }
+        return Self.id(ofUpdate: spec.body).flatMap(DocumentKey.init(id:))?.bytes
     }
 
-    /// The id that an update sets as `_id`, or with `usesIDField` (plain dialect) the string that it sets
-    /// as `id`; nil: none. An `id` of another type is an ordinary field here, as programs rely on.
-    static func id(ofUpdate update: UnsafeRawBufferPointer, usesIDField: Bool) -> UnsafeRawBufferPointer? {
+    /// The id that an update sets as `_id`; nil: none.
+    static func id(ofUpdate update: UnsafeRawBufferPointer, usesIDField: Bool = false) -> UnsafeRawBufferPointer? {
         values("_id", in: update).first { DocumentKey.withKey(of: $0) { $0 != nil } }
-            ?? (usesIDField ? values("id", in: update).first { $0.kind == .string } : nil)
     }
 
     /// Whether the effect of an update may depend on the key of the document.
     static func setsAnyID(_ update: UnsafeRawBufferPointer) -> Bool {
-        !values("_id", in: update).isEmpty || !values("id", in: update).isEmpty
+        !values("_id", in: update).isEmpty
     }
 
     private static func values(_ name: StaticString, in update: UnsafeRawBufferPointer) -> [UnsafeRawBufferPointer] {
@@ -185,24 +176,16 @@ struct UpsertSeed {
                 !FilterCompiler.beginsWithOperator(value), !FilterCompiler.isRegex(value)
             {
                 fields.append(Equality(path: path, value: value, isImplied: true))
-            } else if walk.isNamed("$_anyOf") {
-                for first in (ArrayAddition.elements(of: walk.value) ?? []).compactMap({ ArrayAddition.elements(of: $0)?.first })
-                {
-                    collect(operators: first, on: path, isImplied: true, into: &fields)
-                }
             }
         }
     }
 
-    /// The first element of an array whose elements are all equal, or the representations of one
-    /// value.
+    /// The first element of an array whose elements are all equal.
     private static func onlyValue(of array: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer? {
         var reader = MessagePackReader(array)
         guard let count = try? reader.readArrayHeader(), count > 0, let first = try? reader.readRawValue() else { return nil }
         for _ in 1..<count {
-            guard let other = try? reader.readRawValue(), valuesAreEqual(first, other) else {
-                return TypeWrapper.areRepresentations(array) ? first : nil
-            }
+            guard let other = try? reader.readRawValue(), valuesAreEqual(first, other) else { return nil }
         }
         return first
     }

@@ -26,18 +26,17 @@ struct BSONVector {
         else { return nil }
     }
 
-    /// Writes it in a form that vector search reads: float32 as binary, the others as an array of
-    /// integers.
-    func encode(into output: OutputBytes) {
+    /// In a form that vector search reads: float32 as binary, the others as an array of integers.
+    var value: MessagePackValue {
         switch element {
-        case .float32: elements.withUnsafeBytes { output.writeBin($0) }
-        case .int8:
-            output.writeArrayHeader(elements.count)
-            for byte in elements { output.writeInt(Int(Int8(bitPattern: byte))) }
+        case .float32: return .binary(Array(elements))
+        case .int8: return .array(elements.map { MessagePackValue.int(Int64(Int8(bitPattern: $0))) })
         case .bit:
-            let count = 8 * elements.count - paddingBitCount
-            output.writeArrayHeader(count)
-            for index in 0..<count { output.writeInt(Int(elements[elements.startIndex + index / 8] >> (7 - index % 8) & 1)) }
+            return .array(
+                (0..<8 * elements.count - paddingBitCount).map { (index: Int) -> MessagePackValue in
+                    let byte: UInt8 = elements[elements.startIndex + index / 8]
+                    return .int(Int64(byte >> (7 - index % 8) & 1))
+                })
         }
     }
 }

@@ -1,24 +1,12 @@
-/// What a parser reads beyond RFC 8259 and the maps that `JSONText` writes.
+/// What a parser reads beyond RFC 8259 and `MongoTypes`.
 package struct JSONExtensions: OptionSet, Sendable {
     package let rawValue: UInt8
 
     package init(rawValue: UInt8) { self.rawValue = rawValue }
 
-    /// The maps by which MongoDB's Extended JSON names a type (`MongoTypes`). A map whose first key is written with `\u0024` in
-    /// place of the dollar is read as a plain map, also when `JSONText` writes such a map for a type.
-    package static let mongoTypes = JSONExtensions(rawValue: 1)
     /// Deviations from JSON that other parsers accept and that have only one meaning: comments, a comma behind the last element
     /// or value, tabs in strings, NaN and Infinity, the separators of RFC 7464, byte order marks between values.
-    package static let slips = JSONExtensions(rawValue: 2)
-    /// `mongoTypes` and `deferredTypes` in the filter or pipeline of a request, but not in the
-    /// documents that it stores.
-    package static let mongoTypesInQueries = JSONExtensions(rawValue: 4)
-    /// `mongoTypes` everywhere, and decimals, UUIDs, ObjectIds and regular expressions keep their types (`TypedValue`).
-    package static let keptTypes = JSONExtensions(rawValue: 8)
-    /// `mongoTypes` leaves each `TypeWrapper` a map, for a `WrapperResolver`.
-    package static let deferredTypes = JSONExtensions(rawValue: 16)
-    /// With `mongoTypes`: binary data that would lose its subtype becomes `ExtensionType.binary`.
-    package static let keptSubtypes = JSONExtensions(rawValue: 32)
+    package static let slips = JSONExtensions(rawValue: 1)
 }
 
 /// Blanks, comments and separators between values.

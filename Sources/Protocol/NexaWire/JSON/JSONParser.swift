@@ -1,21 +1,13 @@
 // JSON text to MessagePack bytes, for the shell and imports. Strict (RFC 8259): no comments, no trailing commas, no lone
 // surrogates; nesting is limited; keys keep their order and must be unique. Whole numbers become integers of 64 bits
-// (`double(ofWhole:)` tells what becomes of larger ones), all other numbers doubles. The one-key maps that `JSONText` writes for
-// bin, timestamps, ext and NaN are read back as what they stand for (`JSONParser+Types.swift`). Files that people and other
-// databases wrote are read with `JSONExtensions`.
+// (`double(ofWhole:)` tells what becomes of larger ones), all other numbers doubles. The maps of `MongoTypes` are read as
+// the values that they stand for.
 
 /// A recursive-descent parser over UTF-8 bytes.
 package struct JSONParser {
     let text: UnsafeRawBufferPointer
     private var position = 0
     private let depthMax: Int
-    private(set) var readsMongoTypes: Bool
-    let keepsTypes: Bool
-    let keepsSubtypes: Bool
-    let defersTypes: Bool
-    /// The maps of Extended JSON that have remained maps.
-    var formCount = 0
-    private let readsQueries: Bool
     private let forgivesSlips: Bool
     let output: OutputBytes
     let log: ConversionLog?
@@ -44,14 +36,11 @@ package struct JSONParser {
     }
 
     /// Appends the MessagePack bytes of the one JSON value in `text` to `output`; on failure `output` is as before.
-    /// Returns the number of maps of Extended JSON that `extensions` has left maps.
-    /// `log` is for the records of an import; with it, `.keptTypes` also decodes each `BSONVector`.
-    @discardableResult
     package static func parse(
         _ text: UnsafeRawBufferPointer, into output: OutputBytes, depthMax: Int = nestingDepthMax,
         extensions: JSONExtensions = [],
         log: ConversionLog? = nil
-    ) throws(JSONError) -> Int {
+    ) throws(JSONError) {
         let start = output.byteCount
         var parser = JSONParser(text: text, depthMax: depthMax, extensions: extensions, output: output, log: log)
         do throws(JSONError) {
@@ -62,7 +51,6 @@ package struct JSONParser {
             if let fault = status.error {
                 throw JSONError(message: fault.message, line: 1, column: 1, status: status)
             }
-            return parser.formCount
         } catch {
             output.truncate(to: start)
             throw error
@@ -75,11 +63,6 @@ package struct JSONParser {
         self.log = log
         self.text = text
         self.depthMax = depthMax
-        keepsTypes = extensions.contains(.keptTypes)
-        keepsSubtypes = extensions.contains(.keptSubtypes)
-        readsMongoTypes = keepsTypes || extensions.contains(.mongoTypes)
-        readsQueries = !keepsTypes && extensions.contains(.mongoTypesInQueries)
-        defersTypes = readsQueries || (!keepsTypes && extensions.contains(.deferredTypes))
         forgivesSlips = extensions.contains(.slips)
         self.output = output
     }
@@ -147,7 +130,7 @@ package struct JSONParser {
 
     private mutating func object(depth: Int) throws(JSONError) {
         guard depth < depthMax else { throw error("nesting is deeper than \(depthMax)") }
-        let (open, formsBefore) = (position, formCount)
+        let open = position
         position += 1
         let start = output.byteCount
         output.appendU8(0x80)
@@ -157,23 +140,17 @@ package struct JSONParser {
                 skipSpace()
                 if forgivesSlips { _ = skipBlank() }
                 guard peek == UInt8(ascii: "\"") else { throw error("a key in double quotes is missing") }
-                let keyStart = position
                 try string()
-                if depth == 0 && readsQueries { readsMongoTypes = Self.isQueryKey(text[keyStart + 1..<position - 1]) }
                 guard take(":") else { throw error("':' is missing") }
                 try value(depth: depth + 1)
                 count += 1
             } while take(",") && !(forgivesSlips && isNext("}"))
             guard take("}") else { throw error("',' or '}' is missing") }
         }
+        // The second byte of the first key, which is its first character if it is short.
+        let mayNameType: Bool = count > 0 && output.bytes[start + 2] == UInt8(ascii: "$")
         closeContainer(at: start, count: count, fix: 0x80, wide: 0xDE)
-        if count == 1 || count == 2, try replaceTyped(from: start, count: count, open: open, isDocument: depth == 0) {
-            formCount = formsBefore
-        }
-    }
-
-    private static func isQueryKey(_ key: Slice<UnsafeRawBufferPointer>) -> Bool {
-        ["filter", "filters", "query", "pipeline"].contains { key.elementsEqual($0.utf8) }
+        if mayNameType { try replaceTyped(from: start, open: open) }
     }
 
     /// Whether a bracket follows, which may stand behind a comma with `.slips`.

@@ -3,10 +3,12 @@
 //
 //     bin               {"$binary": "base64"}
 //     timestamp         {"$date": "2026-11-22T14:22:46.595872Z"}
+//     `TypedValue`      {"$oid": "..."} and the other forms of MongoDB's Extended JSON
+//     subtyped binary   {"$binary": {"base64": "...", "subType": "03"}}
 //     other ext         {"$ext": {"type": 13, "data": "base64"}}
 //     NaN, infinities   {"$double": "NaN" | "Infinity" | "-Infinity"}
 //
-// `Style.forms` chooses MongoDB's Extended JSON for some of them.
+// `Style.forms` chooses other forms for some of them.
 //
 // Integers are exact to 64 bits; floats take the shortest text that reads back as the same value, always with a point or
 // exponent.
@@ -15,9 +17,7 @@
 package enum JSONText {
     /// How the types that JSON lacks are written.
     package enum Forms: Sendable {
-        /// A `TypedValue` is an `$ext`, which every parser reads back as it was.
-        case own
-        /// A `TypedValue` is written in Extended JSON, which `JSONExtensions.keptTypes` reads back.
+        /// As above.
         case named
         /// All types as `mongoexport` writes them: relaxed Extended JSON, version 2.
         case mongoDB
@@ -39,14 +39,14 @@ package enum JSONText {
         /// Integers that a double does not hold exactly (beyond 2^53) as strings: for readers whose only number is a double.
         package var writesLargeIntegersAsStrings: Bool
         /// A map whose first key is the name of a type (`MongoTypes`), such as `{"$date": ...}`, gets that key with `\u0024` in
-        /// place of the dollar: the same key for every reader of JSON, and no type for an import.
+        /// place of the dollar: the same key for every reader of JSON, and no type for `JSONParser`.
         package var marksPlainMaps: Bool
 
         package init(
             indent: Int? = nil, isExact: Bool = false, isCompact: Bool = false, writesLargeIntegersAsStrings: Bool = false,
             marksPlainMaps: Bool = false
         ) {
-            forms = isExact ? .own : .named
+            forms = .named
             self.indent = indent
             self.isExact = isExact
             self.isCompact = isCompact
@@ -55,7 +55,7 @@ package enum JSONText {
         }
 
         /// For programs: exact, without blanks.
-        package static let compact = Style(isExact: true, isCompact: true)
+        package static let compact = Style(isExact: true, isCompact: true, marksPlainMaps: true)
 
         /// For values that may be pasted into a statement or a request.
         package static func exact(_ forms: Forms) -> Style {
@@ -265,10 +265,15 @@ private struct Writer {
             let milliseconds = Int64(exactly: Int128(time.seconds) * 1000 + Int128(time.nanoseconds / 1_000_000))
         {
             try writeForm(["$date": ["$numberLong": .string(String(milliseconds))]])
-        } else if style.forms != .own, let typed = TypedValue(type: type, body: body) {
+        } else if let typed = TypedValue(type: type, body: body), !style.isExact || typed.textKeeps(body) {
             if style.forms == .mongoDB, case .uuid = typed { return try writeBinary(body, subtype: "04") }
             if style.forms == .constructors { return append(string: typed.constructor) }
             try writeForm(typed.extendedJSON)
+        } else if type == ExtensionType.binary, let subtype = body.first,
+            MongoTypes.binary(Array(body.dropFirst()), subtype: subtype) == .ext(type, Array(body))
+        {
+            let digits: String = (subtype < 16 ? "0" : "") + String(subtype, radix: 16)
+            try writeBinary(UnsafeRawBufferPointer(rebasing: body.dropFirst()), subtype: digits)
         } else if type == -1, let timestamp = Timestamp(body), !style.isExact || timestamp.hasPlainYear {
             if style.forms == .constructors { return append(string: "ISODate(\"\(timestamp.text)\")") }
             openSingle("$date")

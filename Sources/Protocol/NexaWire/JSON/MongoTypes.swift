@@ -1,22 +1,23 @@
-// The maps by which MongoDB's Extended JSON names a type: version 2 in both modes, and the older forms of mongoexport and the
-// drivers. What stands for a value here becomes that value. A map that has other keys, or a value of another kind, is a map.
+// The maps that stand for the types that JSON lacks: MongoDB's Extended JSON (version 2 in both
+// modes, and the older forms of mongoexport and the drivers), and the short forms of `JSONText`.
 //
-//     $oid                              text of 24 hexadecimal digits, lower case
-//     $uuid, $binary of subtype 4       text with hyphens, lower case
-//     $binary                           bin; the subtype is not kept
-//     $date                             timestamp
-//     $numberInt, $numberLong           integer
-//     $numberDouble, $numberDecimal     double, if the decimal's digits are those of one
-//     $symbol                           text
-//     $undefined                        nil
+//     $oid, $uuid, $numberDecimal, $regularExpression    `TypedValue`
+//     $binary                                            by its subtype: `binary(_:subtype:)`
+//     $date                                              timestamp
+//     $numberInt, $numberLong                            integer
+//     $numberDouble, $double                             double
+//     $ext                                               any extension
+//     $symbol                                            string
+//     $undefined                                         nil
 //
-// With `JSONExtensions.keptTypes`, $oid, $uuid, $binary of subtype 4, $numberDecimal and $regularExpression become a
-// `TypedValue`. $timestamp, $regex, $code, $dbPointer, $ref, $minKey and $maxKey have no counterpart, and stay maps.
+// A map that begins with one of these keys and is malformed is a fault: as a map it would be
+// stored, and never equal the value that was meant. $timestamp, $regex, $code, $dbPointer, $ref,
+// $minKey and $maxKey have no counterpart, and stay maps.
 
 package enum MongoTypes {
-    /// Why the value in a map that names a type cannot be read or stored.
-    struct Fault: Error {
-        let reason: String
+    /// Why a map that names a type cannot be read.
+    package struct Fault: Error {
+        package let reason: String
 
         init(_ reason: String) { self.reason = reason }
     }
@@ -24,71 +25,69 @@ package enum MongoTypes {
     /// Names that, as the first key of a map, may make it something else than a map.
     package static func isTypeName(_ key: UnsafeRawBufferPointer) -> Bool {
         guard key.first == UInt8(ascii: "$"), key.count <= 18 else { return false }
-        return typeNames.contains(String(decoding: key, as: UTF8.self))
+        let name = String(decoding: key, as: UTF8.self)
+        return name == "$type" || expectations[name] != nil
     }
 
-    private static let typeNames: Set<String> = [
-        "$binary", "$date", "$double", "$ext", "$numberDecimal", "$numberDouble", "$numberInt", "$numberLong", "$oid",
-        "$regularExpression", "$symbol", "$type", "$undefined", "$uuid",
+    /// What the value behind each key has to be.
+    private static let expectations: [String: String] = [
+        "$binary": "a base64 string, or the strings 'base64' and 'subType'",
+        "$date": "an ISO 8601 date or time, or milliseconds since 1970",
+        "$double": "NaN, Infinity or -Infinity in a string",
+        "$ext": "a type from -128 to 127 and base64 data, and nothing else",
+        "$numberDecimal": "a string with a number of at most 34 digits",
+        "$numberDouble": "a number, NaN, Infinity or -Infinity in a string",
+        "$numberInt": "a string with an integer of 64 bits",
+        "$numberLong": "a string with an integer of 64 bits",
+        "$oid": "a string of 24 hexadecimal digits",
+        "$regularExpression": "the string 'pattern' and the letters 'options'",
+        "$symbol": "a string",
+        "$undefined": "true",
+        "$uuid": "a string of 32 hexadecimal digits",
     ]
 
-    /// What the map stands for whose first key is `key`; `reader` stands behind that. nil: it is a map.
-    static func value(
-        _ key: String, _ reader: MessagePackReader, entryCount: Int, keepsTypes: Bool
-    ) throws(Fault) -> MessagePackValue? {
-        var reader = reader
-        if entryCount == 2 || key == "$binary" {
-            guard let (base64, subtype) = binary(key, reader, entryCount: entryCount) else { return nil }
-            return try bytes(base64, subtype, keepsTypes)
+    /// The value that a MessagePack map stands for; nil if it is an ordinary map. Reads no more of
+    /// an ordinary map than two entries, because maps may be nested and large.
+    package static func value(of map: UnsafeRawBufferPointer) throws(Fault) -> MessagePackValue? {
+        var reader = MessagePackReader(map)
+        guard let count = try? reader.readMapHeader(), count > 0, let key = text(&reader) else { return .none }
+        if count == 2, key == "$binary" || key == "$type" {
+            var whole = MessagePackReader(map)
+            if let (base64, digits) = pair("$binary", "$type", &whole) {
+                guard let value = binary(base64: base64, digits) else {
+                    throw Fault("$binary needs a base64 string, and $type two hexadecimal digits")
+                }
+                return value
+            }
         }
+        guard let expected = expectations[key] else { return .none }
+        guard count == 1 else { throw Fault("\(key) must be the only key of its object") }
+        guard let value = value(key, &reader) else { throw Fault("\(key) needs \(expected)") }
+        return value
+    }
+
+    /// Nil if the value behind `key` is malformed.
+    private static func value(_ key: String, _ reader: inout MessagePackReader) -> MessagePackValue? {
         switch key {
-        case "$oid": return text(&reader).flatMap(TypedValue.init(objectID:)).map { .string($0.text) }
-        case "$numberLong", "$numberInt": return try integer(&reader)
-        case "$numberDouble": return text(&reader).flatMap(double).map { .double($0) }
-        case "$numberDecimal": return try text(&reader).flatMap { text throws(Fault) in try decimal(text) }
-        case "$uuid": return text(&reader).flatMap(TypedValue.init(uuid:)).map { .string($0.text) }
-        case "$symbol": return text(&reader).map { .string($0) }
-        case "$undefined": return (try? reader.readBool()) == true ? .null : nil
-        default: return nil
+        case "$oid": return text(&reader).flatMap(TypedValue.init(objectID:))?.value
+        case "$uuid": return text(&reader).flatMap(TypedValue.init(uuid:))?.value
+        case "$numberDecimal": return text(&reader).flatMap { Decimal128(text: $0) }.map { TypedValue.decimal($0).value }
+        case "$regularExpression":
+            return pair("pattern", "options", &reader).flatMap { TypedValue(pattern: $0, options: $1) }?.value
+        case "$numberLong", "$numberInt": return integer(&reader).map { MessagePackValue.int($0) }
+        case "$numberDouble": return text(&reader).flatMap(double).map { MessagePackValue.double($0) }
+        case "$double": return text(&reader).flatMap { specialDoubles[$0] }.map { MessagePackValue.double($0) }
+        case "$date": return date(&reader).map { MessagePackValue.ext(-1, $0.body) }
+        case "$binary" where reader.nextKind == .map:
+            return pair("base64", "subType", &reader).flatMap { binary(base64: $0, $1) }
+        case "$binary": return text(&reader).flatMap { binary(base64: $0, "00") }
+        case "$ext": return ext(&reader)
+        case "$symbol": return text(&reader).map { MessagePackValue.string($0) }
+        default: return (try? reader.readBool()) == true ? .some(.null) : .none
         }
     }
 
     private static func text(_ reader: inout MessagePackReader) -> String? { try? reader.readString() }
-
-    /// What the map of one entry stands for if types are kept. One that names such a type and is
-    /// malformed is a fault: as a map it would be stored, and never equal the value that was meant.
-    static func typedValue(_ key: String, _ reader: MessagePackReader) throws(Fault) -> TypedValue? {
-        var reader = reader
-        let (value, expected): (TypedValue?, String)
-        switch key {
-        case "$oid": (value, expected) = (text(&reader).flatMap(TypedValue.init(objectID:)), "a string of 24 hexadecimal digits")
-        case "$uuid": (value, expected) = (text(&reader).flatMap(TypedValue.init(uuid:)), "a string of 32 hexadecimal digits")
-        case "$numberDecimal":
-            value = text(&reader).flatMap { Decimal128(text: $0) }.map(TypedValue.decimal)
-            expected = "a string with a number of at most 34 digits"
-        case "$regularExpression":
-            value = pair("pattern", "options", &reader).flatMap { TypedValue(pattern: $0, options: $1) }
-            expected = "the string 'pattern' and the letters 'options'"
-        default: return nil
-        }
-        guard let value else { throw Fault("\(key) needs \(expected)") }
-        return value
-    }
-
-    /// The typed value that the map stands for if types are kept; nil if it is malformed.
-    static func keptValue(_ key: String, _ reader: MessagePackReader, entryCount: Int) -> TypedValue? {
-        if entryCount == 1, let value = try? typedValue(key, reader) { return value }
-        guard key == "$binary" || key == "$type",
-            case .ext(_, let bytes)? = try? value(key, reader, entryCount: entryCount, keepsTypes: true)
-        else { return nil }
-        return .uuid(bytes)
-    }
-
-    /// Whether the map is a well-formed value of another type if types are kept.
-    static func namesType(_ key: String, _ reader: MessagePackReader, entryCount: Int) -> Bool {
-        keptValue(key, reader, entryCount: entryCount) != nil
-            || (try? value(key, reader, entryCount: entryCount, keepsTypes: true)) != .none
-    }
 
     /// The strings of a map that has these two keys, in either order.
     private static func pair(_ first: String, _ second: String, _ reader: inout MessagePackReader) -> (String, String)? {
@@ -99,89 +98,63 @@ package enum MongoTypes {
             ? (value, otherValue) : (key, otherKey) == (second, first) ? (otherValue, value) : nil
     }
 
-    // MARK: Numbers
+    // MARK: Numbers and times
 
-    private static func integer(_ reader: inout MessagePackReader) throws(Fault) -> MessagePackValue? {
-        if reader.nextKind == .int { return (try? reader.readInt64()).map { .int($0) } }
-        guard let text = text(&reader) else { return nil }
-        let digits = text.hasPrefix("-") ? text.dropFirst() : text[...]
-        guard !digits.isEmpty, digits.utf8.allSatisfy({ (0x30...0x39).contains($0) }) else { return nil }
-        guard let number = Int64(text) else { throw Fault("the integer \(text.prefix(40)) exceeds 64 bits") }
-        return .int(number)
+    private static func integer(_ reader: inout MessagePackReader) -> Int64? {
+        if reader.nextKind == .int { return try? reader.readInt64() }
+        return text(&reader).flatMap { $0.hasPrefix("+") ? nil : Int64($0) }
     }
+
+    private static let specialDoubles: [String: Double] = ["NaN": .nan, "Infinity": .infinity, "-Infinity": -.infinity]
 
     private static func double(_ text: String) -> Double? {
-        switch text {
-        case "NaN": return .nan
-        case "Infinity": return .infinity
-        case "-Infinity": return -.infinity
-        default: return isDecimal(text) ? Double(text) : nil
-        }
+        guard text.utf8.allSatisfy({ (0x30...0x39).contains($0) || "+-.eE".utf8.contains($0) }), let number = Double(text),
+            number.isFinite
+        else { return specialDoubles[text] }
+        return number
     }
 
-    private static func isDecimal(_ text: String) -> Bool {
-        !text.isEmpty && text.utf8.allSatisfy { (0x30...0x39).contains($0) || "+-.eE".utf8.contains($0) }
-    }
-
-    /// A decimal has up to 34 digits, a double 17 at most: what has more would be stored as another number.
-    static func decimal(_ text: String) throws(Fault) -> MessagePackValue? {
-        guard let number = double(text) else { return nil }
-        guard !number.isFinite || significand(text) == significand(number.description) else { throw lossy(text) }
-        guard number.isFinite || !isDecimal(text) else { throw lossy(text) }
-        return .double(number)
-    }
-
-    private static func lossy(_ text: String) -> Fault {
-        Fault(
-            "the decimal \(text.prefix(50)) is not exact as a double: write it as a string to keep all digits, or use --keep-types (keep_types)"
-        )
-    }
-
-    /// The digits from the first that is not zero to the last that is not.
-    private static func significand(_ text: String) -> ArraySlice<UInt8> {
-        var digits = text.utf8.prefix { $0 | 0x20 != UInt8(ascii: "e") }.filter { (0x30...0x39).contains($0) }.drop { $0 == 0x30 }
-        while digits.last == 0x30 { digits.removeLast() }
-        return digits
-    }
-
-    // MARK: Times
-
-    /// The value of `$date`: ISO 8601, or milliseconds since 1970, also as `{"$numberLong": ...}`.
-    static func date(_ reader: inout MessagePackReader) throws(Fault) -> MessagePackValue? {
-        if let text = text(&reader) {
-            guard let timestamp = Timestamp(text: text) else { throw Fault("$date is not an ISO 8601 date or time") }
-            return .ext(-1, timestamp.body)
-        }
+    /// ISO 8601, or milliseconds since 1970, also as `{"$numberLong": ...}`.
+    private static func date(_ reader: inout MessagePackReader) -> Timestamp? {
+        if reader.nextKind == .string { return text(&reader).flatMap { Timestamp(text: $0) } }
         if reader.nextKind == .map {
             guard (try? reader.readMapHeader()) == 1, text(&reader) == "$numberLong" else { return nil }
         }
-        guard let milliseconds = try integer(&reader)?.intValue else { return nil }
-        return .ext(-1, Timestamp(unixMilliseconds: milliseconds).body)
+        return integer(&reader).map { Timestamp(unixMilliseconds: $0) }
     }
 
     // MARK: Bytes
 
-    /// `{"$binary": {"base64": "...", "subType": "00"}}` or `{"$binary": "...", "$type": "00"}`, in
-    /// either order.
-    static func binary(_ key: String, _ reader: MessagePackReader, entryCount: Int) -> (base64: String, subtype: UInt8)? {
-        var reader = reader
-        var parts: (String, String)?
-        if entryCount == 1 {
-            if key == "$binary" { parts = pair("base64", "subType", &reader) }
-        } else if key == "$binary" || key == "$type", let first = text(&reader), let other = text(&reader),
-            let second = text(&reader)
-        {
-            if (key, other) == ("$binary", "$type") { parts = (first, second) }
-            if (key, other) == ("$type", "$binary") { parts = (second, first) }
-        }
-        guard let (base64, digits) = parts, digits.utf8.count <= 2, let subtype = UInt8(digits, radix: 16) else { return nil }
-        return (base64, subtype)
+    /// The value of BSON binary data: bin for subtype 0, a UUID for 4, a searchable vector for 9,
+    /// and otherwise `ExtensionType.binary`. That includes the UUIDs of subtype 3, whose byte order
+    /// depends on the language that wrote them.
+    package static func binary(_ bytes: [UInt8], subtype: UInt8) -> MessagePackValue {
+        if subtype == 0 { return .binary(bytes) }
+        if subtype == 4, bytes.count == 16 { return TypedValue.uuid(bytes).value }
+        if subtype == BSONVector.subtype, let vector = BSONVector(bytes) { return vector.value }
+        return .ext(ExtensionType.binary, [subtype] + bytes)
     }
 
-    private static func bytes(_ base64: String, _ subtype: UInt8, _ keepsTypes: Bool) throws(Fault) -> MessagePackValue? {
-        guard let bytes = Base64.decode(base64) else { throw Fault("$binary is not base64") }
-        // The order of the bytes of subtype 3, which is older, depends on the language that wrote them.
-        guard subtype == 4 && bytes.count == 16 else { return .binary(bytes) }
-        return keepsTypes ? TypedValue.uuid(bytes).value : .string(TypedValue.uuid(bytes).text)
+    private static func binary(base64: String, _ digits: String) -> MessagePackValue? {
+        guard digits.utf8.count <= 2, let subtype = UInt8(digits, radix: 16), let bytes = Base64.decode(base64) else {
+            return .none
+        }
+        return binary(bytes, subtype: subtype)
+    }
+
+    /// `{"type": 5, "data": "base64"}`
+    private static func ext(_ reader: inout MessagePackReader) -> MessagePackValue? {
+        var type: Int8?
+        var bytes: [UInt8]?
+        guard (try? reader.readMapHeader()) == 2 else { return .none }
+        for _ in 0..<2 {
+            switch text(&reader) {
+            case "type": type = (try? reader.readInt64()).flatMap(Int8.init(exactly:))
+            case "data": bytes = text(&reader).flatMap { Base64.decode($0) }
+            default: return .none
+            }
+        }
+        guard let type, let bytes else { return .none }
+        return .ext(type, bytes)
     }
 }

@@ -93,6 +93,16 @@ package enum TypedValue: Sendable {
         }
     }
 
+    /// Whether its text is read back as `body`, which it was decoded from. That fails for a NaN with a
+    /// payload, and for options that are not in order.
+    func textKeeps(_ body: UnsafeRawBufferPointer) -> Bool {
+        switch self {
+        case .uuid, .objectID: true
+        case .decimal(let number): Decimal128(text: number.text)?.body.elementsEqual(body) == true
+        case .regex(_, let options): options.utf8.elementsEqual(options.utf8.sorted())
+        }
+    }
+
     /// The map that stands for it in MongoDB's Extended JSON.
     var extendedJSON: MessagePackValue {
         switch self {

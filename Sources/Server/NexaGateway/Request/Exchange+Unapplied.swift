@@ -23,6 +23,10 @@ extension Exchange {
     /// Checks the parameters against those of `route`.
     func checkParameters(of route: Route) throws(Problem) {
         guard !parameters.isEmpty else { return }
+        // `rev=7` is how other databases spell a condition.
+        if isDestructive, let text = parameters.text("rev"), !["true", "false", ""].contains(text) {
+            throw QueryParameters.bad("rev", "must be true or false: send a revision in the If-Match header")
+        }
         let fields: RouteFields = RouteFields.of(route, method)
         for (name, text) in parameters.sorted {
             if let canonical = fields.parameters.canonical(name) {
@@ -40,10 +44,6 @@ extension Exchange {
         }
         if let named = parameters.text("database"), !named.isEmpty, let own = pathDatabase, named != own {
             throw QueryParameters.bad("database", "differs from the database in the path")
-        }
-        // `rev=7` is how other databases spell a condition.
-        if isDestructive, let text = parameters.text("rev"), !["true", "false", ""].contains(text) {
-            throw QueryParameters.bad("rev", "must be true or false: send a revision in the If-Match header")
         }
     }
 
@@ -125,7 +125,9 @@ extension Exchange {
         try await admitSender()
         let text = try await BodyReader(self).all()
         guard text.readableBytes > 0 else { return }
-        try await work(on: text.readableBytes) { () throws(Problem) in _ = try applied(try RequestMap(try json.parse(text))) }
+        try await work(on: text.readableBytes) { () throws(Problem) in
+            _ = try applied(try RequestMap(try RequestJSON.parse(text)))
+        }
     }
 
     /// `kind` is `field` or `parameter`.

@@ -23,8 +23,6 @@ struct Exchange: Sendable {
         let route: Route = isNamedDocument ? try parameters.document() : route
         try session.access.identify(request.headers)
         var style: JSONText.Style = .compact
-        style.marksPlainMaps = true
-        if parameters.keepsTypes { style.forms = .named }
         switch parameters.text("bigints") {
         case nil, "number": break
         case "string": style.writesLargeIntegersAsStrings = true
@@ -53,8 +51,6 @@ struct Exchange: Sendable {
     var access: NodeAccess { session.access }
     var node: NodeContext { session.node }
     var state: ExchangeState { session.state }
-
-    var json: RequestJSON { RequestJSON(keepsTypes: parameters.keepsTypes, state: state) }
 
     var method: HTTPRequest.Method { request.method }
 
@@ -140,12 +136,10 @@ struct Exchange: Sendable {
         return text.readableBytes == 0 ? nil : try await map(text)
     }
 
-    func map(_ text: ByteBuffer, with resolver: WrapperResolver = WrapperResolver(convertsData: false)) async throws(Problem)
-        -> RequestMap
-    {
+    func map(_ text: ByteBuffer) async throws(Problem) -> RequestMap {
         guard text.readableBytes > 0 else { throw Problem(.badPayload, "The body is missing: a JSON object") }
         return try await work(on: text.readableBytes) { () throws(Problem) in
-            try applied(try RequestMap(try json.parse(text, as: .request, .mongoTypesInQueries, with: resolver)))
+            try applied(try RequestMap(try RequestJSON.parse(text)))
         }
     }
 

@@ -8,16 +8,11 @@ import NIOCore
 import NexaCommands
 import NexaResources
 import NexaSettings
-import Synchronization
 
 /// `@unchecked Sendable`: the claims are confined to the event loop.
 final class ExchangeState: @unchecked Sendable {
-    /// Set by `RequestJSON`.
-    let hasLostTypes = Atomic(false)
     private var body: BufferClaim?
     private var response: BufferClaim?
-
-    var losesTypes: Bool { hasLostTypes.load(ordering: .relaxed) }
 
     func hold(body claim: BufferClaim?) { body = claim }
 
@@ -29,7 +24,6 @@ final class ExchangeState: @unchecked Sendable {
 
     /// Call after each request.
     func reset() {
-        hasLostTypes.store(false, ordering: .relaxed)
         hold(body: nil)
         hold(response: nil)
     }

@@ -24,40 +24,26 @@ enum IDType: String, CaseIterable {
             case .integer: Int64(text).map { .int($0) } ?? UInt64(text).map { .uint($0) }
             case .uuid: TypedValue(uuid: text)?.value
             case .objectID: TypedValue(objectID: text)?.value
-            case .json: Self.value(extendedJSON: text)
+            case .json: (try? JSONParser.parse(text)).flatMap { try? MessagePackValue(decoding: $0) }
             }
         return id.flatMap { DocumentKey($0) }
-    }
-
-    private static func value(extendedJSON text: String) -> MessagePackValue? {
-        // The parser takes an outermost object for a document, so this one goes into an array.
-        guard let list = try? JSONParser.parse("[\(text)]", extensions: .keptTypes),
-            let values = try? MessagePackValue(decoding: list).arrayValue, values.count == 1
-        else { return nil }
-        return values[0]
     }
 }
 
 /// An id in a URL without `id_type` that also spells an id of another type than a string.
 struct AmbiguousID {
-    /// The text as a string, then its other meanings. The first that has a document is the id.
+    /// The text as a string, then its other meaning. The first that has a document is the id.
     let candidates: [DocumentKey]
     /// The id if none has a document.
     let fallback: DocumentKey
 
     /// Nil, without an allocation, for a text that is only a string.
-    init?(_ text: String, keepsTypes: Bool) {
+    init?(_ text: String) {
         let isObject: Bool = text.utf8.first == UInt8(ascii: "{")
         guard let typed: DocumentKey = isObject ? IDType.json.key(text) : Self.key(printedAs: text) else { return nil }
-        if !isObject || typed.hasFormat2 {
-            fallback = DocumentKey(bytes: text.utf8)
-            candidates = [fallback, typed]
-        } else {
-            // As in a condition, Extended JSON also matches its conversion unless types are kept.
-            let conversion = keepsTypes ? [] : [DocumentKey(bytes: typed.description.utf8)]
-            fallback = typed
-            candidates = [DocumentKey(bytes: text.utf8), typed] + conversion
-        }
+        let string = DocumentKey(bytes: text.utf8)
+        candidates = [string, typed]
+        fallback = !isObject || typed.hasFormat2 ? string : typed
     }
 
     func candidates(after id: DocumentKey) -> [DocumentKey] { candidates.drop { $0 != id }.filter { $0 != id } }

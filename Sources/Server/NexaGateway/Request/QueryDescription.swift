@@ -22,22 +22,22 @@ struct QueryDescription {
     static let limitDefault = 100
 
     /// `?filter=&sort=&fields=&limit=&skip=&cursor=`, with the names that other gateways use for the same.
-    init(_ parameters: QueryParameters, _ json: RequestJSON) throws(Problem) {
+    init(_ parameters: QueryParameters) throws(Problem) {
         if let text = parameters.first("filter", "query", "filters") {
-            filter = try json.parse(parameter: text, as: .filter)
+            filter = try RequestJSON.parse(parameter: text)
         }
         if let text = parameters.first("sort") {
             // JSON, or the short form: field,-field
             sort =
                 text.text.first == "{" || text.text.first == "["
-                ? try json.parse(parameter: text, as: .data) : Self.sort(text.text)
+                ? try RequestJSON.parse(parameter: text) : Self.sort(text.text)
         }
         if let text = parameters.first("fields", "projection") {
             projection =
                 text.text.first == "{" || text.text.first == "["
-                ? try json.parse(parameter: text, as: .expression) : Self.list(text.text)
+                ? try RequestJSON.parse(parameter: text) : Self.list(text.text)
         }
-        if let text = parameters.first("collation") { collation = try json.parse(parameter: text, as: .data) }
+        if let text = parameters.first("collation") { collation = try RequestJSON.parse(parameter: text) }
         limit = try parameters.count("limit")
         skip = try parameters.count(parameters.text("skip") == nil ? "offset" : "skip") ?? 0
         try take(cursor: parameters.text("cursor"))
@@ -48,8 +48,8 @@ struct QueryDescription {
     }
 
     /// Reads the body of POST /collections/{c}/query. Parameters in the URL apply too, and must agree with it.
-    init(_ map: RequestMap, _ parameters: QueryParameters, _ json: RequestJSON) throws(Problem) {
-        try self.init(parameters, json)
+    init(_ map: RequestMap, _ parameters: QueryParameters) throws(Problem) {
+        try self.init(parameters)
         let filters = [filter, map.value("filter")].compactMap(\.self)
         // An empty filter is one byte, and drops no condition.
         let conditions = Set(filters.filter { $0.count > 1 })

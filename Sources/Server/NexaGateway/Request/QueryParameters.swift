@@ -6,7 +6,6 @@ import NexaWire
 package struct QueryParameters {
     /// By name, so that the same request always gets the same error. Few, so a search is faster than hashing.
     private(set) var sorted: [(key: String, value: String)] = []
-    private(set) var keepsTypes = false
 
     /// Requests with more parameters are refused.
     package static let countMax = 64
@@ -29,7 +28,7 @@ package struct QueryParameters {
                 rest = rest.dropFirst(part.count + 1)
             }
         }
-        keepsTypes = try flag("keep_types") ?? false
+        if try flag("keep_types") == false { throw Self.bad("keep_types", "cannot be false: types are always kept") }
     }
 
     private mutating func add(_ part: UnsafeBufferPointer<UInt8>) throws(Problem) {

@@ -7,92 +7,92 @@ extension RouteFields {
     static let all: [RouteFields] = [
         RouteFields(
             .post, "/collections/{collection}",
-            parameters: FieldNames("database keep_types", tolerated: "bigints _ nocache bare include_vector rev")),
+            parameters: FieldNames("database bare include_vector rev", tolerated: "bigints keep_types _ nocache")),
         RouteFields(
             .get, "/collections/{collection}/{id}",
-            parameters: FieldNames("database id_type bare include_vector rev bigints keep_types", tolerated: "_ nocache"),
+            parameters: FieldNames("database id_type bare include_vector rev bigints", tolerated: "keep_types _ nocache"),
             body: FieldNames("", tolerated: "comment")),
         RouteFields(
             .patch, "/collections/{collection}/{id}",
-            parameters: FieldNames("database id_type upsert keep_types", tolerated: "merge bigints _ nocache bare include_vector rev")),
+            parameters: FieldNames("database id_type upsert", tolerated: "bigints keep_types _ nocache")),
         RouteFields(
             .delete, "/collections/{collection}/{id}",
-            parameters: FieldNames("database id_type", tolerated: "bigints keep_types _ nocache bare include_vector rev"),
+            parameters: FieldNames("database id_type", tolerated: "bigints keep_types _ nocache"),
             body: FieldNames("", tolerated: "comment")),
         RouteFields(
             .put, "/collections/{collection}/{id}",
-            parameters: FieldNames("database id_type merge upsert keep_types", tolerated: "bigints _ nocache bare include_vector rev")),
+            parameters: FieldNames("database id_type merge upsert", tolerated: "bigints keep_types _ nocache")),
         RouteFields(
             .post, "/collections/{collection}/bulk",
-            parameters: FieldNames("database atomic ordered strict channel dead_letters keep_types", tolerated: "bigints _ nocache bare include_vector rev"),
+            parameters: FieldNames("database atomic ordered strict channel dead_letters", tolerated: "bigints keep_types _ nocache"),
             body: FieldNames("documents atomic ordered", tolerated: "comment")),
         RouteFields(
             .post, "/batch",
-            parameters: FieldNames("database keep_types", tolerated: "bigints _ nocache bare include_vector rev"),
+            parameters: FieldNames("database", tolerated: "bigints keep_types _ nocache"),
             body: FieldNames("operations atomic ordered", tolerated: "comment")),
         RouteFields(
             .post, "/collections/{collection}/update",
-            parameters: FieldNames("database include_vector rev keep_types", tolerated: "bigints _ nocache bare"),
+            parameters: FieldNames("database include_vector rev", tolerated: "bigints keep_types _ nocache"),
             body: FieldNames("filter|filters|query many sort fields|projection start_after any_order hint collation update|updates document|data|replacement upsert return", tolerated: "comment")),
         RouteFields(
             .post, "/collections/{collection}/delete",
-            parameters: FieldNames("database include_vector rev keep_types", tolerated: "bigints _ nocache bare"),
+            parameters: FieldNames("database include_vector rev", tolerated: "bigints keep_types _ nocache"),
             body: FieldNames("filter|filters|query many sort fields|projection start_after any_order hint collation return", tolerated: "comment")),
         RouteFields(
             .get, "/collections/{collection}",
-            parameters: FieldNames("database filter|filters|query sort collation fields|projection limit skip|offset cursor hint include_vector rev bigints keep_types", tolerated: "_ nocache"),
+            parameters: FieldNames("database filter|filters|query sort collation fields|projection limit skip|offset cursor hint include_vector rev bigints", tolerated: "keep_types _ nocache"),
             body: FieldNames("", tolerated: "comment")),
         RouteFields(
             .post, "/collections/{collection}/query",
-            parameters: FieldNames("database filter|filters|query sort collation fields|projection limit skip|offset cursor hint include_vector rev bigints keep_types", tolerated: "_ nocache"),
+            parameters: FieldNames("database filter|filters|query sort collation fields|projection limit skip|offset cursor hint include_vector rev bigints", tolerated: "keep_types _ nocache"),
             body: FieldNames("filter|filters|query sort fields|projection limit skip|offset cursor collation hint include_vector rev", tolerated: "comment")),
         RouteFields(
             .post, "/collections/{collection}/count",
-            parameters: FieldNames("database filter|filters|query collation hint keep_types", tolerated: "sort fields projection include_vector rev bigints _ nocache"),
-            body: FieldNames("filter|filters|query collation hint", tolerated: "sort fields projection include_vector rev comment")),
+            parameters: FieldNames("database filter|filters|query collation hint", tolerated: "bigints keep_types _ nocache"),
+            body: FieldNames("filter|filters|query collation hint", tolerated: "comment")),
         RouteFields(
             .post, "/collections/{collection}/distinct",
-            parameters: FieldNames("database bigints keep_types", tolerated: "_ nocache"),
+            parameters: FieldNames("database bigints", tolerated: "keep_types _ nocache"),
             body: FieldNames("field|key filter|filters|query limit collation hint", tolerated: "comment")),
         RouteFields(
             .post, "/collections/{collection}/aggregate",
-            parameters: FieldNames("database bigints keep_types", tolerated: "_ nocache"),
+            parameters: FieldNames("database bigints", tolerated: "keep_types _ nocache"),
             body: FieldNames("pipeline|stages any_order collation hint", tolerated: "comment")),
         RouteFields(
             .post, "/collections/{collection}/materialize",
-            parameters: FieldNames("database keep_types", tolerated: "bigints _ nocache bare include_vector rev"),
+            parameters: FieldNames("database", tolerated: "bigints keep_types _ nocache"),
             body: FieldNames("pipeline any_order collation hint", tolerated: "comment")),
         RouteFields(
             .post, "/collections/{collection}/vector_search",
-            parameters: FieldNames("database include_vector rev bigints keep_types", tolerated: "dimensions _ nocache"),
+            parameters: FieldNames("database include_vector rev bigints", tolerated: "dimensions keep_types _ nocache"),
             body: FieldNames("vector|query_vector like limit|k|top_k skip|offset effort exact min_score filter|filters|query field metric vectors projection|fields include_vector rev", tolerated: "dimensions comment")),
         RouteFields(
             .post, "/vector/{collection}/search",
-            parameters: FieldNames("database include_vector rev bigints keep_types", tolerated: "dimensions _ nocache"),
+            parameters: FieldNames("database include_vector rev bigints", tolerated: "dimensions keep_types _ nocache"),
             body: FieldNames("vector|query_vector like limit|k|top_k skip|offset effort exact min_score filter|filters|query field metric vectors projection|fields include_vector rev", tolerated: "dimensions comment")),
         RouteFields(
             .post, "/collections/{collection}/text_search",
-            parameters: FieldNames("database include_vector rev bigints keep_types", tolerated: "_ nocache"),
+            parameters: FieldNames("database include_vector rev bigints", tolerated: "keep_types _ nocache"),
             body: FieldNames("text limit skip|offset filter|filters match highlight projection|fields include_vector min_score rev", tolerated: "comment")),
         RouteFields(
             .post, "/collections/{collection}/hybrid_search",
-            parameters: FieldNames("database include_vector rev bigints keep_types", tolerated: "_ nocache"),
+            parameters: FieldNames("database include_vector rev bigints", tolerated: "keep_types _ nocache"),
             body: FieldNames("text limit skip|offset filter|filters match highlight projection|fields include_vector vector field metric effort exact weights candidates rank_constant rev", tolerated: "comment")),
         RouteFields(
             .post, "/collections/{collection}/explain",
-            parameters: FieldNames("database filter|filters|query sort collation fields|projection limit skip|offset cursor hint include_vector rev keep_types", tolerated: "dimensions bigints _ nocache"),
+            parameters: FieldNames("database filter|filters|query sort collation fields|projection limit skip|offset cursor hint include_vector rev", tolerated: "dimensions bigints keep_types _ nocache"),
             body: FieldNames("filter|filters|query sort fields|projection limit|k|top_k skip|offset cursor collation hint include_vector rev vector|query_vector vectors like field metric effort exact min_score text match highlight weights candidates rank_constant check any_order pipeline", tolerated: "dimensions comment")),
         RouteFields(
             .put, "/channels/{name}",
-            parameters: FieldNames("collection database", tolerated: "bigints keep_types _ nocache bare include_vector rev"),
+            parameters: FieldNames("collection database", tolerated: "bigints keep_types _ nocache"),
             body: FieldNames("", tolerated: "comment")),
         RouteFields(
             .post, "/channels/{name}",
-            parameters: FieldNames("collection database keep_types", tolerated: "bigints _ nocache bare include_vector rev"),
+            parameters: FieldNames("collection database", tolerated: "bigints keep_types _ nocache"),
             body: FieldNames("owner sequence source_offset operations dead_letters record_sizes rejected", tolerated: "comment")),
         RouteFields(
             .delete, "/channels/{name}",
-            parameters: FieldNames("collection database", tolerated: "bigints keep_types _ nocache bare include_vector rev"),
+            parameters: FieldNames("collection database", tolerated: "bigints keep_types _ nocache"),
             body: FieldNames("", tolerated: "comment")),
         RouteFields(
             .get, "/channels",
@@ -104,19 +104,19 @@ extension RouteFields {
             body: FieldNames("", tolerated: "comment")),
         RouteFields(
             .post, "/databases",
-            parameters: FieldNames("", tolerated: "bigints keep_types _ nocache bare include_vector rev"),
+            parameters: FieldNames("", tolerated: "bigints keep_types _ nocache"),
             body: FieldNames("name|database", tolerated: "comment")),
         RouteFields(
             .put, "/databases/{database}/limits",
-            parameters: FieldNames("", tolerated: "bigints keep_types _ nocache bare include_vector rev"),
+            parameters: FieldNames("", tolerated: "bigints keep_types _ nocache"),
             body: FieldNames("max_stored_bytes max_connections max_streams max_request_ms", tolerated: "comment")),
         RouteFields(
             .post, "/databases/{database}/rename",
-            parameters: FieldNames("", tolerated: "bigints keep_types _ nocache bare include_vector rev"),
+            parameters: FieldNames("", tolerated: "bigints keep_types _ nocache"),
             body: FieldNames("to swap move_grants", tolerated: "comment")),
         RouteFields(
             .delete, "/databases/{database}",
-            parameters: FieldNames("", tolerated: "bigints keep_types _ nocache bare include_vector rev"),
+            parameters: FieldNames("", tolerated: "bigints keep_types _ nocache"),
             body: FieldNames("", tolerated: "comment")),
         RouteFields(
             .get, "/databases/{database}/stats",
@@ -132,11 +132,11 @@ extension RouteFields {
             body: FieldNames("", tolerated: "comment")),
         RouteFields(
             .put, "/collections/{collection}",
-            parameters: FieldNames("database", tolerated: "bigints keep_types _ nocache bare include_vector rev"),
+            parameters: FieldNames("database", tolerated: "bigints keep_types _ nocache"),
             body: FieldNames("dimensions|vector_dimensions validator validation_level before_images", tolerated: "comment")),
         RouteFields(
             .post, "/databases/{database}/collections",
-            parameters: FieldNames("", tolerated: "bigints keep_types _ nocache bare include_vector rev"),
+            parameters: FieldNames("", tolerated: "bigints keep_types _ nocache"),
             body: FieldNames("name|collection dimensions|vector_dimensions validator validation_level before_images", tolerated: "comment")),
         RouteFields(
             .post, "/collections/{collection}/describe",
@@ -144,27 +144,27 @@ extension RouteFields {
             body: FieldNames("", tolerated: "comment")),
         RouteFields(
             .post, "/collections/{collection}/alter",
-            parameters: FieldNames("database", tolerated: "bigints keep_types _ nocache bare include_vector rev"),
+            parameters: FieldNames("database", tolerated: "bigints keep_types _ nocache"),
             body: FieldNames("validator validation_level before_images", tolerated: "comment")),
         RouteFields(
             .post, "/collections/{collection}/rename",
-            parameters: FieldNames("database", tolerated: "bigints keep_types _ nocache bare include_vector rev"),
+            parameters: FieldNames("database", tolerated: "bigints keep_types _ nocache"),
             body: FieldNames("to to_database drop_target", tolerated: "comment")),
         RouteFields(
             .delete, "/collections/{collection}",
-            parameters: FieldNames("database", tolerated: "bigints keep_types _ nocache bare include_vector rev"),
+            parameters: FieldNames("database", tolerated: "bigints keep_types _ nocache"),
             body: FieldNames("", tolerated: "comment")),
         RouteFields(
             .post, "/collections/{collection}/indexes",
-            parameters: FieldNames("database", tolerated: "bigints keep_types _ nocache bare include_vector rev"),
+            parameters: FieldNames("database", tolerated: "bigints keep_types _ nocache"),
             body: FieldNames("keys|key|fields name unique sparse filter|filters|query expire_after vector text collation wait", tolerated: "comment")),
         RouteFields(
             .patch, "/collections/{collection}/indexes/{name}",
-            parameters: FieldNames("database", tolerated: "bigints keep_types _ nocache bare include_vector rev"),
+            parameters: FieldNames("database", tolerated: "bigints keep_types _ nocache"),
             body: FieldNames("expire_after", tolerated: "comment")),
         RouteFields(
             .delete, "/collections/{collection}/indexes/{name}",
-            parameters: FieldNames("database", tolerated: "bigints keep_types _ nocache bare include_vector rev"),
+            parameters: FieldNames("database", tolerated: "bigints keep_types _ nocache"),
             body: FieldNames("", tolerated: "comment")),
         RouteFields(
             .get, "/collections/{collection}/indexes",
@@ -172,19 +172,19 @@ extension RouteFields {
             body: FieldNames("", tolerated: "comment")),
         RouteFields(
             .post, "/users",
-            parameters: FieldNames("", tolerated: "bigints keep_types _ nocache bare include_vector rev"),
+            parameters: FieldNames("", tolerated: "bigints keep_types _ nocache"),
             body: FieldNames("username|name password role databases|database_permissions limits api_key_ttl_s", tolerated: "comment")),
         RouteFields(
             .post, "/users/create",
-            parameters: FieldNames("", tolerated: "bigints keep_types _ nocache bare include_vector rev"),
+            parameters: FieldNames("", tolerated: "bigints keep_types _ nocache"),
             body: FieldNames("username|name password role databases|database_permissions limits api_key_ttl_s", tolerated: "comment")),
         RouteFields(
             .put, "/users/{name}",
-            parameters: FieldNames("", tolerated: "bigints keep_types _ nocache bare include_vector rev"),
+            parameters: FieldNames("", tolerated: "bigints keep_types _ nocache"),
             body: FieldNames("password|new_password role databases|database_permissions limits all_databases new_api_key api_key_ttl_s api_key_overlap_s", tolerated: "comment")),
         RouteFields(
             .delete, "/users/{name}",
-            parameters: FieldNames("", tolerated: "bigints keep_types _ nocache bare include_vector rev"),
+            parameters: FieldNames("", tolerated: "bigints keep_types _ nocache"),
             body: FieldNames("", tolerated: "comment")),
         RouteFields(
             .get, "/users",
@@ -200,7 +200,7 @@ extension RouteFields {
             body: FieldNames("", tolerated: "comment")),
         RouteFields(
             .delete, "/operations/{id}",
-            parameters: FieldNames("", tolerated: "bigints keep_types _ nocache bare include_vector rev"),
+            parameters: FieldNames("", tolerated: "bigints keep_types _ nocache"),
             body: FieldNames("", tolerated: "comment")),
         RouteFields(
             .get, "/slow-queries",
@@ -220,19 +220,19 @@ extension RouteFields {
             body: FieldNames("", tolerated: "comment")),
         RouteFields(
             .get, "/changes",
-            parameters: FieldNames("database collection operations filter|filters|query fields|projection live before_images resume_after after heartbeat_ms include_vector bigints keep_types", tolerated: "_ nocache"),
+            parameters: FieldNames("database collection operations filter|filters|query fields|projection live before_images resume_after after heartbeat_ms include_vector bigints", tolerated: "keep_types _ nocache"),
             body: FieldNames("", tolerated: "comment")),
         RouteFields(
             .put, "/consumers/{name}",
-            parameters: FieldNames("database", tolerated: "bigints keep_types _ nocache bare include_vector rev"),
+            parameters: FieldNames("database", tolerated: "bigints keep_types _ nocache"),
             body: FieldNames("resume_after live", tolerated: "comment")),
         RouteFields(
             .patch, "/consumers/{name}",
-            parameters: FieldNames("database", tolerated: "bigints keep_types _ nocache bare include_vector rev"),
+            parameters: FieldNames("database", tolerated: "bigints keep_types _ nocache"),
             body: FieldNames("resume_after to_end", tolerated: "comment")),
         RouteFields(
             .delete, "/consumers/{name}",
-            parameters: FieldNames("database", tolerated: "bigints keep_types _ nocache bare include_vector rev"),
+            parameters: FieldNames("database", tolerated: "bigints keep_types _ nocache"),
             body: FieldNames("", tolerated: "comment")),
         RouteFields(
             .get, "/consumers",

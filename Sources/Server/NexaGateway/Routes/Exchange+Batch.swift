@@ -14,7 +14,7 @@ extension Exchange {
         try checkTagless()
         let text: ByteBuffer = try await body()
         let frame: OutputBytes = try await work(on: text.readableBytes) { () throws(Problem) in
-            try operationsFrame(database ?? self.database, try RequestMap(try json.parse(text, as: .request)))
+            try operationsFrame(database ?? self.database, try RequestMap(try RequestJSON.parse(text)))
         }
         let response: LocalFrame = try await ask(frame, isWrite: true)
         try await checkAllWritten(response)
@@ -26,12 +26,21 @@ extension Exchange {
 
     private func operationsFrame(_ database: String?, _ map: RequestMap) throws(Problem) -> OutputBytes {
         let map: RequestMap = try applied(map)
+        try Self.checkMode(isAtomic: try map.flag("atomic"), isOrdered: try map.flag("ordered"))
         var batch = NodeRequest(.batchWrite, capacity: map.byteCount + 256)
         batch.add("database", optional: database)
         try batch.addOperations(of: map)
         batch.add(map, renaming: ["operations": nil])
         try batch.addWriteOptions(self)
         return batch.frame()
+    }
+
+    /// An atomic batch has no operations left to apply after a failure.
+    static func checkMode(isAtomic: Bool?, isOrdered: Bool?) throws(Problem) {
+        guard isOrdered == false, isAtomic != false else { return }
+        throw Problem(
+            .badRequest, "'ordered' can be false only if 'atomic' is: otherwise one failure rejects the whole batch",
+            details: [.init("field", "ordered")])
     }
 
     /// `{status, document_ids, count}`. The node's `message` speaks of inserts only.

@@ -35,7 +35,7 @@ extension Exchange {
     }
 
     private func batchFrame(_ target: Target, _ text: ByteBuffer) throws(Problem) -> OutputBytes {
-        let bytes = try json.parse(text)
+        let bytes = try RequestJSON.parse(text)
         var map = RequestMap()
         let documents: [UInt8]?
         switch bytes.withUnsafeBytes({ MessagePackReader($0).nextKind }) {
@@ -48,6 +48,9 @@ extension Exchange {
         guard let documents else {
             throw Problem(.badPayload, "The body must be {\"documents\": [...]} or an array of documents")
         }
+        try Self.checkMode(
+            isAtomic: try RequestMap.agreed("atomic", map.flag("atomic"), parameters.flag("atomic")),
+            isOrdered: try RequestMap.agreed("ordered", map.flag("ordered"), parameters.flag("ordered")))
         var batch = NodeRequest(.batchWrite, capacity: documents.count + 256)
         batch.add(target, self)
         documents.withUnsafeBytes { batch.add("documents", raw: $0) }

@@ -51,7 +51,7 @@ extension Exchange {
             let names: [UInt8] = MessagePackValue.array(FieldList(text).map { .string(String($0)) }).encoded()
             names.withUnsafeBytes { request.add("operations", raw: $0) }
         }
-        let query = try QueryDescription(parameters, json)
+        let query = try QueryDescription(parameters)
         query.filter?.withUnsafeBytes { request.add("filters", raw: $0) }
         query.projection?.withUnsafeBytes { request.add("projection", raw: $0) }
         if let isLive = try parameters.flag("live") { request.add("live", isLive) }

@@ -25,7 +25,7 @@ extension Exchange {
         if method == .post {
             let text: ByteBuffer = try await body()
             frame = try await work(on: text.readableBytes) { () throws(Problem) in
-                let map: RequestMap = try applied(try RequestMap(try json.parse(text, as: .request)))
+                let map: RequestMap = try applied(try RequestMap(try RequestJSON.parse(text)))
                 var write: NodeRequest = try channelRequest(.channelWrite, name, of: target, capacity: text.readableBytes + 256)
                 if map.value("operations") != nil { try write.addOperations(of: map) }
                 write.add(map, renaming: ["operations": nil])

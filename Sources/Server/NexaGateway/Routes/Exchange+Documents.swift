@@ -10,15 +10,19 @@ extension Exchange {
 
     func create(in target: Target) async throws(Problem) -> Answer {
         try checkTagless()
+        let preference = Preference(request.headers[.prefer])
+        if !parameters.isEmpty, preference != .representation, let shape = parameters.first("bare", "include_vector", "rev") {
+            throw QueryParameters.bad(shape.name, "does not apply without Prefer: return=representation")
+        }
         let text = try await body()
         let create = try await work(on: text.readableBytes) { () throws(Problem) in try createFrame(target, text) }
-        return try await created(try await ask(create, isWrite: true), target, Preference(request.headers[.prefer]))
+        return try await created(try await ask(create, isWrite: true), target, preference)
     }
 
     private func createFrame(_ target: Target, _ text: ByteBuffer) throws(Problem) -> OutputBytes {
         var create = nodeRequest(.create, capacity: text.readableBytes + 256)
         create.add(target, self)
-        try create.addDocument("data", text, json)
+        try create.addDocument("data", text)
         try create.addWriteOptions(self)
         return create.frame()
     }
@@ -168,9 +172,9 @@ extension Exchange {
         try update.add("updates") { output throws(Problem) in
             let start = output.byteCount
             if usesOperators, text.readableBytesView.first(where: { $0 > 0x20 }) == UInt8(ascii: "[") {
-                return try json.parse(text, as: .update, into: output)
+                return try RequestJSON.parse(text, into: output)
             }
-            try NodeRequest.write(document: text, json, as: usesOperators ? .update : .data, into: output)
+            try NodeRequest.write(document: text, into: output)
             try Self.checkUpdates(UnsafeRawBufferPointer(rebasing: output.bytes[start...]), usesOperators)
         }
         if let ifMatch { update.add("if_match", ifMatch) }
@@ -226,16 +230,14 @@ extension Exchange {
 
 extension NodeRequest {
     /// Adds JSON text, which has to be an object.
-    mutating func addDocument(_ field: StaticString, _ text: ByteBuffer, _ json: RequestJSON) throws(Problem) {
-        try add(field) { output throws(Problem) in try Self.write(document: text, json, into: output) }
+    mutating func addDocument(_ field: StaticString, _ text: ByteBuffer) throws(Problem) {
+        try add(field) { output throws(Problem) in try Self.write(document: text, into: output) }
     }
 
-    static func write(
-        document text: ByteBuffer, _ json: RequestJSON, as role: WrapperResolver.Role = .data, into output: OutputBytes
-    ) throws(Problem) {
+    static func write(document text: ByteBuffer, into output: OutputBytes) throws(Problem) {
         guard text.readableBytes > 0 else { throw Problem(.badPayload, "The body is missing: a JSON object") }
         let start = output.byteCount
-        try json.parse(text, as: role, into: output)
+        try RequestJSON.parse(text, into: output)
         guard MessagePackReader(output.bytes, position: start).nextKind == .map else {
             throw Problem(.badPayload, "The body must be a JSON object")
         }

@@ -56,7 +56,7 @@ extension Exchange {
     }
 
     private func ambiguousID(_ text: String) -> AmbiguousID? {
-        parameters.text("id_type") == nil ? AmbiguousID(text, keepsTypes: parameters.keepsTypes) : nil
+        parameters.text("id_type") == nil ? AmbiguousID(text) : nil
     }
 
     private func storedID(among candidates: [DocumentKey], _ target: Target) async throws(Problem) -> DocumentKey? {

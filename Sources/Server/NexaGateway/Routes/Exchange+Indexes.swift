@@ -16,18 +16,7 @@ extension Exchange {
 
     /// POST /collections/{c}/indexes: succeeds when the index is built, unless the body has `wait: false`.
     func createIndex(_ target: Target) async throws(Problem) -> Answer {
-        let text = try await body()
-        do throws(Problem) {
-            return try await createIndex(
-                target, try await map(text, with: WrapperResolver(convertsData: false, storesFilters: true)))
-        } catch {
-            // An index that was defined with the conversions of Extended JSON before is not a conflict.
-            guard error.code == ErrorCode.conflict.rawValue || error.isOfOtherRequest, !json.keepsTypes else { throw error }
-            return try await createIndex(target, try applied(try RequestMap(try json.parse(text, .mongoTypes))))
-        }
-    }
-
-    private func createIndex(_ target: Target, _ map: RequestMap) async throws(Problem) -> Answer {
+        let map: RequestMap = try await map()
         var create = NodeRequest(.createIndex)
         create.add(target, self)
         create.add(map)

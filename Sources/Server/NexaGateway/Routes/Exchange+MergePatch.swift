@@ -20,11 +20,10 @@ private struct DocumentPatch: Sendable {
 
     /// The operation that replaces `document` at `revision` by the patched one, or inserts it.
     func operation(on stored: (document: MessagePackValue, revision: UInt64)?) -> MessagePackValue {
-        var merged: MessagePackValue = MergePatch.apply(changes, to: stored?.document ?? [:])
-        // A patch cannot change the document's key.
-        if merged["_id"].flatMap({ DocumentKey($0) }) != id {
-            merged = .map([.init("_id", id.value)] + (merged.mapValue?.filter { $0.key != "_id" } ?? []))
-        }
+        // The node takes both times for a write-back, so it gets only those that the patch supplies.
+        let fields: [MessagePackValue.Entry] = (stored?.document.mapValue ?? [.init("_id", id.value)])
+            .filter { $0.key != "_created_at" && $0.key != "_updated_at" }
+        let merged: MessagePackValue = MergePatch.apply(changes, to: .map(fields))
         let entries: [MessagePackValue.Entry] = [
             .init("op", stored == nil ? "create" : "put"), .init("collection", .string(target.collection)),
             .init("key", id.value), .init("data", merged),
@@ -38,9 +37,12 @@ extension Exchange {
 
     func mergePatch(_ target: Target, id: DocumentKey, _ text: ByteBuffer) async throws(Problem) -> Answer {
         let patch: DocumentPatch = try await work(on: text.readableBytes) { () throws(Problem) in
-            let bytes: [UInt8] = try json.parse(text)
+            let bytes: [UInt8] = try RequestJSON.parse(text)
             guard let changes = bytes.withUnsafeBytes({ try? MessagePackValue(decoding: $0) }), changes.mapValue != nil else {
                 throw Problem(.badPayload, "A merge patch for a document must be a JSON object")
+            }
+            if let given = changes["_id"], DocumentKey(given) != id {
+                throw Problem(.badUpdate, "A merge patch cannot change '_id'", details: [.init("path", "_id")])
             }
             let seed: UInt64 = id.bytes.withUnsafeBytes { nexa_xxh3($0.baseAddress, $0.count, 0) }
             let hash: UInt64 = bytes.withUnsafeBytes { nexa_xxh3($0.baseAddress, $0.count, seed) }

@@ -51,7 +51,7 @@ extension Exchange {
         }
         let document = try await work(on: text.readableBytes) { () throws(Problem) in
             let document = OutputBytes(capacity: text.readableBytes + 16)
-            try NodeRequest.write(document: text, json, into: document)
+            try NodeRequest.write(document: text, into: document)
             return document
         }
         let steps = try await steps(ifMatch, onlyCreates: ifNoneMatch != nil, target, id)

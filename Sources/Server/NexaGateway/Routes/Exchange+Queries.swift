@@ -8,7 +8,7 @@ import NexaWire
 extension Exchange {
     /// GET /collections/{c}
     func list(_ target: Target) async throws(Problem) -> Answer {
-        try await answer(try QueryDescription(parameters, json), target)
+        try await answer(try QueryDescription(parameters), target)
     }
 
     /// POST /collections/{c}/query
@@ -32,7 +32,7 @@ extension Exchange {
             try checkParameters(of: .action(target, .vectorSearch))
             return try await search(target, .explain, map)
         }
-        let query = try QueryDescription(try applied(map, on: .action(target, .query)), parameters, json)
+        let query = try QueryDescription(try applied(map, on: .action(target, .query)), parameters)
         var explain = NodeRequest(.explain)
         explain.add(target, self)
         query.add(to: &explain, limit: query.limit ?? QueryDescription.limitDefault)
@@ -41,7 +41,7 @@ extension Exchange {
     }
 
     private func description() async throws(Problem) -> QueryDescription {
-        try QueryDescription(try await optionalMap() ?? RequestMap(), parameters, json)
+        try QueryDescription(try await optionalMap() ?? RequestMap(), parameters)
     }
 
     private func answer(_ query: QueryDescription, _ target: Target) async throws(Problem) -> Answer {

@@ -129,7 +129,7 @@ final class LineBatches: @unchecked Sendable {
             start = end
             let byteCount = batch.documents.byteCount
             do throws(Problem) {
-                try NodeRequest.write(document: line, exchange.json, into: batch.documents)
+                try NodeRequest.write(document: line, into: batch.documents)
                 try check(batch.documents, from: byteCount)
                 batch.places.append(index)
                 batch.outcomes.append(.stored(line: firstLine + index, id: ""))

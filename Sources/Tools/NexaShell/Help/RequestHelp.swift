@@ -174,8 +174,8 @@ enum RequestHelp {
             collection: string
                 The collection.
             data: document
-                The document. Its key is _id (in the plain dialect also id), or a
-                generated, time-ordered id of 16 characters.
+                The document. Its key is _id, or a generated, time-ordered id of 16
+                characters.
             return?: string
                 id returns only the key.
             op_id?: bytes
@@ -294,6 +294,9 @@ enum RequestHelp {
                 The sort order.
             upsert?: bool
                 Inserts a document if none matches.
+            default_key?: key
+                The key of an upserted document if the request names none, instead of a
+                generated one.
             hint?: string
                 As in QUERY. A filter for one _id needs no index, so the hint is then only
                 checked to name one.
@@ -1226,7 +1229,7 @@ enum RequestHelp {
                 Default: envelope.
             features?: array<string>
                 Any of request_id, token, lz4, stream, compact, duplicate, op_id, guard,
-                traceparent, transactions, collation, verbatim and restore.
+                traceparent, transactions, collation, verbatim, import and restore.
             database?: string
                 The default database of the connection.
             username?: string

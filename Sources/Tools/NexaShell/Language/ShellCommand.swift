@@ -62,18 +62,8 @@ package enum ShellCommand: Equatable {
     case explainVectorSearch(collection: String, vector: MessagePackValue?, options: MessagePackValue?)
     /// TEXT_SEARCH, HYBRID_SEARCH or EXPLAIN of either, with the other fields of the request.
     case textSearch(MessageType, collection: String, fields: MessagePackValue)
-    /// A command with Extended JSON that needs attention when it runs.
-    indirect case withWrappers(ShellCommand, StatementWrappers)
-    /// The statement has `DroppedOptions`.
-    indirect case withWarnings(ShellCommand, [String])
 
-    package var isGet: Bool {
-        switch self {
-        case .get: true
-        case .withWrappers(let command, _), .withWarnings(let command, _): command.isGet
-        default: false
-        }
-    }
+    package var isGet: Bool { if case .get = self { true } else { false } }
 
     /// The collection of a query that has an empty result, and no error, if the collection does not exist.
     package var queriedCollection: String? {

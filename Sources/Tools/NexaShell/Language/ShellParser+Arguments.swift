@@ -9,7 +9,7 @@ extension ShellParser {
         func value(_ index: Int) -> MessagePackValue? { values.indices.contains(index) ? values[index] : .none }
     }
 
-    mutating func arguments(of method: String) throws(TextProblem) -> Arguments {
+    mutating func arguments() throws(TextProblem) -> Arguments {
         var arguments = Arguments(offset: scanner.position)
         try scanner.expect("(", "with the arguments")
         while !scanner.take(")") {
@@ -17,7 +17,6 @@ extension ShellParser {
             if scanner.take(")") { break }
             try scanner.expect(",", "or ')' in the arguments")
         }
-        arguments.values = try resolveWrappers(arguments.values, of: method, at: arguments.offset)
         return arguments
     }
 

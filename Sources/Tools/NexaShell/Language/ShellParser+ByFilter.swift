@@ -20,8 +20,7 @@ extension ShellParser {
         }
         if method == "updateOne" || method == "deleteOne", filters.mapValue?.count == 1,
             filters["_id"].flatMap({ DocumentKey($0) })?.hasFormat2 == false,
-            arguments.value(isDelete ? 1 : 2)?["collation"] == nil,
-            arguments.value(isDelete ? 1 : 2)?["any_order"] == nil,
+            ["any_order", "collation", "hint", "sort"].allSatisfy({ arguments.value(isDelete ? 1 : 2)?[$0] == nil }),
             arguments.value(isDelete ? 1 : 2)?["return"] != "before"
         {
             return nil
@@ -36,6 +35,9 @@ extension ShellParser {
         if method.hasSuffix("Many") { fields.append(.init("many", true)) }
         if method.hasPrefix("findOne") {
             fields.append(.init("return", try returned(options, at: arguments.offset)))
+        } else if options?["return"] != "before", options?["return"] != "after" {
+            try refuse(
+                ["projection", "rev", "include_vector"], in: options, "to a write that returns no document", at: arguments.offset)
         }
         fields += Self.untranslated(options)?.mapValue ?? []
         return .byFilter(isDelete ? .deleteByFilter : .updateByFilter, .map(fields))
@@ -52,6 +54,7 @@ extension ShellParser {
     /// The version of the document that a `findOneAnd...` method shows.
     private func returned(_ options: MessagePackValue?, at offset: Int) throws(TextProblem) -> MessagePackValue {
         if let word = options?["returnDocument"] {
+            try refuse(["returnNewDocument"], in: options, "beside 'returnDocument'", at: offset)
             guard word == "before" || word == "after" else {
                 throw scanner.problem("'returnDocument' is \"before\" or \"after\"", at: offset)
             }

@@ -56,6 +56,7 @@ extension ShellParser {
         guard let target = index["name"] ?? index["keyPattern"], let seconds = index["expireAfterSeconds"] else {
             throw scanner.problem("'index' needs expireAfterSeconds, and name or keyPattern", at: arguments.offset)
         }
+        if index["name"] != nil { try refuse(["keyPattern"], in: index, "beside 'name'", at: arguments.offset) }
         let name: String = try self.index(Arguments(values: [target], offset: arguments.offset))
         entries += [.init("name", .string(name)), .init("expire_after", seconds)]
         return .alter(.alterIndex, .map(entries))

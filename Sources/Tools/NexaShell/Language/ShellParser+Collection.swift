@@ -6,7 +6,7 @@ extension ShellParser {
         guard scanner.take(".") else { throw scanner.problem("expected '.' and a method, as in db.\(collection).find()") }
         let start = scanner.position
         guard let method = scanner.name() else { throw scanner.problem("expected a method, such as find") }
-        let arguments = try arguments(of: method)
+        let arguments = try arguments()
         if let change = try changeByFilter(method, collection, arguments) { return change }
         if let command = try indexCall(method, collection, arguments) { return try explained(command, method) }
         if let read = try readCall(method, collection, arguments) { return read }
@@ -23,6 +23,12 @@ extension ShellParser {
                     at: arguments.offset)
             }
             let options = try options(arguments, 1, of: method, known)
+            if document.arrayValue == nil {
+                try refuse(["atomic", "ordered"], in: options, "to a single document", at: arguments.offset)
+            } else if options?["ordered"] == false, options?["atomic"] != false {
+                throw scanner.problem(
+                    "'ordered: false' needs 'atomic: false': otherwise one failure rejects all documents", at: arguments.offset)
+            }
             return document.arrayValue == nil
                 ? .insert(collection: collection, document: document, options: options)
                 : .insertMany(collection: collection, documents: document, options: options)
@@ -31,14 +37,14 @@ extension ShellParser {
                 collection: collection, key: try key(arguments), document: try value(arguments, 1, "the document"),
                 options: try options(arguments, 2, of: method, Self.writeOptions + ShellWords.putConditions))
         case "update", "updateOne":
-            let own: [String] = ["arrayFilters", "hint", "if_match", "include_vector", "return", "rev", "sort", "upsert"]
+            let own: [String] = ["arrayFilters", "if_match", "include_vector", "return", "rev", "upsert"]
             let options = try options(arguments, 2, of: method, Self.writeOptions + own)
             let updates = Self.withoutSet(Self.updates(try value(arguments, 1, "the fields to change"), options))
             return .update(collection: collection, key: try key(arguments), updates: updates, options: Self.untranslated(options))
         case "delete", "deleteOne", "remove":
             return .delete(
                 collection: collection, key: try key(arguments),
-                options: try options(arguments, 1, of: method, Self.writeOptions + ["hint", "if_match", "return", "sort"]))
+                options: try options(arguments, 1, of: method, Self.writeOptions + ["if_match", "return"]))
         case "compact":
             try expectAtMost(0, arguments, of: method)
             return .compact(collection: collection)
@@ -60,7 +66,8 @@ extension ShellParser {
             return .get(collection: collection, key: try key(arguments))
         case "find", "findOne":
             var find = ShellCommand.Find(collection: collection, filters: arguments.value(0))
-            find.projection = arguments.value(1)
+            // An empty projection holds the place before the options.
+            if let fields = arguments.value(1), fields != .null, fields != .map([]) { find.projection = fields }
             find.collation = try options(arguments, 2, of: method, ["collation"])?["collation"]
             if method == "find" { return try chain(find) }
             find.limit = 1
@@ -94,8 +101,12 @@ extension ShellParser {
     private mutating func chain(_ first: ShellCommand.Find) throws(TextProblem) -> ShellCommand {
         var find = first
         while let (method, start) = try link() {
-            let arguments = try arguments(of: method)
+            let arguments = try arguments()
             if ShellWords.chainMethods.contains(method) { try checkLink(method, arguments) }
+            let field: String = method == "project" ? "projection" : method
+            if MessagePackValue.map(find.fields)[field] != nil, ShellWords.chainMethods.contains(method) {
+                throw scanner.problem("the find already has a \(field)", at: start)
+            }
             switch method {
             case "sort": find.sort = try value(arguments, 0, "fields with 1 or -1")
             case "project": find.projection = try value(arguments, 0, "fields with 1 or 0")
@@ -105,7 +116,9 @@ extension ShellParser {
             case "hint": find.hint = try index(arguments)
             case "pretty": break
             case "toArray": find.isWhole = true
-            case "count": return .count(find)
+            case "count":
+                try refuse(["sort", "projection"], in: .map(find.fields), "to count()", at: start)
+                return .count(find)
             case "explain": return .explain(find)
             default: throw unknown("method of a find", method, among: ShellWords.chainMethods, at: start)
             }
@@ -125,14 +138,14 @@ extension ShellParser {
             while let (method, start) = try link() {
                 let known: [String] = ["explain", "pretty", "toArray"]
                 guard known.contains(method) else { throw unknown("method of an aggregate", method, among: known, at: start) }
-                try checkLink(method, try arguments(of: method))
+                try checkLink(method, try arguments())
                 if method == "explain" { return .explainAggregate(collection: collection, pipeline: pipeline, options: options) }
             }
             return command
         default: return command
         }
         guard let (method, start) = try link() else { return command }
-        let arguments = try arguments(of: method)
+        let arguments = try arguments()
         guard method == "explain" else { throw unknown("method of a \(search)", method, among: ["explain"], at: start) }
         try checkLink(method, arguments)
         return explained

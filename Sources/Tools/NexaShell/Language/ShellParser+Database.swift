@@ -15,7 +15,7 @@ extension ShellParser {
         let start = scanner.position
         guard let word = scanner.name() else { throw scanner.problem("expected the name of a collection after 'db.'") }
         if scanner.next != UInt8(ascii: "(") { return try collectionCall(try restOfName(word)) }
-        let arguments = try arguments(of: word)
+        let arguments = try arguments()
         switch word {
         case "createCollection": return try createCollection(arguments)
         case "renameDatabase": return try renameDatabase(arguments)

@@ -2,10 +2,9 @@ import NexaWire
 
 /// Index methods, with the names and options of MongoDB's shell.
 extension ShellParser {
-    /// The node's name of each option; nil: the option has no effect here.
+    /// The node's name of each option; nil: it asks for what the node always does.
     private static let indexOptions: [String: String?] = [
         "partialFilterExpression": "filters", "filter": "filters", "expireAfterSeconds": "expire_after", "background": nil,
-        "v": nil,
     ]
 
     /// The request for `method`; nil if it is another method.
@@ -17,6 +16,9 @@ extension ShellParser {
                 ShellWords.indexOptions + ShellWords.vectorIndexOptions + ShellWords.textIndexOptions
                 + Self.indexOptions.keys.sorted() + Self.writeOptions
             let entries: [MessagePackValue.Entry] = try options(arguments, 1, of: method, known)?.mapValue ?? []
+            if entries.contains(where: { $0.key == "background" && $0.value != true }) {
+                throw scanner.problem("'background' can only be true: a build never blocks writes", at: arguments.offset)
+            }
             let (keys, options) = try vectorIndex(
                 given, try textIndexOptions(given, entries, at: arguments.offset), at: arguments.offset)
             return .createIndex(

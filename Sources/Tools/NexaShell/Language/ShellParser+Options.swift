@@ -3,7 +3,7 @@ import NexaWire
 /// Checks the options of methods and the fields of messages. Earlier nodes ignore unknown fields, so a
 /// misspelt name would drop a condition or a write concern without an error.
 extension ShellParser {
-    /// Options of every write. `comment` is accepted for scripts from MongoDB and has no effect.
+    /// Options of every write. `comment` is a remark for the reader of a script, as in MongoDB.
     static let writeOptions = ["comment", "durability", "op_id", "timeout_ms", "w", "writeConcern", "wtimeout_ms"]
     static let readOptions = ["after", "comment", "max_staleness_ms", "read_concern", "timeout_ms", "wait_ms"]
 
@@ -40,7 +40,12 @@ extension ShellParser {
                 throw scanner.problem("'\(name)' is a condition on the document, not null", at: offset)
             }
         }
-        dropped.note(map)
+    }
+
+    /// Refuses those of `names` that `options` has. `context` completes "does not apply".
+    func refuse(_ names: [String], in options: MessagePackValue?, _ context: String, at offset: Int) throws(TextProblem) {
+        guard let name = names.first(where: { options?[$0] != nil }) else { return }
+        throw scanner.problem("'\(name)' does not apply \(context)", at: offset)
     }
 
     /// The fields for MongoDB's `{w, j, wtimeout}`.

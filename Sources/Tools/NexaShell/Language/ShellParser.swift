@@ -5,25 +5,18 @@ import NexaWire
 /// JavaScript: there are no variables, functions or operators.
 package struct ShellParser {
     var scanner: RelaxedJSON
-    var wrappers = StatementWrappers()
-    /// The statement creates an index, and has Extended JSON.
-    var definesIndex = false
-    let dropped = DroppedOptions()
 
     private init(_ text: String) { scanner = RelaxedJSON(text) }
 
     /// Parses all statements in `text`: one a line, or separated by `;`. Inside brackets a statement may contain line breaks.
-    package static func parse(_ text: String, keepsTypes: Bool = false) throws(TextProblem) -> [ShellCommand] {
+    package static func parse(_ text: String) throws(TextProblem) -> [ShellCommand] {
         var parser = ShellParser(text)
-        parser.scanner.keepsTypes = keepsTypes
         var commands: [ShellCommand] = []
         while true {
             parser.scanner.skipSpace()
             while parser.scanner.take(";") { parser.scanner.skipSpace() }
             if parser.scanner.isAtEnd { return commands }
-            let command = try keepsTypes ? parser.statement() : parser.statementWithWrappers()
-            let warnings: [String] = parser.dropped.take()
-            commands.append(warnings.isEmpty ? command : .withWarnings(command, warnings))
+            commands.append(try parser.statement())
             try parser.expectEnd()
         }
     }
@@ -65,7 +58,7 @@ package struct ShellParser {
             guard let type = MessageType.allCases.first(where: { $0.isRequest && $0 != .cursorCredit && $0.name == word }) else {
                 throw unknown("command", word, among: ShellWords.commands + ShellWords.messages, at: start)
             }
-            let payload = try resolveWrappers([try payload()], of: word, at: start)[0]
+            let payload = try payload()
             try checkFields(payload, of: type, at: start)
             return .raw(type, payload)
         }

@@ -45,10 +45,10 @@ extension RelaxedJSON {
         case "Long", "NumberLong": return ((integer ?? text.flatMap { Int64($0) }).map { .int($0) }, "an integer of 64 bits")
         case "Double": return (arguments.first?.doubleValue.map { .double($0) }, "a number")
         case "BinData":
-            // A binary has no subtype, so any other would be lost.
             let bytes: [UInt8]? = arguments.dropFirst().first?.stringValue.flatMap { Base64.decode($0) }
-            let uuid: MessagePackValue? = bytes.flatMap { integer == 4 && $0.count == 16 ? TypedValue.uuid($0).value : .none }
-            return (integer == 0 ? bytes.map { .binary($0) } : uuid, "the subtype 0, or 4 for a UUID, and a base64 string")
+            let subtype: UInt8? = integer.flatMap { UInt8(exactly: $0) }
+            let value: MessagePackValue? = subtype.flatMap { subtype in bytes.map { MongoTypes.binary($0, subtype: subtype) } }
+            return (value, "a subtype from 0 to 255, and a base64 string")
         case "RegExp":
             let options: String? = arguments.count > 1 ? arguments[1].stringValue : ""
             return (text.flatMap { text in options.flatMap { TypedValue(pattern: text, options: $0) } }?.value, "two strings")

@@ -12,10 +12,6 @@ package struct RelaxedJSON {
     package var position: Int
     /// The keys of the maps around the value that is being parsed, for errors.
     private var path: [String] = []
-    /// Whether `{$oid: ...}` and its like keep their types.
-    package var keepsTypes = false
-    /// Whether they otherwise remain maps, for a `WrapperResolver`, instead of being converted.
-    package var defersTypes = false
     private static let nestingMax = 100
 
     package init(_ text: String, position: Int = 0) {
@@ -24,9 +20,8 @@ package struct RelaxedJSON {
     }
 
     /// Parses `text`, which has to be exactly one value.
-    package static func parse(_ text: String, defersTypes: Bool = false) throws(TextProblem) -> MessagePackValue {
+    package static func parse(_ text: String) throws(TextProblem) -> MessagePackValue {
         var scanner = RelaxedJSON(text)
-        scanner.defersTypes = defersTypes
         let value = try scanner.value()
         scanner.skipSpace()
         guard scanner.isAtEnd else { throw scanner.problem("expected nothing more after the value") }
@@ -188,20 +183,16 @@ package struct RelaxedJSON {
         return key
     }
 
-    /// The value that a map of extended JSON stands for, read by the strict parser; nil for other maps.
+    /// The value that a map of extended JSON stands for; nil for other maps.
     private func extended(_ entries: [MessagePackValue.Entry], at start: Int) throws(TextProblem) -> MessagePackValue? {
-        guard (1...2).contains(entries.count), let key = entries[0].key.stringValue,
-            Array(key.utf8).withUnsafeBytes(MongoTypes.isTypeName)
-        else { return nil }
-        do throws(JSONError) {
-            // In an array, because the parser takes a map at the top level for a document.
-            let extensions: JSONExtensions = keepsTypes ? .keptTypes : defersTypes ? [.mongoTypes, .deferredTypes] : .mongoTypes
-            let bytes = try JSONParser.parse(JSONText.write(.array([.map(entries)])), extensions: extensions)
-            guard case .array(let values) = try? MessagePackValue(decoding: bytes) else { return nil }
-            if case .map = values[0] { return nil }
-            return values[0]
+        guard let key = entries.first?.key.stringValue, Array(key.utf8).withUnsafeBytes(MongoTypes.isTypeName) else {
+            return .none
+        }
+        let map: [UInt8] = MessagePackValue.map(entries).encoded()
+        do throws(MongoTypes.Fault) {
+            return try map.span.withUnsafeBytes { bytes throws(MongoTypes.Fault) in try MongoTypes.value(of: bytes) }
         } catch {
-            throw problem(error.message, at: start)
+            throw problem(error.reason, at: start)
         }
     }
 

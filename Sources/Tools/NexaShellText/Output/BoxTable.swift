@@ -7,7 +7,7 @@ enum BoxTable {
 
     /// The lines of the table; `width` nil: no limit. The cost is proportional to the number of shown cells and of all fields.
     static func lines(_ values: [MessagePackValue], width: Int?) -> [String] {
-        let table = Table(values, forPerson: true)
+        let table = Table(values)
         // A column needs at least three characters, so no more columns than this can fit.
         let count = width.map { min(table.columns.count, max(1, $0 / 3)) } ?? table.columns.count
         let names = table.columns.prefix(count).map { TerminalText.visible($0) }

@@ -42,7 +42,6 @@ package struct ResultWriter {
         count += 1
         switch mode {
         case .json:
-            // Pasted into a statement, Extended JSON would become a string or a double.
             let text = JSONLayout.pretty(
                 value, width: min(width ?? Self.jsonWidthMax, Self.jsonWidthMax), forms: isForTerminal ? .constructors : .named)
             emit(TerminalText.visible(text, keepsLineEnds: true))

@@ -9,14 +9,12 @@ struct Table {
 
     private static let valueColumn = "value"
 
-    /// The columns for all fields of `values`. `forPerson` leaves out `id` if it always equals `_id`.
-    init(_ values: [MessagePackValue] = [], forPerson: Bool = false) {
-        addColumns(for: values, except: forPerson && values.allSatisfy { $0["id"] == $0["_id"] } ? "id" : nil)
-    }
+    /// The columns for all fields of `values`.
+    init(_ values: [MessagePackValue] = []) { addColumns(for: values) }
 
-    mutating func addColumns(for values: [MessagePackValue], except omitted: String? = nil) {
+    mutating func addColumns(for values: [MessagePackValue]) {
         for value in values {
-            for name in Self.fields(of: value).map(\.name) where places[name] == nil && name != omitted {
+            for name in Self.fields(of: value).map(\.name) where places[name] == nil {
                 places[name] = columns.count
                 columns.append(name)
             }

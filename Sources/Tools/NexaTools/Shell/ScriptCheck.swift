@@ -12,9 +12,6 @@ struct ScriptCheck {
     /// Files that are already parsed, or that `.output` will write before they are read.
     private var skippedPaths: Set<String> = []
     private var hasExited = false
-    private let keepsTypes: Bool
-
-    init(keepsTypes: Bool) { self.keepsTypes = keepsTypes }
 
     static func read(_ path: String) throws(ExitCode) -> String {
         do throws(SmallFile.Failure) {
@@ -28,7 +25,7 @@ struct ScriptCheck {
     mutating func parse(_ text: String) throws(ExitCode) -> [ShellCommand] {
         let commands: [ShellCommand]
         do throws(TextProblem) {
-            commands = try ShellParser.parse(text, keepsTypes: keepsTypes)
+            commands = try ShellParser.parse(text)
         } catch {
             Console.complain("cannot read the command\n" + error.pointing(into: text))
             throw ToolExit.usage

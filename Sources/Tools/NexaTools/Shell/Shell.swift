@@ -36,8 +36,8 @@ struct Shell: ParsableCommand {
         help: "Output format. (default: json at a terminal, else jsonl)")
     var mode: OutputMode?
     @Flag(help: "Print the duration of each command.") var timer = false
-    @Flag(help: "Read {$oid: ...}, {$uuid: ...} and {$numberDecimal: ...} as these types, not as strings and doubles.")
-    var keepTypes = false
+    /// Names the default.
+    @Flag(help: .private) var keepTypes = false
     @Argument(
         help: ArgumentHelp(
             "The node as nexadb://[user@]host[:port][/database], and files with commands.", valueName: "address or file"))
@@ -60,13 +60,12 @@ struct Shell: ParsableCommand {
                 database: database ?? target.database ?? "default", reads: target.reads,
                 findLimit: isPrompted ? ShellSession.page : nil)
             session.isTimed = timer
-            session.keepsTypes = keepTypes
             if isPrompted {
                 greet(try connection.usable())
                 var conversation = Conversation(session, target)
                 return conversation.run()
             }
-            var check = ScriptCheck(keepsTypes: keepTypes)
+            var check = ScriptCheck()
             // A failed `get` ends a script without having aborted its transaction.
             defer { session.failTransaction() }
             if !texts.isEmpty {

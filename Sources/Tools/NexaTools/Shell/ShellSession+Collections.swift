@@ -53,7 +53,8 @@ extension ShellSession {
             return try show(try send(.explain, Self.name(collection) + [.init("pipeline", pipeline)] + readFields, options))
         case .get(let collection, let key): return try show(try send(.read, Self.name(collection, key) + readFields))
         case .insert(let collection, let document, let options):
-            return try show(try send(.create, Self.name(collection) + [.init("data", document)], options))
+            let response = try send(.create, Self.name(collection) + [.init("data", document)], options)
+            return try show(Self.document(created: response))
         case .insertMany(let collection, let documents, let options):
             return try showWrite(try send(.batchWrite, Self.name(collection) + [.init("documents", documents)], options))
         case .put(let collection, let key, let document, let options):

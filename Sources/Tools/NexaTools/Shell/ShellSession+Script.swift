@@ -10,7 +10,7 @@ extension ShellSession {
     /// Runs all statements of `text`; returns false after `exit`. An error is printed on standard error and thrown as an exit
     /// code.
     mutating func execute(_ text: String) throws(ExitCode) -> Bool {
-        var check = ScriptCheck(keepsTypes: keepsTypes)
+        var check = ScriptCheck()
         let commands: [ShellCommand]
         do throws(ExitCode) {
             commands = try check.parse(text)

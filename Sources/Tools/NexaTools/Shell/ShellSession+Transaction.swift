@@ -103,10 +103,6 @@ extension ShellSession {
     // MARK: Routing
 
     func reply(to type: MessageType, _ payload: MessagePackValue) throws -> Reply {
-        try route(type, wrappers.ids.isEmpty ? payload : try resolvingIDs(payload))
-    }
-
-    func route(_ type: MessageType, _ payload: MessagePackValue) throws -> Reply {
         guard !Self.descriptive.contains(type), let open = try openTransaction(for: payload) else {
             return try connection.request(type, payload)
         }

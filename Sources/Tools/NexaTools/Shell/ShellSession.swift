@@ -16,11 +16,6 @@ struct ShellSession {
     /// The clusters of the COMMITs whose outcome is unknown. Any other would report them as lost.
     var unresolved: [(operationID: MessagePackValue, cluster: FailoverConnection)] = []
     var isTimed = false
-    /// See `--keep-types`.
-    var keepsTypes = false
-    let wrappers = WrapperState()
-    /// Those about ignored arguments that have been printed.
-    var warnings: Set<String> = []
     /// The number of documents that a find shows if it has no limit; nil: all.
     let findLimit: Int64?
     /// The number of documents per page on a terminal.
@@ -66,7 +61,6 @@ struct ShellSession {
 
     /// Returns false if the shell is to end.
     mutating func run(_ command: ShellCommand) throws -> Bool {
-        for warning in command.ignoredArguments where warnings.insert(warning).inserted { Console.note("warning: " + warning) }
         switch command {
         case .exit: return false
         case .help(let topic):
@@ -80,8 +74,6 @@ struct ShellSession {
             Console.note("using \(name)")
         case .setting(let setting): try change(setting)
         case .script(let path): return try runScript(path)
-        case .withWarnings(let command, _): return try run(command)
-        case .withWrappers(let command, let found): return try run(command, with: found)
         default:
             if results.wouldOverwrite, let collection = command.queriedCollection {
                 // Fails for a misspelt name, whose empty result would replace the file of `.output`.
@@ -163,9 +155,18 @@ struct ShellSession {
         let reply = try reply(to: type, payload)
         if reply.type != .success { Console.note(reply.type.name) }
         guard type.isWrite else { return try show(reply.payload) }
-        let count: Int = try showWrite(reply.payload)
+        let count: Int = try showWrite(type == .create ? Self.document(created: reply.payload) : reply.payload)
         try Self.expectSuccess(reply)
         return count
+    }
+
+    /// The response to a CREATE without the copy of the key that precedes `_id`. A stored document
+    /// begins with `_id`; a response of only these two is that of `return: "id"`.
+    static func document(created response: MessagePackValue) -> MessagePackValue {
+        guard let entries = response.mapValue, entries.count > 2, entries[0].key == "id", entries[1].key == "_id" else {
+            return response
+        }
+        return .map(Array(entries.dropFirst()))
     }
 
     /// Shows the response to a write, and then throws if it reports writes that were not applied.

@@ -19,7 +19,7 @@ struct ShellTarget {
     /// The options of a connection string that apply to the shell; the others are only for the client libraries.
     private static let heeded: Set = [
         "appName", "maxStalenessSeconds", "readConcern", "timeoutMS", "tls", "tlsCAFile", "tlsCertFile", "tlsInsecure",
-        "tlsKeyFile",
+        "tlsKeyFile", "verbatim",
     ]
 
     init(address: String?, _ node: NodeOptions) throws {
@@ -39,9 +39,10 @@ struct ShellTarget {
         endpoints = configuration.hosts.map { Endpoint(host: $0.host, port: UInt16($0.port)) }
         database = configuration.database
         warnings = parsed.warnings
-        warnings += parsed.options.filter { !Self.heeded.contains($0.name) }.map {
-            "the shell ignores the option \($0.name)"
+        if let name: String = parsed.options.map(\.name).first(where: { !Self.heeded.contains($0) }) {
+            throw ValidationError("the option \(name) of the address is for client libraries, and does not apply to the shell")
         }
+        if configuration.isVerbatim { options.features.append("verbatim") }
         if options.tls != nil, parsed.options.contains(where: { $0 == ("tls", "false") }) {
             throw ValidationError("the address has tls=false, but an option or a variable asks for TLS")
         }

@@ -29,8 +29,7 @@ def parameters(table: Table, openapi: JSON, route: Route) -> Names:
     path = openapi["paths"][route.path]
     references = path.get("parameters", []) + path[route.method.lower()].get("parameters", [])
     found = [openapi["components"]["parameters"][each["$ref"].rsplit("/")[-1]] for each in references]
-    is_write = route.method == "DELETE" or any(request.is_write and route in request.routes for request in table.requests)
-    tolerated = route.tolerated + table.tolerated["parameters"] + table.tolerated["write_parameters"] * is_write
+    tolerated = route.tolerated + table.tolerated["parameters"]
     return names([each["name"] for each in found if each["in"] == "query"], table.http_synonyms, tolerated)
 
 

@@ -62,9 +62,6 @@ private struct FilterBoundsReader {
         let op = nexa_filter_op(node.op)
         switch op {
         case NEXA_FILTER_AND, NEXA_FILTER_NOT, NEXA_FILTER_NOR, NEXA_FILTER_OR:
-            if op == NEXA_FILTER_OR, node.operand == filterAnyOfMark {
-                return readLeaf(index, isNegated: isNegated, into: &bounds)
-            }
             let isNegated = isNegated != (op == NEXA_FILTER_NOT || op == NEXA_FILTER_NOR)
             guard isNegated == (op == NEXA_FILTER_AND || op == NEXA_FILTER_NOT) else {
                 for child in children(of: index) { readNode(child, isNegated: isNegated, into: &bounds) }
@@ -178,14 +175,9 @@ private struct FilterBoundsReader {
     private func values(of index: Int) -> (ValueRanges, FilterBounds.Condition.Certainty)? {
         let node = program.nodes[index]
         switch nexa_filter_op(node.op) {
-        case NEXA_FILTER_OR where node.operand == filterAnyOfMark:
-            let alternatives = children(of: index)
-            let known = alternatives.compactMap(values(of:))
-            guard known.count == alternatives.count else { return nil }
-            return (ValueRanges(union: known.flatMap(\.0.ranges)), known.allSatisfy { $0.1 == .always } ? .always : .perhaps)
         case NEXA_FILTER_EQ, NEXA_FILTER_GT, NEXA_FILTER_GTE, NEXA_FILTER_LT, NEXA_FILTER_LTE:
             let value = EncodedValue(operand(node.operand, node.operand_len), collation)
-            return (ValueRanges(value.range(nexa_filter_op(node.op))), value.isCut || node.types != 0 ? .perhaps : .always)
+            return (ValueRanges(value.range(nexa_filter_op(node.op))), value.isCut ? .perhaps : .always)
         case NEXA_FILTER_IN:
             let members = UnsafeBufferPointer(start: program.members + Int(node.operand), count: Int(node.operand_len))
             let values = members.map { EncodedValue(operand($0.offset, $0.len), collation) }

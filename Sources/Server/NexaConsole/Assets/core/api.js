@@ -11,9 +11,6 @@ import { authorization } from "./session.js";
  * @property {AbortSignal} [signal]
  */
 
-/** The query of a request whose decimals, UUIDs, ObjectIds and patterns are Extended JSON. */
-export const TYPED = { keep_types: true };
-
 /** Dispatches "reachable", "unreachable" and "unauthenticated". */
 export const connection = new EventTarget();
 
@@ -113,11 +110,11 @@ export async function fetchJson(method, path, options) {
 }
 
 /**
- * Returns the response as lossless JSON. It and the body are TYPED.
+ * Returns the response as lossless JSON.
  * @param {string} method @param {string} path @param {Options} [options]
  */
 export async function fetchExact(method, path, options) {
-  const value = parse(await fetchText(method, path, { ...options, query: { ...options?.query, ...TYPED } }));
+  const value = parse(await fetchText(method, path, options));
   return /** @type {import("./json.js").JsonObject} */ (value);
 }
 

@@ -103,9 +103,9 @@ const BASE64 = /^(?:[A-Za-z\d+/]{4})*(?:[A-Za-z\d+/]{2}==|[A-Za-z\d+/]{3}=)?$/;
 
 /** @type {Map<string, Constructor>} */
 export const CONSTRUCTORS = new Map([
-  ["BinData", ["the subtype 0, or 4 for a UUID, and a base64 string", (subtype, base64) =>
-    typeof base64 === "string" && BASE64.test(base64) && (subtype === 0n || subtype === 4n && atob(base64).length === 16) &&
-    wrap("$binary", { base64, subType: `0${subtype}` })]],
+  ["BinData", ["a subtype from 0 to 255, and a base64 string", (subtype, base64) =>
+    typeof base64 === "string" && BASE64.test(base64) && typeof subtype === "bigint" && BigInt.asUintN(8, subtype) === subtype &&
+    wrap("$binary", { base64, subType: subtype.toString(16).padStart(2, "0") })]],
   ["Date", DATE],
   ["Decimal128", DECIMAL],
   ["Double", ["a number", (value) => (typeof value === "bigint" || typeof value === "number") &&

@@ -1,7 +1,7 @@
 // The Changes tab: the collection's change stream. After a pause or a lost connection it resumes
 // from its last token, so it misses no event unless it says so.
 
-import { ApiError, isAbort, TYPED } from "../core/api.js";
+import { ApiError, isAbort } from "../core/api.js";
 import { fill, h } from "../core/dom.js";
 import { clip, formatTime, plural } from "../core/format.js";
 import { parse, stringify, toPlain } from "../core/json.js";
@@ -60,7 +60,7 @@ export default function (page) {
   async function follow() {
     if (isPaused) return;
     const { signal } = stream = childController(page.signal);
-    const query = { database, collection, resume_after: token, include_vector: false, before_images: false, ...TYPED };
+    const query = { database, collection, resume_after: token, include_vector: false, before_images: false };
     try {
       for await (const lines of streamLines("GET", "/changes", { query, signal })) {
         const events = lines.map((line) => /** @type {JsonObject} */ (parse(line)));
@@ -110,7 +110,6 @@ function summarize(event) {
   const id = /** @type {JsonObject | undefined} */ (event.get("documentKey"))?.get("_id");
   const fields = /** @type {JsonObject | undefined} */ (update?.get("updatedFields") ?? event.get("fullDocument"));
   for (const key of ["_id", ...TIME_FIELDS]) fields?.delete(key);
-  if (stringify(fields?.get("id")) === stringify(id)) fields?.delete("id");
   const others = ["removedFields", "truncatedArrays"].filter((key) => toPlain(update?.get(key))?.length)
     .map((key) => ` ${key}: ${stringify(update?.get(key))}`);
   return {

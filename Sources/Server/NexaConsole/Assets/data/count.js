@@ -1,7 +1,7 @@
 // Document counts. The node keeps one for each collection. Any other count may read the whole
 // collection, so it is never automatic.
 
-import { collectionPath, fetchJson, TYPED } from "../core/api.js";
+import { collectionPath, fetchJson } from "../core/api.js";
 import { fill } from "../core/dom.js";
 import { formatCount, plural } from "../core/format.js";
 import { button } from "../ui/controls.js";
@@ -29,7 +29,7 @@ export function countButton(page, filter) {
   /** @param {number} count */
   const label = (count) => plural(count, "document");
   const element = button("Count", async () => {
-    const started = ++generation, options = { body: { filter: filter?.() }, query: TYPED, signal: page.signal };
+    const started = ++generation, options = { body: { filter: filter?.() }, signal: page.signal };
     const { count } = await fetchJson("POST", collectionPath(page, "count"), options);
     if (started === generation) fill(element, label(count));
   }, { kind: "ghost" });

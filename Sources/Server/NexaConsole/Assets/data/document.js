@@ -1,7 +1,7 @@
 // The dialogs that show, edit, delete and insert one document. Every change is conditional on the
 // revision that the user saw.
 
-import { ApiError, collectionPath, fetchExact, request, transfer, TYPED } from "../core/api.js";
+import { ApiError, collectionPath, fetchExact, request, transfer } from "../core/api.js";
 import { fill, h } from "../core/dom.js";
 import { clip, formatBytes } from "../core/format.js";
 import { parse, stringify } from "../core/json.js";
@@ -22,7 +22,7 @@ import { idParameters, idText, idType, jsonBlock, TIME_FIELDS, typedId } from ".
 /** @typedef {Awaited<ReturnType<typeof readDocument>>} Version */
 
 /** @param {Page} page @param {Id} id */
-const addressOf = ({ database, collection }, id) => ({ database, collection, ...idParameters(id), ...TYPED });
+const addressOf = ({ database, collection }, id) => ({ database, collection, ...idParameters(id) });
 
 /** @param {Page} page @param {Id} id */
 export async function readDocument(page, id) {

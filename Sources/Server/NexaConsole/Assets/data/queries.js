@@ -1,6 +1,6 @@
 // Reads pages of documents.
 
-import { ApiError, collectionPath, fetchExact, TYPED } from "../core/api.js";
+import { ApiError, collectionPath, fetchExact } from "../core/api.js";
 import { parse } from "../core/json.js";
 import { streamLines } from "../core/lines.js";
 
@@ -59,7 +59,7 @@ export function pipelineSource(page, body) {
     if (!cursor) {
       let length = 0;
       [rows, isCut] = [[], false];
-      for await (const lines of streamLines("POST", collectionPath(page, "aggregate"), { body, query: TYPED, signal })) {
+      for await (const lines of streamLines("POST", collectionPath(page, "aggregate"), { body, signal })) {
         for (const line of lines) {
           isCut = rows.length === ROWS_MAX || length > ROWS_LENGTH_MAX;
           if (isCut) break;

@@ -32,7 +32,7 @@ export default async function (page) {
 
   const text = input({ type: "search", required: true, placeholder: 'words, "a phrase", -excluded, prefix*' });
   const vector = input({ required: true, placeholder: "[0.12, -0.4, …] or the _id of a document" });
-  const path = input({ required: true, value: vectorIndexes[0]?.keys[0][0] ?? "vector", oninput: showHints });
+  const path = input({ required: true, value: vectorIndexes[0]?.keys[0][0] ?? "vector", oninput: followIndex });
   const metric = select(["cosine", "dot", "l2"], { value: vectorIndexes[0]?.vector?.metric, onchange: showHints });
   const limit = select(["10", "25", "100"]);
   const filter = jsonEditor({ label: "Filter", language: "filter", placeholder: "{}", fields: fieldSampler(page) });
@@ -50,6 +50,11 @@ export default async function (page) {
   function chooseMode(choice) {
     fill(modes, segmented("Kind of search", MODES, choice, setMode));
     setMode(choice);
+  }
+  /** A search ranks by the metric of its field's index, unless the user chooses another. */
+  function followIndex() {
+    metric.value = vectorIndexes.find((index) => index.keys[0][0] === path.value)?.vector?.metric ?? metric.value;
+    showHints();
   }
   function showHints() {
     const link = () => h("p", h("a", { href: collectionHref(page, "indexes") }, "Show the indexes"));

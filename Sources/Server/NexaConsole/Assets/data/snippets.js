@@ -39,7 +39,7 @@ export function snippets({ host, port, tls, api, username, database, collection,
   /** @param {string} lines */
   const insert = (lines) => inserts ? `\n${lines}` : "";
   const curl = `curl -sS${username ? ` --user ${quote(username)}` : ""}`;
-  const resource = `${api}databases/${database}/collections/${collection}?keep_types=true`;
+  const resource = `${api}databases/${database}/collections/${collection}`;
   const shellCollection = `db.getCollection(${name})`;
   return {
     Python: `# In a checkout of NexaDB: pip install ./clients/python
@@ -132,12 +132,12 @@ let collection = client.collection(${name})${insert(`try await collection.insert
 print(try await collection.query([:], QueryOptions(limit: 5)))
 client.close()`,
 
-    Shell: `nexadb shell ${quote(url(""))} --keep-types \\${insert(`  -e ${quote(`${shellCollection}.insertOne({name: "Lisbon", population: 545000})`)} \\`)}
+    Shell: `nexadb shell ${quote(url(""))} \\${insert(`  -e ${quote(`${shellCollection}.insertOne({name: "Lisbon", population: 545000})`)} \\`)}
   -e ${quote(`${shellCollection}.find({}).limit(5)`)}`,
 
     curl: (inserts
       ? `${curl} ${quote(resource)} \\
   -H 'Content-Type: application/json' -d '{"name": "Lisbon", "population": 545000}'\n`
-      : "") + `${curl} ${quote(`${resource}&limit=5`)}`,
+      : "") + `${curl} ${quote(`${resource}?limit=5`)}`,
   };
 }

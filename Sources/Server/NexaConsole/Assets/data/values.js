@@ -107,9 +107,10 @@ export function namedIds(value) {
   const inner = value.size === 1 ? value.get("$ext") ?? value.get("$binary") : undefined;
   if (!(inner instanceof Map)) return value;
   const type = inner.get("type"), data = inner.get("data") ?? inner.get("base64");
-  const code = type instanceof JsonNumber ? type.text : Number(inner.get("subType")) === 4 ? "96" : "";
+  const code = type instanceof JsonNumber ? type.text : /^0?4$/.test(`${inner.get("subType")}`) ? "96" : "";
   if (typeof data !== "string" || !["96", "97"].includes(code)) return value;
   const digits = [...atob(data)].map((byte) => byte.charCodeAt(0).toString(16).padStart(2, "0")).join("");
+  if (digits.length !== (code === "96" ? 32 : 24)) return value;
   return new Map([code === "96" ? ["$uuid", digits.replace(/^(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-")] : ["$oid", digits]]);
 }
 

@@ -1,6 +1,6 @@
 // The dialog that creates an index. The server validates the definition.
 
-import { collectionPath, fetchJson, TYPED } from "../core/api.js";
+import { collectionPath, fetchJson } from "../core/api.js";
 import { fill, h } from "../core/dom.js";
 import { parse } from "../core/json.js";
 import { button, field, input, segmented, select } from "../ui/controls.js";
@@ -164,7 +164,7 @@ export function openIndexForm(target, onCreated) {
     submit: "Create",
     onSubmit: async () => {
       const body = { ...form.definition(), name: name.value || undefined, wait: false };
-      const index = await fetchJson("POST", collectionPath(target, "indexes"), { body, query: TYPED });
+      const index = await fetchJson("POST", collectionPath(target, "indexes"), { body });
       toast(`${index.state === "ready" ? "Created" : "Building"} the index ${index.name}`);
       await onCreated();
     },

@@ -1,7 +1,7 @@
 // The export dialog. The file is saved only after the last document has arrived, so a failure
 // never leaves a short file.
 
-import { collectionPath, isAbort, TYPED } from "../../core/api.js";
+import { collectionPath, isAbort } from "../../core/api.js";
 import { fill, h } from "../../core/dom.js";
 import { clip, formatBytes, plural } from "../../core/format.js";
 import { streamLines } from "../../core/lines.js";
@@ -14,11 +14,11 @@ import { WRITERS } from "./writers.js";
 /** @typedef {import("../../core/router.js").Page} Page */
 
 const BYTES_MAX = 256 << 20;
-const TYPES_NOTE = "in Extended JSON. The console and “nexadb import --keep-types” read it back; a float32 becomes the equal double.";
+const TYPES_NOTE = "in Extended JSON. The console and “nexadb import” read it back; a float32 becomes the equal double.";
 const NOTES = {
   NDJSON: `One document per line, ${TYPES_NOTE}`,
   JSON: `One array of documents, ${TYPES_NOTE}`,
-  CSV: "One column per top-level field. Text that a spreadsheet would run as a formula gets a leading apostrophe. " +
+  CSV: "One column per top-level field. Text that a spreadsheet would run as a formula gets a leading apostrophe and a space. " +
     "A float32 becomes the equal double.",
 };
 
@@ -37,7 +37,7 @@ function openExport(page, route, body) {
     const writer = WRITERS[format](), name = `${page.collection}.${format.toLowerCase()}`;
     let count = 0;
     try {
-      for await (const lines of streamLines("POST", collectionPath(page, route), { body, query: TYPED, signal })) {
+      for await (const lines of streamLines("POST", collectionPath(page, route), { body, signal })) {
         writer.add(lines);
         count += lines.length;
         if (writer.size() > BYTES_MAX) {

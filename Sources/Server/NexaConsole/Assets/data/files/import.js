@@ -7,7 +7,7 @@ import { openDialog } from "../../ui/dialog.js";
 import { icon } from "../../ui/icons.js";
 import { errorNotice, notice, table } from "../../ui/layout.js";
 import { taskRunner } from "../task.js";
-import { cell, TIME_FIELDS } from "../values.js";
+import { cell } from "../values.js";
 import { EXPORTED, TYPES } from "./columns.js";
 import { REJECTED_MAX, runImport } from "./importer.js";
 import { firstEntries, openSource } from "./source.js";
@@ -101,7 +101,7 @@ export function openImport(page, onChange, dropped) {
         failure && "The import stopped. ", nextLine && `Cancelled before line ${formatCount(nextLine)}. `, summary(),
         rejectedCount > REJECTED_MAX && ` The first ${formatCount(REJECTED_MAX)} are listed.`),
       convertedLine && notice("warn", `Some values have a type that NexaDB lacks, first on line ${formatCount(convertedLine)}. `,
-        "A $symbol became a string, $undefined became null, and binary data lost its subtype."),
+        "A $symbol became a string, and $undefined became null."),
       rejectedCount > 0 && h("div.card.rejected", table("Rejected records", [
         { title: "Line", class: "number", cell: ({ line }) => line },
         { title: "Cause", cell: ({ error }) => error },
@@ -152,7 +152,6 @@ async function preview(source) {
     types.length > 0 && h("div.stack.tight", h("h3", "Column types"), h("div.types", types)),
     columns.some(({ name }) => /\w\.\w/.test(name)) &&
     notice(undefined, "A column name with a dot is stored as one field. “nexadb import” nests such columns."),
-    names.some((name) => TIME_FIELDS.includes(name)) && notice(undefined, "The node sets _created_at and _updated_at anew."),
     field("Take _id from", key,
       "The id keeps the field's type. A record whose _id already exists is rejected; nothing is overwritten."),
   ];

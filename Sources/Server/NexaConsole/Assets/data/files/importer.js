@@ -1,13 +1,13 @@
 // Sends the documents of a file in batches, one at a time, so memory does not grow with the file.
 
-import { ApiError, collectionPath, fetchJson, TYPED } from "../../core/api.js";
+import { ApiError, collectionPath, fetchJson } from "../../core/api.js";
 import { stringify } from "../../core/json.js";
 
 /** A response lists at most 1,000 errors. */
 const BATCH_SIZE = 1000;
 export const REJECTED_MAX = 1000;
 /** The types of Extended JSON that the node reads as another type. */
-const CONVERTED = /\{"\$(symbol|undefined)":|"(subType|\$type)":"(?!0?[04]")[\da-f]{1,2}"/i;
+const CONVERTED = /\{"\$(symbol|undefined)":/;
 
 /**
  * @typedef {object} Progress
@@ -64,7 +64,7 @@ export async function runImport(page, source, { keyField, signal, progress, onPr
  * @returns {Promise<{count: number, errors?: {index: number, code: string, error: string}[]}>}
  */
 async function send(page, texts, lines) {
-  const options = { body: texts.join("\n"), query: TYPED, headers: { "Content-Type": "application/x-ndjson" } };
+  const options = { body: texts.join("\n"), headers: { "Content-Type": "application/x-ndjson" } };
   try {
     return await fetchJson("POST", collectionPath(page, "bulk"), options);
   } catch (error) {

@@ -3,7 +3,7 @@
 import { exportedColumns, inferColumns, rowToDocument } from "./columns.js";
 import { DELIMITERS, detectDialect, rowSplitter } from "./csv.js";
 import { pieceToDocument, recordSplitter } from "./records.js";
-import { detectEncoding, refusal, textChunks } from "./text.js";
+import { checkEncoding, refusal, textChunks } from "./text.js";
 
 /** @typedef {import("../../core/json.js").JsonObject} JsonObject */
 /** @typedef {{line: number, document?: JsonObject, error?: string}} Entry */
@@ -22,7 +22,7 @@ const UTF8_MARK = String([0xef, 0xbb, 0xbf]);
  * @returns {Promise<FileSource>}
  */
 export async function openSource(file, signal) {
-  const encoding = await detectEncoding(file, signal);
+  const encoding = await checkEncoding(file, signal);
   const { text = "", isLast = true } = (await textChunks(file, encoding).next()).value ?? {};
   const start = text.trimStart(), suffix = `, ${encoding.toUpperCase()}`;
   if (!start) throw new Error("This file is empty.");

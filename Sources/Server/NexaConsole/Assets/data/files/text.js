@@ -1,5 +1,5 @@
-// Reads a file as text, in chunks. A file that is not wholly UTF-8 or UTF-16 is refused before
-// anything is imported.
+// Reads a file as text, in chunks. Text is UTF-8, or UTF-16 if a byte order mark says so. Any
+// other file is refused before anything is imported.
 
 const CHUNK_BYTES = 256 << 10;
 
@@ -17,16 +17,18 @@ const SIGNATURES = [
 export const refusal = (cause, option = "") =>
   new Error(`${cause} The command “nexadb import${option && " "}${option}” reads more kinds of files.`);
 
-/** @param {File} file @param {AbortSignal} signal */
-export async function detectEncoding(file, signal) {
+/**
+ * Returns the encoding.
+ * @param {File} file @param {AbortSignal} signal
+ */
+export async function checkEncoding(file, signal) {
   const head = String.fromCharCode(...new Uint8Array(await file.slice(0, 8).arrayBuffer()));
   const kind = SIGNATURES.find(([signature]) => head.startsWith(signature))?.[1];
   if (kind) throw refusal(`This file is ${kind}.`);
-  const encoding = head.startsWith("\xff\xfe") || head[1] === "\0" ? "utf-16le"
-    : head.startsWith("\xfe\xff") || head[0] === "\0" ? "utf-16be" : "utf-8";
+  const encoding = head.startsWith("\xff\xfe") ? "utf-16le" : head.startsWith("\xfe\xff") ? "utf-16be" : "utf-8";
   for await (const { text } of textChunks(file, encoding)) {
     if (signal.aborted) throw signal.reason;
-    if (text.includes("\0")) throw refusal("This file contains NUL characters, so it may not be text.");
+    if (text.includes("\0")) throw refusal("This file contains NUL characters, so it is not UTF-8 text.", "--encoding");
   }
   return encoding;
 }
