@@ -59,7 +59,7 @@ struct BulkWriteTests {
             try await client.collection("c").bulkWrite([insert("a")])
             let models: [WriteModel<Document>] = [.deleteMany([:]), insert("b"), insert("b")]
             let failure = try await #require(throws: BulkWriteError.self) {
-                try await client.transaction { try await $0.collection("c").bulkWrite(models, ordered: false) }
+                try await client.transaction { try await $0.collection("c").bulkWrite(models) }
             }
             #expect(failure.error.kind == .duplicateKey && failure.result.acknowledged == 0)
             #expect(try await keys(client.collection("c")) == "a")

@@ -134,6 +134,12 @@ private final class CaseRunner {
         case "createCollection":
             try await documents.declare(beforeImages: step["beforeImages"] == true)
             return .bool(true)
+        case "createVectorIndex":
+            let vector = VectorIndexOptions(
+                metric: step["metric"]?.stringValue.flatMap { VectorMetric(rawValue: $0) },
+                dimensions: step["dimensions"]?.intValue)
+            try await documents.createIndex([.ascending("vector")], IndexOptions(vector: vector))
+            return .bool(true)
         case "watch": return .array(try await watch(documents, step))
         case "hasConsumer": return .bool(try await client.listConsumers().contains { $0["name"]?.stringValue == documents.name })
         case "dropConsumer": return .bool(try await client.dropConsumer(documents.name))

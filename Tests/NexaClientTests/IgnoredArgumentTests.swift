@@ -1,12 +1,10 @@
 import Foundation
-import Logging
-import NIOConcurrencyHelpers
 import NIOCore
 import NexaClient
 import NexaWire
 import Testing
 
-/// Every argument changes what the client sends, or causes a warning.
+/// Every argument changes what the client sends, or is refused.
 @Suite struct IgnoredArgumentTests {
     /// Its effect is within the client, where other tests observe it.
     private static let local: Set = [
@@ -16,7 +14,7 @@ import Testing
         "Options.deadLetters", "add.collection",
     ]
 
-    @Test func everyArgumentHasAnEffectOrAWarning() async throws {
+    @Test func everyArgumentHasAnEffectOrIsRefused() async throws {
         try await ClientNode.run { direct, node in
             let relay = CommitRelay()
             let listener = try await relay.listen(for: node.port)
@@ -24,13 +22,11 @@ import Testing
             func observe(_ call: ArgumentSamples.Call, _ arguments: Arguments) async throws -> [String] {
                 _ = await failure { try await direct.collection("c").drop() }
                 try await direct.create("c", ["_id": "k", "n": 1])
-                let log = WarningLog()
-                let client = try NexaClient(
-                    "nexadb://127.0.0.1:\(listener.localAddress!.port!)/", logger: Logger(label: "test") { _ in log })
+                let client = try NexaClient("nexadb://127.0.0.1:\(listener.localAddress!.port!)/")
                 defer { client.close() }
                 // The node may refuse a sample: the request is what counts.
                 _ = await failure { try await call(client.collection("c"), arguments) }
-                return try relay.takeFrames().compactMap(Self.text) + log.messages.withLockedValue { $0 }
+                return try relay.takeFrames().compactMap(Self.text)
             }
             for (method, call) in ArgumentSamples.calls {
                 let defaults = Arguments(varied: nil)
@@ -40,6 +36,29 @@ import Testing
                     #expect(try await observe(call, Arguments(varied: name)) != usual, "\(method) ignores \(name)")
                 }
             }
+        }
+    }
+
+    @Test func anInapplicableArgumentIsAnErrorThatNamesIt() async throws {
+        try await ClientNode.run { client, _ in
+            let things = client.collection("things")
+            var both = QueryOptions(projection: .excluding(["password"]))
+            both.projectionDocument = ["n": 0]
+            var reading = TransactionOptions(isReadOnly: true)
+            reading.durability = .os
+            var errors: [String: NexaError] = [:]
+            errors["ordered"] = await failure { try await things.createMany([["n": 1]], ordered: false) }
+            errors["projectionDocument"] = await failure { _ = try await things.query([:], both) }
+            errors["batchSize"] = await failure { _ = try await things.explain([:], QueryOptions(batchSize: 1)) }
+            errors["durability"] = await failure { try await client.transaction(reading) { _ in } }
+            errors["username"] = await failure { _ = try NexaClient("nexadb://localhost") { $0.password = "secret" } }
+            #expect(errors.count == 5)
+            for (name, error) in errors { #expect(error.kind == .validation && error.message.contains(name), "\(error)") }
+            let unordered: NexaError? = await failure {
+                try await client.transaction { _ = try await $0.collection("things").bulkWrite([], ordered: false) }
+            }
+            #expect(unordered?.message.contains("ordered: false") == true)
+            #expect(try await things.count() == 0)
         }
     }
 
@@ -86,17 +105,4 @@ import Testing
         return
             "\(type.name) \(JSONText.write(stable(try MessagePackValue(decoding: Array(frame.readableBytesView.dropFirst(start))))))"
     }
-}
-
-private struct WarningLog: LogHandler {
-    let messages = NIOLockedValueBox<[String]>([])
-    var metadata: Logger.Metadata = [:]
-    var logLevel: Logger.Level = .warning
-
-    subscript(metadataKey key: String) -> Logger.Metadata.Value? {
-        get { metadata[key] }
-        set { metadata[key] = newValue }
-    }
-
-    func log(event: LogEvent) { messages.withLockedValue { $0.append("\(event.message)") } }
 }

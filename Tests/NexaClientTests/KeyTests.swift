@@ -85,6 +85,81 @@ import Testing
         }
     }
 
+    @Test func anUpsertGetsAKeyOfTheDeclaredTypeOrIsRefused() async throws {
+        enum State: String, Codable, CaseIterable { case new }
+        struct Order: Codable {
+            var number: Int
+            var state: State
+            var _id: ObjectID?
+        }
+        try await ClientNode.run { client, _ in
+            let orders = client.collection("orders", of: Order.self)
+            let set: Document = ["$set": ["state": "new"]]
+            let id = try await orders.updateOne(["number": 1], set, upsert: true).upsertedIDValue?.objectIDValue
+            #expect(id != nil)
+            #expect(try await orders.findOneAndUpdate(["number": 1], set, returning: .after, upsert: true)?._id == id)
+            let order = Order(number: 2, state: .new)
+            let replaced: UpdateResult = try await orders.replaceOne(["number": 2], order, upsert: true)
+            #expect(replaced.upsertedIDValue?.objectIDValue != nil)
+            #expect(try await orders.replaceOne(["number": 2], order, upsert: true).matched == 1)
+            let integer = await failure { try await orders.of(Keyed<Int>.self).updateOne(["number": 3], set, upsert: true) }
+            #expect(integer?.message.contains("cannot be generated") == true)
+            #expect(try await orders.count() == 2)
+            let key: DocumentValue = .objectID(ObjectID())
+            #expect(try await orders.replaceOne(["_id": key], order, upsert: true).upsertedIDValue == key)
+        }
+    }
+
+    @Test func idIsAnOrdinaryField() async throws {
+        struct Row: Codable, Equatable {
+            var id: Int?
+            var n: Int
+        }
+        struct Mapped: Codable {
+            enum CodingKeys: String, CodingKey { case id = "_id" }
+            var id: UUID?
+        }
+        try await ClientNode.run { client, _ in
+            let rows = client.collection("rows", of: Row.self)
+            for row: Row in [Row(id: nil, n: 1), Row(id: 7, n: 2), Row(id: 7, n: 3)] {
+                #expect(try await rows.create(row) == row)
+            }
+            #expect(try await rows.get(7) == nil)
+            #expect(try await rows.count(["id": ["$exists": true]]) == 2)
+            let id: UUID = try #require(try await rows.of(Mapped.self).create(Mapped()).id)
+            let stored: Document? = try await client.get("rows", id)
+            #expect(stored?.entries.map(\.0) == ["_id", "_created_at", "_updated_at"])
+        }
+    }
+
+    @Test func aModelKeepsItsTimeOfCreation() async throws {
+        struct Note: Codable {
+            enum CodingKeys: String, CodingKey {
+                case key = "_id"
+                case created = "_created_at"
+            }
+            var key: String
+            var created: Date?
+        }
+        try await ClientNode.run { client, _ in
+            let notes = client.collection("notes", of: Note.self)
+            let time = Date(timeIntervalSince1970: 1_000_000_000.123456)
+            #expect(try await notes.create(Note(key: "a", created: time)).created == time)
+            #expect(try await client.get("notes", "a")?["_created_at"] == "2001-09-09T01:46:40.123456Z")
+        }
+    }
+
+    @Test func aVerbatimClientReadsWhatItWrote() async throws {
+        try await ClientNode.run(options: "verbatim=true") { client, _ in
+            let things = client.collection("things")
+            let key: DocumentValue = try await things.insertOne(["n": 1])
+            #expect(key.objectIDValue != nil)
+            let expected: Document = ["_id": key, "n": 1]
+            #expect(try await things.get(key) == expected)
+            #expect(try await things.of(Keyed<String>.self).create(Keyed())._id != nil)
+        }
+    }
+
     @Test func aChangeOfManyContinuesAfterAnyKey() throws {
         for key in keys {
             var progress = ChangeProgress(startAfter: nil)

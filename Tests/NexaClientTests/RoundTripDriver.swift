@@ -16,8 +16,9 @@ import Testing
             let (key, value) = (try build(sample["key"]!), try build(sample["value"]!))
             let read = try #require(try await stored.get(key))
             var result: Document = ["_id": name, "built": show(value), "read": show(read[field]!)]
+            let place: String = field == "id" ? "id" : "value"
             result["write"] = await outcome {
-                _ = try await client.create("written", ["_id": key, "name": name, "value": value])
+                _ = try await client.create("written", ["_id": key, "name": name, place: value])
                 return ""
             }
             for comparison in ["eq", "ne"] {

@@ -27,6 +27,45 @@ import Testing
         #expect(String(decoding: try encoder.encode(order), as: UTF8.self) == json)
     }
 
+    private struct Native: Codable, Equatable {
+        var price: Decimal
+        var customer: UUID
+        var link: URL
+    }
+
+    private let native = Native(
+        price: Decimal(string: "12.5")!, customer: UUID(uuidString: "00000000-0000-0000-0000-000000000001")!,
+        link: URL(string: "https://example.com/a")!)
+
+    @Test func foundationValuesAreStoredAsTheirTypes() throws {
+        let document = try Document(encoding: native)
+        let zeros = [UInt8](repeating: 0, count: 13)
+        #expect(document["price"] == .ext(98, Array("d128".utf8) + [125] + zeros + [0x3E, 0x30]))
+        #expect(document["customer"] == .ext(96, zeros + [0, 0, 1]))
+        #expect(document["link"] == "https://example.com/a")
+        #expect(try document.decode(Native.self) == native)
+    }
+
+    @Test func theCodableFormsOfFoundationValuesAreRead() throws {
+        let price: DocumentValue = [
+            "exponent": -1, "length": 1, "isNegative": false, "isCompact": true, "mantissa": [125, 0, 0, 0, 0, 0, 0, 0],
+        ]
+        let document: Document = [
+            "price": price, "customer": "00000000-0000-0000-0000-000000000001", "link": ["relative": "https://example.com/a"],
+        ]
+        #expect(try document.decode(Native.self) == native)
+    }
+
+    @Test func aFoundationDecimalIsNeverRounded() throws {
+        var long: Native = native
+        long.price = try #require(Decimal(string: String(repeating: "1", count: 35)))
+        let error = #expect(throws: NexaError.self) { try Document(encoding: long) }
+        #expect(error?.message.contains("price") == true)
+        var document = try Document(encoding: native)
+        document["price"] = .decimal(try #require(DecimalValue("1E+200")))
+        #expect(throws: NexaError.self) { try document.decode(Native.self) }
+    }
+
     @Test(arguments: [
         ("0.000001", "0.000001"), ("1e-7", "1E-7"), ("-0", "-0"), ("+.5", "0.5"), ("1200e-2", "12.00"), ("0e9999", "0E+6111"),
         ("1E6112", "1.0E+6112"), ("10E-6177", "1E-6176"), ("-inf", "-Infinity"), ("1E6145", nil), ("1E-6177", nil), ("", nil),

@@ -1,5 +1,4 @@
 import Logging
-import NIOConcurrencyHelpers
 import NIOCore
 import NIOPosix
 @_exported import NexaClientConfiguration
@@ -31,8 +30,6 @@ public final class NexaClient: Service, Sendable {
     public let configuration: ClientConfiguration
     /// Warnings about options in the address that are dangerous.
     public let warnings: [String]
-    /// What `warnOnce` has logged.
-    private let warned: NIOLockedValueBox<Set<String>>
     /// The cluster of the configuration.
     package let topology: Topology
     let router: Router
@@ -94,11 +91,13 @@ public final class NexaClient: Service, Sendable {
         guard configuration.apiKey == nil || configuration.username == nil else {
             throw NexaError(.validation, "specify either a user or an API key, not both")
         }
+        guard configuration.password == nil || configuration.username != nil else {
+            throw NexaError(.validation, "A password needs a username")
+        }
         if let database = configuration.database { try Request.check(database, isName: "database") }
         self.configuration = configuration
         self.logger = logger
         self.warnings = warnings
-        warned = NIOLockedValueBox([])
         for warning in warnings { logger.warning("\(warning)") }
         topology = Topology(configuration, group: eventLoopGroup, home: eventLoopGroup.next(), logger: logger)
         router = Router(topology)
@@ -116,7 +115,6 @@ public final class NexaClient: Service, Sendable {
         configuration = client.configuration
         logger = client.logger
         warnings = client.warnings
-        warned = client.warned
         topology = client.topology
         readFields = StandingFields()
         writeFields = StandingFields()
@@ -151,10 +149,5 @@ public final class NexaClient: Service, Sendable {
     /// Collection `name`, with documents read and written as `type`.
     public func collection<Element: Codable & Sendable>(_ name: String, of type: Element.Type) -> NexaCollection<Element> {
         NexaCollection(client: self, name: name)
-    }
-
-    /// For an argument that has no effect. Released programs pass it, so it is not an error.
-    func warnOnce(_ message: String) {
-        if warned.withLockedValue({ $0.insert(message).inserted }) { logger.warning("\(message)") }
     }
 }

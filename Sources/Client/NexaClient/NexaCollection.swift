@@ -4,7 +4,7 @@ import NexaWire
 /// A collection whose documents are read and written as `Element`. A value type: creating one costs little, and it need not be
 /// closed.
 ///
-/// The node adds the fields `_id`, `id`, `_created_at` and `_updated_at` to every document. Declare those that you need.
+/// The node adds the fields `_id`, `_created_at` and `_updated_at` to every document. Declare those that you need.
 public struct NexaCollection<Element: Codable & Sendable>: Sendable {
     public let client: NexaClient
     public let name: String
@@ -25,27 +25,34 @@ public struct NexaCollection<Element: Codable & Sendable>: Sendable {
 
     // MARK: One document
 
-    /// Stores a new document and answers it with the fields that the node added. The key is the document's `_id` or `id`, if it
-    /// has one. If the key exists, the error is `duplicateKey`.
+    /// Stores a new document and answers it with the fields that the node added. The key is the document's `_id`, if it has
+    /// one. If the key exists, the error is `duplicateKey`.
     @discardableResult
     public func create(_ element: Element) async throws(NexaError) -> Element {
         let request = Request.create(database: database, collection: name, data: try encodeNew(element))
-        return try await decode(client.write(request))
+        let stored: Document = try await client.write(request).document().withoutLeadingID
+        if let document = stored as? Element { return document }
+        return try stored.decode(Element.self)
     }
 
     /// Stores a new document and answers only its key, as text such as `Long('7')` if it is not a string.
     @discardableResult
     public func insert(_ element: Element) async throws(NexaError) -> String {
-        let request = Request.create(
-            database: database, collection: name, data: try encodeNew(element), returning: "id")
-        let reply = try await client.write(request)
-        let id = try reply.value()
-        // A node that ignores `return` responds with the document, which has the server's times.
-        let document: Document? = id.documentValue.flatMap { $0["_created_at"] == nil ? nil : $0 }
-        guard let text = (document?["id"] ?? document?["_id"] ?? id).keyText else {
+        guard let text: String = try await insertOne(element).keyText else {
             throw NexaError(.protocolViolation, "The response to CREATE has no id")
         }
         return text
+    }
+
+    /// Stores a new document and answers only its key, whatever its type.
+    @discardableResult
+    public func insertOne(_ element: Element) async throws(NexaError) -> DocumentValue {
+        let request = Request.create(
+            database: database, collection: name, data: try encodeNew(element), returning: "id")
+        let id: DocumentValue = try await client.write(request).value()
+        // A node that ignores `return` responds with the document, which has the server's times.
+        guard let document: Document = id.documentValue, document["_created_at"] != nil else { return id }
+        return document["_id"] ?? id
     }
 
     /// The document with `key`, or nil.
@@ -121,9 +128,11 @@ public struct NexaCollection<Element: Codable & Sendable>: Sendable {
     public func createMany(
         _ elements: [Element], atomic: Bool = true, ordered: Bool = true
     ) async throws(NexaError) -> BatchResult {
-        warnOfOrder(atomic: atomic, ordered: ordered)
+        try checkOrder(atomic: atomic, ordered: ordered)
         let documents: EncodedValue
-        do throws(NexaError) { documents = try EncodedValue(newDocuments: elements) } catch { throw client.failedWrite(error) }
+        do throws(NexaError) { documents = try EncodedValue(newDocuments: elements, keys) } catch {
+            throw client.failedWrite(error)
+        }
         let request = Request.batchWrite(
             database: database, collection: name, documents: documents, atomic: atomic, ordered: ordered)
         return try await write(batch: request)
@@ -144,7 +153,7 @@ public struct NexaCollection<Element: Codable & Sendable>: Sendable {
     public func batchWrite(
         guarded operations: [GuardedOperation], atomic: Bool = true, ordered: Bool = true
     ) async throws(NexaError) -> BatchResult {
-        warnOfOrder(atomic: atomic, ordered: ordered)
+        try checkOrder(atomic: atomic, ordered: ordered)
         do throws(NexaError) { for operation in operations { try operation.check() } } catch { throw client.failedWrite(error) }
         let items = EncodedValue(.array(operations.map { .document($0.document) }))
         var request = Request.batchWrite(
@@ -168,19 +177,24 @@ public struct NexaCollection<Element: Codable & Sendable>: Sendable {
         do throws(NexaError) { return try EncodedValue(document: element) } catch { throw client.failedWrite(error) }
     }
 
+    var keys: KeyGenerator { KeyGenerator(isVerbatim: client.configuration.isVerbatim) }
+
     func request(_ filter: Document, _ options: QueryOptions) -> Request {
+        var request: Request = .query(database: database, collection: name, filter, options)
         if options.projection != nil, options.projectionDocument != nil {
-            client.warnOnce("'projection' has no effect beside 'projectionDocument'")
+            request.refusal = NexaError(.validation, "Give either 'projection' or 'projectionDocument', not both")
         }
-        return .query(database: database, collection: name, filter, options)
+        return request
     }
 
-    private func warnOfOrder(atomic: Bool, ordered: Bool) {
-        if atomic, !ordered { client.warnOnce("'ordered: false' has no effect without 'atomic: false'") }
+    private func checkOrder(atomic: Bool, ordered: Bool) throws(NexaError) {
+        guard atomic, !ordered else { return }
+        throw client.failedWrite(
+            NexaError(.validation, "'ordered: false' needs 'atomic: false': an atomic batch writes all or nothing"))
     }
 
     private func encodeNew(_ element: Element) throws(NexaError) -> EncodedValue {
-        do throws(NexaError) { return try EncodedValue(newDocument: element) } catch { throw client.failedWrite(error) }
+        do throws(NexaError) { return try EncodedValue(newDocument: element, keys) } catch { throw client.failedWrite(error) }
     }
 
     private func decode(_ reply: Reply) throws(NexaError) -> Element { try reply.decode(Element.self) }

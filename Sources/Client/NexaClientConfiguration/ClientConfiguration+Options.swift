@@ -4,7 +4,7 @@ extension ClientConfiguration {
     private static let optionNames: [String] = [
         "readPreference", "readConcern", "durability", "maxStalenessSeconds", "localThresholdMS", "timeoutMS",
         "serverSelectionTimeoutMS", "connectTimeoutMS", "wtimeoutMS", "poolSize", "maxQueue", "retryReads", "retryWrites", "w",
-        "compress", "appName", "tls", "tlsInsecure", "tlsCAFile", "tlsCertFile", "tlsKeyFile",
+        "compress", "appName", "tls", "tlsInsecure", "tlsCAFile", "tlsCertFile", "tlsKeyFile", "verbatim",
     ]
 
     /// Applies one option. An unknown name is an error, because a misspelt `w` or `tls` would weaken a guarantee.
@@ -33,6 +33,7 @@ extension ClientConfiguration {
         case "compress":
             guard value == "lz4" || value == "none" else { throw AddressError("option compress must be lz4 or none") }
             compresses = value == "lz4"
+        case "verbatim": isVerbatim = try Self.flag(name, value)
         case "appName": applicationName = value
         case "tls":
             let wanted = try Self.flag(name, value)

@@ -43,6 +43,8 @@ public struct ClientConfiguration: Sendable {
     public var retriesWrites = true
     /// Compresses requests of a kilobyte or more with LZ4, if the node supports it.
     public var compresses = false
+    /// Documents have only `_id` and the program's own fields, and a generated key is an ObjectId.
+    public var isVerbatim: Bool = false
     /// Reads see this client's earlier writes, whichever node answers them.
     public var readsOwnWrites = true
     /// How often the client asks every known node for its role and measures its latency.

@@ -91,7 +91,7 @@ public actor BulkWriter<Element: Codable & Sendable> {
         output.writeString("data")
         let documentStart: Int = output.byteCount
         do throws(NexaError) {
-            try Request.encodeNewDocument(element, into: output)
+            try collection.keys.encodeNew(element, into: output)
         } catch {
             output.truncate(to: start)
             throw error
@@ -106,16 +106,13 @@ public actor BulkWriter<Element: Codable & Sendable> {
 
     /// Equal for keys that the node takes for one; nil if the node generates the key.
     private static func keyHash(of document: UnsafeRawBufferPointer) -> Int? {
-        func hash(of field: String) -> Int? {
-            guard var reader = Document.find(field, in: document), let id = try? reader.readRawValue() else { return nil }
-            return DocumentKey.withKey(of: id) { (key: UnsafeRawBufferPointer?) -> Int? in
-                guard let key else { return nil }
-                var hasher = Hasher()
-                hasher.combine(bytes: key)
-                return hasher.finalize()
-            }
+        guard var reader = Document.find("_id", in: document), let id = try? reader.readRawValue() else { return nil }
+        return DocumentKey.withKey(of: id) { (key: UnsafeRawBufferPointer?) -> Int? in
+            guard let key else { return nil }
+            var hasher = Hasher()
+            hasher.combine(bytes: key)
+            return hasher.finalize()
         }
-        return hash(of: "_id") ?? hash(of: "id")
     }
 
     /// Sends the last batch and waits until all batches are answered. If documents failed, the error

@@ -127,7 +127,7 @@ public final class ChannelWriter<Element: Codable & Sendable> {
             operations.writeString("op")
             operations.writeString(operation)
             operations.writeString("data")
-            try Request.encodeNewDocument(element, into: operations)
+            try collection.keys.encodeNew(element, into: operations)
         }
     }
 

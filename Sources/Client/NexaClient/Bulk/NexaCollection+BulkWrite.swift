@@ -26,6 +26,9 @@ extension NexaCollection {
     ) async throws(BulkWriteError) -> BulkWriteResult {
         var result = BulkWriteResult()
         do throws(NexaError) {
+            guard ordered || client.scope == nil else {
+                throw NexaError(.validation, "A transaction ends at its first failed write, so it takes no 'ordered: false'")
+            }
             for step: BulkStep in try steps(of: models, ordered: ordered) where !ordered || result.failures.isEmpty {
                 switch step {
                 case .inserts(let request, let count):
@@ -56,7 +59,7 @@ extension NexaCollection {
         for (index, model) in models.enumerated() {
             do throws(NexaError) {
                 if case .insert(let element) = model.action {
-                    let document: EncodedValue = try EncodedValue(newDocument: element)
+                    let document: EncodedValue = try EncodedValue(newDocument: element, keys)
                     if count == insertCountMax || documents.byteCount + document.output.byteCount > insertByteCountMax {
                         closeBatch()
                     }
@@ -64,7 +67,7 @@ extension NexaCollection {
                     count += 1
                 } else {
                     closeBatch()
-                    let request: Request = try request(for: model)
+                    let request: Request = try keyed(request(for: model), upsert: model.upsert && !model.isMany)
                     try request.checkNames()
                     steps.append(.change(request, isMany: model.isMany, upsert: model.upsert))
                 }

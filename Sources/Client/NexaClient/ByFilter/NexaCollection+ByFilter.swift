@@ -19,7 +19,7 @@ extension NexaCollection {
             database: database, collection: name, filters: filter, sort: sort.value, upsert: upsert.trueOrNil, hint: hint,
             updates: .document(updates), anyOrder: anyOrder.trueOrNil
         ).collated(collation)
-        return try await changeOne(request)
+        return try await changeOne(keyed(request, upsert: upsert))
     }
 
     /// Replaces the first document that matches by a whole document, which keeps the key.
@@ -32,7 +32,7 @@ extension NexaCollection {
             database: database, collection: name, filters: filter, sort: sort.value, upsert: upsert.trueOrNil, hint: hint,
             data: try encode(element), anyOrder: anyOrder.trueOrNil
         ).collated(collation)
-        return try await changeOne(request)
+        return try await changeOne(keyed(request, upsert: upsert))
     }
 
     /// Deletes the first document that matches. Answers whether there was one.
@@ -61,7 +61,7 @@ extension NexaCollection {
             updates: .document(updates), returning: returning.rawValue, projection: projection?.value,
             anyOrder: anyOrder.trueOrNil
         ).collated(collation)
-        return try await findAndChange(request)
+        return try await findAndChange(keyed(request, upsert: upsert))
     }
 
     /// Does what `replaceOne` does, and answers the document from before or after the change; nil if there was none.
@@ -75,7 +75,7 @@ extension NexaCollection {
             database: database, collection: name, filters: filter, sort: sort.value, upsert: upsert.trueOrNil, hint: hint,
             data: try encode(element), returning: returning.rawValue, projection: projection?.value, anyOrder: anyOrder.trueOrNil
         ).collated(collation)
-        return try await findAndChange(request)
+        return try await findAndChange(keyed(request, upsert: upsert))
     }
 
     /// Deletes the first document that matches, and answers it; nil where there was none.
@@ -148,7 +148,10 @@ extension NexaCollection {
             var next = request
             next.add("start_after", progress.next)
             // What matched in an earlier request may be all that matches: then nothing is inserted.
-            if upsert && progress.matched == 0 { next.add("upsert", true) }
+            if upsert && progress.matched == 0 {
+                next.add("upsert", true)
+                next = try keyed(next, upsert: true)
+            }
             do throws(NexaError) {
                 if try progress.take(await client.write(next, deadline: deadline).document()) { return progress.result }
                 guard NIODeadline.now().uptimeNanoseconds < deadline - answerNanoseconds else {

@@ -260,7 +260,7 @@ final class ConnectionHandler: ChannelInboundHandler, @unchecked Sendable {
     private func welcome(_ reply: Reply) {
         guard case .greeting = phase else { return violated("a response before any request") }
         do throws(NexaError) {
-            ready.succeed(try Handshake.welcome(reply))
+            ready.succeed(try Handshake.welcome(reply, to: greeting))
         } catch {
             fail(error)
         }

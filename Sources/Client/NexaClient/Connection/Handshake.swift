@@ -10,7 +10,7 @@ package enum Handshake {
 
     /// The payload of CONNECT.
     package static func greeting(_ configuration: ClientConfiguration) -> Document {
-        let wanted = features + (configuration.compresses ? ["lz4"] : [])
+        let wanted = features + (configuration.compresses ? ["lz4"] : []) + (configuration.isVerbatim ? ["verbatim"] : [])
         var entries: [(String, DocumentValue)] = [
             ("client", .string(configuration.applicationName ?? "nexadb-swift")), ("version", "1"), ("dialect", "plain"),
             ("features", .array(wanted.map { .string($0) })),
@@ -23,12 +23,22 @@ package enum Handshake {
     }
 
     /// Reads the answer to CONNECT; throws if the node refuses or the answer is of another type.
-    package static func welcome(_ reply: Reply) throws(NexaError) -> ServerHello {
+    package static func welcome(_ reply: Reply, to greeting: Document) throws(NexaError) -> ServerHello {
         switch reply.type {
-        case .success: return try ServerHello(try reply.document())
+        case .success:
+            let answer: Document = try reply.document()
+            let hello = try ServerHello(answer)
+            guard !hasVerbatim(greeting) || hasVerbatim(answer) else {
+                throw NexaError(.server, "The node is too old for the option verbatim: upgrade it", code: "UNSUPPORTED")
+            }
+            return hello
         case .error: throw reply.refusal
         default: throw NexaError(.protocolViolation, "\(reply.type.name) in response to CONNECT")
         }
+    }
+
+    private static func hasVerbatim(_ message: Document) -> Bool {
+        message["features"]?.arrayValue?.contains("verbatim") == true
     }
 }
 

@@ -99,6 +99,20 @@ public struct Document: Sendable, Hashable {
     /// The value of `_id` if it is a string; no other value is decoded.
     public var id: String? { self["_id"]?.stringValue }
 
+    /// The stored document in a response to CREATE, which puts the key as `id` in front of it. A stored
+    /// document begins with `_id`, so a leading `id` is never the program's own.
+    var withoutLeadingID: Document {
+        bytes.withUnsafeBytes { (raw: UnsafeRawBufferPointer) -> Document in
+            var reader = MessagePackReader(raw)
+            guard let count: Int = try? reader.readMapHeader(), count > 0,
+                (try? reader.readStringBytes())?.elementsEqual("id".utf8) == true, (try? reader.skipValue()) != nil
+            else { return self }
+            var stored: Document = self
+            stored.bytes = Document.map(of: count - 1, UnsafeRawBufferPointer(rebasing: raw[reader.position...]))
+            return stored
+        }
+    }
+
     /// A reader that is positioned at the value of the entry `name`; nil if there is none.
     package static func find(_ name: String, in raw: UnsafeRawBufferPointer) -> MessagePackReader? {
         var reader = MessagePackReader(raw)

@@ -6,7 +6,7 @@ import NexaWire
     import Foundation
 #endif
 
-/// A value that can be the `_id` of a document: a string, a number, `Data`, a `Date`, a ``UUIDValue``
+/// A value that can be the `_id` of a document: a string, a number, `Data`, a `Date`, a UUID
 /// or an ``ObjectID``. `7` and `"7"` are different keys. An object or a Boolean is given as a
 /// ``DocumentValue``. Your own type of key can conform, too.
 public protocol KeyConvertible: Sendable {
@@ -52,6 +52,10 @@ extension Date: KeyConvertible {
             return (try? DocumentValue.decode(from: &reader)) ?? .null
         }
     }
+}
+
+extension UUID: KeyConvertible {
+    public var keyValue: DocumentValue { .uuid(self) }
 }
 
 extension UUIDValue: KeyConvertible {

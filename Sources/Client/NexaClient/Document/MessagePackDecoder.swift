@@ -45,6 +45,9 @@ private func directForm(of type: any Any.Type) -> (any DirectlyDecodable.Type)? 
     if type == DecimalValue.self { return DecimalValue.self }
     if type == UUIDValue.self { return UUIDValue.self }
     if type == ObjectID.self { return ObjectID.self }
+    if type == UUID.self { return UUID.self }
+    if type == Decimal.self { return Decimal.self }
+    if type == URL.self { return URL.self }
     return nil
 }
 

@@ -13,8 +13,8 @@ package final class MessagePackEncoder {
     fileprivate var codingPath: [any CodingKey] = []
     /// The nil optionals that were left out. They are recorded only if this is not nil.
     var omittedFields: [OmittedField]?
-    /// The nil `_id` of the outermost value, or else its nil `id`.
-    var omittedKey: (name: String, type: Any.Type)?
+    /// The type of the outermost value's `_id`, if that is nil.
+    var omittedKeyType: Any.Type?
 
     /// An array or map whose number of elements is not known yet.
     fileprivate struct Scope {
@@ -233,9 +233,7 @@ private struct MapEncoding<Key: CodingKey>: KeyedEncodingContainerProtocol {
     }
 
     private func omit(_ key: Key, _ type: Any.Type) {
-        if handle.index == 0, key.stringValue == "_id" || key.stringValue == "id" && state.omittedKey == nil {
-            state.omittedKey = (key.stringValue, type)
-        }
+        if handle.index == 0, key.stringValue == "_id" { state.omittedKeyType = type }
         state.omittedFields?.append(OmittedField(path: codingPath.map(\.stringValue) + [key.stringValue]))
     }
 

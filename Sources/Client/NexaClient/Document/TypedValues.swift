@@ -6,8 +6,7 @@ import NexaWire
     import Foundation
 #endif
 
-// Decimals, UUIDs and ObjectIds as the node stores them. Foundation's `UUID` and `Decimal` keep the
-// forms of their `Codable` implementations, a string and a map, because stored documents have those.
+// Decimals, UUIDs and ObjectIds as the node stores them.
 
 /// A value that is stored as a MessagePack extension, and is a string in other formats.
 protocol ExtensionValue: Codable, LosslessStringConvertible, DirectlyEncodable, DirectlyDecodable {
@@ -50,7 +49,10 @@ public struct DecimalValue: Sendable, Hashable, Codable, LosslessStringConvertib
     public init?(exactly number: Decimal) { self.init(number.description) }
 
     /// Nil for a value that `Decimal` cannot hold, such as an infinity.
-    public var decimal: Decimal? { Decimal128(low: low, high: high).isFinite ? Decimal(string: description) : nil }
+    public var decimal: Decimal? {
+        if description == "NaN" { return .nan }
+        return Decimal128(low: low, high: high).isFinite ? Decimal(string: description) : nil
+    }
     public var description: String { typed.text }
 
     public init(from decoder: any Decoder) throws { try self.init(textFrom: decoder) }

@@ -59,7 +59,7 @@ extension NexaCollection {
     public func explain(
         _ filter: Document = [:], _ options: QueryOptions = QueryOptions()
     ) async throws(NexaError) -> Document {
-        if options.batchSize != nil { client.warnOnce("'batchSize' has no effect on explain") }
+        guard options.batchSize == nil else { throw NexaError(.validation, "explain takes no 'batchSize'") }
         return try await client.perform(request(filter, options).explained()).document()
     }
 

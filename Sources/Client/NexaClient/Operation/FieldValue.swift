@@ -40,11 +40,11 @@ struct EncodedValue {
 
     init(document: some Encodable) throws(NexaError) { try Request.encodeDocument(document, into: output) }
 
-    init(newDocument: some Encodable) throws(NexaError) { try Request.encodeNewDocument(newDocument, into: output) }
+    init(newDocument: some Encodable, _ keys: KeyGenerator) throws(NexaError) { try keys.encodeNew(newDocument, into: output) }
 
-    init(newDocuments documents: [some Encodable]) throws(NexaError) {
+    init(newDocuments documents: [some Encodable], _ keys: KeyGenerator) throws(NexaError) {
         output.writeArrayHeader(documents.count)
-        for document in documents { try Request.encodeNewDocument(document, into: output) }
+        for document in documents { try keys.encodeNew(document, into: output) }
     }
 
     /// An array of `count` values that are already encoded.

@@ -21,8 +21,7 @@ public struct QueryOptions: Sendable {
     public var skip: Int?
     /// Nil: all fields.
     public var projection: Projection?
-    /// Used instead of `projection`: any projection of the query language, such as
-    /// `["tags": ["$slice": 3]]`.
+    /// Any projection of the query language, such as `["tags": ["$slice": 3]]`. It excludes `projection`.
     public var projectionDocument: Document?
     /// Documents per chunk of a cursor; nil: the node chooses.
     public var batchSize: Int?

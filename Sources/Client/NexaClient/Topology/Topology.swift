@@ -186,7 +186,9 @@ package final class Topology: Sendable {
     private func refusal() -> NexaError? {
         state.withLockedValue { state in
             if state.isClosed { return NexaError(.connection, "The client was closed") }
-            let isHopeless = state.nodes.allSatisfy { $0.connections.isEmpty && $0.lastError?.kind == .authentication }
+            let isHopeless = state.nodes.allSatisfy {
+                $0.connections.isEmpty && ($0.lastError?.kind == .authentication || $0.lastError?.code == "UNSUPPORTED")
+            }
             return isHopeless ? state.nodes.first?.lastError : nil
         }
     }

@@ -21,9 +21,6 @@ extension NexaClient {
         _ body: (NexaTransaction) async throws -> Result
     ) async throws -> Result {
         guard scope == nil else { throw failedWrite(.unsupportedInTransaction("Another transaction")) }
-        if options.isReadOnly, options.writeConcern != nil || options.writeConcernTimeout != nil || options.durability != nil {
-            warnOnce("'writeConcern', 'writeConcernTimeout' and 'durability' have no effect on a read-only transaction")
-        }
         var plan = try TransactionPlan(options, configuration, now: NIODeadline.now().uptimeNanoseconds)
         while true {
             let scope = TransactionScope(client: self, plan: plan)
@@ -66,6 +63,9 @@ struct TransactionPlan: Sendable {
         guard attemptCountMax >= 1 else { throw NexaError(.validation, "maxAttempts must be at least 1") }
         guard options.isReadOnly || options.readPreference ?? .primary == .primary else {
             throw NexaError(.validation, "Only a read-only transaction takes a read preference")
+        }
+        if options.isReadOnly, options.writeConcern != nil || options.writeConcernTimeout != nil || options.durability != nil {
+            throw NexaError(.validation, "A read-only transaction takes no 'writeConcern', 'writeConcernTimeout' or 'durability'")
         }
         isReadOnly = options.isReadOnly
         deadline = (options.timeout ?? configuration.timeout).map { now &+ UInt64(max(0, $0.nanoseconds)) } ?? .max
