@@ -9,8 +9,12 @@ use std::path::{self, Path};
 use std::time::SystemTime;
 
 use openssl::asn1::Asn1Time;
+use openssl::dh::Dh;
+use openssl::error::ErrorStack;
 use openssl::pkey::PKey;
-use openssl::ssl::{SslConnector, SslFiletype, SslMethod, SslVerifyMode, SslVersion};
+use openssl::ssl::{
+    SslConnector, SslContextBuilder, SslFiletype, SslMethod, SslVerifyMode, SslVersion,
+};
 use openssl::x509::store::X509StoreBuilder;
 use openssl::x509::X509;
 
@@ -80,9 +84,7 @@ fn load(options: &TlsOptions, is_reload: bool) -> Result<SslConnector> {
     let failed = |error| Error::configuration(format_args!("cannot set up TLS: {error}"));
     let mut builder = SslConnector::builder(SslMethod::tls_client()).map_err(failed)?;
     builder.set_min_proto_version(Some(SslVersion::TLS1_3)).map_err(failed)?;
-    // Level 2 refuses RSA keys below 2,048 bits and SHA-1 signatures, whatever the system's default
-    // is. The list itself does not apply to TLS 1.3.
-    builder.set_cipher_list("DEFAULT:@SECLEVEL=2").map_err(failed)?;
+    raise_security_level(&mut builder).map_err(failed)?;
     if let Some(path) = &options.ca_file {
         // An empty store drops the CAs of the system.
         builder.set_cert_store(X509StoreBuilder::new().map_err(failed)?.build());
@@ -109,6 +111,19 @@ fn load(options: &TlsOptions, is_reload: bool) -> Result<SslConnector> {
         builder.set_verify(SslVerifyMode::NONE);
     }
     Ok(builder.build())
+}
+
+/// Raises a security level below 2, which refuses RSA keys below 2,048 bits and SHA-1 signatures.
+///
+/// The oldest supported version of the crate openssl cannot read the level. But from level 2 on, a
+/// context refuses 1,024-bit DH parameters, which only a server would use.
+fn raise_security_level(builder: &mut SslContextBuilder) -> std::result::Result<(), ErrorStack> {
+    let is_too_small = |error: &openssl::error::Error| error.reason() == Some("dh key too small");
+    match builder.set_tmp_dh(&*Dh::get_1024_160()?) {
+        Err(refusal) if refusal.errors().iter().any(is_too_small) => Ok(()),
+        // The list itself does not apply to TLS 1.3.
+        _ => builder.set_cipher_list("DEFAULT:@SECLEVEL=2"),
+    }
 }
 
 /// Fails unless the first certificate of a chain, or any of a CA bundle, is valid now.

@@ -80,29 +80,61 @@ async fn a_certificate_is_the_login() {
     fails(client("app:wrong@").collection("c").insert(&doc! {}).await, Authentication, "");
 }
 
+/// Connects to a mock with the certificate in `folder`, and expects it to be refused or not.
+async fn check_strength(folder: &str, is_weak: bool) {
+    let mut mock = Command::new("python3")
+        .arg(root().join("clients/conformance/hostile.py"))
+        .args(["good", folder])
+        .env_remove("OPENSSL_CONF")
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .spawn()
+        .unwrap();
+    let line = BufReader::new(mock.stdout.take().unwrap()).lines().next().unwrap().unwrap();
+    let options = format!("tlsCAFile={folder}/ca.pem&serverSelectionTimeoutMS=100");
+    let c = client_of(&line.replace("port ", "127.0.0.1:"), &options).collection::<Document>("c");
+    match is_weak {
+        false => eventually!(c.get("k").await.is_ok()),
+        true => eventually!(fails(c.get("k").await, ServerSelection, "")
+            .to_string()
+            .contains("too weak")),
+    }
+    mock.kill().unwrap();
+    mock.wait().unwrap();
+}
+
+/// OpenSSL reads its configuration once, so each level needs a process: this test runs itself.
 #[tokio::test]
-async fn weak_certificates_are_refused() {
-    let node = prepare();
-    for name in ["new", "weak/short-key", "weak/short-ca-key", "weak/sha1"] {
-        let folder = format!("{}/{name}", node.folder);
-        let mut mock = Command::new("python3")
-            .arg(root().join("clients/conformance/hostile.py"))
-            .args(["good", &folder])
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .spawn()
-            .unwrap();
-        let line = BufReader::new(mock.stdout.take().unwrap()).lines().next().unwrap().unwrap();
-        let options = format!("tlsCAFile={folder}/ca.pem&serverSelectionTimeoutMS=100");
-        let c =
-            client_of(&line.replace("port ", "127.0.0.1:"), &options).collection::<Document>("c");
-        match name {
-            "new" => eventually!(c.get("k").await.is_ok()),
-            _ => eventually!(fails(c.get("k").await, ServerSelection, "")
-                .to_string()
-                .contains("too weak")),
+async fn the_security_level_is_2_or_the_higher_one_of_the_system() {
+    if let Ok(setting) = std::env::var("NEXA_TLS_LEVEL") {
+        let (level, folder) = setting.split_once(' ').unwrap();
+        check_strength(&format!("{folder}/new"), false).await;
+        check_strength(&format!("{folder}/rsa"), level == "3").await;
+        for name in ["short-key", "short-ca-key", "sha1"] {
+            check_strength(&format!("{folder}/weak/{name}"), true).await;
         }
-        mock.kill().unwrap();
-        mock.wait().unwrap();
+        return;
+    }
+    let folder = prepare().folder;
+    let script = "mkdir rsa && cd rsa && openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=node \
+        -addext subjectAltName=IP:127.0.0.1 -keyout node.key -out node.pem && cp node.pem ca.pem";
+    let made = Command::new("sh").args(["-c", script]).current_dir(&folder).output().unwrap();
+    assert!(made.status.success(), "{made:?}");
+    for level in [0, 3] {
+        let configuration = format!("{folder}/openssl.cnf");
+        let sections = "openssl_conf = a\n[a]\nssl_conf = b\n[b]\nsystem_default = c\n[c]";
+        fs::write(
+            &configuration,
+            format!("{sections}\nCipherString = DEFAULT:@SECLEVEL={level}\n"),
+        )
+        .unwrap();
+        let run = Command::new(std::env::current_exe().unwrap())
+            .arg("tls_files::the_security_level")
+            .env("OPENSSL_CONF", configuration)
+            .env("NEXA_TLS_LEVEL", format!("{level} {folder}"))
+            .output()
+            .unwrap();
+        let output = String::from_utf8_lossy(&run.stdout);
+        assert!(run.status.success() && output.contains("1 passed"), "level {level}: {output}");
     }
 }
