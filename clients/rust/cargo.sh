@@ -51,8 +51,8 @@ if [ "${NEXA_OFFLINE:-}" != 1 ]; then
 fi
 
 debian=/usr/share/cargo/registry missing=""
-for name in bytes futures-core getrandom log openssl rmp-serde serde_{derive,json,path_to_error} \
-    tokio{,-macros,-openssl}; do
+for name in bytes chrono futures-core getrandom log openssl rmp-serde \
+    serde_{derive,json,path_to_error} time tokio{,-macros,-openssl} uuid; do
     compgen -G "$debian/$name-[0-9]*" >/dev/null || missing+=" librust-${name//_/-}-dev"
 done
 if [ -n "$missing" ]; then

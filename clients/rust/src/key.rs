@@ -1,34 +1,70 @@
 //! The keys of documents: their text for the fields of the type `String`, and their generation.
 
-use std::time::UNIX_EPOCH;
-
 use serde::de::DeserializeOwned;
 
 use crate::wire::{codec, scan};
-use crate::{from_value, Decimal, Document, Error, ObjectId, Result, Timestamp, Uuid, Value};
+use crate::{from_value, Decimal, ObjectId, Timestamp, Uuid, Value};
 
-/// Has the form of the keys that a node generates.
+/// Has the form of the strings that a node generates.
 const SAMPLE: &str = "01hzx3k9v7q2m4ts";
 
-/// Adds a key to an encoded document that has none, if `T` could not read the node's choice: the
-/// document's `id`, or else a string.
-pub fn generate<T: DeserializeOwned>(encoded: &[u8]) -> Result<Option<Document>> {
-    if scan::field(encoded, "_id").is_some() {
-        return Ok(None);
+/// Who generates a missing key, so that the type of a collection can read it back.
+#[derive(Clone, Copy, PartialEq)]
+pub enum KeySource {
+    /// A string, or an ObjectId for a verbatim client.
+    Node,
+    Text,
+    ObjectId,
+    Uuid,
+    /// The program has to set it.
+    Nobody,
+}
+
+impl KeySource {
+    /// Serde does not reveal the type of a field that it skips, so this asks `T` what it can read.
+    pub fn of<T: DeserializeOwned>(is_verbatim: bool) -> Self {
+        let fits = |key: Value| codec::accepts::<T>("_id", &key);
+        let (text, id) = (|| fits(SAMPLE.into()), || fits(ObjectId([0; 12]).into()));
+        if is_verbatim && id() || !is_verbatim && text() {
+            Self::Node
+        } else if text() {
+            Self::Text
+        } else if id() {
+            Self::ObjectId
+        } else if fits(Uuid([0; 16]).into()) {
+            Self::Uuid
+        } else {
+            Self::Nobody
+        }
     }
-    let id: Option<Value> = scan::field(encoded, "id").map(codec::decode).transpose()?;
-    // Without a stored `id`, a response has the key under that name too.
-    let names: &[&str] = if id.is_some() { &["_id"] } else { &["_id", "id"] };
-    let fits = |key: &Value| names.iter().all(|name| codec::accepts::<T>(name, key));
-    if fits(&id.filter(|id| *id != Value::Null).unwrap_or_else(|| SAMPLE.into())) {
-        return Ok(None);
+
+    /// A new key; `None` to leave it to the node.
+    pub(crate) fn generate(self) -> Result<Option<Value>, String> {
+        Ok(Some(match self {
+            Self::Node => return Ok(None),
+            Self::Text => ObjectId::generate().to_string().into(),
+            Self::ObjectId => ObjectId::generate().into(),
+            Self::Uuid => Uuid::generate().into(),
+            Self::Nobody => return Err("an _id of this type cannot be generated: set it".into()),
+        }))
     }
-    let key = [ObjectId::generate().into(), Uuid::generate().into()].into_iter().find(fits);
-    let key =
-        key.ok_or_else(|| Error::invalid("a key of this type cannot be generated: set it"))?;
-    let mut document: Document = codec::decode(encoded)?;
-    document.insert("_id", key);
-    Ok(Some(document))
+
+    /// Adds a key to the document at `start`, the last value in `out`, unless it has one.
+    pub(crate) fn complete(self, out: &mut Vec<u8>, start: usize) -> Result<(), String> {
+        if self == Self::Node || scan::field(&out[start..], "_id").is_some() {
+            return Ok(());
+        }
+        let (key, original) = (self.generate()?, out.split_off(start));
+        let mut entries = &original[..];
+        let Some(scan::Head::Map(count)) = scan::head(&mut entries) else {
+            unreachable!("a document is a map")
+        };
+        codec::put_map(out, count + 1);
+        codec::put(out, "_id");
+        codec::put(out, &key);
+        out.extend_from_slice(entries);
+        Ok(())
+    }
 }
 
 /// A string as it is, and another key with its type: "7" for the integer 7 would be the key of
@@ -43,7 +79,9 @@ pub fn text(key: &Value) -> Option<String> {
         Value::Bool(flag) => Some(format!("Boolean('{flag}')")),
         Value::Binary(bytes) => Some(format!("Binary('{}')", hex(&bytes.0))),
         Value::Document(_) => Some(format!("Object({})", nested_text(key))),
-        Value::Ext(-1, _) => from_value(key).map(|time| format!("Date('{}')", iso(time))).ok(),
+        Value::Ext(-1, _) => {
+            from_value(key).map(|time: Timestamp| format!("Date('{}')", time.text())).ok()
+        }
         Value::Ext(..) => from_value::<Uuid>(key)
             .map(|id| format!("UUID('{id}')"))
             .or_else(|_| from_value::<ObjectId>(key).map(|id| format!("ObjectId('{id}')")))
@@ -71,26 +109,6 @@ fn nested_text(value: &Value) -> String {
 
 fn hex(bytes: &[u8]) -> String {
     Vec::from_iter(bytes.iter().map(|byte| format!("{byte:02x}"))).concat()
-}
-
-/// A time in ISO 8601. The date is Howard Hinnant's `civil_from_days`, whose years begin in March.
-fn iso(time: Timestamp) -> String {
-    let nanos = match time.0.duration_since(UNIX_EPOCH) {
-        Ok(after) => after.as_nanos() as i128,
-        Err(before) => -(before.duration().as_nanos() as i128),
-    };
-    let (seconds, nanos) = (nanos.div_euclid(1_000_000_000), nanos.rem_euclid(1_000_000_000));
-    let (days, second) = (seconds.div_euclid(86_400) + 719_468, seconds.rem_euclid(86_400));
-    let (era, day) = (days.div_euclid(146_097), days.rem_euclid(146_097));
-    let year = (day - day / 1460 + day / 36_524 - day / 146_096) / 365;
-    let day = day - (365 * year + year / 4 - year / 100);
-    let month = (5 * day + 2) / 153;
-    let day = day - (153 * month + 2) / 5 + 1;
-    let (year, month) = (400 * era + year + month / 10, (month + 2) % 12 + 1);
-    let (hour, minute, second) = (second / 3600, second / 60 % 60, second % 60);
-    let fraction = format!(".{nanos:09}");
-    let fraction = fraction.trim_end_matches(['0', '.']);
-    format!("{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}{fraction}Z")
 }
 
 /// Implements `Deserialize` for a struct with `#[serde(remote = "Self")]`, and then sets the field

@@ -33,8 +33,10 @@
 // Each layer uses only those before it: wire (bytes), net (connections and nodes), exec (retries
 // and transactions), api (what programs call).
 mod api;
+mod calendar;
 mod error;
 mod exec;
+mod foreign;
 mod key;
 mod macros;
 mod net;

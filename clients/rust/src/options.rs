@@ -56,6 +56,9 @@ pub struct Options {
     pub compress: bool,
     /// `appName`: a name for the node's log.
     pub app_name: Option<String>,
+    /// `verbatim=false`: documents have only `_id` and the program's own fields, and the node
+    /// generates ObjectIds.
+    pub verbatim: bool,
 }
 
 impl Default for Options {
@@ -81,6 +84,7 @@ impl Default for Options {
             write_concern_timeout: Duration::ZERO,
             compress: false,
             app_name: None,
+            verbatim: false,
         }
     }
 }

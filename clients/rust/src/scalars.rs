@@ -64,35 +64,50 @@ impl<'de> Deserialize<'de> for Vector {
     }
 }
 
-/// A MessagePack timestamp, which filters, TTL indexes and pipelines treat as a time.
+/// A MessagePack timestamp, which filters, TTL indexes and pipelines treat as a time. It also
+/// decodes from RFC 3339 text, such as `_created_at`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Timestamp(pub SystemTime);
 
 impl Timestamp {
-    fn from_ext(data: &[u8]) -> Option<Self> {
+    pub(crate) fn from_ext(data: &[u8]) -> Option<Self> {
         let bits = data.iter().fold(0, |bits: u128, byte| bits << 8 | u128::from(*byte));
         let (seconds, nanos) = match data.len() {
             4 | 8 => (bits as i64 & ((1 << 34) - 1), bits >> 34),
             12 => (bits as i64, bits >> 64),
             _ => return None,
         };
+        Self::from_parts(seconds, nanos as u32)
+    }
+
+    pub(crate) fn from_parts(seconds: i64, nanos: u32) -> Option<Self> {
         let whole = Duration::from_secs(seconds.unsigned_abs());
         let time = match seconds {
             0.. => UNIX_EPOCH.checked_add(whole),
             _ => UNIX_EPOCH.checked_sub(whole),
         };
-        time?.checked_add(Duration::from_nanos(nanos as u64)).map(Self)
+        time?.checked_add(Duration::from_nanos(nanos.into())).map(Self)
+    }
+
+    /// The seconds since 1970, rounded down, and the nanoseconds after them.
+    pub(crate) fn parts(self) -> (i64, u32) {
+        let total = match self.0.duration_since(UNIX_EPOCH) {
+            Ok(after) => after.as_nanos() as i128,
+            Err(before) => -(before.duration().as_nanos() as i128),
+        };
+        (total.div_euclid(1_000_000_000) as i64, total.rem_euclid(1_000_000_000) as u32)
+    }
+}
+
+impl From<SystemTime> for Value {
+    fn from(time: SystemTime) -> Self {
+        Timestamp(time).into()
     }
 }
 
 impl From<Timestamp> for Value {
     fn from(timestamp: Timestamp) -> Self {
-        let total = match timestamp.0.duration_since(UNIX_EPOCH) {
-            Ok(after) => after.as_nanos() as i128,
-            Err(before) => -(before.duration().as_nanos() as i128),
-        };
-        let seconds = total.div_euclid(1_000_000_000) as i64;
-        let nanos = total.rem_euclid(1_000_000_000) as u32;
+        let (seconds, nanos) = timestamp.parts();
         let data = match seconds >> 34 {
             0 => (u64::from(nanos) << 34 | seconds as u64).to_be_bytes().to_vec(),
             _ => [&nanos.to_be_bytes()[..], &seconds.to_be_bytes()].concat(),
@@ -111,6 +126,7 @@ impl<'de> Deserialize<'de> for Timestamp {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let timestamp = match Value::deserialize(deserializer)? {
             Value::Ext(-1, data) => Self::from_ext(&data.0),
+            Value::String(text) => Self::from_text(&text),
             _ => None,
         };
         timestamp.ok_or_else(|| de::Error::custom("expected a timestamp"))

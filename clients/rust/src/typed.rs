@@ -51,7 +51,7 @@ macro_rules! identifier {
                 self.0.to_vec()
             }
 
-            fn from_ext(data: &[u8]) -> Option<Self> {
+            pub(crate) fn from_ext(data: &[u8]) -> Option<Self> {
                 data.try_into().ok().map(Self)
             }
         }
@@ -79,7 +79,7 @@ macro_rules! identifier {
 }
 
 identifier!(
-    /// A UUID that is stored in 16 bytes, as from `uuid::Uuid::into_bytes`.
+    /// A UUID, for programs without the crate uuid.
     Uuid, 16, [4, 6, 8, 10]
 );
 identifier!(
@@ -149,7 +149,7 @@ impl Regex {
         format!("{}\0{}", self.pattern, self.options).into_bytes()
     }
 
-    fn from_ext(data: &[u8]) -> Option<Self> {
+    pub(crate) fn from_ext(data: &[u8]) -> Option<Self> {
         let (pattern, options) = std::str::from_utf8(data).ok()?.rsplit_once('\0')?;
         Some(Self { pattern: pattern.into(), options: options.into() })
     }
@@ -169,7 +169,7 @@ impl Decimal {
         [&b"d128"[..], &self.0.to_le_bytes()].concat()
     }
 
-    fn from_ext(data: &[u8]) -> Option<Self> {
+    pub(crate) fn from_ext(data: &[u8]) -> Option<Self> {
         Some(Self(u128::from_le_bytes(data.strip_prefix(b"d128")?.try_into().ok()?)))
     }
 

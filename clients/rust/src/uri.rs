@@ -30,6 +30,7 @@ const SETTERS: &[(&str, Setter)] = &[
     ("wtimeoutMS", |p, text| millis(text).map(|it| p.options.write_concern_timeout = it)),
     ("compress", |p, text| either(text, "lz4", "none").map(|it| p.options.compress = it)),
     ("appName", |p, text| string(text).map(|it| p.options.app_name = it)),
+    ("verbatim", |p, text| switch(text).map(|it| p.options.verbatim = it)),
     ("tls", |p, text| switch(text).map(|it| p.uses_tls = Some(it))),
     ("tlsCAFile", |p, text| string(text).map(|it| p.tls.ca_file = it)),
     ("tlsCertFile", |p, text| string(text).map(|it| p.tls.cert_file = it)),

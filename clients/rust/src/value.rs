@@ -264,7 +264,12 @@ impl<'de> Visitor<'de> for ValueVisitor {
 
     // rmp-serde presents an extension as a newtype around its type and data.
     fn visit_newtype_struct<D: Deserializer<'de>>(self, inner: D) -> Result<Value, D::Error> {
-        Deserialize::deserialize(inner).map(|(tag, data)| Value::Ext(tag, data))
+        match Deserialize::deserialize(inner)? {
+            (Value::Int(tag), data) => Ok(Value::Ext(tag as i8, data)),
+            // From Serde's buffer; see `foreign/forms.rs`.
+            (Value::UInt(tag), data) => Ok(Value::Ext(tag as i8, data)),
+            _ => Err(de::Error::custom("expected an extension")),
+        }
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut seq: A) -> Result<Value, A::Error> {

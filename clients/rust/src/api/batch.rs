@@ -8,7 +8,7 @@ use super::bulk::summarize;
 use super::call::{Call, Reply};
 use super::scope::Scope;
 use crate::exec::command::{Command, Response};
-use crate::key::{deserialize_with_text, text};
+use crate::key::{deserialize_with_text, text, KeySource};
 use crate::model::BatchError;
 use crate::net::time::Deadline;
 use crate::request::BatchWrite;
@@ -47,6 +47,15 @@ impl Operation {
 
     fn with_data(mut self, document: &impl Serialize) -> Self {
         self.fields.set_document("data", document);
+        self
+    }
+
+    /// Generates the key of an insert into the collection whose type `source` belongs to.
+    pub(super) fn keyed(mut self, source: KeySource) -> Self {
+        let is_ours = self.is_insert && !self.fields.has("collection");
+        if source != KeySource::Node && is_ours && self.fields.lacks_key() {
+            self.fields.add_key(source);
+        }
         self
     }
 
@@ -174,8 +183,9 @@ impl<T> Collection<T> {
     ) -> BatchWrite<BatchResult> {
         let (mut call, mut encoded) =
             (self.call(RequestType::BatchWrite, Reply::value), Operations::default());
+        let source = self.scope.key_source();
         if let Err(error) =
-            operations.into_iter().try_for_each(|operation| encoded.push(&operation))
+            operations.into_iter().try_for_each(|operation| encoded.push(&operation.keyed(source)))
         {
             call.command
                 .fields
@@ -193,10 +203,13 @@ impl<T: Serialize> Collection<T> {
     ) -> BatchWrite<BatchResult> {
         let mut call = self.call(RequestType::BatchWrite, Reply::value);
         let (mut bytes, mut count) = (Vec::new(), 0);
+        let source = self.scope.key_source();
         for document in documents {
+            let start = bytes.len();
             // A document is enclosed by the request and its array `documents`.
             if let Err(why) =
                 codec::encode_document(&mut bytes, document.borrow(), REQUEST_DEPTH_MAX - 2)
+                    .and_then(|()| source.complete(&mut bytes, start))
             {
                 call.command
                     .fields

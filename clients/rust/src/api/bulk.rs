@@ -9,6 +9,7 @@ use tokio::task::JoinHandle;
 
 use super::batch::{with_failures, Operations};
 use super::call::Reply;
+use crate::key::KeySource;
 use crate::model::BatchError;
 use crate::{BatchResult, Collection, Error, ErrorKind, Operation, RequestType, Result};
 
@@ -20,6 +21,7 @@ use crate::{BatchResult, Collection, Error, ErrorKind, Operation, RequestType, R
 /// adds nothing, and a cancelled `flush` can be repeated.
 pub struct BulkWriter<T> {
     collection: Collection<T>,
+    key_source: KeySource,
     is_ordered: bool,
     batch_size: usize,
     batch_bytes: usize,
@@ -41,6 +43,7 @@ impl<T> Collection<T> {
         });
         BulkWriter {
             collection: self.clone(),
+            key_source: self.scope.key_source(),
             is_ordered: true,
             batch_size: 1000,
             batch_bytes: 1 << 20,
@@ -80,6 +83,7 @@ impl<T> BulkWriter<T> {
     /// Adds an operation. An invalid one is refused here and is not counted.
     pub async fn write(&mut self, operation: Operation) -> Result<()> {
         self.failure.clone().map_or(Ok(()), Err)?;
+        let operation = operation.keyed(self.key_source);
         if self.next.count >= self.batch_size
             || self.next.bytes.len() + operation.size() > self.batch_bytes
         {

@@ -10,6 +10,7 @@ use serde::Serialize;
 
 use super::batch::{with_failures, Operations};
 use super::call::{BoxFuture, Call, Reply};
+use crate::key::KeySource;
 use crate::model::{BatchError, Durability};
 use crate::wire::fields::Fields;
 use crate::{
@@ -189,7 +190,7 @@ impl<T> Collection<T> {
     /// first failure ends the list, and the other writes remain. In a transaction it aborts that.
     pub fn bulk_write(&self, models: impl IntoIterator<Item = WriteModel>) -> BulkWrite {
         BulkWrite {
-            collection: self.with_type(),
+            collection: self.write_only(),
             models: models.into_iter().collect(),
             is_ordered: true,
             common: Fields::default(),
@@ -204,12 +205,12 @@ enum Step {
 }
 
 /// Groups the inserts, and fails for the first operation that is invalid.
-fn steps_of(models: Vec<WriteModel>) -> Result<Vec<Step>> {
+fn steps_of(models: Vec<WriteModel>, source: KeySource) -> Result<Vec<Step>> {
     let mut steps = Vec::new();
     for (index, model) in models.into_iter().enumerate() {
         let invalid = |error| Error::invalid(format_args!("operation {index}: {error}"));
         model.fields.check().map_err(invalid)?;
-        let Some(insert) = model.insert else {
+        let Some(insert) = model.insert.map(|it| it.keyed(source)) else {
             steps.push(Step::Change(model.kind, model.fields));
             continue;
         };
@@ -268,10 +269,11 @@ impl BulkWrite {
 
     async fn run(mut self, total: &mut BulkWriteResult) -> Result<()> {
         if !self.is_ordered && self.is_in_transaction() {
-            super::ignored::warn("ordered", super::ignored::ATOMIC);
+            return Err(super::inapplicable::refusal("ordered", "a transaction is atomic"));
         }
         self.common.check()?;
-        for step in steps_of(std::mem::take(&mut self.models))? {
+        for step in steps_of(std::mem::take(&mut self.models), self.collection.scope.key_source())?
+        {
             match step {
                 Step::Inserts(batch) => self.insert(batch, total).await?,
                 Step::Change(kind, fields) => self.change(kind, fields, total).await?,

@@ -9,6 +9,8 @@ use super::scope::Scope;
 use crate::exec::command::{Command, Response};
 use crate::net::time::{timed_out, Deadline};
 use crate::request::{DeleteByFilter, UpdateByFilter};
+use crate::wire::codec;
+use crate::wire::scan::{self, Head};
 use crate::{doc, key, Collection, Document, Error, ErrorKind, RequestType, Result, Value};
 
 /// The result of an update or replacement by filter.
@@ -139,6 +141,52 @@ impl<T> UpdateByFilter<Option<T>> {
     }
 }
 
+/// Gives an upsert a key that the collection's type can read, for the case that it inserts.
+pub(super) fn add_default_key(scope: &Scope, command: &mut Command) -> Result<()> {
+    let fields = &mut command.fields;
+    let is_upsert = command.kind == RequestType::UpdateByFilter
+        && fields.get("upsert").is_some_and(|it| matches!(codec::decode(it), Ok(true)));
+    if !is_upsert || fields.has("default_key") {
+        return Ok(());
+    }
+    fields.check()?;
+    let has = |name, test: fn(&[u8]) -> bool| fields.get(name).is_some_and(test);
+    if !has("filters", names_key) && !has("updates", sets_key) && !has("data", sets_key) {
+        fields.set_some("default_key", scope.key_source().generate().map_err(Error::invalid)?);
+    }
+    Ok(())
+}
+
+/// The elements of an array; nothing for any other value.
+fn elements(mut array: &[u8]) -> impl Iterator<Item = &[u8]> {
+    let count = if let Some(Head::Array(count)) = scan::head(&mut array) { count } else { 0 };
+    (0..count).map_while(move |_| scan::next(&mut array))
+}
+
+/// Whether the node takes the key of a new document from this filter.
+fn names_key(filter: &[u8]) -> bool {
+    let is_single = |array| elements(array).count() == 1;
+    let is_equality = |(name, operand): (&[u8], _)| match name {
+        b"$in" | b"$all" => is_single(operand),
+        _ => name == b"$eq" || !name.starts_with(b"$"),
+    };
+    scan::entries(filter).any(|(name, value)| match name {
+        b"$and" => elements(value).any(names_key),
+        b"$or" => is_single(value) && elements(value).any(names_key),
+        _ if name == b"_id" || name.starts_with(b"_id.") => {
+            scan::entries(value).next().is_none() || scan::entries(value).any(is_equality)
+        }
+        _ => false,
+    })
+}
+
+/// Whether a document, an update, one of its operators or a stage of its pipeline has `_id`.
+fn sets_key(update: &[u8]) -> bool {
+    elements(update).any(sets_key)
+        || scan::entries(update)
+            .any(|(name, value)| name == b"_id" || name.starts_with(b"$") && sets_key(value))
+}
+
 fn next_of(step: &Document) -> Option<&Value> {
     step.get("next").filter(|next| key::text(next).is_some())
 }
@@ -171,6 +219,7 @@ pub(super) async fn execute_many(
         if total.matched > 0 {
             // Otherwise a remainder without matches would insert a document.
             command.fields.remove("upsert");
+            command.fields.remove("default_key");
         }
         next = Some(key.clone());
         if !command.is_resumable {

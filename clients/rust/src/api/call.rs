@@ -11,7 +11,7 @@ use serde::de::DeserializeOwned;
 use serde::Serialize;
 
 use super::scope::Scope;
-use super::{batch, by_filter, ignored};
+use super::{batch, by_filter, inapplicable};
 use crate::exec::command::{Command, Mode, Response};
 use crate::net::time::Deadline;
 use crate::wire::{codec, scan};
@@ -89,7 +89,11 @@ impl<T> Call<T> {
 }
 
 fn send(scope: Scope, mut command: Command) -> BoxFuture<Result<Reply>> {
-    ignored::check(&command);
+    let prepared = inapplicable::check(&command)
+        .and_then(|()| by_filter::add_default_key(&scope, &mut command));
+    if let Err(error) = prepared {
+        command.fields.fail(error);
+    }
     Box::pin(async move {
         let deadline = Deadline::after(command.timeout);
         let response = match command.kind {
@@ -141,8 +145,8 @@ macro_rules! builder {
 
         impl<T> $name<T> {
             $($(#[$help])*
-            pub fn $setter(self, value: $type) -> Self {
-                $crate::api::ignored::check_replacement(&self.0.command, $field);
+            pub fn $setter(mut self, value: $type) -> Self {
+                $crate::api::inapplicable::check_replacement(&mut self.0.command, $field);
                 Self(self.0.with($field, &value))
             })*
 

@@ -13,6 +13,7 @@ use serde::Serialize;
 use super::call::{BoxFuture, Call, Reply};
 use super::channel_items::{Items, ITEMS_MAX};
 use super::channel_window::Window;
+use crate::key::KeySource;
 use crate::model::{Channel, Durability};
 use crate::request::{DropChannel, ListChannels};
 use crate::{Collection, Error, ErrorKind, Operation, RequestType, Result, WriteConcern};
@@ -109,11 +110,13 @@ impl<T: 'static> IntoFuture for OpenChannel<T> {
             } else if dead_letters.as_deref() == Some("") {
                 return Err(Error::invalid("dead_letters must not be empty"));
             }
+            let key_source = call.scope.key_source();
             let (window, frame_bytes) = Window::open(call, dead_letters.as_deref()).await?;
             let bytes_max = frame_bytes - ENVELOPE_BYTES.min(frame_bytes / 2);
             limits.bytes = limits.bytes.min(bytes_max);
             Ok(ChannelWriter {
                 window,
+                key_source,
                 limits,
                 has_dead_letters: dead_letters.is_some(),
                 record: Items::new(bytes_max),
@@ -136,6 +139,7 @@ impl<T: 'static> IntoFuture for OpenChannel<T> {
 pub struct ChannelWriter<T> {
     window: Window,
     limits: Limits,
+    key_source: KeySource,
     has_dead_letters: bool,
     record: Items,
     batch: Items,
@@ -167,13 +171,13 @@ impl<T> ChannelWriter<T> {
         T: Serialize,
     {
         self.window.check()?;
-        self.record.push_document(document)
+        self.record.push_document(document, self.key_source)
     }
 
     /// Adds an operation to the current record.
     pub fn write(&mut self, operation: Operation) -> Result<()> {
         self.window.check()?;
-        self.record.push_operation(&operation)
+        self.record.push_operation(&operation.keyed(self.key_source))
     }
 
     /// Adds a dead letter for a record that cannot be turned into a write.

@@ -2,6 +2,7 @@
 
 use serde::Serialize;
 
+use crate::key::KeySource;
 use crate::wire::codec::{self, REQUEST_DEPTH_MAX};
 use crate::wire::fields::Fields;
 use crate::{Error, Operation, Result};
@@ -78,11 +79,13 @@ impl Items {
         self.writes.bytes.len() + self.rejected.bytes.len() + SIZE_BYTES * self.record_sizes.len()
     }
 
-    pub fn push_document(&mut self, document: &impl Serialize) -> Result<()> {
+    pub fn push_document(&mut self, document: &impl Serialize, source: KeySource) -> Result<()> {
         self.push(false, |out| {
             out.extend_from_slice(INSERT);
+            let start = out.len();
             // A document is enclosed by the request, its array and the operation.
             codec::encode_document(out, document, REQUEST_DEPTH_MAX - 3)
+                .and_then(|()| source.complete(out, start))
                 .map_err(|why| Error::invalid(format_args!("invalid document: {why}")))
         })
     }

@@ -8,6 +8,7 @@ use serde::de::DeserializeOwned;
 use super::call::Reply;
 use super::scope::Scope;
 use crate::exec::executor::Executor;
+use crate::key::KeySource;
 use crate::net::time::Deadline;
 use crate::request::{self, CreateDatabase, DropDatabase, ListCollections, ListDatabases};
 use crate::uri::suggestion;
@@ -36,6 +37,7 @@ impl Client {
             executor: Arc::new(Executor::new(options)?),
             database: None,
             attempt: None,
+            key_source_of: |_| KeySource::Node,
         }))
     }
 
@@ -45,7 +47,7 @@ impl Client {
     }
 
     /// Returns a collection of the default database, with documents of type `T`.
-    pub fn collection<T>(&self, name: &str) -> Collection<T> {
+    pub fn collection<T: DeserializeOwned>(&self, name: &str) -> Collection<T> {
         Collection::new(self.0.clone(), name)
     }
 
@@ -123,7 +125,7 @@ pub struct Database(pub(super) Scope);
 
 impl Database {
     /// Returns a collection with documents of type `T`. The first write creates it.
-    pub fn collection<T>(&self, name: &str) -> Collection<T> {
+    pub fn collection<T: DeserializeOwned>(&self, name: &str) -> Collection<T> {
         Collection::new(self.0.clone(), name)
     }
 

@@ -9,19 +9,21 @@ use serde::Serialize;
 
 use super::call::{Call, Decoder, Reply};
 use super::scope::Scope;
+use crate::key::{self, KeySource};
 use crate::request::{
     AlterCollection, Create, CreateCollection, Delete, DescribeCollection, DropCollection,
     MultiRead, Read, RenameCollection, Update,
 };
 use crate::wire::types::response;
-use crate::{key, Document, Error, RequestType, Watch};
+use crate::wire::{codec, scan};
+use crate::{Document, Error, RequestType, Result, Watch};
 
 /// A collection whose documents are read and written as `T`. The handle is cheap to clone.
 ///
-/// A field named `_id` holds the key; if it is missing or `None`, the node generates a string.
-/// Serde does not reveal the type of a `None` that it writes, so set a key of another type, or use
-/// [`insert_and_get`](Self::insert_and_get). A field named `_rev` receives the revision of a read
-/// with `rev(true)`, and is never stored.
+/// A field named `_id` holds the key; if it is missing or `None`, an insert or upsert generates one
+/// in the type that `T` declares: a string, an ObjectId or a UUID. For any other type that is a
+/// [`Validation`](crate::ErrorKind::Validation) error. A field named `_rev` receives the revision
+/// of a read with `rev(true)`, and is never stored.
 ///
 /// A key is a string, a number, an object, a [`Binary`](crate::Binary), a Boolean, a
 /// [`Timestamp`](crate::Timestamp), a [`Uuid`](crate::Uuid) or an [`ObjectId`](crate::ObjectId), or
@@ -38,8 +40,21 @@ pub struct Collection<T = Document> {
 }
 
 impl<T> Collection<T> {
-    pub(super) fn new(scope: Scope, name: &str) -> Self {
+    pub(super) fn new(scope: Scope, name: impl Into<Arc<str>>) -> Self
+    where
+        T: DeserializeOwned,
+    {
+        let scope = Scope { key_source_of: KeySource::of::<T>, ..scope };
         Self { scope, name: name.into(), document: PhantomData }
+    }
+
+    fn create_call<R>(&self, document: &impl Serialize, decode: Decoder<R>) -> Call<R> {
+        let mut call = self.call(RequestType::Create, decode).with_document("data", document);
+        let fields = &mut call.command.fields;
+        if fields.lacks_key() {
+            fields.add_key(self.scope.key_source());
+        }
+        call
     }
 
     pub(super) fn call<R>(&self, kind: RequestType, decode: Decoder<R>) -> Call<R> {
@@ -52,7 +67,13 @@ impl<T> Collection<T> {
     }
 
     /// Returns the same collection with another document type, for example that of a projection.
-    pub fn with_type<U>(&self) -> Collection<U> {
+    pub fn with_type<U: DeserializeOwned>(&self) -> Collection<U> {
+        Collection::new(self.scope.clone(), self.name.clone())
+    }
+
+    /// Returns the same collection for a type that can only be serialized, such as one that
+    /// borrows. Missing keys are still generated for `T`.
+    pub fn write_only<U>(&self) -> Collection<U> {
         Collection { scope: self.scope.clone(), name: self.name.clone(), document: PhantomData }
     }
 
@@ -96,27 +117,17 @@ impl<T: Serialize> Collection<T> {
     /// [`insert_and_get`](Self::insert_and_get) returns it in its own type. An existing key is a
     /// [`DuplicateKey`](crate::ErrorKind::DuplicateKey) error.
     pub fn insert(&self, document: &T) -> Create<String> {
-        let call = self.call(RequestType::Create, |reply| {
+        let call = self.create_call(document, |reply| {
             key::text(&reply.value()?).ok_or_else(|| Error::protocol("a response lacks the key"))
         });
-        Create(call.with_document("data", document).with("return", "id"))
+        Create(call.with("return", "id"))
     }
 }
 
 impl<T: DeserializeOwned> Collection<T> {
-    /// Like [`insert`](Self::insert), but returns the document as it was stored. An unset key is
-    /// generated in the type that `T` declares: a string, an [`ObjectId`](crate::ObjectId) or a
-    /// [`Uuid`](crate::Uuid). Any other is a [`Validation`](crate::ErrorKind::Validation) error.
+    /// Like [`insert`](Self::insert), but returns the document as it was stored.
     pub fn insert_and_get(&self, document: &impl Serialize) -> Create<T> {
-        let mut call = self.call(RequestType::Create, Reply::value).with_document("data", document);
-        let fields = &mut call.command.fields;
-        match fields.check().and_then(|()| fields.get("data").map_or(Ok(None), key::generate::<T>))
-        {
-            Ok(Some(keyed)) => fields.set_document("data", &keyed),
-            Ok(None) => {}
-            Err(error) => fields.fail(error),
-        }
-        Create(call)
+        Create(self.create_call(document, created))
     }
 
     /// Returns the document with this key.
@@ -147,9 +158,25 @@ impl<T: DeserializeOwned> Collection<T> {
     }
 }
 
+/// The document in a response to CREATE, which has the key as `id` in front of it. A stored document
+/// begins with `_id`, so a leading `id` is never the program's own.
+fn created<T: DeserializeOwned>(reply: Reply) -> Result<T> {
+    let body = reply.response.frames[0].body()?;
+    let mut rest = body;
+    match (scan::head(&mut rest), scan::head(&mut rest), scan::next(&mut rest)) {
+        (Some(scan::Head::Map(count @ 1..)), Some(scan::Head::Str(b"id")), Some(_)) => {
+            let mut stored = Vec::with_capacity(body.len());
+            codec::put_map(&mut stored, count - 1);
+            stored.extend_from_slice(rest);
+            codec::decode(&stored)
+        }
+        _ => codec::decode(body),
+    }
+}
+
 impl<T> Clone for Collection<T> {
     fn clone(&self) -> Self {
-        self.with_type()
+        self.write_only()
     }
 }
 

@@ -12,7 +12,7 @@ pub mod client;
 pub mod collection;
 mod consumer;
 pub mod cursor;
-pub(crate) mod ignored;
+pub(crate) mod inapplicable;
 mod indexes;
 pub mod pipeline;
 mod query;

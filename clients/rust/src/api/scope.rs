@@ -7,6 +7,7 @@ use super::call::{Call, Decoder};
 use crate::exec::attempt::Attempt;
 use crate::exec::command::{Command, Response};
 use crate::exec::executor::Executor;
+use crate::key::KeySource;
 use crate::model::ReadConcern;
 use crate::net::time::{millis, Deadline};
 use crate::wire::table::Access;
@@ -18,11 +19,18 @@ pub struct Scope {
     /// `None` for the database of the connection.
     pub database: Option<Arc<str>>,
     pub attempt: Option<Arc<Attempt>>,
+    /// [`KeySource::of`] the type of the collection.
+    pub key_source_of: fn(bool) -> KeySource,
 }
 
 impl Scope {
     pub fn with_database(&self, name: &str) -> Self {
         Self { database: Some(name.into()), ..self.clone() }
+    }
+
+    /// Costs the decoding of one field, so call it once for a batch.
+    pub fn key_source(&self) -> KeySource {
+        (self.key_source_of)(self.executor.options().verbatim)
     }
 
     /// A command with the client's defaults. In a transaction those belong to BEGIN and COMMIT.

@@ -6,7 +6,10 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use serde::de::DeserializeOwned;
+
 use super::client::Database;
+use super::inapplicable::refusal;
 use super::scope::Scope;
 use crate::exec::attempt::{Attempt, Plan};
 use crate::exec::command::Command;
@@ -132,14 +135,14 @@ impl TransactionBuilder {
             return Err(Error::invalid("only a read-only transaction takes a read preference"));
         }
         if self.read_only && self.write_concern.is_some() {
-            super::ignored::warn("write_concern", "the transaction is read-only");
+            return Err(refusal("write_concern", "the transaction is read-only"));
         }
         if self.read_only && self.durability.is_some() {
-            super::ignored::warn("durability", "the transaction is read-only");
+            return Err(refusal("durability", "the transaction is read-only"));
         }
         let is_linearizable = options.read_concern == ReadConcern::Linearizable;
         if is_linearizable && self.preference.is_some_and(|it| it != ReadPreference::Primary) {
-            super::ignored::warn("read_preference", "the client's read concern is linearizable");
+            return Err(refusal("read_preference", "the client's read concern is linearizable"));
         }
         let preference = match self.read_only && !is_linearizable {
             true => self.preference.unwrap_or(options.read_preference),
@@ -177,7 +180,7 @@ pub struct Transaction(Scope);
 
 impl Transaction {
     /// Returns a collection of the default database.
-    pub fn collection<T>(&self, name: &str) -> Collection<T> {
+    pub fn collection<T: DeserializeOwned>(&self, name: &str) -> Collection<T> {
         Collection::new(self.0.clone(), name)
     }
 

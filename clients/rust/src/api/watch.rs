@@ -265,7 +265,9 @@ impl<T: 'static> IntoFuture for Watch<T> {
             let message = "a change stream takes a consumer or a start position, not both";
             subscription.fields.fail(Error::invalid(message));
         } else if subscription.token.is_some() && subscription.after.is_some() {
-            super::ignored::warn("after", "resume_after replaces it");
+            subscription
+                .fields
+                .fail(super::inapplicable::refusal("after", "resume_after is given"));
         }
         Box::pin(async move {
             subscription.fields.check()?;

@@ -112,6 +112,7 @@ pub struct Connector {
     resolver: Resolver,
     timeout: Duration,
     wants_lz4: bool,
+    is_verbatim: bool,
     #[cfg(feature = "tls")]
     tls: Option<super::tls::Tls>,
 }
@@ -122,6 +123,7 @@ impl Connector {
             return Err(Error::configuration("TLS needs the feature `tls` of this crate"));
         }
         let features = REQUIRED_FEATURES.into_iter().chain(OPTIONAL_FEATURES);
+        let features = features.chain(options.verbatim.then_some("verbatim"));
         let mut login = Fields::default();
         login.set("client", options.app_name.as_deref().unwrap_or("nexadb-rust"));
         login.set("version", env!("CARGO_PKG_VERSION"));
@@ -142,6 +144,7 @@ impl Connector {
             resolver: Resolver::default(),
             timeout: options.connect_timeout,
             wants_lz4: options.compress,
+            is_verbatim: options.verbatim,
             #[cfg(feature = "tls")]
             tls: options.tls.as_ref().map(super::tls::Tls::new).transpose()?,
         })
@@ -154,6 +157,9 @@ impl Connector {
             socket.send(RequestType::Connect, None, &self.login).await?;
             socket.greeting =
                 Greeting::new(socket.receive(Duration::ZERO).await?.decode()?, self.wants_lz4)?;
+            if self.is_verbatim && !socket.greeting.grants("verbatim") {
+                return Err(Error::protocol("the node is too old for the option verbatim"));
+            }
             Ok(socket)
         };
         Deadline::after(self.timeout).limit(pin!(connecting)).await

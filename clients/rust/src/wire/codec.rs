@@ -1,4 +1,4 @@
-//! Serde to and from MessagePack. Structs are maps, and types with two forms, such as UUIDs and IP
+//! Serde to and from MessagePack. Structs are maps, and types with two forms, such as IP
 //! addresses, take the readable one, so that filters and other clients can use them.
 //!
 //! Tracking the path of an error is slow, so it is done in a second pass, only after a failure.
@@ -6,9 +6,10 @@
 use rmp_serde::{Deserializer, Serializer};
 use serde::de::DeserializeOwned;
 use serde::Serialize;
-use serde_path_to_error::{Path, Segment};
+use serde_path_to_error::{Path, Segment, Track};
 
 use super::scan::{self, Head};
+use crate::foreign::{Choices, Reading, Typed};
 use crate::{Error, ErrorKind, Result, Value};
 
 /// The nesting that a node accepts in a request.
@@ -54,6 +55,7 @@ where
     T: Serialize + ?Sized,
 {
     let start = out.len();
+    let value = &Typed(value);
     let mut serializer = Serializer::new(&mut *out).with_struct_map().with_human_readable();
     if let Err(error) = value.serialize(&mut serializer) {
         return Err(match serde_path_to_error::serialize(value, &mut serializer) {
@@ -132,12 +134,24 @@ pub fn validated(payload: &[u8]) -> Result<&[u8]> {
 }
 
 /// Decodes a validated value. An error names the field and the document that contains it.
-pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T> {
-    let deserializer = || Deserializer::from_read_ref(bytes).with_human_readable();
-    T::deserialize(&mut deserializer()).or_else(|_| {
-        serde_path_to_error::deserialize(&mut deserializer())
-            .map_err(|error| mismatch(bytes, error.path(), error.inner()))
-    })
+pub fn decode<'de, T: DeserializeOwned>(bytes: &'de [u8]) -> Result<T> {
+    let attempt = |choices: &Choices<'de>| {
+        T::deserialize(Reading(&mut Deserializer::from_read_ref(bytes), choices)).ok()
+    };
+    let choices = Choices::default();
+    match attempt(&choices).or_else(|| choices.retry(attempt)) {
+        Some(value) => Ok(value),
+        None => decode_tracked(bytes).map_err(|(path, error)| mismatch(bytes, &path, &error)),
+    }
+}
+
+fn decode_tracked<T: DeserializeOwned>(
+    bytes: &[u8],
+) -> Result<T, (Path, rmp_serde::decode::Error)> {
+    let (mut inner, mut track) = (Deserializer::from_read_ref(bytes), Track::new());
+    // The tracker is inside, because it hides the types of the visitors.
+    let tracker = serde_path_to_error::Deserializer::new(&mut inner, &mut track);
+    T::deserialize(Reading(tracker, &Choices::default())).map_err(|error| (track.path(), error))
 }
 
 /// Whether `T` can read this value in this field. It is decoded alone, so that any other failure,
@@ -147,9 +161,7 @@ pub fn accepts<T: DeserializeOwned>(name: &str, value: &Value) -> bool {
     put_map(&mut bytes, 1);
     put(&mut bytes, name);
     put(&mut bytes, value);
-    let mut deserializer = Deserializer::from_read_ref(&bytes).with_human_readable();
-    let result = serde_path_to_error::deserialize::<_, T>(&mut deserializer);
-    result.err().is_none_or(|error| error.path().iter().next().is_none())
+    decode_tracked::<T>(&bytes).err().is_none_or(|(path, _)| path.iter().next().is_none())
 }
 
 fn mismatch(mut bytes: &[u8], path: &Path, error: &rmp_serde::decode::Error) -> Error {

@@ -5,6 +5,8 @@ use std::ops::Range;
 use serde::Serialize;
 
 use super::codec::{self, REQUEST_DEPTH_MAX};
+use super::scan;
+use crate::key::KeySource;
 use crate::{Error, Result};
 
 /// An empty or null value of these must not fall back to a default, or to everything.
@@ -61,6 +63,21 @@ impl Fields {
 
     pub fn set_document<T: Serialize + ?Sized>(&mut self, name: &'static str, document: &T) {
         self.set_with(name, |out, depth_max| codec::encode_document(out, document, depth_max));
+    }
+
+    /// Whether `data` is a valid document without `_id`.
+    pub fn lacks_key(&self) -> bool {
+        self.error.is_none() && self.get("data").is_some_and(|it| scan::field(it, "_id").is_none())
+    }
+
+    /// Gives `data` a key from `source`.
+    pub fn add_key(&mut self, source: KeySource) {
+        let Some(data) = self.get("data").filter(|_| source != KeySource::Node) else { return };
+        let data = data.to_vec();
+        self.set_with("data", |out, _| {
+            out.extend_from_slice(&data);
+            source.complete(out, out.len() - data.len())
+        });
     }
 
     /// Sets a field to an array of `count` values that are already encoded and validated.

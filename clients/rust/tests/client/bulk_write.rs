@@ -82,9 +82,13 @@ async fn a_bulk_write_in_a_transaction_is_atomic() {
     c.bulk_write([insert("a")]).await.unwrap();
     let result = run(client.transaction(), &name, &|c| {
         let models = [WriteModel::delete_many(doc! {}), insert("b"), insert("b")];
-        Box::pin(async move { Ok(c.bulk_write(models).ordered(false).await.map(drop)?) })
+        Box::pin(async move { Ok(c.bulk_write(models).await.map(drop)?) })
     });
     fails(result.await, DuplicateKey, "");
+    let unordered = run(client.transaction(), &name, &|c| {
+        Box::pin(async move { Ok(c.bulk_write([insert("b")]).ordered(false).await.map(drop)?) })
+    });
+    fails(unordered.await, Validation, "ordered");
     assert_eq!(keys(&c).await, "a");
 }
 

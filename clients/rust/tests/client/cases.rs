@@ -278,6 +278,12 @@ async fn perform(
             options!(c.create(), step, "beforeImages" => before_images).await?;
             Value::Null
         }
+        "createVectorIndex" => {
+            let index =
+                doc! {"metric": step["metric"].clone(), "dimensions": step["dimensions"].clone()};
+            c.create_index(doc! {"vector": 1}).vector(from_value(&index.into())?).await?;
+            Value::Null
+        }
         "hasConsumer" => {
             let consumers = client.default_database().list_consumers().await?;
             consumers.iter().any(|it| it.name == name).into()

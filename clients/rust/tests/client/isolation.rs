@@ -29,7 +29,7 @@ impl Serialize for Item {
 
 #[tokio::test]
 async fn a_bulk_writer_continues_after_a_value_that_fails_to_serialize() {
-    let mut writer = collection::<Item>().bulk_writer();
+    let mut writer = collection::<Document>().write_only::<Item>().bulk_writer();
     writer.insert(&Item { is_valid: true }).await.unwrap();
     fails(writer.insert(&Item { is_valid: false }).await, Validation, "no value");
     writer.insert(&Item { is_valid: true }).await.unwrap();

@@ -7,7 +7,8 @@ use nexadb::{doc, Binary, Decimal, Document, ErrorKind, ObjectId, Operation};
 use nexadb::{Timestamp, Uuid, Value, WriteModel};
 use serde::{Deserialize, Serialize};
 
-use crate::support::{collection, fails};
+use crate::scripted::scripted;
+use crate::support::{client, collection, eventually, fails, unique};
 
 /// A key as the methods by key take it.
 fn argument(key: &Value) -> Value {
@@ -173,15 +174,76 @@ async fn an_incomplete_write_has_its_last_key() {
     assert_eq!(details["next"].as_u64().unwrap() + 1, details["modified"].as_u64().unwrap());
 }
 
+#[derive(Debug, Serialize, Deserialize)]
+struct Keyed<K> {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    _id: Option<K>,
+    n: u8,
+}
+
 #[tokio::test]
-async fn an_unset_key_is_generated_in_the_type_that_reads_it() {
-    #[derive(Debug, Serialize, Deserialize)]
-    struct Keyed<K> {
-        #[serde(skip_serializing_if = "Option::is_none")]
-        _id: Option<K>,
-        n: u8,
+async fn every_insert_and_upsert_generates_the_declared_key() {
+    let c = collection::<Keyed<uuid::Uuid>>();
+    let (unset, n) = (|n| Keyed { _id: None, n }, |n: u8| doc! {"n": n});
+    c.insert(&unset(0)).await.unwrap();
+    c.insert_many([unset(1), unset(2)]).await.unwrap();
+    c.batch([Operation::insert(&unset(3))]).await.unwrap();
+    let upsert = WriteModel::update_many(n(5), n(5)).upsert(true);
+    c.bulk_write([WriteModel::insert_one(&unset(4)), upsert]).await.unwrap();
+    let mut writer = c.bulk_writer();
+    writer.insert(&unset(6)).await.unwrap();
+    writer.flush().await.unwrap();
+    let mut channel = c.channel("source").await.unwrap();
+    channel.insert(&unset(7)).unwrap();
+    channel.write(Operation::insert(&unset(8))).unwrap();
+    channel.advance("1").await.unwrap();
+    channel.close().await.unwrap();
+    for _ in 0..2 {
+        c.replace_one(n(9), &unset(9)).upsert(true).await.unwrap();
+        c.update_one(n(10), doc! {"$set": {"m": 1}}).upsert(true).await.unwrap();
+    }
+    assert_eq!(c.count(doc! {"_id": {"$type": "uuid"}}).await.unwrap(), 11);
+    assert_eq!(c.find(doc! {}).to_vec().await.unwrap().len(), 11);
+
+    let numbered = c.with_type::<Keyed<i64>>();
+    let refused = numbered.update_one(doc! {"_id": {"$gt": 0}}, n(11)).upsert(true).await;
+    fails(refused, ErrorKind::Validation, "cannot be generated");
+    numbered.update_one(doc! {"_id": {"$in": [1]}}, n(11)).upsert(true).await.unwrap();
+    numbered.update_one(n(12), doc! {"$setOnInsert": {"_id": 2}}).upsert(true).await.unwrap();
+    assert_eq!(c.count(doc! {"_id": {"$in": [1, 2]}}).await.unwrap(), 2);
+}
+
+#[tokio::test]
+async fn id_is_an_ordinary_field() {
+    #[derive(Debug, PartialEq, Serialize, Deserialize)]
+    struct Row {
+        id: Option<u8>,
     }
 
+    let c = collection::<Row>();
+    for id in [None, Some(7), Some(7)] {
+        assert_eq!(c.insert_and_get(&Row { id }).await.unwrap(), Row { id });
+    }
+    assert_eq!(c.insert_and_get(&doc! {}).await.unwrap(), Row { id: None });
+    assert_eq!(c.get(7).await.unwrap(), None);
+    assert_eq!(c.count(doc! {"id": {"$exists": true}}).await.unwrap(), 3);
+}
+
+#[tokio::test]
+async fn a_verbatim_client_reads_what_it_wrote() {
+    let c = client("verbatim=true").collection::<Document>(&unique("c"));
+    let stored = c.insert_and_get(&doc! {"n": 1}).await.unwrap();
+    let key: ObjectId = nexadb::from_value(&stored["_id"]).unwrap();
+    assert_eq!(c.get(key).await.unwrap(), Some(doc! {"_id": key, "n": 1}));
+    let text = c.with_type::<Keyed<String>>().insert_and_get(&doc! {"n": 2}).await;
+    assert!(text.unwrap()._id.is_some());
+
+    let (_, old, _) = scripted("verbatim=true&serverSelectionTimeoutMS=100").await;
+    eventually!(old.get("k").await.unwrap_err().to_string().contains("too old for the option"));
+}
+
+#[tokio::test]
+async fn an_unset_key_is_generated_in_the_type_that_reads_it() {
     let c = collection::<Keyed<ObjectId>>();
     let unset = Keyed::<ObjectId> { _id: None, n: 1 };
     let first = c.insert_and_get(&unset).await.unwrap()._id.unwrap();

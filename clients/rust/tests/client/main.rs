@@ -10,6 +10,7 @@ mod collation;
 mod documents;
 mod failures;
 mod faults;
+mod foreign;
 mod hostile;
 mod isolation;
 mod keys;

@@ -6,24 +6,29 @@ use std::future::{Future, IntoFuture};
 use std::pin::Pin;
 
 use nexadb::model::{Durability, Effort, Metric, ReadConcern, TextMatch};
-use nexadb::{doc, Binary, Document, ObjectId, ReadPreference, RequestType, WriteConcern};
+use nexadb::ErrorKind::Validation;
+use nexadb::{
+    doc, Binary, Document, ObjectId, Position, ReadPreference, RequestType, WriteConcern,
+};
 
 use crate::scripted::{scripted, Script};
-use crate::support::warnings;
+use crate::support::fails;
 
 #[path = "../../src/sequence.rs"]
 mod sequence;
 
-type Sending = Pin<Box<dyn Future<Output = ()>>>;
+type Sending = Pin<Box<dyn Future<Output = nexadb::Result<()>>>>;
 
-/// Whether the call succeeds does not matter here.
-fn sending(call: impl IntoFuture + 'static) -> Sending {
-    Box::pin(async move { drop(call.await) })
+fn sending<T>(call: impl IntoFuture<Output = nexadb::Result<T>> + 'static) -> Sending {
+    Box::pin(async move { call.await.map(drop) })
 }
 
-/// The fields of the request that a call sends, but for those that differ each time.
-async fn request(script: &Script, name: &str, call: Sending) -> Document {
-    call.await;
+/// The fields of the request that a call sends, but for those that differ each time. `None`
+/// if it is refused because an option does not apply.
+async fn request(script: &Script, name: &str, call: Sending) -> Option<Document> {
+    if call.await.is_err_and(|error| error.to_string().contains("does not apply")) {
+        return None;
+    }
     let requests = std::mem::take(&mut *script.requests.lock().unwrap());
     let background =
         [RequestType::Connect, RequestType::Status, RequestType::Ping, RequestType::Cancel];
@@ -32,7 +37,7 @@ async fn request(script: &Script, name: &str, call: Sending) -> Document {
     let mut fields = requests.next().unwrap_or_else(|| panic!("{name} sent nothing")).1;
     fields.remove("op_id");
     fields.remove("timeout_ms");
-    fields
+    Some(fields)
 }
 
 /// Each `(builder, setter)` of the generated `request.rs`.
@@ -53,7 +58,7 @@ fn setters() -> BTreeSet<(&'static str, &'static str)> {
 }
 
 #[tokio::test]
-async fn every_option_of_every_call_changes_its_request() {
+async fn every_option_of_every_call_changes_its_request_or_is_refused() {
     let (client, c, script) = scripted("").await;
     let mut cases: Vec<(&str, &str, &str, Sending, Sending)> = Vec::new();
     macro_rules! cases {
@@ -74,7 +79,7 @@ async fn every_option_of_every_call_changes_its_request() {
     cases!(UpdateByFilter
         [c.update_one(all(), n()), c.update_many(all(), n()), c.replace_one(all(), &n()),
             c.find_one_and_update(all(), n()), c.find_one_and_replace(all(), &n())]
-        [sort(n()), upsert(true), hint("none"), projection(n()), start_after("k"), rev(true),
+        [sort(n()), upsert(true), default_key(7), hint("none"), projection(n()), start_after("k"), rev(true),
             include_vector(false), collation(Default::default()), any_order(true)]);
     cases!(DeleteByFilter [c.delete_one(all()), c.delete_many(all()), c.find_one_and_delete(all())]
         [sort(n()), hint("none"), projection(n()), start_after("k"), rev(true),
@@ -112,42 +117,40 @@ async fn every_option_of_every_call_changes_its_request() {
     for (builder, setter, call, plain, changed) in cases {
         untested.remove(&(builder, setter));
         let plain = request(&script, call, plain).await;
+        assert!(plain.is_some(), "{call} is refused");
         assert_ne!(plain, request(&script, setter, changed).await, "{call} ignores {setter}");
     }
     assert_eq!(untested, BTreeSet::new(), "add these to the cases");
 }
 
 #[tokio::test]
-async fn an_option_without_effect_is_logged_once() {
-    warnings();
-    let (client, c, _) = scripted("").await;
-    for _ in 0..2 {
-        sending(c.insert_many([doc! {}]).ordered(false)).await;
-        sending(c.delete_many(doc! {}).projection(doc! {"n": 1})).await;
-        sending(c.find(doc! {"n": 1}).filter(doc! {}).batch_size(1).to_vec()).await;
-        let transaction = client.transaction().read_only().durability(Durability::Os);
-        transaction.run(|_| async { Ok::<_, nexadb::Error>(()) }).await.unwrap();
+async fn an_option_without_effect_is_an_error() {
+    let (client, c, script) = scripted("readConcern=linearizable").await;
+    let (n, nearest) = (|| doc! {"n": 1}, ReadPreference::Nearest);
+    let drop = client.command::<Document>(RequestType::DropCollection, doc! {"collection": "c"});
+    let watch = c.watch().resume_after(Binary(vec![7])).after(Position { epoch: 1, lsn: 7 });
+    for (option, call) in [
+        ("ordered", sending(c.insert_many([n()]).ordered(false))),
+        ("projection", sending(c.delete_many(n()).projection(n()))),
+        ("filters", sending(c.find(n()).filter(doc! {}))),
+        ("limit", sending(c.find_one(n()).limit(7))),
+        ("batch_size", sending(c.find(n()).batch_size(1).to_vec())),
+        ("read_preference", sending(drop.read_preference(nearest))),
+        ("after", sending(watch)),
+    ] {
+        fails(call.await, Validation, option);
     }
-    let (linearizable, _, _) = scripted("readConcern=linearizable").await;
-    for _ in 0..2 {
-        let drop =
-            client.command::<Document>(RequestType::DropCollection, doc! {"collection": "c"});
-        sending(drop.read_preference(ReadPreference::Nearest)).await;
-        let transaction = linearizable.transaction().read_only();
-        let transaction = transaction.read_preference(ReadPreference::Nearest);
-        transaction.run(|_| async { Ok::<_, nexadb::Error>(()) }).await.unwrap();
+    let reading = || client.transaction().read_only();
+    for (option, transaction) in [
+        ("durability", reading().durability(Durability::Os)),
+        ("write_concern", reading().write_concern(WriteConcern::Majority)),
+        ("read_preference", reading().read_preference(nearest)),
+    ] {
+        fails(transaction.run(|_| async { Ok(()) }).await, Validation, option);
     }
-    for reason in ["the request is a write", "the client's read concern is linearizable"] {
-        let warning = format!("the option read_preference has no effect: {reason}");
-        assert_eq!(warnings().iter().filter(|it| **it == warning).count(), 1);
-    }
-    // Another test may cause the same warning, and log it a moment later.
-    for option in ["ordered", "projection", "filters", "batch_size", "durability"] {
-        let start = format!("the option {option} has no effect");
-        let count = || warnings().iter().filter(|it| it.starts_with(&start)).count();
-        crate::support::eventually!(count() > 0);
-        assert_eq!(count(), 1, "{option}");
-    }
+    let is_background =
+        |kind| [RequestType::Connect as u8, RequestType::Status as u8].contains(&kind);
+    assert!(script.requests.lock().unwrap().iter().all(|it| is_background(it.0)));
 }
 
 #[test]

@@ -73,7 +73,8 @@ async fn drive() {
         };
         let read = stored.get(&argument).await.unwrap().unwrap();
         let mut result = doc! {"_id": name, "built": show(&value), "read": show(&read[field])};
-        let write = written.insert(&doc! {"_id": key, "name": name, "value": value}).await;
+        let place = if field == "id" { "id" } else { "value" };
+        let write = written.insert(&doc! {"_id": key, "name": name, (place): value}).await;
         result.insert("write", outcome(write.map(|_| "")));
         for operator in ["eq", "ne"] {
             let mut filter = doc! {"name": name};

@@ -70,7 +70,7 @@ pub fn client(options: &str) -> Client {
     client_of(&NODE.address, options)
 }
 
-pub fn collection<T>() -> Collection<T> {
+pub fn collection<T: serde::de::DeserializeOwned>() -> Collection<T> {
     client("").collection(&unique("c"))
 }
 

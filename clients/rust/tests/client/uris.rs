@@ -26,6 +26,7 @@ fn by_name(options: &Options) -> Document {
         "retryWrites": options.retry_writes,
         "compress": if options.compress { "lz4" } else { "none" },
         "appName": options.app_name.clone(),
+        "verbatim": options.verbatim,
         "tls": options.tls.is_some(),
         "tlsCAFile": path(tls.ca_file),
         "tlsCertFile": path(tls.cert_file),

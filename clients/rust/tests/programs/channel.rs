@@ -63,7 +63,7 @@ async fn write(uri: &str, name: &str, count: u64) -> Result<()> {
 }
 
 async fn rate(uri: &str, is_plain: bool, count: u64) -> Result<()> {
-    let clicks = Client::connect(uri).await?.collection::<Click>("rate");
+    let clicks = Client::connect(uri).await?.collection::<Document>("rate").write_only::<Click>();
     let click =
         |n| Click { n, kind: "click", user: format!("user-{}", n % 1000), text: "x".repeat(100) };
     let start;
