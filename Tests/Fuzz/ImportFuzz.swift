@@ -1,4 +1,4 @@
-// Files of every format that an import reads, from the detection of their encoding to the request,
+// Files of every format that an import reads, from their byte order mark to the request,
 // which is valid MessagePack. The second byte of such an input holds options.
 
 import CZlib
@@ -22,9 +22,7 @@ public func fuzzImport(_ data: UnsafePointer<UInt8>, _ count: Int) -> CInt {
     case "x": try? read(input, as: .xlsx)
     case "d", "D":
         _ = writeScratchFile("dump.metadata.json", input.array)
-        _ = try? DumpMetadata.read(beside: scratch + "/dump.bson", keepsTypes: input.letter == "D")
-        guard let value = try? input.packed.withUnsafeBytes({ try MessagePackValue(decoding: $0) }) else { break }
-        _ = (TypeConditions.objection(to: value), TypeConditions.objectionAfterUUIDs(to: value))
+        _ = try? DumpMetadata.read(beside: scratch + "/dump.bson")
     case "s":
         if let state = ImportState(text: input.text) { precondition(ImportState(text: state.text) != nil) }
     case "v":
@@ -43,7 +41,7 @@ private func read(_ input: Input, as format: ImportFormat) throws {
     let content = Array(input.bytes.dropFirst())
     var plan = InputPlan(path: writeScratchFile("input", format == .xlsx ? workbook(content) : content), format: format)
     plan.defaultType = options & 1 != 0 ? .auto : .string
-    plan.keepsTypes = options & 2 != 0
+    plan.hasTextIDs = options & 2 != 0
     plan.skipsEmpty = options & 8 != 0
     if options & 4 != 0 { for type in ColumnType.allCases { plan.types[type.rawValue] = type } }
     let source = try BatchSource(InputFile(path: plan.path), plan, limits: BatchLimits())

@@ -89,6 +89,13 @@ struct DelimitedFileTests {
         }
     }
 
+    @Test func anOptionFindsAColumnInAnotherLetterCase() throws {
+        let columns: [String] = ["Größe", "ID", "id"]
+        let found: [String] = try ["größe", "ID", "id", "other"].map { try columnName($0, among: columns, option: "--types") }
+        #expect(found == ["Größe", "ID", "id", "other"])
+        #expect(throws: TransferError.self) { try columnName("Id", among: columns, option: "--types") }
+    }
+
     @Test func linesAreNamedAsAnEditorCountsThem() throws {
         let lines = try #require(LineNumbers("2,104-106"))
         #expect([1, 2, 3, 104, 106, 107].map(lines.contains) == [false, true, false, true, true, false])

@@ -56,7 +56,7 @@ struct ImportStateTests {
         pipe.input = InputIdentity(byteCount: nil, modifiedNanoseconds: nil, prefixByteCount: 5, prefixHash: 1)
         pipe.rejects = nil
         #expect(ImportState(text: pipe.text) == pipe)
-        #expect(ImportState(text: state.text.replacing("\"version\": 1", with: "\"version\": 2")) == nil)
+        #expect(ImportState(text: state.text.replacing("\"version\": 2", with: "\"version\": 1")) == nil)
         #expect(ImportState(text: "") == nil)
         #expect(state.objection(identity, [("--mode", "insert")]) == nil)
         #expect(state.objection(identity, [("--mode", "upsert")]) != nil)

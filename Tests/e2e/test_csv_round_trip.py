@@ -7,7 +7,7 @@ import msgpack
 import pytest
 
 from rig.node import tool
-from rig.transfer import dump, export, insert, load, rows
+from rig.transfer import dump, export, fields, insert, load, rows
 
 
 @pytest.fixture
@@ -54,21 +54,20 @@ def test_an_upsert_sets_only_the_paths_of_the_file(node, name, file):
 # Formulas
 
 FORMULAS = ["=1+1", "@SUM(A1)", "+SUM(A1)", "+1+SUM(A1:A9)", "-2+3", "-(A1*2)", "+49 30 1", "+4930", "\t=1", "\r=1", "\n=1", " =1",
-            "＝1", "＋1", "－1", "＠A", '=1+2";=1+2', "'=1", "''-x", "-1e", "--"]
-TEXTS = ["-5", "-1.5e-3", "-1,5", "-", "'tis", "'", "'-5", "a=1", "a;=1", "ａ"]
+            "＝1", "＋1", "－1", "＠A", '=1+2";=1+2', "' =1", "' ' -x", "-1e", "--"]
+TEXTS = ["-5", "-1.5e-3", "-1,5", "-", "'tis", "'", "'-5", "' -5", "' ", "'=1", "''-x", "'+49", "a=1", "a;=1", "ａ"]
 
 
 def test_formulas_stay_text_and_come_back(node, name, file):
     texts = FORMULAS + TEXTS
     insert(node, name, [{"_id": f"k{n:02}", "=t": text, "n": -n} for n, text in enumerate(texts)])
-    escaped = [["_id", "'=t", "n"]] + [[f"k{n:02}", "'" * (text in FORMULAS) + text, str(-n)] for n, text in enumerate(texts)]
+    escaped = [["_id", "' =t", "n"]] + [[f"k{n:02}", "' " * (text in FORMULAS) + text, str(-n)] for n, text in enumerate(texts)]
     raw = [["_id", "=t", "n"]] + [[f"k{n:02}", text, str(-n)] for n, text in enumerate(texts)]
     counted = f"formulas: {len(FORMULAS) + 1}"
 
     assert counted in export(node, name, file, "--fields", "_id,=t,n").stderr
     assert rows(file) == escaped and b',"a;=1",' in file.read_bytes()
-    said = load(node, name + "_2", file, "--types", "n=int").stderr
-    assert f"""column '=t' has {len(FORMULAS)} escaped formulas (first "'=1+1" on line 2)""" in said
+    assert load(node, name + "_2", file, "--types", "n=int").stderr == ""
     assert dump(node, name + "_2") == dump(node, name)
     load(node, name + "_3", file, "--raw-cells")
     assert dump(node, name + "_3") == [dict(zip(escaped[0], row, strict=True)) for row in escaped[1:]]
@@ -80,6 +79,13 @@ def test_formulas_stay_text_and_come_back(node, name, file):
         ran = tool("shell", "--port", str(node.port), "-e", f".mode {mode}", "-e", f".output {file}",
                    "-e", f'db["{name}"].find({{}}, {{"=t": 1, n: 1}})')
         assert ran.returncode == 0 and counted in ran.stderr and [row[-3:] for row in rows(file)] == expected, ran
+
+
+def test_the_apostrophes_of_another_program_are_kept(node, name, file):
+    cells = ["'=1+1", "'+49 30 1", "'@home", "'-x", "''=1", "'007"]
+    file.write_text("'=a,b\n" + "".join(f'{each},"{each}"\n' for each in cells))
+    assert load(node, name, file).stderr == ""
+    assert fields(node, name) == [{"'=a": each, "b": each} for each in cells]
 
 
 # Inferred types
@@ -115,7 +121,7 @@ def test_numbers_that_change_are_reported(node, name, file):
 
 # Export, import, export
 
-PIECES = [*"=+-@'\"\t\r\n ,;|\\.#`", "\r\n", "＝", "é", "e\u0301", "\u2028", "\ufeff", "\xa0", "😀", "a", "007", "1e5", "1,200", "null",
+PIECES = [*"=+-@'\"\t\r\n ,;|\\.#`", "\r\n", "' ", "＝", "é", "e\u0301", "\u2028", "\ufeff", "\xa0", "😀", "a", "007", "1e5", "1,200", "null",
           "true", "NaN", "--", "sep=", "{}", "$date"]
 
 
@@ -138,7 +144,7 @@ def random_json(rng, depth=0):
 VALUES = {
     "string": random_text, "double": random_double, "bool": lambda rng: rng.random() < 0.5,
     "int": lambda rng: rng.choice([0, -1, 2**53 + 1, -2**63, 2**64 - 1, rng.randrange(-10**6, 10**6)]),
-    "binary": lambda rng: rng.choice([base64.b64decode("+A+1"), rng.randbytes(rng.randrange(1, 6))]),
+    "binary": lambda rng: rng.choice([base64.b64decode("+A+1"), rng.randbytes(rng.randrange(6))]),
     "date": lambda rng: msgpack.Timestamp(rng.randrange(-2**33, 2**33), rng.choice([0, 1, 123_000_000]))}
 SCALARS = list(VALUES.values())
 VALUES["json"] = random_json
@@ -163,16 +169,16 @@ def test_export_import_export(node, name, tmp_path, rng, format):
     documents = sorted((random_document(rng, number, types) for number in range(300)), key=lambda each: each["_id"])
     insert(node, name, documents)
     first, second = tmp_path / f"1.{format}", tmp_path / f"2.{format}"
-    fields = ["--fields", ",".join(["_id", *(["a", "t", "y", *list(PATHS)[5:]] if format == "jsonl" else PATHS)])]
-    export(node, name, first, *fields)
+    columns = ["--fields", ",".join(["_id", *(["a", "t", "y", *list(PATHS)[5:]] if format == "jsonl" else PATHS)])]
+    export(node, name, first, *columns)
     load(node, name + "_2", first, *([] if format == "jsonl" else ["--types", ",".join(map("=".join, types.items()))]))
-    export(node, name + "_2", second, *fields)
+    export(node, name + "_2", second, *columns)
     assert second.read_bytes() == first.read_bytes()
     # As text, so that 1 differs from 1.0 and NaN equals itself.
     assert list(map(repr, dump(node, name + "_2"))) == list(map(repr, documents))
     if format != "jsonl":
         load(node, name + "_3", first)
-        export(node, name + "_3", second, *fields)
+        export(node, name + "_3", second, *columns)
         delimiter = "," if format == "csv" else "\t"
-        untyped = [[cell.replace("'-Infinity", "-Infinity") for cell in row] for row in rows(second, delimiter)]
+        untyped = [[cell.replace("' -Infinity", "-Infinity") for cell in row] for row in rows(second, delimiter)]
         assert untyped == rows(first, delimiter), "without types every cell is a string with the same text"

@@ -74,19 +74,16 @@ def test_columns_within_the_id_make_an_object(node, db, name, tmp_path):
     assert found(db, name) == [{"user": "ann", "day": 2}, {"user": "ann", "day": 3}]
 
 
-@pytest.mark.parametrize(("key", "file", "content", "option"), [
-    (True, "in.csv", "_id\ntrue\n", "--types"), ({"a": object_id(OID)}, "in.jsonl", json.dumps({"_id": {"a": {"$oid": OID}}}), "--keep-types"),
-], ids=["csv", "jsonl"])
-def test_an_id_that_lost_its_type_makes_no_second_document(node, db, name, tmp_path, key, file, content, option):
-    db.create(name, {"_id": key})
-    path = written(tmp_path / file, content.encode())
-    assert option in load(node, name, path, "--mode", "replace", "--on-error", "continue", code=1).stderr and found(db, name) == [key]
+def test_an_id_that_lost_its_type_makes_no_second_document(node, db, name, tmp_path):
+    db.create(name, {"_id": True})
+    path = written(tmp_path / "in.csv", b"_id\ntrue\n")
+    assert "--types" in load(node, name, path, "--mode", "replace", "--on-error", "continue", code=1).stderr and found(db, name) == [True]
     load(node, name, path, "--mode", "replace", "--exact-ids")
     assert len(found(db, name)) == 2
 
 
-@pytest.mark.parametrize(("options", "ids"), [([], ["7", OID]), (["--keep-types"], [7, object_id(OID)])])
-def test_an_id_field_becomes_a_string_unless_types_are_kept(node, db, name, tmp_path, options, ids):
+@pytest.mark.parametrize(("options", "ids"), [([], [7, object_id(OID)]), (["--types", "_id=string"], ["7", OID])])
+def test_an_id_field_keeps_its_type_unless_text_is_asked_for(node, db, name, tmp_path, options, ids):
     (tmp_path / "in.jsonl").write_text(f'{{"k": 7}}\n{{"k": {{"$oid": "{OID}"}}}}\n')
     run(node, "import", name, tmp_path / "in.jsonl", "--id-field", "k", *options)
     assert found(db, name) == sorted(ids, key=typed.id_order)
@@ -96,18 +93,18 @@ def test_an_id_field_becomes_a_string_unless_types_are_kept(node, db, name, tmp_
 def test_an_import_does_not_match_such_ids_with_their_text(node, db, name, tmp_path, options):
     db.batch(name, documents=[{"_id": key} for key in ("1.5", "true", '{"a":1}', 7)])
     load(node, name, written(tmp_path / "in.jsonl", b'{"_id":1.5}\n{"_id":true}\n{"_id":{"a":1}}\n{"_id":"7"}\n'), "--mode", "replace", *options)
-    assert found(db, name) == [1.5, 7, "1.5", "true", '{"a":1}', {"a": 1}, True]
+    assert found(db, name) == [1.5, 7, "1.5", "7", "true", '{"a":1}', {"a": 1}, True]
 
 
-@pytest.mark.parametrize(("options", "legacy"), [([], b"u" * 16), (["--keep-subtypes"], LEGACY_UUID)], ids=["types", "subtypes"])
-def test_a_dump_of_mongodb_keeps_its_ids(node, db, name, tmp_path, options, legacy):
+@pytest.mark.parametrize("options", [[], ["--keep-types", "--keep-subtypes"]])
+def test_a_dump_of_mongodb_keeps_its_ids(node, db, name, tmp_path, options):
     ids = [*(VALUE_IDS | EMPTY_IDS).values(), 2.0, {"user": object_id(OID), "price": decimal("1.10")}, {"$ref": "users", "$id": uuid(UID)}]
     legacy_uuid = encode({"_id": b"u" * 16}).replace(b"\0" + b"u" * 16, b"\3" + b"u" * 16)
     file = written(tmp_path / "c.bson", b"".join(encode({"_id": key}) for key in [*ids, None]) + legacy_uuid)
     (tmp_path / "c.metadata.json").write_text(json.dumps({"indexes": [{"v": 2, "key": {"_id.user": 1}, "name": "user"}]}))
-    result = summary(node, name, file, "--keep-types", *options, "--rejects", tmp_path / "rejects", code=1)
+    result = summary(node, name, file, *options, "--rejects", tmp_path / "rejects", code=1)
     assert (result["written"], result["rejected"]) == (len(ids) + 1, 1) and "_id is null" in (tmp_path / "rejects.reasons").read_text()
-    assert found(db, name) == in_order([*ids, legacy]) and list(indexes(node, name)) == ["user"]
+    assert found(db, name) == in_order([*ids, LEGACY_UUID]) and list(indexes(node, name)) == ["user"]
     assert found(db, name, {"_id.user": object_id(OID)}, hint="user") == [{"user": object_id(OID), "price": decimal("1.1")}]
 
 

@@ -100,8 +100,8 @@ def test_csv_types_are_told_or_guessed(node, name, tmp_path):
         {"_id": "2", "id": "2", **dict.fromkeys(("n", "x", "ok", "day", "raw", "any")), "zip": ""}]
     load(node, name + "_2", file, "--infer-types", "--skip-empty", "--id-field", "id")
     assert dump(node, name + "_2") == [
-        {"_id": "1", "id": 1, "n": 2**53 + 1, "x": 1.5, "ok": True, "day": "2026-11-26", "raw": "AP8=", "any": '[1,{"a":2}]',
-         "zip": "01234"}, {"_id": "2", "id": 2}]
+        {"_id": 1, "id": 1, "n": 2**53 + 1, "x": 1.5, "ok": True, "day": "2026-11-26", "raw": "AP8=", "any": '[1,{"a":2}]',
+         "zip": "01234"}, {"_id": 2, "id": 2}]
 
 
 def test_tsv_without_a_header_row_and_other_delimiters(node, name, tmp_path):
@@ -124,8 +124,8 @@ def test_types_of_columns_that_are_not_there_are_refused(name, tmp_path):
     file = tmp_path / "in.csv"
     file.write_text("name,age\nAnn,5\n")
     for more in ([], ["--fields", "a,b"]):
-        ran = tool("import", "--dry-run", name, str(file), "--types", "Age=int", *more)
-        assert ran.returncode == 2 and "'Age'" in ran.stderr and ("a, b" if more else "name, age") in ran.stderr, ran
+        ran = tool("import", "--dry-run", name, str(file), "--types", "aeg=int", *more)
+        assert ran.returncode == 2 and "'aeg'" in ran.stderr and ("a, b" if more else "name, age") in ran.stderr, ran
 
 
 def test_a_double_that_is_too_large_is_no_double(name, tmp_path):
@@ -152,6 +152,8 @@ def test_export_takes_a_filter_fields_order_and_limit(node, name):
     assert dump(node, name, "--filter", "{n: {$gte: 10}}", "--fields", "m", "--sort", "-n", "--limit", "2") == [
         {"_id": "k2999", "m": -2999}, {"_id": "k2998", "m": -2998}]
     assert tool("export", "--port", str(node.port), name, "--filter", "{n: {$nope: 1}}").returncode == 2
+    for options in (["--fields", ""], ["--fields", "n,n"], ["--progress", "--quiet"]):
+        assert tool("export", "--port", str(node.port), name, *options).returncode == 64
     assert tool("export", "--port", str(node.port), "nothing_of_this_name").returncode == 3
 
 
@@ -201,14 +203,14 @@ def test_a_record_is_never_an_update_operator(node, name, tmp_path):
 
 def test_a_field_can_be_the_id(node, name, tmp_path):
     file = tmp_path / "in.jsonl"
-    file.write_text('{"n": 7}\n{"n": 1.5}\n{"m": 1}\n{"n": "x"}\n')
+    file.write_text('{"n": 7}\n{"n": [1]}\n{"m": 1}\n{"n": "x"}\n')
     result = summary(node, name, file, "--id-field", "n", "--on-error", "continue", code=1)
     assert result["written"] == 2 and result["rejected"] == 2
-    assert dump(node, name) == [{"_id": "7", "n": 7}, {"_id": "x", "n": "x"}]
+    assert dump(node, name) == [{"_id": 7, "n": 7}, {"_id": "x", "n": "x"}]
 
 
 MALFORMED = [
-    ("mark.jsonl", b'\xef\xbb\xbf{"a":1}\r\n{"a":2}\r\n', 2, 0, 0), ("nul.jsonl", b'{"a":"x\x00y"}\n{"a":1}\x00\n{"a":1}', 1, 2, 1),
+    ("mark.jsonl", b'\xef\xbb\xbf{"a":1}\r\n{"a":2}\r\n', 2, 0, 0), ("nul.jsonl", b'{"a":1}\n{"a":"x\x00y"}\n{"a":1}\x00\n', 1, 2, 1),
     ("big.jsonl", b'{"a":1e400}\n{"a":18446744073709551615}\n', 1, 1, 1),
     ("wide.jsonl", b'{"a":18446744073709551616}\n{"a":100000000000000000000}\n{"a":-9223372036854775809}\n', 1, 2, 1),
     ("deep.jsonl", b'{"a":' + b"[" * 10_000 + b"]" * 10_000 + b"}\n{}", 1, 1, 1),

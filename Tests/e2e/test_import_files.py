@@ -1,12 +1,14 @@
 """`nexadb import` of files as people save them: each gives the documents of its clean twin, or a message that names the cause."""
+import gzip
 import json
+import re
 import subprocess
 
 import msgpack
 import pytest
 
-from rig.node import tool
-from rig.transfer import Running, dump, fields, load, position
+from rig.node import BINARY, environment, tool
+from rig.transfer import Running, dump, fields, indexes, load, position
 
 PEOPLE = "name,city,age\nAnn,Köln,41\nBob,Łódź,7\nИван,東京,30\n"
 AGE_AS_TEXT = "warning: stored 1 column of numbers as strings; --infer-types or --types age=int stores numbers\n"
@@ -26,8 +28,8 @@ def check(file, *arguments, code):
 
 @pytest.mark.parametrize("encoding, mark, says", [
     ("utf-8", b"", ""), ("utf-8", b"\xef\xbb\xbf", ""), ("utf-16-le", b"\xff\xfe", "as UTF-16LE"), ("utf-16-be", b"\xfe\xff", "as UTF-16BE"),
-    ("utf-16-le", b"", "as UTF-16LE"), ("utf-32-le", b"\xff\xfe\0\0", "as UTF-32LE")],
-    ids=["utf-8", "utf-8 with mark", "utf-16le", "utf-16be", "utf-16 without mark", "utf-32"])
+    ("utf-32-le", b"\xff\xfe\0\0", "as UTF-32LE")],
+    ids=["utf-8", "utf-8 with mark", "utf-16le", "utf-16be", "utf-32"])
 @pytest.mark.parametrize("ending", ["csv", "jsonl", "json"])
 def test_unicode_text_is_read_in_each_of_its_encodings(node, name, tmp_path, encoding, mark, says, ending):
     text = {"csv": PEOPLE, "jsonl": "".join(json.dumps(d, ensure_ascii=False) + "\n" for d in PEOPLE_DOCUMENTS),
@@ -39,26 +41,39 @@ def test_unicode_text_is_read_in_each_of_its_encodings(node, name, tmp_path, enc
     assert fields(node, name) == PEOPLE_DOCUMENTS
 
 
-def test_a_file_in_a_code_page_is_read_where_it_has_one_meaning(node, name, tmp_path):
-    file = tmp_path / "in.csv"
-    file.write_bytes("name,note\nMüller,„größer“ – 10 €\n".encode("cp1252"))
-    assert "as CP1252" in load(node, name, file).stderr
-    assert fields(node, name) == [{"name": "Müller", "note": "„größer“ – 10 €"}]
-    file.write_bytes("name\nLech Wałęsa\nGdańsk\n".encode("cp1250"))
-    assert "as CP1250" in load(node, name + "_2", file).stderr
-    assert fields(node, name + "_2") == [{"name": "Lech Wałęsa"}, {"name": "Gdańsk"}]
+@pytest.mark.parametrize("encoding, city", [("cp1252", "Köln"), ("cp1250", "Gdańsk"), ("cp1254", "Kadıköy"), ("shift_jis", "東京"),
+                                            ("utf-16le", "Rome"), ("utf-16be", "Rome"), ("utf-32le", "Rome")])
+@pytest.mark.parametrize("ending, text", [("csv", "city\nOslo\n%s\n"), ("jsonl", '{"city": "Oslo"}\n{"city": "%s"}\n')], ids=["csv", "jsonl"])
+def test_any_other_encoding_must_be_named(node, name, tmp_path, encoding, city, ending, text):
+    file = tmp_path / f"in.{ending}"
+    file.write_bytes((text % city).encode(encoding))
+    assert "--encoding" in load(node, name, file, "--batch-size", 1, code=2).stderr
+    piped = subprocess.run([BINARY, "import", "--port", str(node.port), name, "-", "--format", ending, "--batch-size", "1"],
+                           input=file.read_bytes(), capture_output=True, timeout=60, env=environment())
+    assert piped.returncode == 2 and b"--encoding" in piped.stderr and dump(node, name) == [], piped
+    load(node, name, file, "--encoding", encoding)
+    assert fields(node, name) == [{"city": "Oslo"}, {"city": city}]
 
 
-def test_a_file_in_a_code_page_that_its_bytes_do_not_tell_is_asked_for(node, name, tmp_path):
+@pytest.mark.parametrize("ending, pack", [("csv", bytes), ("csv.gz", gzip.compress)], ids=["plain", "gzip"])
+def test_nothing_is_stored_if_the_last_line_is_invalid(node, name, tmp_path, ending, pack):
+    """The characters before it cross the ends of several reads."""
+    file, good = tmp_path / f"in.{ending}", ("city\n" + ("東😀é" * 1_000 + "\r\n") * 150).encode()
+    file.write_bytes(pack(good + b"K\xf6ln"))
+    said = load(node, name, file, "--batch-size", 10, code=2).stderr
+    assert "line 152 has the byte 0xF6" in said and "--encoding" in said and dump(node, name) == [], said
+    assert "150 documents written, 1 rejected" in load(node, name, file, "--on-error", "continue", code=1).stdout
+    file.write_bytes(pack(good))
+    assert "150 documents" in load(node, name + "_2", file).stdout
+
+
+def test_text_must_fit_the_encoding_that_is_named(node, name, tmp_path):
     file = tmp_path / "in.csv"
-    file.write_bytes("city\nRoma\nGenève\n".encode("cp1252"))
-    said = load(node, name, file, code=2).stderr
-    assert "line 3 reads 'Genève' in cp1252, 'Genčve' in cp1250" in said and "--encoding cp1252" in said, said
-    load(node, name, file, "--encoding", "windows-1252")
-    assert fields(node, name) == [{"city": "Roma"}, {"city": "Genève"}]
-    file.write_bytes("都市\n東京\n".encode("shift_jis"))
-    load(node, name + "_2", file, "--encoding", "shift_jis")
-    assert fields(node, name + "_2") == [{"都市": "東京"}]
+    file.write_bytes(b"city\nOslo\n\x81\n")
+    assert "line 3 has a byte that is not valid in CP1252" in load(node, name, file, "--encoding", "cp1252", code=2).stderr
+    file.write_bytes("city\nKöln\n".encode("utf-8-sig"))
+    assert "byte order mark of UTF-8" in load(node, name, file, "--encoding", "cp1252", code=2).stderr
+    assert dump(node, name) == []
 
 
 def test_places_in_a_file_of_another_encoding_are_those_of_its_bytes(node, name, tmp_path):
@@ -269,6 +284,27 @@ def test_numbers_are_read_as_the_file_writes_them(node, name, tmp_path):
     assert fields(node, name + "_b") == [{"item": "pen", "price": 1234.0}]
 
 
+def test_options_find_columns_in_another_letter_case(node, name, tmp_path):
+    file = tmp_path / "in.csv"
+    file.write_text("SKU,Größe\nmug,7\n")
+    assert load(node, name, file, "--id-field", "sku", "--types", "größe=int", "--types", "Sku=string", "--index", "größe,-sku").stderr == ""
+    assert dump(node, name) == [{"_id": "mug", "SKU": "mug", "Größe": 7}]
+    assert [each["keys"] for each in indexes(node, name).values()] == [[["Größe", 1], ["SKU", -1]]]
+    load(node, name + "_2", file, "--fields", "sku,größe")
+    assert fields(node, name + "_2") == [{"sku": "mug", "größe": "7"}]
+    file.write_text("ID,id\n1,2\n")
+    assert "'ID' or 'id'" in check(file, "--id-field", "Id", code=2)
+    load(node, name + "_3", file, "--types", "id=int")
+    assert fields(node, name + "_3") == [{"ID": "1", "id": 2}]
+
+
+@pytest.mark.parametrize("options", ["--decimal ,", "--infer-types --date-order dmy", "--progress --quiet", "--no-state --force-resume",
+                                     "--types a=int --types a=bool", "--format jsonl --types a=int", "--keep-subtypes"])
+def test_an_option_without_effect_is_an_error(tmp_path, options):
+    (tmp_path / "in.csv").write_text("a\n1\n")
+    assert re.findall(r"--[a-z-]+", options)[-1] in check(tmp_path / "in.csv", *options.split(), code=64).splitlines()[0]
+
+
 def test_addresses_are_no_numbers(node, name, tmp_path):
     file = tmp_path / "in.csv"
     file.write_text("host,ip\na,192.168.178.100\nb,10.0.0.1\n")
@@ -290,11 +326,11 @@ def test_dates_are_read_as_the_file_writes_them(node, name, tmp_path):
     assert fields(node, name) == [{"day": msgpack.Timestamp(1769904000)}]
 
 
-def test_a_stray_byte_is_named_with_its_line_and_a_fitting_encoding(tmp_path):
+def test_a_stray_byte_is_named_with_its_line(tmp_path):
     file = tmp_path / "in.csv"
     file.write_bytes("name,city\nÄnn,Köln\n".encode() + b"Bob,M\xfcnchen\n")
     said = check(file, code=1)
-    assert "on line 3" in said and "byte 6" in said and "0xFC" in said and "'München' in cp1252" in said, said
+    assert "on line 3" in said and "0xFC" in said and "--encoding" in said, said
 
 
 def test_the_line_of_a_record_counts_line_breaks_in_quotes(tmp_path):
@@ -313,19 +349,11 @@ def test_other_content_than_the_name_says_and_nothing_at_all(node, name, tmp_pat
     assert "0 documents" in load(node, name, file).stdout
 
 
-def test_an_import_that_an_earlier_version_began_goes_on_or_names_the_cause(node, name, tmp_path):
-    """Its state file is one of today without what that version did not know."""
+def test_an_import_that_another_version_began_is_not_resumed(node, name, tmp_path):
     file, state = tmp_path / "in.csv", tmp_path / "in.csv.import-state"
     file.write_text("n,m\n" + "".join(f"{n},x\n" for n in range(4)) + "4\n5,x\n")
     load(node, name, file, "--batch-size", "2", "--connections", "1", code=1)
-    begun = json.loads(state.read_text())
-    assert begun["position"].pop("line") == 6 == begun["position"]["record"]
-    known = ("--database", "the collection", "--format", "--mode", "--id-field", "--fields", "--delimiter", "--types", "--infer-types",
-             "--skip-empty", "--batch-size", "--batch-bytes")
-    begun["settings"] = {name: begun["settings"][name] for name in known}
-    state.write_text(json.dumps({**begun, "settings": {**begun["settings"], "--delimiter": str(ord(";"))}}))
-    assert "--delimiter is not what it was" in load(node, name, file, "--batch-size", "2", code=2).stderr
-    state.write_text(json.dumps(begun))
-    ran = load(node, name, file, "--batch-size", "2", "--on-error", "continue", code=1)
-    assert "resuming at record 6" in ran.stderr and "record 6, at byte" in ran.stderr, ran
-    assert sorted(d["n"] for d in dump(node, name)) == ["0", "1", "2", "3", "5"]
+    state.write_text(json.dumps({**json.loads(state.read_text()), "version": 1}))
+    said = load(node, name, file, "--batch-size", "2", "--on-error", "continue", code=2).stderr
+    assert "the version of nexadb that began it" in said and "--restart" in said
+    assert sorted(d["n"] for d in dump(node, name)) == ["0", "1", "2", "3"]

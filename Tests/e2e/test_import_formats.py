@@ -8,6 +8,7 @@ import zipfile
 import msgpack
 import pytest
 
+from rig import typed
 from rig.import_files import CLOCK, DATE, DATETIME, DAYS, ELAPSED, bson, cell, int32, row, text, time, workbook
 from rig.node import BINARY, environment
 from rig.transfer import dump, fields, indexes, load, summary, written
@@ -93,18 +94,19 @@ def test_the_types_of_bson_become_those_of_extended_json(node, name, tmp_path):
         _id=(7, bytes(range(12))), whole=(1, struct.pack("<d", 1.0)), tenth=(1, struct.pack("<d", 0.1)), text=(2, string('ä\0"')),
         nested=(3, bson(a=(4, bson(**{"0": int32(-1), "1": (0x0A, b"")})))), raw=(5, b"\2\0\0\0\0hi"),
         uuid=(5, b"\x10\0\0\0\4" + bytes(range(16))), yes=(8, b"\1"), early=(9, struct.pack("<q", -1)), pattern=(0x0B, b"^a\0i\0"),
-        stamp=(0x11, struct.pack("<II", 2, 1)), long=(0x12, struct.pack("<q", 2**63 - 1)), price=decimal(1999, -2), top=(0x7F, b""))))
+        stamp=(0x11, struct.pack("<II", 2, 1)), long=(0x12, struct.pack("<q", 2**63 - 1)), price=decimal(1999, -2), top=(0x7F, b""),
+        plain=(3, bson(**{"$oid": (2, string("0" * 24))})))))
     [found] = dump(node, name)
     assert found == {
-        "_id": "000102030405060708090a0b", "whole": 1.0, "tenth": 0.1, "text": 'ä\0"', "nested": {"a": [-1, None]}, "raw": b"hi",
-        "uuid": "00010203-0405-0607-0809-0a0b0c0d0e0f", "yes": True, "early": msgpack.Timestamp(-1, 999_000_000),
-        "pattern": {"$regularExpression": {"pattern": "^a", "options": "i"}}, "stamp": {"$timestamp": {"t": 1, "i": 2}},
-        "long": 2**63 - 1, "price": 19.99, "top": {"$maxKey": 1}}
+        "_id": typed.object_id("000102030405060708090a0b"), "whole": 1.0, "tenth": 0.1, "text": 'ä\0"', "nested": {"a": [-1, None]}, "raw": b"hi",
+        "uuid": typed.uuid("00010203-0405-0607-0809-0a0b0c0d0e0f"), "yes": True, "early": msgpack.Timestamp(-1, 999_000_000),
+        "pattern": typed.regex("^a", "i"), "stamp": {"$timestamp": {"t": 1, "i": 2}},
+        "long": 2**63 - 1, "price": typed.decimal("19.99"), "top": {"$maxKey": 1}, "plain": {"$oid": "0" * 24}}
     assert isinstance(found["whole"], float)
 
 
 def test_invalid_documents_are_rejected_as_bson_and_a_truncated_one_ends_the_import(node, name, tmp_path):
-    bad = [bson(a=decimal(10**30 + 1, 0)), bson(a=(2, b"\2\0\0\0\xff\0")), bson(a=(3, bson(b=int32(1), c=(0x55, b"")))),
+    bad = [bson(a=(8, b"\2")), bson(a=(2, b"\2\0\0\0\xff\0")), bson(a=(3, bson(b=int32(1), c=(0x55, b"")))),
            bson(a=(4, bson(**{"0": int32(1), "1": (2, b"\x7f\0\0\0a\0")})))]
     file = written(tmp_path / "c.bson", b"".join(bad) + bson(n=int32(1)) + bson(n=int32(2))[:-2])
     assert "record 6" in load(node, name, file, "--rejects", tmp_path / "rejects", code=2).stderr

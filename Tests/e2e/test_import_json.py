@@ -9,6 +9,7 @@ import pytest
 from rig.node import tool
 from rig.plain import PlainClient
 from rig.transfer import Running, dump, load, numbers, summary
+from rig.typed import decimal, object_id, uuid
 
 ANN, BOB = {"_id": "a", "name": "Ann", "n": 1}, {"_id": "b", "name": "Bob Ü", "n": 2.5}
 LINES = '{"_id": "a", "name": "Ann", "n": 1}\n{"_id": "b", "name": "Bob Ü", "n": 2.5}\n'
@@ -38,8 +39,8 @@ def test_what_means_the_same_gives_the_same_documents(node, name, tmp_path, endi
 
 def test_mongoexport(node, name, tmp_path):
     """Canonical, relaxed and older forms of one document each."""
-    common = {"ref": "57e193d7a9cc81b4027498b1", "at": msgpack.Timestamp(1392029535, 389000000), "n": 42, "x": 42.5, "price": 12.5,
-              "data": b"123", "key": "c8edabc3-f738-4ca3-b68d-ab92a91478a3", "odd": math.inf, "old": msgpack.Timestamp(-1, 0)}
+    common = {"ref": object_id("57e193d7a9cc81b4027498b1"), "at": msgpack.Timestamp(1392029535, 389000000), "n": 42, "x": 42.5,
+              "data": b"123", "key": uuid("c8edabc3-f738-4ca3-b68d-ab92a91478a3"), "odd": math.inf, "old": msgpack.Timestamp(-1, 0)}
     forms = [
         '{"_id":{"$oid":"57e193d7a9cc81b4027498b0"},"ref":{"$oid":"57e193d7a9cc81b4027498b1"},"at":{"$date":{"$numberLong":"1392029535389"}},'
         '"n":{"$numberInt":"42"},"x":{"$numberDouble":"42.5"},"price":{"$numberDecimal":"12.50"},"data":{"$binary":{"base64":"MTIz","subType":"00"}},'
@@ -53,7 +54,8 @@ def test_mongoexport(node, name, tmp_path):
     for ending, text in (("json", "\n".join(forms) + "\n"), ("jsonl", "[" + ",\n".join(forms) + "]")):
         (tmp_path / f"export.{ending}").write_text(text)
         load(node, f"{name}_{ending}", tmp_path / f"export.{ending}")
-        assert dump(node, f"{name}_{ending}") == [{"_id": f"57e193d7a9cc81b4027498b{n}", **common} for n in range(3)]
+        assert dump(node, f"{name}_{ending}") == [{"_id": object_id(f"57e193d7a9cc81b4027498b{n}"), "price": price, **common}
+                                                  for n, price in enumerate([decimal("12.50"), decimal("12.50"), 12.5])]
 
 
 # A file, and parts of what is said about it.
@@ -109,7 +111,7 @@ def test_integer_ids_become_strings_when_that_is_asked_for(node, name, tmp_path)
     (tmp_path / "in.jsonl").write_text('{"a": 1, "_id": {"$numberLong": "7"}, "b": [2]}\n{"_id": 8}\n{"_id": "x"}\n')
     load(node, f"{name}_typed", tmp_path / "in.jsonl")
     assert [each["_id"] for each in dump(node, f"{name}_typed")] == [7, 8, "x"]
-    load(node, name, tmp_path / "in.jsonl", "--id-field", "_id")
+    load(node, name, tmp_path / "in.jsonl", "--types", "_id=string")
     assert dump(node, name) == [{"a": 1, "_id": "7", "b": [2]}, {"_id": "8"}, {"_id": "x"}]
 
 

@@ -273,7 +273,7 @@ def test_other_settings_are_refused(node, stopped):
 def test_a_state_that_cannot_be_read_is_left_behind_by_a_restart(node, stopped, tmp_path):
     file, options = stopped
     state = tmp_path / "in.jsonl.import-state"
-    state.write_text(state.read_text().replace('"version": 1', '"version": 2'))
+    state.write_text(state.read_text().replace('"version": 2', '"version": 3'))
     assert "--restart" in load(node, *options, code=2).stderr
     assert "record 1001" in load(node, *options, "--restart", code=1).stderr
     assert json.loads(state.read_text())["position"]["batch"] > 0

@@ -11,7 +11,7 @@ from rig import wire
 from rig.import_files import DATE, cell, row, text, time, workbook
 from rig.node import BINARY, environment, tool
 from rig.plain import PlainClient
-from rig.transfer import dump, fields, load, summary
+from rig.transfer import META, documents, dump, export, fields, load, summary
 
 OLD = [{"_id": "old"}]
 
@@ -131,20 +131,30 @@ def test_corrected_rejects_of_a_sheet_get_the_types_of_its_cells(node, name, tmp
     assert repr(first) == repr(second) and first["it's due"] == time(2026, 12, 31)
 
 
-@pytest.mark.parametrize("ending, content, count", [
-    ("csv", "n,_created_at\n1,2020-01-01\n2,2020-01-02\n", 1),
-    ("jsonl", '{"n": 1}\n{"_updated_at": {"$date": "2020-01-01T00:00:00Z"}}\n', 1),
-    ("jsonl", '{"a": {"_updated_at": 1}}\n', 0),
-], ids=["csv", "json", "nested"])
-def test_times_that_are_not_stored_get_one_warning(node, name, tmp_path, ending, content, count):
-    assert load(node, name, written(tmp_path / f"in.{ending}", content)).stderr.count("are not stored") == count
+@pytest.mark.parametrize("mode", ["insert", "upsert", "replace"])
+def test_times_are_stored_or_the_record_is_rejected(node, name, tmp_path, mode):
+    inexact = ["yesterday", 5, "2020-01-01T00:00:00.0000001Z"]
+    records = [{"_id": "a", "_created_at": "2019-03-01T09:00:00+01:00", "_updated_at": {"$date": "2020-01-01T00:00:00.5Z"}},
+               *({field: each} for field in META for each in inexact)]
+    file = written(tmp_path / "in.jsonl", "\n".join(map(json.dumps, records)))
+    assert summary(node, name, file, "--mode", mode, "--on-error", "continue", code=1)["rejected"] == 6
+    assert list(documents(node, name)) == [
+        {"_id": "a", "_created_at": "2019-03-01T08:00:00.000000Z", "_updated_at": "2020-01-01T00:00:00.500000Z"}]
 
 
-def test_the_times_of_an_export_get_no_warning(node, name, tmp_path):
-    load(node, name, written(tmp_path / "in.jsonl", '{"n": 1}\n'))
-    exported = tmp_path / "out.jsonl"
-    assert tool("export", name, str(exported), "--port", str(node.port)).returncode == 0 and "_created_at" in exported.read_text()
-    assert "are not stored" not in load(node, f"{name}_copy", exported).stderr
+@pytest.mark.parametrize("mode", ["upsert", "replace"])
+@pytest.mark.parametrize("ending", ["jsonl", "msgpack", "csv"])
+def test_an_export_is_imported_with_its_times(node, name, tmp_path, ending, mode):
+    """Into a new collection, and over a later version of the document."""
+    file, changed = tmp_path / f"out.{ending}", written(tmp_path / "in.jsonl", '{"_id": "a", "n": "2"}')
+    load(node, name, written(tmp_path / "in.csv", "_id,n\na,1\n"))
+    original = list(documents(node, name))
+    export(node, name, file)
+    load(node, name, changed, "--mode", "upsert")
+    assert next(documents(node, name))["_updated_at"] > original[0]["_updated_at"]
+    load(node, name, file, "--mode", mode)
+    load(node, f"{name}_copy", file)
+    assert list(documents(node, name)) == list(documents(node, f"{name}_copy")) == original
 
 
 def test_dates_with_times_as_spreadsheets_write_them(node, name, tmp_path):

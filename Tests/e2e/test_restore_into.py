@@ -96,7 +96,7 @@ def test_stored_documents_need_the_feature_and_the_stored_layout(node, name):
                          create(link, packed[:-1]), create(link, packed + b"\0"), *(create(link, msgpack.packb(each)) for each in malformed)]:
             assert response.code == "BAD_REQUEST", response.value
         assert create(link, packed).type == wire.SUCCESS
-        assert link.ok(wire.QUERY, collection=name) == [good | {"id": "a"}]
+        assert link.ok(wire.QUERY, collection=name) == [good | dict.fromkeys(("_created_at", "_updated_at"), time + "Z")]
 
 
 def test_a_killed_restore_shows_no_collection_and_can_be_repeated(source, repository, tmp_path):

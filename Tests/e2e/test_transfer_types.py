@@ -8,11 +8,11 @@ import msgpack
 import pytest
 
 from rig import wire
-from rig.import_files import bson, int32
+from rig.import_files import bson, cell, int32, row, text, workbook
 from rig.node import tool
 from rig.plain import PlainClient
-from rig.transfer import dump, export, indexes, insert, load, rows, written
-from rig.typed import OID, UID, decimal, object_id, regex, uuid
+from rig.transfer import META, dump, export, fields, indexes, insert, load, rows, written
+from rig.typed import OID, SUBTYPED, UID, decimal, object_id, regex, uuid
 
 
 def lines(file, *documents):
@@ -30,17 +30,17 @@ def test_conversions_are_counted_once(node, name, tmp_path):
                 "c": {"$regularExpression": {"pattern": "a", "options": ""}}, "d": {"$type": "80", "$binary": "AA=="},
                 "e": {"$timestamp": {"t": 1, "i": 2}}, "plain": binary("00", b"x"), "quoted": json.dumps({"$oid": OID})}
     file = lines(tmp_path / "in.jsonl", *[document] * 3)
-    lost = ("warning: converted 3 binary values to binary without the subtype, 3 $timestamp values to object; "
-            "NexaDB has no such types, but --keep-subtypes keeps subtypes for nexadb.pymongo")
-    assert load(node, name, file, "--batch-size", 1).stderr.splitlines() == [
-        "warning: converted 3 ObjectIds to string, 6 UUIDs to string, 3 decimals to double, 3 regular expressions to object; "
-        "--keep-types keeps these types", lost]
-    assert load(node, name, file, "--keep-types").stderr.splitlines() == [lost]
+    for options in ([], ["--keep-types"], ["--keep-subtypes"]):
+        assert load(node, name, file, "--batch-size", 1, *options).stderr == (
+            "warning: converted 3 $timestamp values to object; NexaDB has no such types\n")
+    assert fields(node, name) == [document | {
+        "a": [object_id(OID), uuid(UID), uuid("0" * 32)], "b": decimal("1.5"), "c": regex("a"), "d": msgpack.ExtType(SUBTYPED, b"\x80\0"),
+        "plain": b"x"}] * 9
 
 
 def test_a_record_that_is_parsed_twice_is_counted_once(node, name, tmp_path):
-    file = written(tmp_path / "in.jsonl", f'{{"a": {{"$oid": "{OID}"}}, "b": NaN}}\n'.encode())
-    assert "converted 1 ObjectId to string;" in load(node, name, file).stderr
+    file = written(tmp_path / "in.jsonl", b'{"a": {"$symbol": "x"}, "b": NaN}\n')
+    assert "converted 1 $symbol value to string;" in load(node, name, file).stderr
 
 
 def test_the_booleans_and_integers_of_pandas_are_read(node, name, tmp_path):
@@ -59,22 +59,19 @@ def test_only_undeclared_columns_of_numbers_are_reported(node, name, tmp_path):
         "warning: stored 1 column of numbers as strings; --types a=int stores numbers\n")
 
 
-def test_the_type_of_an_id_column_can_be_kept(node, name, tmp_path):
+def test_an_id_column_keeps_its_type_unless_text_is_asked_for(node, name, tmp_path):
     options = [written(tmp_path / "in.csv", b"k\n7\n"), "--id-field", "k", "--types", "k=int"]
-    assert "1 key from --id-field to string" in load(node, name, *options).stderr
-    assert load(node, name + "_2", *options, "--keep-types").stderr == ""
-    assert dump(node, name + "_2") == [{"_id": 7, "k": 7}]
+    assert load(node, name, *options).stderr == load(node, name + "_2", *options, "--types", "_id=string").stderr == ""
+    assert dump(node, name) + dump(node, name + "_2") == [{"_id": 7, "k": 7}, {"_id": "7", "k": 7}]
 
 
-def test_bson_vectors_are_searchable_or_counted(node, name, tmp_path):
+def test_bson_vectors_are_searchable(node, name, tmp_path):
     floats = struct.pack("<3f", 1, 0, 0)
     vectors = [b"\x27\0" + floats, b"\x03\0\0\xff\x7f", b"\x10\x05\x60", b"\x27\0\1"]
     file = written(tmp_path / "c.bson", b"".join(
         bson(_id=int32(n), v=(5, struct.pack("<iB", len(each), 9) + each)) for n, each in enumerate(vectors)))
-    assert "4 BSON vectors" in load(node, name + "_2", file).stderr
-    assert [each["v"] for each in dump(node, name + "_2")] == vectors
-    assert "1 binary value" in load(node, name, file, "--keep-types").stderr
-    assert [each["v"] for each in dump(node, name)] == [floats, [0, -1, 127], [0, 1, 1], vectors[3]]
+    assert load(node, name, file, "--no-index-restore").stderr == ""
+    assert [each["v"] for each in dump(node, name)] == [floats, [0, -1, 127], [0, 1, 1], msgpack.ExtType(SUBTYPED, b"\x09" + vectors[3])]
 
 
 def test_a_time_series_dump_is_refused(node, name, tmp_path):
@@ -84,18 +81,15 @@ def test_a_time_series_dump_is_refused(node, name, tmp_path):
     assert dump(node, name) == []
 
 
-@pytest.mark.parametrize("keeps", [False, True])
-def test_the_filters_of_a_dump_keep_their_meaning_or_are_listed(node, name, tmp_path, keeps):
+def test_the_filters_of_a_dump_keep_their_meaning(node, name, tmp_path):
     conditions = {"value": {"$oid": OID}, "name": {"$type": "objectId"}, "number": {"$type": [{"$numberDouble": "19.0"}]},
                   "binary": {"$type": "binData"}}
     lines(tmp_path / "c.metadata.json", {"indexes": [
         {"name": index, "key": {index: 1}, "partialFilterExpression": {"a": each}} for index, each in conditions.items()]})
     file = written(tmp_path / "c.bson", bson(a=(5, b"\x10\0\0\0\4" + bytes(16))))
-    omitted = json.loads(load(node, name, file, "--json", *["--keep-types"] * keeps, code=0 if keeps else 1).stdout).get("not_restored", [])
-    assert [line.split("'")[1] for line in omitted] == ([] if keeps else ["name", "number", "binary"])
+    load(node, name, file)
     built = indexes(node, name)
-    assert set(built) == (set(conditions) if keeps else {"value"})
-    assert built["value"]["filters"] == {"a": object_id(OID) if keeps else OID}
+    assert set(built) == set(conditions) and built["value"]["filters"] == {"a": object_id(OID)}
 
 
 # Ids
@@ -108,16 +102,32 @@ EXT = json.dumps({"_id": {"$ext": {"type": 97, "data": base64.b64encode(bytes.fr
 
 @pytest.mark.parametrize("mode", ["upsert", "replace"])
 @pytest.mark.parametrize("stored, ending, content, options", [
-    (TYPED, "csv", f"_id,n\n7,new\n{UID},new\n{OID},new\n", []), (TYPED[1:], "jsonl", EXTENDED, []),
-    ([OID, UID], "jsonl", EXTENDED, ["--keep-types"]), (["7"], "csv", "_id,n\n7,new\n", ["--infer-types"]),
-    ([7], "jsonl", '{"k": 7, "n": "new"}\n', ["--id-field", "k"]), (TYPED, "jsonl", TEXTS, []), ([OID], "jsonl", EXT, []),
-    ([7], "csv", "_id,n\n7,new\n", ["--types", "_id=string"]), (["7"], "msgpack", "\x82\xa3_id\x07\xa1n\xa3new", [])],
-    ids=["cells", "converted", "kept", "inferred", "id field", "strings", "$ext", "declared", "msgpack"])
+    (TYPED, "csv", f"_id,n\n7,new\n{UID},new\n{OID},new\n", []), (["7"], "csv", "_id,n\n7,new\n", ["--infer-types"]),
+    (["7"], "tsv", "k\tn\n7\tnew\n", ["--id-field", "k", "--types", "k=int"]), ([7], "csv", "_id,n\n7,new\n", ["--types", "_id=string"])],
+    ids=["cells", "inferred", "id field", "declared"])
 def test_a_record_reaches_the_document_with_its_id_in_another_type(node, name, tmp_path, mode, stored, ending, content, options):
     insert(node, name, [{"_id": key, "n": "old"} for key in stored])
     said = load(node, name, written(tmp_path / f"in.{ending}", content.encode("latin-1")), "--mode", mode, *options).stderr
     assert [(each["_id"], each["n"]) for each in dump(node, name)] == [(key, "new") for key in stored]
     assert f"matched {len(stored)} record" in said
+
+
+@pytest.mark.parametrize("mode", ["insert", "upsert", "replace"])
+@pytest.mark.parametrize("stored, ending, content", [
+    (TYPED, "jsonl", TEXTS), ([OID, UID], "json", EXTENDED), ([OID], "jsonl", EXT), (["7"], "msgpack", "\x82\xa3_id\x07\xa1n\xa3new"),
+    (["7"], "bson", bson(_id=int32(7), n=(2, b"\4\0\0\0new\0")).decode("latin-1"))], ids=["strings", "forms", "$ext", "msgpack", "bson"])
+def test_a_typed_format_never_reaches_a_document_with_another_id(node, name, tmp_path, mode, stored, ending, content):
+    insert(node, name, [{"_id": key, "n": "old"} for key in stored])
+    load(node, name, written(tmp_path / f"in.{ending}", content.encode("latin-1")), "--mode", mode)
+    found = dump(node, name)
+    assert len(found) == 2 * len(stored) and all(each["n"] == ("old" if each["_id"] in stored else "new") for each in found)
+
+
+def test_a_sheet_tells_numbers_from_text_but_has_no_object_ids(node, name, tmp_path):
+    insert(node, name, [{"_id": key} for key in (7, "8", object_id(OID))])
+    cells = row(text("_id"), text("n")) + "".join(row(key, cell(1)) for key in (text("7"), cell(8), text(OID)))
+    load(node, name, workbook(tmp_path / "in.xlsx", {"a": cells}), "--mode", "replace")
+    assert dump(node, name) == [{"_id": 7}, {"_id": 8, "n": 1}, {"_id": "7", "n": 1}, {"_id": "8"}, {"_id": object_id(OID), "n": 1}]
 
 
 def test_an_insert_rejects_such_a_record(node, name, tmp_path):
@@ -136,13 +146,13 @@ def test_exact_ids_and_existing_ids_are_not_matched(node, name, tmp_path):
 
 
 def test_an_empty_collection_takes_ids_as_they_are(node, name, tmp_path):
-    load(node, name, lines(tmp_path / "in.jsonl", {"_id": 7}, {"_id": "7"}), "--mode", "upsert", "--batch-size", 1, "--connections", 1)
+    load(node, name, written(tmp_path / "in.csv", b'_id\n7\n"7"\n'), "--infer-types", "--mode", "upsert", "--batch-size", 1, "--connections", 1)
     assert dump(node, name) == [{"_id": 7}, {"_id": "7"}]
 
 
 def test_ids_are_matched_in_every_part_of_a_batch(node, name, tmp_path):
     insert(node, name, [{"_id": 2}])
-    file = lines(tmp_path / "in.jsonl", *[{"_id": str(n), "text": "x" * 1_100_000} for n in range(3)])
+    file = written(tmp_path / "in.csv", b"_id,text\n" + b"".join(b"%d,%s\n" % (n, b"x" * 1_100_000) for n in range(3)))
     load(node, name, file, "--mode", "upsert", "--batch-bytes", 8 << 20)
     assert [(each["_id"], len(each)) for each in dump(node, name)] == [(2, 2), ("0", 2), ("1", 2)]
 
@@ -157,10 +167,14 @@ def test_the_output_of_the_shell_is_written_back_unchanged(node, name, tmp_path,
     assert dump(node, name) == documents
 
 
-def test_any_other_id_field_is_stored(node, name, tmp_path):
-    times = {"_created_at": "", "_updated_at": ""}
-    load(node, name, lines(tmp_path / "in.jsonl", {"id": "a", "_id": "a"}, {"_id": "b", **times, "id": "b"}), "--mode", "upsert")
-    assert dump(node, name) == [{"_id": "a", "id": "a"}, {"_id": "b", "id": "b"}]
+@pytest.mark.parametrize("mode", ["insert", "upsert", "replace"])
+def test_no_field_name_has_a_side_effect(node, name, tmp_path, mode):
+    times = dict.fromkeys(META, "2020-01-01T00:00:00.000000Z")
+    records = [{"id": "a", "_id": "a", **times}, {"_id": "b", "id": None}, {"_id": "c", "_collection_init": True},
+               {"_id": "d", "_nexadb_collection_marker": True}, {"id": "a"}]
+    load(node, name, lines(tmp_path / "in.jsonl", *records), "--mode", mode)
+    generated, *others = dump(node, name)
+    assert others == [{"_id": "a", "id": "a"}, *records[1:4]] and generated["id"] == "a" != generated["_id"]
 
 
 def test_a_batch_is_resent_although_its_matches_have_changed(node, name, tmp_path):
@@ -201,25 +215,26 @@ def test_the_printed_statements_restore_the_validator_and_the_indexes(node, name
 def test_a_json_export_counts_the_types_that_it_does_not_show(node, name, tmp_path):
     document = {"_id": object_id(OID), "a": [decimal(1), {"b": decimal(2)}], "single": 0.5}
     load(node, name, written(tmp_path / "in.msgpack", msgpack.packb(document, use_single_float=True)))
-    extensions, singles = json.loads(export(node, name, "--json").stderr)["notes"]
-    assert "2 decimals, 1 ObjectId as $ext" in extensions and "--extended-json" in extensions and "1 float32 value" in singles
-    assert json.loads(export(node, name, "--json", "--extended-json").stderr)["notes"] == [singles]
+    ran = export(node, name, "--json")
+    assert json.loads(ran.stderr)["notes"] == ["wrote 1 float32 value as double; --format msgpack keeps the type"]
+    assert json.loads(ran.stdout)["a"] == [{"$numberDecimal": "1"}, {"b": {"$numberDecimal": "2"}}]
+    assert export(node, name, "--extended-json").stdout == ran.stdout
 
 
 def test_a_csv_export_finds_all_columns_and_names_the_options_that_read_it_back(node, name, tmp_path):
     documents = [{"_id": n, "text": "x"} for n in range(1_100)] + [
         {"_id": 2_000, "it's": decimal("1.50"), "a": {"b": [1]}, "a.b": uuid(UID), "at": msgpack.Timestamp(1), "n": 1},
-        {"_id": 2_001, "ref": object_id(OID), "n": 1.0, "ok": True, "raw": b"\0"}]
+        {"_id": 2_001, "ref": object_id(OID), "n": 1.0, "ok": True, "raw": b"\0", "rule": regex("a/,", "i")}]
     insert(node, name, documents)
     file = tmp_path / "out.csv"
     said = export(node, name, file).stderr
-    assert [each for each in rows(file)[0] if not each.endswith("ed_at")] == ["_id", "text", "it's", "a", "a.b", "at", "n", "ref", "ok", "raw"]
+    assert [each for each in rows(file)[0] if not each.endswith("ed_at")] == ["_id", "text", "it's", "a", "a.b", "at", "n", "ref", "ok", "raw", "rule"]
     options = [word for line in said.splitlines() if "reads back with" in line for word in shlex.split(line.split("back with")[1])]
     assert "--skip-empty" in said
     load(node, name + "_2", file, *options, "--skip-empty")
     assert repr([sorted(each.items()) for each in dump(node, name + "_2")]) == repr([sorted(each.items()) for each in documents])
-    insert(node, name + "_3", [{"mixed": 1, "rule": regex("a")}, {"mixed": "1"}])
-    assert "no --types restores: 'mixed', 'rule'" in export(node, name + "_3", file).stderr
+    insert(node, name + "_3", [{"mixed": 1}, {"mixed": "1"}])
+    assert "no --types restores: 'mixed';" in export(node, name + "_3", file).stderr
 
 
 def test_too_many_fields_for_a_table_are_refused(node, name, tmp_path):

@@ -23,12 +23,10 @@ package enum DelimitedText {
         // Readers trim unquoted fields, and an unquoted empty field is null.
         let isBlank = { (byte: UInt8?) in byte == nil || byte == 0x20 || byte == 0x09 }
         let isQuoted: Bool = isBlank(text.first) || isBlank(text.last) || FormulaEscape.hasFormulaAfterSeparator(text)
-        let start: Int = output.byteCount
-        write(text, delimiter: delimiter, isQuoted: isQuoted || needsEscape && delimiter == FormulaEscape.mark, into: output)
         if needsEscape && !isRaw {
-            let offset: Int = output.bytes[start] == quote ? start + 1 : start
-            output.insertGap(1, at: offset)
-            output.storeBE(FormulaEscape.mark, at: offset)
+            write(FormulaEscape.prefix + text, delimiter: delimiter, isQuoted: true, into: output)
+        } else {
+            write(text, delimiter: delimiter, isQuoted: isQuoted, into: output)
         }
         return needsEscape
     }

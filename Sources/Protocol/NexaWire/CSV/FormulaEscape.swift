@@ -1,24 +1,31 @@
 /// Keeps a spreadsheet from evaluating a CSV field, by a leading apostrophe
-/// (https://owasp.org/www-community/attacks/CSV_Injection).
+/// (https://owasp.org/www-community/attacks/CSV_Injection). A space follows it, which tells this
+/// escape from the apostrophes that are data in the files of other programs.
 ///
-///     text     =1+1     '=1+1     'tis     -5
-///     field    '=1+1    ''=1+1    'tis     -5
+///     text     =1+1       ' =1+1       '=1+1     'tis     -5
+///     field    ' =1+1     ' ' =1+1     '=1+1     'tis     -5
 ///
 /// Invariant: `unescaped` reverses the escape for every string. The decision ignores leading
-/// apostrophes, so it is the same for a text and for its field.
+/// escapes, so it is the same for a text and for its field.
 package enum FormulaEscape {
-    package static let mark = UInt8(ascii: "'")
+    package static let prefix: [UInt8] = Array("' ".utf8)
 
     /// Whether `text` is a formula, or would be read as an escaped one.
     package static func isNeeded(_ text: UnsafeRawBufferPointer) -> Bool {
         var start: Int = 0
-        while start < text.count && text[start] == mark { start += 1 }
+        while hasPrefix(text, at: start) { start += 2 }
         return isFormula(text, from: start)
     }
 
     /// The text of an escaped field; nil if the field has no escape.
+    @inline(__always)
     package static func unescaped(_ field: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer? {
-        field.first == mark && isNeeded(field) ? UnsafeRawBufferPointer(rebasing: field[1...]) : nil
+        hasPrefix(field, at: 0) && isNeeded(field) ? UnsafeRawBufferPointer(rebasing: field[2...]) : nil
+    }
+
+    @inline(__always)
+    private static func hasPrefix(_ text: UnsafeRawBufferPointer, at offset: Int) -> Bool {
+        offset + 1 < text.count && text[offset] == UInt8(ascii: "'") && text[offset + 1] == 0x20
     }
 
     /// Whether a spreadsheet that splits at commas, semicolons and tabs alike would find a formula

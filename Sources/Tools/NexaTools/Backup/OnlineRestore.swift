@@ -32,6 +32,12 @@ struct OnlineRestore: ParsableArguments {
                 throw ValidationError(
                     "--into-database, --missing-only, --no-ttl, --write-concern, --scratch-dir, --host and --port need --into")
             }
+            let logIn: LogInOptions = node.logIn
+            if [logIn.user, logIn.passwordFile, logIn.tlsCa, logIn.tlsCert, logIn.tlsKey].contains(where: { $0 != nil })
+                || logIn.tls || logIn.tlsInsecure
+            {
+                throw ValidationError("--user, --password-file and the TLS options need --into")
+            }
             return
         }
         guard selection != nil || isNamed else { throw ValidationError("--into needs --collection or --database") }
@@ -40,7 +46,6 @@ struct OnlineRestore: ParsableArguments {
 
     func topology() throws -> Topology {
         var options: ClientConnection.Options = try node.clientOptions(name: "nexadb-restore", features: ["op_id", "restore"])
-        // In the plain dialect, a field `id` has a meaning of its own.
         options.dialect = "envelope"
         return Topology([try node.endpoint()], options)
     }

@@ -65,7 +65,7 @@ struct Watch: ParsableCommand {
 
     private func request() throws -> [MessagePackValue.Entry] {
         var fields: [MessagePackValue.Entry] = live ? [.init("live", true)] : []
-        if let filter = try Export.parse(filter: filter) { fields.append(.init("filters", filter.value)) }
+        if let filter = try Export.parse(filter: filter) { fields.append(.init("filters", filter)) }
         if let names = self.fields {
             fields.append(.init("projection", .array(names.split(separator: ",").map { .string(String($0)) })))
         }

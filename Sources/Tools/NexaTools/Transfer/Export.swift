@@ -38,16 +38,15 @@ struct Export: ParsableCommand {
     @Flag(help: "CSV and TSV: write a byte order mark, so that Excel detects UTF-8.") var bom = false
     @Flag(help: "CSV and TSV: write no apostrophe before text that a spreadsheet would evaluate as a formula.")
     var rawCells: Bool = false
-    @Flag(
-        name: .customLong("extended-json"),
-        help: "JSON: write MongoDB's Extended JSON, which mongoimport and import --keep-types read.")
-    var extendedJSON: Bool = false
+    /// Names the default.
+    @Flag(name: .customLong("extended-json"), help: .hidden) var extendedJSON: Bool = false
     @Flag(help: "Report progress every few seconds, even if stderr is not a terminal.") var progress = false
     @Flag(help: "Show no progress.") var quiet = false
     @Flag(help: "Print the summary as JSON: on stdout, or on stderr where the documents go to stdout.") var json = false
 
     func validate() throws {
         if let limit, limit < 0 { throw ValidationError("--limit must not be negative") }
+        if progress && quiet { throw ValidationError("--progress and --quiet are mutually exclusive") }
         _ = try plan()
     }
 
@@ -95,35 +94,28 @@ struct Export: ParsableCommand {
         }
         var plan = ExportPlan(collection: collection, format: format, path: file)
         plan.database = database
-        plan.filter = try parsedFilter()?.value
+        plan.filter = try Self.parse(filter: filter)
         plan.sort = try sort.map { $0.hasPrefix("{") || $0.hasPrefix("[") ? try Self.json($0, "--sort") : .string($0) }
         plan.limit = limit
-        plan.fields = fields?.split(separator: ",").map(String.init) ?? []
+        plan.fields = fields?.split(separator: ",", omittingEmptySubsequences: false).map(String.init) ?? []
+        if plan.fields.contains("") || Set(plan.fields).count != plan.fields.count {
+            throw ValidationError("--fields has a name twice, or an empty one")
+        }
         if let delimiter { plan.delimiter = try TextOptions.delimiterByte(delimiter, format) }
         if bom && !format.isDelimited { throw ValidationError("--bom is for csv and tsv") }
         if rawCells && !format.isDelimited { throw ValidationError("--raw-cells is for csv and tsv") }
         if extendedJSON && format != .json && format != .jsonl { throw ValidationError("--extended-json is for json and jsonl") }
-        plan.isExtendedJSON = extendedJSON
         plan.hasByteOrderMark = bom
         plan.hasRawCells = rawCells
         plan.compression = compression
         return plan
     }
 
-    private func parsedFilter() throws -> (value: MessagePackValue, losesTypes: Bool)? { try Self.parse(filter: filter) }
+    static func parse(filter: String?) throws -> MessagePackValue? { try filter.map { try json($0, "--filter") } }
 
-    static func parse(filter: String?) throws -> (value: MessagePackValue, losesTypes: Bool)? {
-        guard let filter else { return nil }
-        let parsed = try Self.json(filter, "--filter", defersTypes: true)
-        var resolver = WrapperResolver(convertsData: true)
-        do { return (try resolver.resolve(parsed, as: .filter), resolver.losesTypes) } catch {
-            throw ValidationError("--filter: \(error.message)")
-        }
-    }
-
-    private static func json(_ text: String, _ option: String, defersTypes: Bool = false) throws -> MessagePackValue {
+    private static func json(_ text: String, _ option: String) throws -> MessagePackValue {
         do throws(TextProblem) {
-            return try RelaxedJSON.parse(text, defersTypes: defersTypes)
+            return try RelaxedJSON.parse(text)
         } catch {
             throw ValidationError("\(option):\n\(error.pointing(into: text))")
         }
@@ -155,7 +147,6 @@ struct Export: ParsableCommand {
                 "warning: the file is JSON Lines, because export does not know the ending of '\(file)'; "
                     + "--format chooses jsonl, json, csv, tsv or msgpack")
         }
-        if (try? parsedFilter())?.losesTypes == true { notes.append("warning: --filter: " + StatementWrappers.warning) }
         notes += summary.catalog.optionNotes("is not exported")
         if !summary.indexes.isEmpty {
             let statements: [String] = summary.indexes.map { CollectionCatalog.statement("CREATE_INDEX", $0) }

@@ -21,7 +21,7 @@ struct Import: ParsableCommand {
               nexadb import pictures embeddings.npy --vector-index vector
               nexadb import prices Preise.csv --infer-types --header-row 3 --skip-rows 4,120
               nexadb import prices prices.xlsx --sheet 2026
-              nexadb import users dump/shop/users.bson.gz --keep-types
+              nexadb import users dump/shop/users.bson.gz
               xzcat users.jsonl.xz | nexadb import users - --format jsonl
               nexadb import users users.jsonl --mode upsert --on-error continue --rejects rejected.jsonl
 
@@ -38,12 +38,11 @@ struct Import: ParsableCommand {
     @Option(
         help: "insert: new documents only; upsert: fields replace those of a document that exists; replace: the whole document.")
     var mode: ImportMode = .insert
-    @Option(help: ArgumentHelp("Field whose string or integer value becomes the _id.", valueName: "field")) var idField: String?
-    @Flag(help: "Keep decimals, UUIDs, ObjectIds, regular expressions and vectors of JSON and BSON, and the type of --id-field.")
-    var keepTypes: Bool = false
-    @Flag(help: "With --keep-types: store binary data with a subtype, such as a legacy UUID, as nexadb.pymongo does.")
-    var keepSubtypes: Bool = false
-    @Flag(help: "Do not match an integer, UUID or ObjectId to a document that has its text as _id, nor the reverse.")
+    @Option(help: ArgumentHelp("Field whose value becomes the _id.", valueName: "field")) var idField: String?
+    /// Both name the default.
+    @Flag(help: .hidden) var keepTypes: Bool = false
+    @Flag(help: .hidden) var keepSubtypes: Bool = false
+    @Flag(help: "Tables and vectors: do not match the text of an id to an integer, UUID or ObjectId, nor the reverse.")
     var exactIds = false
 
     @Option(
@@ -98,13 +97,15 @@ struct Import: ParsableCommand {
         if dropCollection && forceResume {
             throw ValidationError("--drop-collection and --force-resume are mutually exclusive")
         }
+        if noState && forceResume { throw ValidationError("--no-state and --force-resume are mutually exclusive") }
+        if progress && quiet { throw ValidationError("--progress and --quiet are mutually exclusive") }
         if rejects != nil && onError == .stop { throw ValidationError("--rejects goes with --on-error continue") }
         _ = try plan()
     }
 
     func run() throws {
         let importer = try begin()
-        var (catalog, omissions) = try guarded { try plannedCatalog(importer) }
+        let (catalog, omissions) = try guarded { try plannedCatalog(importer) }
         try guarded { try importer.checkTarget() }
         let signals = StopSignals()
         if !importer.remarks.isEmpty {
@@ -127,7 +128,7 @@ struct Import: ParsableCommand {
                 return !signals.isRaised
             }
         }
-        var unbuilt = importer.hasConvertedUUIDs ? catalog.remove(objecting: TypeConditions.objectionAfterUUIDs) : []
+        var unbuilt: [String] = []
         var dropped: CollectionCatalog?
         if case .complete = summary.end, !dryRun {
             do throws(TransferError) {
@@ -151,8 +152,7 @@ struct Import: ParsableCommand {
             Console.note("\(rejects) is CSV; to keep the types of the cells, import it with: \(options)")
         }
         for omission in unbuilt { Console.note("not restored: \(omission)") }
-        omissions += unbuilt
-        try finish(summary, omissions)
+        try finish(summary, omissions + unbuilt)
     }
 
     private var replaces: Bool { dropCollection && !dryRun }
@@ -178,12 +178,13 @@ struct Import: ParsableCommand {
     private func plannedCatalog(_ importer: Importer) throws -> (catalog: ImportCatalog, omissions: [String]) {
         let rows: VectorRows? = importer.vectorRows
         let field = vectors.field ?? "vector"
-        let named = index + vectors.vectorIndex.map { $0.index(dimensions: $0.field == field ? rows?.dimensions : nil) }
+        let given = index + vectors.vectorIndex.map { $0.index(dimensions: $0.field == field ? rows?.dimensions : nil) }
+        let named: [ImportIndex] = try given.map { try $0.resolved(among: importer.columns) }
         for index in named {
             if let objection = index.objection { throw TransferError.unusable("index '\(index.text)': \(objection)") }
         }
         guard try plan().input.kind == .bson, !noIndexRestore else { return (ImportCatalog(indexes: named), []) }
-        guard let metadata = try DumpMetadata.read(beside: file, keepsTypes: keepTypes) else {
+        guard let metadata = try DumpMetadata.read(beside: file) else {
             let place = DumpMetadata.paths(beside: file).first ?? ".metadata.json beside the input"
             Console.note("the dump has no indexes: there is no \(place)")
             return (ImportCatalog(indexes: named), [])
@@ -191,7 +192,7 @@ struct Import: ParsableCommand {
         var catalog = ImportCatalog(
             indexes: metadata.indexes.map { ImportIndex($0.name, request: $0.request) },
             validator: metadata.validation.map(ImportValidator.init))
-        let refused = catalog.removeInvalid() + (keepTypes ? [] : catalog.remove(objecting: TypeConditions.objection))
+        let refused = catalog.removeInvalid()
         catalog.indexes += named
         return (catalog, metadata.omissions + refused)
     }
@@ -250,13 +251,12 @@ struct Import: ParsableCommand {
         if keepTypes && idField == nil && ![.json, .jsonl, .geojson, .bson].contains(kind) {
             throw ValidationError("--keep-types is for json, jsonl, bson and --id-field; give the types of columns with --types")
         }
-        if keepSubtypes && !(keepTypes && [.json, .jsonl, .geojson, .bson].contains(kind)) {
-            throw ValidationError("--keep-subtypes goes with --keep-types, for json, jsonl and bson")
+        if keepSubtypes && ![.json, .jsonl, .geojson, .bson].contains(kind) {
+            throw ValidationError("--keep-subtypes is for json, jsonl and bson")
         }
-        (input.keepsTypes, input.keepsSubtypes) = (keepTypes, keepSubtypes)
         input.mustHaveColumns = isText
         input.cells.isUpsert = mode == .upsert
-        try text.apply(to: &input)
+        try text.apply(to: &input, idField: idField)
         try vectors.apply(to: &input)
         if format.isVectors && (rejects != nil || idField != nil) {
             throw ValidationError("--rejects and --id-field are for records with names; npy and fvecs take --ids")

@@ -48,18 +48,11 @@ struct ImportCatalog {
         if let refusal { throw .client(refusal) }
     }
 
-    /// Removes those whose filter or schema meets an objection, and returns a line for each.
-    mutating func remove(objecting objection: (MessagePackValue) -> String?) -> [String] {
-        remove(index: { objection($0.filter) }, validator: { objection($0.definition) })
-    }
-
     /// Removes those that the node will refuse, and returns a line for each.
-    mutating func removeInvalid() -> [String] { remove(index: \.objection, validator: \.objection) }
-
-    private mutating func remove(index: (ImportIndex) -> String?, validator check: (ImportValidator) -> String?) -> [String] {
-        var lines = indexes.compactMap { each in index(each).map { "index '\(each.text)': \($0)" } }
-        indexes.removeAll { index($0) != nil }
-        if let reason = validator.flatMap(check) {
+    mutating func removeInvalid() -> [String] {
+        var lines = indexes.compactMap { each in each.objection.map { "index '\(each.text)': \($0)" } }
+        indexes.removeAll { $0.objection != nil }
+        if let reason = validator?.objection {
             lines.append("validator: \(reason)")
             validator = nil
         }

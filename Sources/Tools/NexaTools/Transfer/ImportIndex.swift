@@ -3,6 +3,7 @@ import NexaBlockingClient
 import NexaDocumentModel
 import NexaDocuments
 import NexaTextIndex
+import NexaTransfer
 import NexaVectorIndex
 import NexaWire
 
@@ -29,6 +30,15 @@ struct ImportIndex: ExpressibleByArgument {
     init(_ name: String, request: [MessagePackValue.Entry]) {
         text = printable(name, characterCountMax: 100)
         definition = request
+    }
+
+    /// The index of an option, on the names that the columns have in the file.
+    func resolved(among columns: [String]) throws -> ImportIndex {
+        func resolve(_ keys: MessagePackValue) throws -> MessagePackValue {
+            if let name = keys.stringValue { return .string(try columnName(name, among: columns, option: "index '\(text)'")) }
+            return try keys.arrayValue.map { .array(try $0.map(resolve)) } ?? keys
+        }
+        return ImportIndex(text, request: try definition.map { $0.key == "keys" ? .init("keys", try resolve($0.value)) : $0 })
     }
 
     /// The filter of a partial index, or null.

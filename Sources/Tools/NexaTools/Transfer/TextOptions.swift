@@ -1,9 +1,12 @@
 import ArgumentParser
 import NexaTransfer
 
-/// The options for text files in `nexadb import`. Missing ones are detected from the first bytes of the file.
+/// The options for text files in `nexadb import`. The layout of a table is detected where they omit it.
 struct TextOptions: ParsableArguments {
-    @Option(help: ArgumentHelp("Encoding of the text, such as utf-8, utf-16 or cp1252.", valueName: "name")) var encoding: String?
+    @Option(
+        help: ArgumentHelp(
+            "Encoding of the text, such as utf-16le or cp1252. (default: by byte order mark, else utf-8)", valueName: "name"))
+    var encoding: String?
     @Option(help: "CSV and TSV: the field delimiter.") var delimiter: String?
     @Option(help: ArgumentHelp("CSV and TSV: names of the columns of a file without a header row.", valueName: "a,b,..."))
     var fields: String?
@@ -19,9 +22,10 @@ struct TextOptions: ParsableArguments {
     var skipRows: String?
     @Option(
         help: ArgumentHelp(
-            "CSV and TSV: column types: string (default), int, double, decimal, bool, date, binary, uuid, objectId, json or auto.",
+            "CSV and TSV: column types: string (default), int, double, decimal, bool, date, binary, uuid, objectId, regex, json "
+                + "or auto. In other formats and with --id-field, _id=string stores ids as text. May be repeated.",
             valueName: "column=type,..."))
-    var types: String?
+    var types: [String] = []
     @Flag(help: "CSV and TSV: convert unquoted numbers, true, false and empty cells to numbers, booleans and null.")
     var inferTypes =
         false
@@ -29,12 +33,19 @@ struct TextOptions: ParsableArguments {
     @Option(help: "CSV and TSV: dmy or mdy, for dates such as 01/02/2026.") var dateOrder: DateOrder?
     @Flag(help: "CSV and TSV: omit empty fields.") var skipEmpty = false
     @Flag(help: "CSV and TSV: a column a.b becomes one field of that name, not a nested field.") var literalNames: Bool = false
-    @Flag(help: "CSV and TSV: keep the apostrophe before a formula, as in '=1+1.") var rawCells: Bool = false
+    @Flag(help: "CSV and TSV: keep the apostrophe and space that an export puts before a formula.") var rawCells: Bool = false
     @Option(help: ArgumentHelp("xlsx: the sheet, by name or number. (default: the first visible one)", valueName: "name"))
     var sheet: String?
 
-    func apply(to input: inout InputPlan) throws {
-        try checkFormat(input.kind)
+    func apply(to input: inout InputPlan, idField: String?) throws {
+        input.types = try columnTypes()
+        // Unless `_id` is a column, its type asks for a conversion.
+        if input.types["_id"] == .string, !input.format.isVectors, !input.format.isDelimited || (idField ?? "_id") != "_id" {
+            input.types["_id"] = nil
+            input.hasTextIDs = true
+        }
+        try checkFormat(input.kind, hasColumnTypes: !input.types.isEmpty)
+        try checkForms(Set(input.types.values))
         input.sheet = sheet
         if let encoding { input.encoding = try Self.encoding(encoding) }
         if let fields { input.columns = fields.split(separator: ",", omittingEmptySubsequences: false).map(String.init) }
@@ -49,7 +60,6 @@ struct TextOptions: ParsableArguments {
             }
             input.leftOut = lines
         }
-        input.types = try columnTypes()
         input.defaultType = inferTypes ? .auto : .string
         input.forms = ValueForms(decimalMark: input.kind == .xlsx ? .point : decimal, dateOrder: dateOrder)
         input.skipsEmpty = skipEmpty
@@ -63,7 +73,7 @@ struct TextOptions: ParsableArguments {
 
     /// The options with which rejected rows of a sheet, which are CSV, get the types of their cells.
     func csvOptions(dateColumns: [String]) -> String {
-        let list: String = (dateColumns.map { "\($0)=date" } + (types.map { [$0] } ?? [])).joined(separator: ",")
+        let list: String = (dateColumns.map { "\($0)=date" } + types).joined(separator: ",")
         func quoted(_ text: String) -> String { "'" + text.map { $0 == "'" ? "'\\''" : String($0) }.joined() + "'" }
         var options: [String] = ["--format csv --infer-types --decimal . --raw-cells"]
         if !list.isEmpty { options.append("--types \(quoted(list))") }
@@ -74,7 +84,15 @@ struct TextOptions: ParsableArguments {
         return options.joined(separator: " ")
     }
 
-    private func checkFormat(_ kind: ImportFormat) throws {
+    /// Only a column with a type is read as numbers or dates.
+    private func checkForms(_ types: Set<ColumnType>) throws {
+        if decimal != nil && !inferTypes && types.isDisjoint(with: [.int, .double, .decimal, .auto]) {
+            throw ValidationError("--decimal needs a column of numbers: pass --types or --infer-types")
+        }
+        if dateOrder != nil && !types.contains(.date) { throw ValidationError("--date-order needs --types COLUMN=date") }
+    }
+
+    private func checkFormat(_ kind: ImportFormat, hasColumnTypes: Bool) throws {
         if kind != .xlsx && sheet != nil { throw ValidationError("--sheet is for xlsx") }
         if kind == .xlsx && (encoding != nil || delimiter != nil || decimal != nil || inferTypes) {
             throw ValidationError("--encoding, --delimiter, --decimal and --infer-types are not for xlsx, whose cells have types")
@@ -85,7 +103,7 @@ struct TextOptions: ParsableArguments {
             throw ValidationError("--literal-names and --raw-cells are for csv and tsv")
         }
         let isForRows =
-            fields != nil || headerRow != nil || skipRows != nil || types != nil || inferTypes || skipEmpty || delimiter != nil
+            fields != nil || headerRow != nil || skipRows != nil || hasColumnTypes || inferTypes || skipEmpty || delimiter != nil
             || decimal != nil || dateOrder != nil
         if isForRows && !format.isDelimited {
             throw ValidationError(
@@ -113,14 +131,16 @@ struct TextOptions: ParsableArguments {
 
     private func columnTypes() throws -> [String: ColumnType] {
         var result: [String: ColumnType] = [:]
-        for part in types?.split(separator: ",") ?? [] {
+        for part in types.flatMap({ $0.split(separator: ",") }) {
             guard let equals = part.lastIndex(of: "="),
                 let type = ColumnType(rawValue: String(part[part.index(after: equals)...]))
             else {
                 throw ValidationError(
                     "--types: '\(part)' is not COLUMN=TYPE with a type of \(ColumnType.allCases.map(\.rawValue))")
             }
-            result[String(part[..<equals])] = type
+            guard result.updateValue(type, forKey: String(part[..<equals])) == nil else {
+                throw ValidationError("--types names '\(part[..<equals])' twice")
+            }
         }
         return result
     }

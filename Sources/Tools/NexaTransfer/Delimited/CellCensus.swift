@@ -9,8 +9,6 @@ package struct CellCensus: Sendable {
         case exponent
         /// A number with digits that a double does not keep.
         case rounded
-        /// Text from which a formula escape was removed.
-        case unescaped
     }
 
     struct Example: Sendable {
@@ -82,10 +80,6 @@ package struct CellCensus: Sendable {
         }
         if tally(.rounded).count > 0 {
             findings.append("has \(counted(.rounded, "number")) rounded to a double; \(option(.string)) keeps every digit")
-        }
-        if tally(.unescaped).count > 0 {
-            findings.append(
-                "has \(counted(.unescaped, "escaped formula")) stored without the leading apostrophe; --raw-cells keeps it")
         }
         return findings.map { "warning: column '\(shown)' \($0)" }
     }

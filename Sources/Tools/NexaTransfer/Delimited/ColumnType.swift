@@ -11,18 +11,21 @@ package enum ColumnType: String, CaseIterable, Sendable {
     case date
     /// Base64.
     case binary
+    /// `/pattern/options`.
+    case regex
     /// Any JSON value.
     case json
     /// Unquoted numbers, true and false get these types, an unquoted empty field is null, everything else is a string.
     case auto
 
-    /// Appends the value. For all types except `string`, an empty field is null.
+    /// Appends the value. For all types except `string`, an empty field is null, but `""` is
+    /// empty binary data.
     func write(
         _ field: DelimitedFields.Field, column: String, _ forms: ValueForms, into output: OutputBytes
     ) throws(RecordProblem) {
         if self == .string { return output.writeString(bytes: field.bytes) }
         let text = field.isQuoted && self == .auto ? field.bytes : field.bytes.trimmed
-        if text.isEmpty && !(self == .auto && field.isQuoted) { return output.writeNil() }
+        if text.isEmpty && !(field.isQuoted && (self == .auto || self == .binary)) { return output.writeNil() }
         switch self {
         case .string: break
         case .auto: try writeGuess(field, text, column, forms, into: output)
@@ -64,6 +67,12 @@ package enum ColumnType: String, CaseIterable, Sendable {
         case .binary:
             guard let bytes = Base64.decode(text) else { throw problem(column, text) }
             bytes.withUnsafeBytes { output.writeBin($0) }
+        case .regex:
+            guard text.first == UInt8(ascii: "/"), let end = text.dropFirst().lastIndex(of: UInt8(ascii: "/")),
+                let pattern = String(validating: text[1..<end], as: UTF8.self),
+                let regex = TypedValue(pattern: pattern, options: String(decoding: text[(end + 1)...], as: UTF8.self))
+            else { throw problem(column, text) }
+            regex.value.encode(into: output)
         case .json:
             do throws(JSONError) { try JSONParser.parse(text, into: output) } catch { throw problem(column, text) }
         }

@@ -148,10 +148,9 @@ struct DelimitedEncoder {
     @inline(__always)
     private func write(_ cell: DelimitedFields.Field, column: Int, into output: OutputBytes) throws(RecordProblem) {
         var cell: DelimitedFields.Field = cell
-        if cell.bytes.first == FormulaEscape.mark, !hasRawCells, let text = FormulaEscape.unescaped(cell.bytes) {
+        if !hasRawCells, let text = FormulaEscape.unescaped(cell.bytes) {
             // Like a quoted field, an escaped one is never inferred to be a number.
             cell = DelimitedFields.Field(bytes: text, isQuoted: true)
-            row.kinds.append((column, .unescaped))
         }
         let type: ColumnType = columns[column].type
         if type == .string { return output.writeString(bytes: cell.bytes) }

@@ -29,10 +29,13 @@ struct DelimitedHead {
             try window.fill(to: limit)
             let isWhole = window.isAtEnd && window.bytes.count <= limit
             let text = UnsafeRawBufferPointer(rebasing: window.bytes.prefix(limit))
-            do throws(RecordProblem) {
-                if try read(text, isWhole: isWhole) { break }
-            } catch {
-                throw .unusable(error.reason)
+            let data: [RowSample.Row]?
+            do throws(RecordProblem) { data = try read(text, isWhole: isWhole) } catch { throw .unusable(error.reason) }
+            if let data {
+                try resolveTypes()
+                findForms(data)
+                numericColumns = NumericColumns(plan, columns: columns, rows: data)
+                break
             }
             guard !isWhole && limit <= BatchSource.recordByteCountMax else {
                 throw .unusable("there is no header row with the names of the columns; --fields gives them")
@@ -42,12 +45,11 @@ struct DelimitedHead {
         if plan.mustHaveColumns && columns.count < 2 {
             throw .unusable("\(window.name) does not look like a table: specify --format")
         }
-        try checkTypes()
         if !plan.cells.hasLiteralNames { try findPaths() }
     }
 
-    /// Reads the header row. False if `text` does not contain all of it.
-    private mutating func read(_ text: UnsafeRawBufferPointer, isWhole: Bool) throws(RecordProblem) -> Bool {
+    /// Reads the header row, and returns the rows after it. Nil if `text` does not contain all of it.
+    private mutating func read(_ text: UnsafeRawBufferPointer, isWhole: Bool) throws(RecordProblem) -> [RowSample.Row]? {
         remarks = []
         let (start, startLine) = skipPreamble(text)
         try findDelimiter(UnsafeRawBufferPointer(rebasing: text[start...]), isWhole: isWhole)
@@ -78,7 +80,7 @@ struct DelimitedHead {
         case .further:
             let rest = UnsafeRawBufferPointer(rebasing: text[first.end...])
             try HeaderRow.checkSize(rest, fieldCount: RowSample.fields(rest, plan, OutputBytes()).count)
-            return false
+            return nil
         case .absent: break
         case .at(let place):
             data = rows[(place + 1)...]
@@ -96,9 +98,7 @@ struct DelimitedHead {
             }
             if columns != rows[place].fields.map(\.text) { plan.foundNames = columns.joined(separator: ",") }
         }
-        findForms(Array(data))
-        numericColumns = NumericColumns(plan, columns: columns, rows: Array(data))
-        return true
+        return Array(data)
     }
 
     // MARK: In front of the rows
@@ -184,8 +184,9 @@ struct DelimitedHead {
         let first = rows.firstIndex { !$0.isBlank }
         if plan.columns.isEmpty { return first.map { .at($0) } ?? .further }
         // The file may contain a header row although the user has named the columns.
-        if let first, rows[first].fields.map({ $0.name(isRaw: plan.cells.hasRawCells) }) == plan.columns { return .at(first) }
-        return .absent
+        guard let first else { return .absent }
+        let names: [String] = rows[first].fields.map { $0.name(isRaw: plan.cells.hasRawCells).lowercased() }
+        return names == plan.columns.map { $0.lowercased() } ? .at(first) : .absent
     }
 
     private mutating func findForms(_ data: [RowSample.Row]) {
@@ -223,10 +224,18 @@ struct DelimitedHead {
                 + "(--header-row with --fields renames columns)")
     }
 
-    private func checkTypes() throws(TransferError) {
-        let strangers = Set(plan.types.keys).subtracting(columns).sorted()
-        guard let stranger = strangers.first else { return }
-        let known = printable(columns.joined(separator: ", "), characterCountMax: 500)
-        throw .unusable("--types: there is no column '\(printable(stranger, characterCountMax: 60))'; there are \(known)")
+    /// Keys the types by the names that the columns have in the file.
+    private mutating func resolveTypes() throws(TransferError) {
+        var types: [String: ColumnType] = [:]
+        for (name, type) in plan.types.sorted(by: { $0.key < $1.key }) {
+            let column: String = try columnName(name, among: columns, option: "--types")
+            let shown: String = printable(column, characterCountMax: 60)
+            guard columns.contains(column) else {
+                let known = printable(columns.joined(separator: ", "), characterCountMax: 500)
+                throw .unusable("--types: there is no column '\(shown)'; there are \(known)")
+            }
+            guard types.updateValue(type, forKey: column) == nil else { throw .unusable("--types names '\(shown)' twice") }
+        }
+        plan.types = types
     }
 }

@@ -22,8 +22,8 @@ struct HeaderRow {
     init(_ header: RowSample.Row, _ plan: InputPlan, followedBy data: [RowSample.Row]) throws(RecordProblem) {
         let (names, isRaw) = (plan.columns, plan.cells.hasRawCells)
         try Self.checkSize(header.bytes, fieldCount: header.fields.count)
-        guard String(validating: header.bytes, as: UTF8.self) != nil else {
-            throw Self.problem(header, StrayByte.reason(header.bytes) ?? "is not UTF-8")
+        if let complaint = TextCheck.complaint(about: header.bytes, plan.encoding ?? .utf8) {
+            throw Self.problem(header, complaint)
         }
         let found = header.fields.prefix(header.width).map { $0.name(isRaw: isRaw) }
         columns = names.isEmpty ? found : names

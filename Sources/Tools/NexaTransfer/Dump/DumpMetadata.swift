@@ -30,21 +30,16 @@ package struct DumpMetadata {
         return ["", ".gz", ".zst"].map { name.dropLast(5) + ".metadata.json" + $0 }
     }
 
-    /// Reads the metadata of a dump; nil if there is no such file. Its values are converted like
-    /// those of the documents, so that they still equal them.
-    package static func read(beside dump: String, keepsTypes: Bool) throws(TransferError) -> DumpMetadata? {
+    /// Reads the metadata of a dump; nil if there is no such file.
+    package static func read(beside dump: String) throws(TransferError) -> DumpMetadata? {
         guard let path = paths(beside: dump).first(where: { access($0, F_OK) == 0 }) else { return nil }
         let window = try InputWindow(path: path)
         try window.fill(to: byteCountMax)
-        func parse(_ types: JSONExtensions) -> DumpMetadata? {
-            let bytes = OutputBytes()
-            guard window.isAtEnd, (try? JSONParser.parse(window.bytes, into: bytes, extensions: types)) != nil else { return nil }
-            return (try? MessagePackValue(decoding: bytes.bytes)).flatMap { DumpMetadata($0) }
-        }
-        if let metadata = parse(keepsTypes ? .keptTypes : .mongoTypes) { return metadata }
-        let problem =
-            parse(.keptTypes) == nil ? "is not the metadata of mongodump" : "has a decimal that only --keep-types can store"
-        throw .unusable("\(path) \(problem); --no-index-restore imports the documents without it")
+        let bytes = OutputBytes()
+        guard window.isAtEnd, (try? JSONParser.parse(window.bytes, into: bytes)) != nil,
+            let metadata = (try? MessagePackValue(decoding: bytes.bytes)).flatMap({ DumpMetadata($0) })
+        else { throw .unusable("\(path) is not the metadata of mongodump; --no-index-restore imports the documents without it") }
+        return metadata
     }
 
     private init?(_ metadata: MessagePackValue) {

@@ -7,16 +7,6 @@ package struct TextEncoding: Equatable, Sendable {
     package static let utf16BigEndian = TextEncoding(known: "UTF-16BE", unitByteCount: 2)
     package static let utf32LittleEndian = TextEncoding(known: "UTF-32LE", unitByteCount: 4)
     package static let utf32BigEndian = TextEncoding(known: "UTF-32BE", unitByteCount: 4)
-    /// Windows in Western Europe and America.
-    package static let cp1252 = TextEncoding(known: "CP1252", unitByteCount: 1)
-    /// Windows in Central Europe.
-    package static let cp1250 = TextEncoding(known: "CP1250", unitByteCount: 1)
-    /// Windows with Cyrillic letters.
-    package static let cp1251 = TextEncoding(known: "CP1251", unitByteCount: 1)
-    /// DOS in Western Europe.
-    package static let cp850 = TextEncoding(known: "CP850", unitByteCount: 1)
-    /// Old versions of macOS.
-    package static let macintosh = TextEncoding(known: "MACINTOSH", unitByteCount: 1)
 
     package let name: String
     /// The length of each character is a multiple of this.
@@ -46,7 +36,7 @@ package struct TextEncoding: Equatable, Sendable {
     }
 
     /// The encoding named by a byte order mark at the start of `bytes`, and the length of the mark.
-    static func mark(_ bytes: UnsafeRawBufferPointer) -> (encoding: TextEncoding, byteCount: Int)? {
+    package static func mark(_ bytes: UnsafeRawBufferPointer) -> (encoding: TextEncoding, byteCount: Int)? {
         if bytes.starts(with: [0xEF, 0xBB, 0xBF]) { return (.utf8, 3) }
         if bytes.starts(with: [0xFF, 0xFE, 0, 0]) { return (.utf32LittleEndian, 4) }
         if bytes.starts(with: [0, 0, 0xFE, 0xFF]) { return (.utf32BigEndian, 4) }

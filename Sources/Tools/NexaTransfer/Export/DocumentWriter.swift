@@ -9,7 +9,7 @@ struct DocumentWriter {
     private let selection: FieldSelection?
     private let hasByteOrderMark: Bool
     private let hasRawCells: Bool
-    private var style: JSONText.Style = .file
+    private let style: JSONText.Style = .exact(.mongoDB)
     private var count = 0
     /// Number of fields of a delimited file that need a formula escape.
     private(set) var formulaCount: UInt64 = 0
@@ -29,7 +29,6 @@ struct DocumentWriter {
         columns = foundFields?.map(ColumnPath.init(literal:)) ?? missingFields
         census = ExportCensus(columnCount: columns.count)
         selection = plan.selectsFields && !plan.format.isDelimited ? FieldSelection(columns) : nil
-        if plan.isExtendedJSON { style.forms = .mongoDB }
     }
 
     /// Writes the text before the first document.
@@ -105,7 +104,7 @@ struct DocumentWriter {
         case .binary:
             // Base64 may begin with a plus sign.
             let text: [UInt8] = Base64.encode(try reader.readBinBytes())
-            if !text.isEmpty { text.withUnsafeBytes { writeString($0, into: output) } }
+            text.withUnsafeBytes { writeString($0, into: output) }
         case .float:
             let number = try reader.readDouble()
             writeText(
@@ -134,7 +133,7 @@ struct DocumentWriter {
 
     private func writeJSON(_ value: UnsafeRawBufferPointer, into output: OutputBytes) throws(MessagePackError) {
         scratch.removeAll()
-        try JSONText.write(value, into: scratch, style: .file)
+        try JSONText.write(value, into: scratch, style: style)
         DelimitedText.write(scratch.bytes, delimiter: delimiter, isQuoted: false, into: output)
     }
 }

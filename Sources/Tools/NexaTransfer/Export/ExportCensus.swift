@@ -14,12 +14,12 @@ struct ExportCensus {
         var bit: UInt16 { 1 << rawValue }
 
         /// The type that reads its cells back.
-        var columnType: ColumnType? {
+        var columnType: ColumnType {
             switch self {
             case .decimal: .decimal
             case .uuid: .uuid
             case .objectID: .objectID
-            case .regex: nil
+            case .regex: .regex
             case .float32, .double, .nonFinite: .double
             case .string: .string
             case .integer: .int
@@ -31,21 +31,21 @@ struct ExportCensus {
         }
     }
 
-    private var counts: SIMD16<UInt64> = .zero
+    private var float32Count: UInt64 = 0
     /// For each column, the bits of the kinds of its cells.
     private var columnKinds: [UInt16]
     private var emptyCellCount: UInt64 = 0
 
     init(columnCount: Int) { columnKinds = Array(repeating: 0, count: columnCount) }
 
-    /// Counts the float32 and extension values at any depth of a value that is written as JSON.
+    /// Counts the float32 values at any depth of a value that is written as JSON.
     mutating func add(json value: UnsafeRawBufferPointer) throws(MessagePackError) {
         var reader = MessagePackReader(value)
         while let next = reader.nextKind {
             switch next {
             case .map: _ = try reader.readMapHeader()
             case .array: _ = try reader.readArrayHeader()
-            case .float, .ext: counts[try Self.kind(of: &reader).rawValue] += 1
+            case .float: if try Self.kind(of: &reader) == .float32 { float32Count += 1 }
             default: try reader.skipValue()
             }
         }
@@ -91,18 +91,8 @@ struct ExportCensus {
 
     func notes(_ plan: ExportPlan, columns: [String]) -> [String] {
         var notes = plan.format.isDelimited ? tableNotes(plan, columns) : []
-        let nouns: [(Kind, String)] = [
-            (.decimal, "decimal"), (.uuid, "UUID"), (.objectID, "ObjectId"), (.regex, "regular expression"),
-        ]
-        let typed = nouns.filter { counts[$0.0.rawValue] > 0 }.map { counted(counts[$0.0.rawValue], $0.1) }
-        if !typed.isEmpty && !plan.isExtendedJSON {
-            notes.append(
-                "wrote \(typed.joined(separator: ", ")) as $ext, which only NexaDB reads back; "
-                    + (plan.format.isDelimited ? "a JSON export with " : "")
-                    + "--extended-json writes forms that other tools read")
-        }
-        if case let count = counts[Kind.float32.rawValue], count > 0 {
-            notes.append("wrote \(counted(count, "float32 value")) as double; --format msgpack keeps the type")
+        if float32Count > 0 {
+            notes.append("wrote \(counted(float32Count, "float32 value")) as double; --format msgpack keeps the type")
         }
         return notes
     }
@@ -139,7 +129,7 @@ struct ExportCensus {
 
     private static func columnType(_ bits: UInt16) -> ColumnType? {
         let types = Set(Kind.allCases.filter { bits & $0.bit != 0 }.map(\.columnType))
-        if types.count == 1 { return types.first ?? nil }
+        if types.count == 1 { return types.first }
         return types.isSubset(of: [.int, .double, .bool, .json]) && bits & Kind.nonFinite.bit == 0 ? .json : nil
     }
 }

@@ -15,8 +15,6 @@ package struct ExportPlan: Sendable {
     package var hasByteOrderMark = false
     /// Whether a delimited file has no formula escapes.
     package var hasRawCells: Bool = false
-    /// Whether JSON is written as by `mongoexport`.
-    package var isExtendedJSON: Bool = false
     package var compression: ExportCompression?
     /// A file, or "-" for standard output.
     package var path: String

@@ -45,7 +45,6 @@ package struct Exporter {
         _ tick: (UInt64, Duration) -> Bool
     ) throws(TransferError) -> ExportSummary {
         var options = options
-        // The envelope dialect adds no `id` to documents.
         options.dialect = "envelope"
         options.features = ["stream"]
         let topology = Topology([endpoint], options)

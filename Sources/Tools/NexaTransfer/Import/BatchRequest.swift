@@ -12,6 +12,8 @@ struct BatchRequest {
     /// That of `NameRules`.
     private static let keyByteCountMax: Int = 1_024
 
+    private static let timeFields: [String] = ["_created_at", "_updated_at"]
+
     /// A part whose content is in `documents`.
     struct Part {
         let number: Int
@@ -42,14 +44,15 @@ struct BatchRequest {
         self.plan = plan
         self.importID = importID
         encoder = RecordEncoder(
-            plan.input, columns: columns, idField: plan.idField, importID: importID, depthMax: plan.mode.documentDepthMax,
-            replaces: plan.mode == .replace)
+            plan.input, columns: columns, idField: plan.idField, importID: importID, depthMax: plan.mode.documentDepthMax)
     }
 
     /// Prepares the part after `last` and rejects invalid records. A part without documents is the last one and is not sent.
-    /// `checksIDs`: the collection has keys of format 2.
+    /// `checksIDs`: the collection has keys of format 2. `storesTimes`: false for a node that would
+    /// replace the times of a record.
     func prepare(
-        _ batch: RecordBatch, after last: Part?, documentByteCountMax: Int, matching types: IDTypes = [], checksIDs: Bool = false
+        _ batch: RecordBatch, after last: Part?, documentByteCountMax: Int, matching types: IDTypes = [], checksIDs: Bool = false,
+        storesTimes: Bool = true
     ) -> Part {
         var part = Part(number: last.map { $0.number + 1 } ?? 0, next: last?.next ?? 0)
         documents.removeAll()
@@ -83,6 +86,10 @@ struct BatchRequest {
                         throw error
                     }
                 }
+                if !storesTimes, let name = Self.timeFields.first(where: { RecordEncoder.find($0, in: document) != nil }) {
+                    documents.truncate(to: start)
+                    throw RecordProblem("the node's release cannot store its \(name): upgrade the node, or remove the field")
+                }
                 // Otherwise the node checks the key.
                 if isDryRun && id != nil {
                     let length: Int = RecordEncoder.key(of: document)?.bytes.count ?? 0
@@ -92,7 +99,6 @@ struct BatchRequest {
                     }
                     part.idRecords.append(index)
                 }
-                if InputFindings.hasOwnTimes(document) { batch.outcome.findings.hasOwnTimes = true }
                 part.records.append(UInt32(index))
                 encoder.count(index, of: batch)
                 guard let id else { continue }

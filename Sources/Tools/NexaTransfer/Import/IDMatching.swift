@@ -24,7 +24,7 @@ struct IDTypes: OptionSet, Equatable, Sendable {
     }
 }
 
-/// Finds the stored document of a record whose id has another type than the document's.
+/// Finds the stored document of a record whose file format cannot show the type of its id.
 ///
 /// The counterpart of an integer, a UUID or an ObjectId is its text, and the reverse. A record
 /// takes the counterpart of its id if no document has the id and one has the counterpart. Only the
@@ -41,6 +41,17 @@ struct IDMatching {
     ]
 
     let plan: ImportPlan
+
+    /// The types of stored ids that a record's id may stand for.
+    private var lostTypes: IDTypes {
+        if plan.hasExactIDs { return [] }
+        switch plan.input.kind {
+        case .csv, .tsv, .npy, .fvecs: return [.integer, .string, .uuid, .objectID, .format2]
+        // A cell shows whether it is a number or a string.
+        case .xlsx: return [.uuid, .objectID, .format2]
+        case .jsonl, .json, .geojson, .msgpack, .bson: return []
+        }
+    }
 
     /// The record `index` as a candidate, if the id of its document has a counterpart of one of these
     /// types. Does not allocate if all ids, stored and imported, have the same type.
@@ -69,12 +80,12 @@ struct IDMatching {
 
     // MARK: Requests
 
-    /// The types of the collection's ids; none if ids are exact. Reads at most one key for each: it
+    /// The `lostTypes` that the collection's ids have. Reads at most one key for each: it
     /// asks for the next id of any type, because a range within one type may scan the other types.
     func storedTypes(_ connection: ClientConnection) throws(ClientError) -> IDTypes {
         var (stored, reached): (IDTypes, [UInt8]) = ([], [])
         for bound in Self.smallestIDs.compactMap({ DocumentKey($0) })
-        where !plan.hasExactIDs && reached.lexicographicallyPrecedes(bound.bytes) {
+        where !lostTypes.isEmpty && reached.lexicographicallyPrecedes(bound.bytes) {
             do throws(ClientError) {
                 guard let next = try ids(bound.filter("$gte"), limit: 1, connection).first else { break }
                 stored.insert(.of(next))
@@ -83,7 +94,7 @@ struct IDMatching {
                 // The node's version does not know this type.
             }
         }
-        return stored
+        return stored.intersection(lostTypes)
     }
 
     /// The counterparts to use in place of the ids, by the index of the record.

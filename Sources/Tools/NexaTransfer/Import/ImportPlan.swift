@@ -9,7 +9,7 @@ package struct InputPlan: Sendable {
     package var format: TransferFormat { kind.base }
     /// The name or number of a workbook's sheet; nil: the first visible one.
     package var sheet: String?
-    /// The encoding of the text; nil: detected from the first bytes.
+    /// The encoding of the text; nil: that of its byte order mark, or else UTF-8.
     package var encoding: TextEncoding?
     /// The delimiter between the fields of a delimited file.
     package var delimiter: UInt8
@@ -43,10 +43,8 @@ package struct InputPlan: Sendable {
     var documentPath: [String] = []
     /// Whether to leave out empty fields of a delimited file.
     package var skipsEmpty = false
-    /// Whether the types of Extended JSON and BSON are kept: `JSONExtensions.keptTypes`.
-    package var keepsTypes = false
-    /// `JSONExtensions.keptSubtypes`.
-    package var keepsSubtypes = false
+    /// Whether an id that is an integer, a UUID or an ObjectId is stored as its text.
+    package var hasTextIDs: Bool = false
     package var cells = CellOptions()
     /// A file of vectors: the field for them, and the ids of the documents; nil: the numbers of the rows.
     package var vectorField = "vector"
@@ -132,8 +130,6 @@ package struct ImportPlan: Sendable {
     static let skippedRows = "--skip-rows"
 
     /// The settings that must be the same when an import is resumed, because they determine the content of the batches.
-    /// Settings that were added after the first version are "" if they have no effect on the reading, so that the state files
-    /// of that version stay valid.
     var fixedSettings: [(name: String, value: String)] {
         [
             ("--database", database), ("the collection", collection), ("--format", input.kind.rawValue),
@@ -150,8 +146,8 @@ package struct ImportPlan: Sendable {
             ("--literal-names", input.cells.hasPaths ? "false" : ""), ("--raw-cells", input.cells.hasRawCells ? "true" : ""),
             ("--batch-size", String(limits.records)), ("--batch-bytes", String(limits.bytes)),
             ("--field", input.vectorField == "vector" ? "" : input.vectorField), ("--ids", input.ids?.hash ?? ""),
-            ("--keep-types", input.keepsTypes ? "true" : ""), ("--exact-ids", hasExactIDs ? "true" : ""),
-            ("--keep-subtypes", input.keepsSubtypes ? "true" : ""), ("--drop-collection", dropsCollection ? "true" : ""),
+            ("--types _id=string", String(input.hasTextIDs)), ("--exact-ids", hasExactIDs ? "true" : ""),
+            ("--drop-collection", dropsCollection ? "true" : ""),
             ("--records", input.records.map { $0.isEmpty ? "." : $0.joined(separator: ".") } ?? ""),
         ]
     }

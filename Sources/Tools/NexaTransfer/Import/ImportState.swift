@@ -6,7 +6,8 @@ import NexaWire
 /// ever sent. The batches in between may have been sent: they are sent again, and documents that exist already are counted and
 /// not duplicated.
 package struct ImportState: Equatable, Sendable {
-    static let version: Int64 = 1
+    /// Rises when the same file and options give other documents, which one import must not mix.
+    static let version: Int64 = 2
     /// No number of an import is larger. A larger one means that the file was edited, and sums could overflow.
     private static let numberMax: UInt64 = 1 << 53
     /// An `op_id` has 44 bits for the number of a batch.

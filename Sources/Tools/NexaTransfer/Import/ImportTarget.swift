@@ -4,8 +4,7 @@ import NexaWire
 /// Where an import has written. A resumed run skips the records before its position, and the node
 /// skips the batches whose `op_id` it remembers, so both must still be in the collection.
 struct ImportTarget: Equatable, Sendable {
-    /// The ids of the node and its cluster. Empty if they are unknown, as in the state file of an
-    /// earlier version.
+    /// The ids of the node and its cluster. Empty if they are unknown.
     var serverIDs: [String] = []
     /// The `_id` of one of the first documents that were written.
     var sampleID: DocumentKey?

@@ -100,9 +100,6 @@ package final class Importer {
             + (hasStored ? numeric.warning.map { [$0] } ?? [] : [])
     }
 
-    /// Whether this run has stored a UUID as a string.
-    package var hasConvertedUUIDs: Bool { exchange.findings.conversions[.uuid] > 0 }
-
     /// The columns of a sheet in which this run found a date cell.
     package var dateColumns: [String] { exchange.findings.dateColumns.sorted().map { source.columns[$0] } }
 
@@ -113,7 +110,7 @@ package final class Importer {
         let file: InputFile = try InputFile(path: plan.input.path)
         var options = options
         options.dialect = "envelope"
-        options.features = ["op_id"]
+        options.features = ["op_id", "import"]
         self.endpoint = endpoint
         topology = Topology([endpoint], options)
         self.isDryRun = isDryRun
@@ -121,6 +118,7 @@ package final class Importer {
         bytesTotal = source.byteCount
         var plan = plan
         plan.input = source.plan
+        if let field = plan.idField { plan.idField = try columnName(field, among: source.columns, option: "--id-field") }
         stateFile = isDryRun ? nil : try Self.stateFile(plan, source)
         let earlier = try stateFile?.read(forgetting: plan.startsAgain)
         if let earlier, let objection = earlier.objection(source.identity, plan.fixedSettings) {
@@ -171,7 +169,7 @@ package final class Importer {
             // A wrong address fails before the input is read.
             _ = try connect()
             do throws(TransferError) {
-                try verifyChecksums(tick)
+                try checkInput(tick)
             } catch {
                 var end = ImportSummary.End.failed(error)
                 if case .interrupted = error { end = .stopped }
@@ -303,24 +301,43 @@ package final class Importer {
         do throws(ClientError) { return try body() } catch { throw .client(error) }
     }
 
-    /// Reads a compressed file once in advance, because its checksums come after the data that they
-    /// protect.
-    private func verifyChecksums(_ tick: (ImportProgress) -> Bool) throws(TransferError) {
-        guard source.isCompressed && source.file.isFile && resumed == nil else { return }
+    /// Reads a file once in advance: the checksums of a compressed one come after the data that they
+    /// protect, and text in another encoding may show that only in its last line. An import that
+    /// skips rejected records skips those with invalid text too.
+    private func checkInput(_ tick: (ImportProgress) -> Bool) throws(TransferError) {
+        guard resumed == nil else { return }
+        let checksText: Bool = plan.input.format.isText && plan.input.kind != .xlsx && plan.onError == .stop
+        var fault: String?
+        if source.file.isFile {
+            if checksText || source.isCompressed { fault = try readAhead(checksText: checksText, tick) }
+        } else if checksText {
+            fault = source.textFault
+        }
+        if let fault { throw .unusable("\(source.file.name): \(fault)") }
+    }
+
+    /// Returns the first fault of the text.
+    private func readAhead(checksText: Bool, _ tick: (ImportProgress) -> Bool) throws(TransferError) -> String? {
         var progress: ImportProgress = try progress()
         var lastTick: ContinuousClock.Instant = .now
         let window: InputWindow = try InputWindow(try InputFile(rereading: source.file), plan.input)
-        while !window.isAtEnd {
+        var check = TextCheck(source.form, line: 1)
+        try window.fill(to: InputIdentity.prefixByteCountMax)
+        if checksText { _ = try InputText(plan.input, window) }
+        // A wrong checksum would be the cause of a fault in the text.
+        while check.fault == nil || source.isCompressed {
             if ContinuousClock.now - lastTick >= .nanoseconds(Int64(Self.tickNanoseconds)) {
                 lastTick = .now
                 progress.elapsed = .now - began.time
                 progress.bytesChecked = window.offset
                 guard tick(progress) else { throw .interrupted }
             }
+            window.consume(checksText ? check.scan(window.bytes, isLast: window.isAtEnd) : window.bytes.count)
+            if window.isAtEnd { break }
             try window.fill()
-            window.consume(window.bytes.count)
         }
-        bytesTotal = window.offset
+        if source.isCompressed { bytesTotal = window.offset }
+        return check.fault
     }
 
     /// Returns the leader if it is known, otherwise the node.

@@ -42,7 +42,9 @@ final class StateFile {
             return nil
         }
         guard let state = ImportState(text: text) else {
-            throw .unusable("\(path) is not an import checkpoint that this version can read; --restart starts over")
+            throw .unusable(
+                "\(path) is not an import checkpoint that this version can read: finish the import with the version of "
+                    + "nexadb that began it; --restart starts over")
         }
         return state
     }

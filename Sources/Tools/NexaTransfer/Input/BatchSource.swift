@@ -12,7 +12,7 @@ final class BatchSource {
     private let window: InputWindow
     private var cutter: RecordCutter
     private let limits: BatchLimits
-    private let form: TextForm
+    let form: TextForm
     private let rowNotes: RowNotes
     /// The start of the next batch.
     private(set) var position: ImportPosition
@@ -55,12 +55,16 @@ final class BatchSource {
             line: form.lineEnd == nil ? nil : UInt64(lineCount) + 1)
     }
 
+    /// The first invalid byte of the text that is in memory, which is all that a pipe shows in advance.
+    var textFault: String? {
+        var check = TextCheck(form, line: position.line ?? 1)
+        _ = check.scan(window.bytes, isLast: window.isAtEnd)
+        return check.fault
+    }
+
     /// Continues at the position of an earlier run.
     func resume(at position: ImportPosition) throws(TransferError) {
         guard position.batch > 0 else { return }
-        guard position.line != nil || rowNotes.last == 0 else {
-            throw .unusable("--skip-rows cannot be told where an earlier version of the import stopped; --restart starts over")
-        }
         try window.skip(to: position.offset)
         cutter.isFirst = false
         self.position = position

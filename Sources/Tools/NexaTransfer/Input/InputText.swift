@@ -1,6 +1,7 @@
 import NexaWire
 
-/// Determines the encoding and the line ends of an input from its first bytes, for all formats.
+/// Reads the byte order mark and determines the line ends of an input, for all formats. Text without
+/// a mark has the encoding of the plan, or else is UTF-8.
 struct InputText {
     static let returnRemark = "with a carriage return as the end of a line"
     /// The largest document of MongoDB.
@@ -63,25 +64,22 @@ struct InputText {
     private static func encoding(
         _ input: InputPlan, _ window: InputWindow
     ) throws(TransferError) -> (TextEncoding, markByteCount: Int) {
-        let beginning = UnsafeRawBufferPointer(rebasing: window.bytes.prefix(InputIdentity.prefixByteCountMax))
-        if let given = input.encoding {
-            // "UTF-16" does not name the byte order; the byte order mark does.
-            guard let mark = TextEncoding.mark(beginning), mark.encoding.unitByteCount == given.unitByteCount,
-                given == .utf8 || given.unitByteCount > 1
-            else { return (given, 0) }
+        if let mark = TextEncoding.mark(window.bytes) {
+            // The name "UTF-16" leaves the byte order to the mark.
+            if let given = input.encoding, given != mark.encoding,
+                given.unitByteCount == 1 || given.unitByteCount != mark.encoding.unitByteCount
+            {
+                throw .unusable(
+                    "\(window.name) has the byte order mark of \(mark.encoding.name), but --encoding is \(given.name)")
+            }
             return (mark.encoding, mark.byteCount)
         }
-        let isWhole = window.isAtEnd && beginning.count == window.bytes.count
-        switch EncodingDetection.decide(beginning, isWhole: isWhole, mayBeCodePage: input.format.isDelimited) {
-        case .sure(let encoding, let markByteCount): return (encoding, markByteCount)
-        case .unclear(let readings, let offset):
-            let line = 1 + TextForm().lineCount(UnsafeRawBufferPointer(rebasing: beginning[..<offset]))
-            let words = readings.map { "'\($0.word)' in \($0.encoding.name.lowercased())" }.joined(separator: ", ")
-            let example = (readings.first?.encoding ?? .cp1252).name.lowercased()
-            throw .unusable(
-                "\(window.name) is not UTF-8, and its encoding cannot be detected: line \(line)"
-                    + (words.isEmpty ? " has byte 0x\(String(beginning[offset], radix: 16, uppercase: true))" : " reads \(words)")
-                    + "; specify it with --encoding, such as --encoding \(example)")
+        if let given = input.encoding { return (given, 0) }
+        // UTF-16 and UTF-32 can pass as UTF-8, but each of their line feeds has a zero beside it.
+        let beginning: Slice<UnsafeRawBufferPointer> = window.bytes.prefix(InputIdentity.prefixByteCountMax)
+        guard !beginning.prefix((beginning.firstIndex(of: 0x0A) ?? beginning.count) + 2).contains(0) else {
+            throw .unusable("\(window.name) has a zero byte in its first line; name the file's encoding with --encoding")
         }
+        return (.utf8, 0)
     }
 }

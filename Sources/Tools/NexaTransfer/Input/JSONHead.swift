@@ -64,7 +64,7 @@ struct JSONHead {
         guard case .record(let range, let next) = cut else { return }
         let value = OutputBytes(capacity: range.count)
         let text = UnsafeRawBufferPointer(rebasing: window.bytes[range])
-        guard (try? JSONParser.parse(text, into: value, extensions: [.mongoTypes, .slips])) != nil else { return }
+        guard (try? JSONParser.parse(text, into: value, extensions: .slips)) != nil else { return }
         let origin = JSONOrigin(value.bytes, isLine: input.format == .jsonl)
         if let objection = origin.objection { throw .unusable("\(window.name): \(objection)") }
         // After the first record a pipe may deliver nothing for a while. So this waits for more input only if the decision

@@ -14,30 +14,15 @@ struct Conversions: Sendable {
 
     mutating func merge(_ other: Conversions) { counts &+= other.counts }
 
-    /// At most two lines: what an option would keep, and what has no type here.
-    var warnings: [String] {
-        [true, false].compactMap { isAvoidable in
-            let parts = Kind.allCases.filter { $0.isAvoidable == isAvoidable && self[$0] > 0 }.map {
-                "\(counted(self[$0], $0.wording.noun)) \($0.wording.result)"
-            }
-            let remedy = isAvoidable ? "--keep-types keeps these types" : "NexaDB has no such types"
-            let subtypes =
-                !isAvoidable && self[.binarySubtype] > 0 ? ", but --keep-subtypes keeps subtypes for nexadb.pymongo" : ""
-            return parts.isEmpty ? nil : "warning: converted \(parts.joined(separator: ", ")); \(remedy)\(subtypes)"
-        }
+    var warning: String? {
+        let parts = Kind.allCases.filter { self[$0] > 0 }.map { "\(counted(self[$0], $0.wording.noun)) \($0.wording.result)" }
+        return parts.isEmpty ? nil : "warning: converted \(parts.joined(separator: ", ")); NexaDB has no such types"
     }
 }
 
 extension ConversionLog.Kind {
     fileprivate var wording: (noun: String, result: String) {
         switch self {
-        case .objectID: ("ObjectId", "to string")
-        case .uuid: ("UUID", "to string")
-        case .decimal: ("decimal", "to double")
-        case .regex: ("regular expression", "to object")
-        case .vector: ("BSON vector", "to binary that vector search cannot use")
-        case .idField: ("key", "from --id-field to string")
-        case .binarySubtype: ("binary value", "to binary without the subtype")
         case .symbol: ("$symbol value", "to string")
         case .undefined: ("$undefined value", "to null")
         case .timestamp: ("$timestamp value", "to object")

@@ -12,14 +12,14 @@ enum JSONRecord {
     /// JSON are accepted in a second attempt, only if the strict parser fails, so that valid files
     /// cost nothing more.
     static func encode(
-        _ record: UnsafeRawBufferPointer, depthMax: Int, types: JSONExtensions, _ log: ConversionLog, into output: OutputBytes
+        _ record: UnsafeRawBufferPointer, depthMax: Int, _ log: ConversionLog, into output: OutputBytes
     ) throws(RecordProblem) {
         do throws(JSONError) {
-            try JSONParser.parse(record, into: output, depthMax: depthMax, extensions: types, log: log)
+            try JSONParser.parse(record, into: output, depthMax: depthMax, log: log)
             return
         } catch { log.removeAll() }
         do throws(JSONError) {
-            try JSONParser.parse(record, into: output, depthMax: depthMax, extensions: [types, .slips], log: log)
+            try JSONParser.parse(record, into: output, depthMax: depthMax, extensions: .slips, log: log)
         } catch {
             throw JSONFault.problem(error, in: record)
         }

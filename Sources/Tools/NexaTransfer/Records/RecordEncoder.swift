@@ -17,15 +17,12 @@ struct RecordEncoder {
     private let idPath: ColumnPath?
     private let importID: ImportID
     private let depthMax: Int
-    private let types: JSONExtensions
-    private let keepsTypes: Bool
+    private let hasTextIDs: Bool
     private let hasIDColumnType: Bool
-    private let replaces: Bool
     private let log = ConversionLog()
 
     /// `depthMax`: the limit for nested lists and maps in a document.
-    init(_ input: InputPlan, columns: [String], idField: String?, importID: ImportID, depthMax: Int, replaces: Bool) {
-        self.replaces = replaces
+    init(_ input: InputPlan, columns: [String], idField: String?, importID: ImportID, depthMax: Int) {
         format = input.kind
         encoding = input.encoding ?? .utf8
         delimited = DelimitedEncoder(input, columns: columns)
@@ -36,8 +33,7 @@ struct RecordEncoder {
         idPath = idField.map { ColumnPath($0) }
         self.importID = importID
         self.depthMax = depthMax
-        keepsTypes = input.keepsTypes
-        types = input.keepsSubtypes ? [.keptTypes, .keptSubtypes] : input.keepsTypes ? .keptTypes : .mongoTypes
+        hasTextIDs = input.hasTextIDs
         hasIDColumnType = input.types["_id"] != nil
     }
 
@@ -64,7 +60,7 @@ struct RecordEncoder {
         do throws(RecordProblem) {
             switch format {
             case .jsonl, .json, .geojson:
-                try JSONRecord.encode(record, depthMax: depthMax, types: types, log, into: output)
+                try JSONRecord.encode(record, depthMax: depthMax, log, into: output)
                 if !documentPath.isEmpty { try JSONRecord.keepDocument(at: documentPath, from: start, in: output) }
             case .csv, .tsv:
                 try delimited.encode(record, into: output)
@@ -72,22 +68,23 @@ struct RecordEncoder {
             case .xlsx:
                 try sheet?.encode(record, into: output)
                 try check(UnsafeRawBufferPointer(rebasing: output.bytes[start...]))
-            case .bson: try BSONRecord.encode(record, depthMax: depthMax, types: types, log, into: output)
+            case .bson:
+                try BSONRecord.encode(record, depthMax: depthMax, log, into: output)
+                try check(UnsafeRawBufferPointer(rebasing: output.bytes[start...]))
             case .msgpack:
                 output.writeRaw(record)
                 try check(record)
             case .npy, .fvecs: try vectors?.encode(record, number: number, into: output)
             }
             let hash = try ensureID(number, at: start, output)
-            if hash != nil { ComputedID.remove(fromDocumentAt: start, in: output, leavesExact: replaces && matchedID == nil) }
             guard let matchedID, let id = Self.find("_id", in: UnsafeRawBufferPointer(rebasing: output.bytes[start...])) else {
                 return hash
             }
             return Self.hash(ofIDAt: Self.replace(id, with: matchedID.value, in: output), output)
         } catch {
             output.truncate(to: start)
-            if format.base.isText, format != .xlsx, let reason = StrayByte.reason(record, encoding) {
-                throw RecordProblem(reason)
+            if format.base.isText, format != .xlsx, let complaint = TextCheck.complaint(about: record, encoding) {
+                throw RecordProblem("it \(complaint)")
             }
             throw error
         }
@@ -96,14 +93,10 @@ struct RecordEncoder {
     /// Refuses the record that was encoded last if its id may have lost a type of key format 2. No
     /// `IDMatching` exists for those, so it would be stored beside the document that it means.
     func checkIDType(of document: UnsafeRawBufferPointer) throws(RecordProblem) {
-        guard idField == nil, let id = Self.find("_id", in: document) else { return }
-        let kind = MessagePackReader(id).nextKind
-        if kind == .string, !hasIDColumnType, format == .csv || format == .tsv || format == .xlsx {
-            throw RecordProblem("its _id is text, unlike ids of the collection: give --types _id=TYPE, or --exact-ids")
-        }
-        if kind == .map || kind == .float, log.kinds.contains(where: \.isAvoidable) {
-            throw RecordProblem("its _id may have lost a type that ids of the collection have: give --keep-types, or --exact-ids")
-        }
+        guard idField == nil, !hasIDColumnType, format.base.isDelimited, let id = Self.find("_id", in: document),
+            MessagePackReader(id).nextKind == .string
+        else { return }
+        throw RecordProblem("its _id is text, unlike ids of the collection: give --types _id=TYPE, or --exact-ids")
     }
 
     /// Adds the record that was encoded last to the census of its batch.
@@ -167,7 +160,7 @@ struct RecordEncoder {
         }
     }
 
-    /// Checks the record's `_id`, and converts it like any other field if the user has named it as the id field.
+    /// Checks the record's `_id`, and converts it to text if the user has asked for that.
     private func checkID(_ given: UnsafeRawBufferPointer, _ output: OutputBytes) throws(RecordProblem) {
         switch MessagePackReader(given).nextKind {
         case .string: return
@@ -177,7 +170,7 @@ struct RecordEncoder {
                 throw RecordProblem("its _id must be \(DocumentKey.types(unlike: given))")
             }
         }
-        guard idField != nil, !keepsTypes else { return }
+        guard hasTextIDs else { return }
         Self.replace(given, with: try id(given, "_id"), in: output)
     }
 
@@ -192,15 +185,16 @@ struct RecordEncoder {
         return start
     }
 
-    /// The id for the value of the id field: its text, unless types are kept.
+    /// The id for the value of the field `name`.
     private func id(_ value: UnsafeRawBufferPointer, _ name: String) throws(RecordProblem) -> MessagePackValue {
-        let problem = "'\(name)' is neither a string nor an integer, so it cannot be an id"
-        guard let key = DocumentKey(id: value), !key.bytes.isEmpty else { throw RecordProblem(problem) }
-        if keepsTypes { return key.value }
-        guard MessagePackReader(value).nextKind != .float, !key.hasFormat2 else {
-            throw RecordProblem(problem + " without --keep-types")
+        guard let key = DocumentKey(id: value) else {
+            throw RecordProblem("'\(name)' cannot be an id, which must be \(DocumentKey.types(unlike: value))")
         }
-        if MessagePackReader(value).nextKind != .string { log.append(.idField) }
+        guard !key.bytes.isEmpty else { throw RecordProblem("'\(name)' is empty, so it cannot be an id") }
+        guard hasTextIDs else { return key.value }
+        guard MessagePackReader(value).nextKind != .float, !key.hasFormat2 else {
+            throw RecordProblem("--types _id=string converts integers, UUIDs and ObjectIds, but '\(name)' is none of them")
+        }
         return .string(key.description)
     }
 

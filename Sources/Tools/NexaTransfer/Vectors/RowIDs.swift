@@ -11,6 +11,10 @@ package final class RowIDs: Sendable {
     package init(path: String) throws(TransferError) {
         let window = try InputWindow(path: path)
         while !window.isAtEnd { try window.fill() }
+        if let mark = TextEncoding.mark(window.bytes) {
+            window.consume(mark.byteCount)
+            if mark.encoding != .utf8 { try window.decode(as: mark.encoding) }
+        }
         var text = [UInt8](window.bytes)
         if let last = text.last, last != 0x0A { text.append(0x0A) }
         var starts = [0]
