@@ -10,9 +10,18 @@ import (
 // An Op is one write of a batch. Its arguments are encoded when it is made, and a mistake in them
 // is reported by the call that takes it. Every kind takes WithCollection.
 type Op struct {
-	encoded  codec.Raw
-	hasGuard bool
-	err      error
+	encoded   codec.Raw
+	hasGuard  bool
+	textKeyAt int // as in request
+	err       error
+}
+
+// encodedFor returns the operation as a client sends it.
+func (op Op) encodedFor(c *Client) codec.Raw {
+	if op.textKeyAt == 0 || !c.config.Verbatim {
+		return op.encoded
+	}
+	return codec.WithTextKey(op.encoded, op.textKeyAt)
 }
 
 // InsertOp stores a new document.
@@ -46,8 +55,11 @@ func newOperation(action string) *request {
 
 func (r *request) operation(opts []Option) Op {
 	r.with(opts)
-	encoded := append(codec.AppendObjectHeader(nil, len(r.names)), r.body...)
-	return Op{encoded, contains(r.names, "filters"), r.err}
+	header := codec.AppendObjectHeader(nil, len(r.names))
+	if r.textKeyAt > 0 {
+		r.textKeyAt += len(header)
+	}
+	return Op{append(header, r.body...), contains(r.names, "filters"), r.textKeyAt, r.err}
 }
 
 func (op Op) check(index int64) error {
@@ -67,7 +79,7 @@ func (r *request) setOperations(ops []Op) *request {
 		if r.err == nil {
 			r.err = op.check(int64(i))
 		}
-		encoded[i], r.hasGuard = op.encoded, r.hasGuard || op.hasGuard
+		encoded[i], r.hasGuard = op.encodedFor(r.client), r.hasGuard || op.hasGuard
 	}
 	return r.set("operations", encoded)
 }

@@ -78,7 +78,11 @@ var operationErrors = []string{
 func (c *Collection[T]) BulkWrite(ctx context.Context, models []WriteModel, opts ...Option) (total BulkWriteResult, err error) {
 	defer c.tx.hold(&err)()
 	total = BulkWriteResult{InsertedIDs: map[int64]any{}, UpsertedIDs: map[int64]any{}}
-	isOrdered := find(opts, "ordered") != false
+	if name := repeated(opts); name != "" {
+		return total, newError(ErrValidation, "%q is given twice", name)
+	}
+	// In a transaction the first failure ends the list in any case.
+	isOrdered := find(opts, "ordered") != false || c.tx != nil
 	_, opts = partition(opts, "ordered")
 	if err := c.checkModels(models, opts); err != nil {
 		return total, err

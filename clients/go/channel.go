@@ -117,7 +117,7 @@ func (w *ChannelWriter[T]) Add(op Op) error {
 	if err := op.check(int64(w.record.count())); err != nil {
 		return err
 	}
-	return w.add(&w.record.writes, op.encoded)
+	return w.add(&w.record.writes, op.encodedFor(w.window.template.client))
 }
 
 // Reject adds a dead letter for a record that cannot be turned into a write.

@@ -14,9 +14,9 @@
 //
 // A document is a struct or a map with string keys, such as [M]. The tag `nexadb:"name"` names a
 // field, `nexadb:"name,omitempty"` omits its zero or empty value, and `nexadb:"-"` skips it. The
-// fields of an embedded struct are promoted. The key is the field "_id"; if it is omitted,
-// the node generates one. The fields "_rev", "_created_at" and "_updated_at" of a struct are read
-// and never written.
+// fields of an embedded struct are promoted. A field without this tag follows its bson tag. The key
+// is the field "_id", and is generated if it is omitted. The field "_rev" of a struct is never
+// written, and "_created_at" and "_updated_at" are written unless they are zero.
 //
 // A time.Time is stored as a timestamp and read in UTC. Other types can implement the interfaces of
 // package msgpack, encoding.TextMarshaler or encoding.BinaryMarshaler, in that order of preference.
@@ -34,7 +34,6 @@ import (
 	"context"
 	"crypto/rand"
 	"sort"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -54,7 +53,6 @@ type Client struct {
 	opIDs        opIDs
 	inFlight     atomic.Int64
 	transactions atomic.Uint64
-	warned       sync.Map // the ignored options that were logged
 }
 
 // Connect returns a client for a connection string, once a node has responded. See ParseConfig.
@@ -135,17 +133,21 @@ func (c *Client) Do(ctx context.Context, command Command, fields M, result any, 
 	} else if r.spec.isInternal {
 		r.reject("%s would change the state of a shared connection", r.spec.name)
 	}
+	all := make([]Option, 0, len(names)+len(opts))
 	for _, name := range names {
 		if name == "timeout_ms" || name == "op_id" || name == "after" || name == "txn" {
 			r.reject("%q is set by the client", name)
 		}
-		r.set(name, fields[name])
+		all = append(all, Option{name, fields[name]})
 	}
-	r.returnsDocument = fields["return"] != nil
+	all = append(all, opts...)
+	r.returnsDocument = find(all, "return") != nil && find(all, "return") != "count"
 	r.hasGuard = command == CommandBatchWrite && fields["operations"] != nil
-	payload, err := r.with(opts).do(ctx)
+	payload, err := r.with(all).do(ctx)
 	if err != nil {
 		return err
+	} else if command == CommandCreate && fields["return"] != "id" {
+		payload = codec.WithoutKeyCopy(payload)
 	}
 	if result != nil {
 		err = codec.Decode(payload, result)

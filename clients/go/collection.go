@@ -26,6 +26,8 @@ func NewCollection[T any](client *Client, name string, opts ...Option) *Collecti
 	var others []Option
 	if c.defaults, others = partition(opts, allowed...); len(others) > 0 {
 		c.err = newError(ErrValidation, "%q cannot be a default of a collection", others[0].name)
+	} else if name := repeated(opts); name != "" {
+		c.err = newError(ErrValidation, "%q is given twice", name)
 	}
 	if codec.HasField[T]("_rev") {
 		c.defaults = append(c.defaults, WithRevision())
@@ -75,7 +77,12 @@ func (c *Collection[T]) Create(ctx context.Context, document T, opts ...Option) 
 		// The node honors it, although the request table does not list it.
 		r.add("rev", true)
 	}
-	return resultDocument[T](ctx, r.with(opts))
+	payload, err := r.with(opts).do(ctx)
+	if err != nil {
+		var zero T
+		return zero, err
+	}
+	return decodeDocument[T](codec.WithoutKeyCopy(payload))
 }
 
 // Get returns the document with a key, or ErrNotFound. Like all calls by key, it takes an object

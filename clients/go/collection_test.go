@@ -25,7 +25,7 @@ func TestReadmeTour(t *testing.T) {
 	ok(t, err)
 }
 
-func TestServerFieldsAreReadAndNeverWritten(t *testing.T) {
+func TestTheRevisionIsReadAndNeverWritten(t *testing.T) {
 	type note struct {
 		ID      string    `nexadb:"_id,omitempty"`
 		Rev     uint64    `nexadb:"_rev"`
@@ -45,6 +45,36 @@ func TestServerFieldsAreReadAndNeverWritten(t *testing.T) {
 	third := try(c.FindOneAndReplace(ctx, M{"_id": first.ID}, first, WithReturnAfter()))(t)
 	equal(t, third.Rev > first.Rev && third.Created == first.Created, true)
 	ok(t, c.Delete(ctx, third.ID, WithIfMatch(third.Rev)))
+}
+
+func TestTheTimesOfAStructAreStoredUnlessTheyAreZero(t *testing.T) {
+	type note struct {
+		Created time.Time  `nexadb:"_created_at"`
+		Updated *time.Time `nexadb:"_updated_at"`
+		N       int        `nexadb:"n"`
+	}
+	c := fresh[note](t)
+	for _, unset := range []note{{}, {Created: time.Time{}.Local(), Updated: &time.Time{}}} {
+		created := try(c.Create(ctx, unset))(t)
+		equal(t, time.Since(created.Created).Abs() < time.Hour && created.Updated.Equal(created.Created), true)
+	}
+	then := time.Date(2019, 3, 1, 8, 0, 0, 1000, time.UTC)
+	key := try(c.Insert(ctx, note{then, &then, 1}))(t)
+	read := try(c.Get(ctx, key))(t)
+	equal(t, read, note{then, &then, 1})
+	equal(t, try(NewCollection[M](c.client, c.name).Get(ctx, key))(t)["_created_at"], "2019-03-01T08:00:00.000001Z")
+	read.N++
+	ok(t, c.Put(ctx, key, read))
+	read = try(c.Get(ctx, key))(t)
+	equal(t, read.Created.Equal(then) && time.Since(*read.Updated).Abs() < time.Hour, true)
+	fails(t, errOf(c.Insert(ctx, note{Created: then.Add(time.Nanosecond)})), ErrValidation, "_created_at")
+
+	type touched struct {
+		Updated time.Time `nexadb:"_updated_at"`
+	}
+	partial := NewCollection[touched](c.client, c.name)
+	ok(t, partial.Put(ctx, key, touched{*read.Updated}))
+	equal(t, try(partial.Get(ctx, key))(t).Updated.After(*read.Updated), true)
 }
 
 func TestMistakesAreRefusedBeforeSending(t *testing.T) {

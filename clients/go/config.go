@@ -77,6 +77,7 @@ type Config struct {
 	RetryReads  bool // retryReads, true
 	RetryWrites bool // retryWrites, true
 	Compress    bool // compress=lz4
+	Verbatim    bool // verbatim: documents have no "_created_at" and "_updated_at"
 
 	// Each of these fields turns TLS on.
 	TLS         bool   // tls, or the scheme nexadbs
@@ -92,8 +93,8 @@ type Config struct {
 	// TraceParent, if set, returns the W3C traceparent of the span in a context, or "". The node's
 	// spans then continue that trace.
 	TraceParent func(ctx context.Context) string
-	// Logf receives warnings about dangerous settings, rejected TLS files and options that have no
-	// effect, and about heartbeats that fail to advance a consumer. The default is log.Printf.
+	// Logf receives warnings about dangerous settings, rejected TLS files and heartbeats that fail
+	// to advance a consumer. The default is log.Printf.
 	Logf func(format string, args ...any)
 
 	tlsFiles   *tlsFiles

@@ -439,6 +439,9 @@ func (r runner) perform(written M) (any, error) {
 			return c.VectorSearchLike(ctx, text(like), opts...)
 		}
 		return c.VectorSearch(ctx, step["vector"].(Vector), opts...)
+	case "createVectorIndex":
+		index := VectorIndex{Metric: Metric(text(step["metric"])), Dimensions: int64(integer(step["dimensions"]))}
+		return c.CreateIndex(ctx, Sort{"vector"}, WithVectorIndex(index))
 	case "listCollections":
 		return r.client.ListCollections(ctx)
 	case "dropCollection":

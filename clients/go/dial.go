@@ -99,6 +99,9 @@ func greet(socket net.Conn, config *Config) (*nodeInfo, error) {
 	if config.Compress {
 		features = append(features, "lz4")
 	}
+	if config.Verbatim {
+		features = append(features, "verbatim")
+	}
 	fields := M{"client": config.AppName, "version": Version, "dialect": "plain", "features": features}
 	if config.Database != "" {
 		fields["database"] = config.Database
@@ -143,6 +146,8 @@ func greet(socket net.Conn, config *Config) (*nodeInfo, error) {
 		return nil, err
 	} else if !info.has("request_id") || !info.has("compact") {
 		return nil, newError(ErrProtocol, "the node is too old: it lacks request ids or the compact form")
+	} else if config.Verbatim && !info.has("verbatim") {
+		return nil, newError(ErrProtocol, "the node is too old for the option verbatim")
 	}
 	info.hasLZ4 = config.Compress && info.has("lz4")
 	return info, nil

@@ -1,20 +1,7 @@
 package nexadb
 
-// warnIgnored logs each option that the node accepts without effect, once for each client. It is
-// not an error, because earlier releases accepted these calls.
-func (r *request) warnIgnored(opts []Option) {
-	for _, o := range opts {
-		reason := r.whyIgnored(o, opts)
-		if reason == "" {
-			continue
-		}
-		if _, isKnown := r.client.warned.LoadOrStore(r.spec.name+" "+o.name, nil); !isKnown {
-			r.client.config.Logf("nexadb: the option %q of %s has no effect: %s", o.name, r.spec.name, reason)
-		}
-	}
-}
-
-// whyIgnored returns "" for an option that has an effect.
+// whyIgnored returns the reason why an option of a call would have no effect on the request, or "".
+// Such an option is an error, and such a default is not sent.
 func (r *request) whyIgnored(o Option, opts []Option) string {
 	switch o.name {
 	case "projection", "rev", "include_vector":
@@ -22,12 +9,22 @@ func (r *request) whyIgnored(o Option, opts []Option) string {
 			return "only the FindOneAnd methods return a document"
 		}
 	case "batch_size":
-		if !contains(r.names, "stream") {
+		if r.spec.has("stream") && !contains(r.names, "stream") {
 			return "the result is not a cursor"
 		}
 	case "ordered":
-		if o.value == false && find(opts, "atomic") != false {
-			return "the batch is atomic"
+		if r.command == CommandBatchWrite && o.value == false && find(opts, "atomic") != false {
+			return "the batch is atomic unless it has WithAtomic(false)"
+		}
+	}
+	return ""
+}
+
+// repeated returns the name of an option that occurs twice, or "".
+func repeated(opts []Option) string {
+	for i, o := range opts {
+		if earlier, _ := partition(opts[:i], o.name); earlier != nil {
+			return o.name
 		}
 	}
 	return ""

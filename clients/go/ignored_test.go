@@ -201,25 +201,28 @@ func TestEveryOptionOfEveryCallChangesItsRequests(t *testing.T) {
 	}
 }
 
-func TestAnOptionThatTheNodeIgnoresIsLoggedOnce(t *testing.T) {
-	var log bytes.Buffer
-	c := fresh[item](t, func(config *Config) {
-		config.Logf = func(format string, args ...any) { fmt.Fprintf(&log, format+"\n", args...) }
-	})
+func TestAnOptionWithoutEffectIsRefused(t *testing.T) {
+	c := fresh[item](t)
 	projection, update := WithProjection(M{"n": 1}), M{"n": 1}
 	try(c.InsertMany(ctx, []item{{}}, WithOrdered(false), WithAtomic(false)))(t)
 	try(c.FindOneAndUpdate(ctx, M{}, update, projection))(t)
 	try(c.Find(ctx, nil, WithBatchSize(1)).Collect())(t)
-	equal(t, log.String(), "")
-	for i := 0; i < 2; i++ {
-		try(c.InsertMany(ctx, []item{{}}, WithOrdered(false)))(t)
-		try(c.UpdateOne(ctx, M{}, update, projection))(t)
-		try(c.FindAll(ctx, nil, WithBatchSize(1)))(t)
+	try(NewCollection[item](c.client, c.name, WithRevision(), WithIncludeVector(false)).UpdateOne(ctx, M{}, update))(t)
+	counted := M{"collection": c.name, "filters": M{}, "return": "count", "projection": M{"n": 1}}
+	for mention, err := range map[string]error{
+		`"ordered" of BATCH_WRITE`:         errOf(c.InsertMany(ctx, []item{{}}, WithOrdered(false))),
+		`"projection" of UPDATE_BY_FILTER`: errOf(c.UpdateOne(ctx, M{}, M{"n": 2}, projection)),
+		`"rev" of DELETE_BY_FILTER`:        errOf(c.DeleteMany(ctx, M{}, WithRevision())),
+		`"batch_size" of QUERY`:            errOf(c.FindAll(ctx, nil, WithBatchSize(1))),
+		`"projection" of DELETE_BY_FILTER`: c.client.Do(ctx, CommandDeleteByFilter, counted, nil),
+		"operation 1":                      errOf(c.BulkWrite(ctx, []WriteModel{InsertOneModel(M{}), DeleteOneModel(M{}, projection)})),
+		`"ordered" is given twice`:         errOf(c.BulkWrite(ctx, nil, WithOrdered(true), WithOrdered(false))),
+		`"database" is given twice`:        NewCollection[M](c.client, "c", WithDatabase("a"), WithDatabase("b")).Delete(ctx, "k"),
+	} {
+		fails(t, err, ErrValidation, mention)
 	}
-	equal(t, log.String(), `nexadb: the option "ordered" of BATCH_WRITE has no effect: the batch is atomic
-nexadb: the option "projection" of UPDATE_BY_FILTER has no effect: only the FindOneAnd methods return a document
-nexadb: the option "batch_size" of QUERY has no effect: the result is not a cursor
-`)
+	all := try(c.FindAll(ctx, nil))(t)
+	equal(t, []int{len(all), all[0].N}, []int{1, 1})
 }
 
 func TestObjectIDsAscendAcrossGoroutines(t *testing.T) {

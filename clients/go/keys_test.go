@@ -95,7 +95,7 @@ func TestAMapKeepsTheOrderOfItsKey(t *testing.T) {
 	text := try(c.Insert(ctx, M{"_id": objectKey, "u": 1, "user_id": M{"_id": M{}}}))(t)
 	equal(t, text[:13], `Object({"z": `)
 	read := try(c.FindOne(ctx, nil))(t)
-	equal(t, []any{read["_id"], read["id"], read["user_id"]}, []any{objectKey, objectKey, M{"_id": M{}}})
+	equal(t, []any{read["_id"], read["id"], read["user_id"]}, []any{objectKey, nil, M{"_id": M{}}})
 	equal(t, try(c.Find(ctx, nil).Collect())(t), []M{read})
 	ok(t, c.Put(ctx, M{"_id": read["_id"]}, read))
 	equal(t, try(c.Count(ctx, nil))(t), 1)
@@ -177,7 +177,7 @@ func TestAnUnsetKeyIsGeneratedInItsDeclaredType(t *testing.T) {
 	equal(t, len(try(c.FindAll(ctx, M{}))(t)), 3)
 
 	type named struct {
-		ID *UUID `nexadb:"id"`
+		ID *UUID `nexadb:"_id"`
 	}
 	uuids := NewCollection[named](c.client, c.name+"_uuids")
 	created := try(uuids.Create(ctx, named{}))(t)
@@ -190,4 +190,66 @@ func TestAnUnsetKeyIsGeneratedInItsDeclaredType(t *testing.T) {
 	try(numbers.Insert(ctx, keyed[int]{7}))(t)
 	fails(t, errOf(numbers.Create(ctx, keyed[int]{})), ErrValidation, "cannot be generated")
 	equal(t, try(numbers.FindAll(ctx, M{}))(t), []keyed[int]{{7}})
+}
+
+func TestAnUpsertGeneratesAKeyOfTheDeclaredType(t *testing.T) {
+	type order struct {
+		Key *ObjectID `nexadb:"_id"`
+		N   int       `nexadb:"n"`
+	}
+	c, upsert := fresh[order](t), WithUpsert(true)
+	for round := 0; round < 2; round++ {
+		try(c.UpdateOne(ctx, M{"n": 1}, M{"$set": M{"a": 1}}, upsert))(t)
+		try(c.UpdateMany(ctx, M{"n": 2, "_id": M{"$ne": ObjectID{}}}, M{"a": 1}, upsert))(t)
+		try(c.ReplaceOne(ctx, M{"n": 3}, order{N: 3}, upsert))(t)
+		try(c.FindOneAndUpdate(ctx, M{"n": 4}, M{"$pipeline": []M{{"$set": M{"a": 1}}}}, upsert, WithReturnAfter()))(t)
+		try(c.BulkWrite(ctx, []WriteModel{ReplaceOneModel(M{"n": 5}, order{N: 5}, upsert)}))(t)
+		equal(t, len(try(c.FindAll(ctx, nil))(t)), 5)
+	}
+	for _, named := range []M{{"_id": ObjectID{1}}, {"_id": M{"$in": []ObjectID{{1}}}}} {
+		equal(t, try(c.UpdateOne(ctx, named, M{"n": 6}, upsert))(t).UpsertedIDValue, any(ObjectID{1}))
+		ok(t, c.Delete(ctx, ObjectID{1}))
+	}
+
+	numbers := NewCollection[keyed[int]](c.client, c.name+"_numbers")
+	fails(t, errOf(numbers.UpdateOne(ctx, M{"a": M{"_id": 1}}, M{"n": 1}, upsert)), ErrValidation, "cannot be generated")
+	try(numbers.UpdateOne(ctx, M{"$and": []M{{"_id": M{"$eq": 1}}}}, M{"n": 1}, upsert))(t)
+	try(numbers.UpdateOne(ctx, M{"n": 2}, M{"$setOnInsert": M{"_id": 2}}, upsert))(t)
+	try(numbers.ReplaceOne(ctx, M{"n": 3}, keyed[int]{3}, upsert))(t)
+	equal(t, try(numbers.FindAll(ctx, nil))(t), []keyed[int]{{1}, {2}, {3}})
+}
+
+func TestAFieldNamedIDIsNoKey(t *testing.T) {
+	type external struct {
+		ID *UUID `nexadb:"id"`
+	}
+	c := fresh[external](t)
+	equal(t, try(c.Create(ctx, external{}))(t), external{})
+	try(c.InsertMany(ctx, []external{{&UUID{1}}, {&UUID{1}}}))(t)
+	equal(t, try(c.Count(ctx, M{"id": M{"$exists": true}, "_id": M{"$type": "string"}}))(t), 3)
+
+	created := try(NewCollection[D](c.client, c.name).Create(ctx, D{{Key: "_id", Value: "k"}}))(t)
+	equal(t, created, try(NewCollection[D](c.client, c.name).Get(ctx, "k"))(t))
+	var response D
+	ok(t, c.client.Do(ctx, CommandCreate, M{"collection": c.name, "data": M{}}, &response))
+	equal(t, []any{response[0].Key, response.Get("id")}, []any{"_id", nil})
+}
+
+func TestAVerbatimClientReadsWhatItWroteAndGetsKeysOfTheDeclaredType(t *testing.T) {
+	c := fresh[item](t, func(config *Config) { config.Verbatim = true })
+	raw := NewCollection[D](c.client, c.name+"_raw")
+	created := try(raw.Create(ctx, D{{Key: "n", Value: 1}}))(t)
+	equal(t, created, D{{Key: "_id", Value: created[0].Value.(ObjectID)}, {Key: "n", Value: int64(1)}})
+
+	equal(t, try(c.Create(ctx, item{N: 7}))(t).N, 7)
+	equal(t, try(c.Insert(ctx, item{ID: "set"}))(t), "set")
+	twice := InsertOp(item{})
+	try(c.Batch(ctx, []Op{twice, twice}))(t)
+	try(c.InsertMany(ctx, []item{{}}))(t)
+	try(c.UpdateOne(ctx, M{"n": 8}, M{"a": 1}, WithUpsert(true)))(t)
+	channel := try(c.OpenChannel(ctx, "source", ChannelConfig{}))(t)
+	ok(t, channel.Insert(item{}))
+	ok(t, channel.Advance(ctx, "1"))
+	ok(t, channel.Close(ctx))
+	equal(t, len(try(c.FindAll(ctx, nil))(t)), 7)
 }

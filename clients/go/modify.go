@@ -22,7 +22,9 @@ type WriteResult struct {
 }
 
 func (c *Collection[T]) updateBy(filter M, field string, value any) *request {
-	return c.request(CommandUpdateByFilter).set("filters", filter).set(field, value)
+	r := c.request(CommandUpdateByFilter).set("filters", filter).set(field, value)
+	r.keyType = codec.KeyTypeOf[T]()
+	return r
 }
 
 func (c *Collection[T]) deleteBy(filter M) *request {

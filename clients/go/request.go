@@ -55,6 +55,9 @@ type request struct {
 	// hasCollation keeps the request from a node that would ignore the field.
 	hasCollation bool
 	isInsert     bool // an unset key of "data" is generated
+	// textKeyAt is the offset of "data" in body if a verbatim client has to add a key; otherwise 0.
+	textKeyAt int
+	keyType   codec.KeyType // of the document that an upsert by filter inserts
 	// returnsDocument is set for a write by filter that responds with the document.
 	returnsDocument bool
 
@@ -93,7 +96,17 @@ func (r *request) set(name string, value any) *request {
 // setNew adds the document of an insert.
 func (r *request) setNew(document any) *request {
 	r.isInsert = true
-	return r.set("data", document)
+	offset := len(r.body) + len("\xa4data")
+	if r.set("data", document); r.err != nil || r.client != nil && !r.client.config.Verbatim || !codec.LacksTextKey(document) {
+		return r
+	}
+	// A verbatim node would generate an ObjectID. An Op does not know its client yet.
+	if r.client == nil {
+		r.textKeyAt = offset
+	} else {
+		r.body = codec.WithTextKey(r.body, offset)
+	}
+	return r
 }
 
 // add encodes a field. It refuses the values that the node would take for a default or for "all".
@@ -227,8 +240,13 @@ func (r *request) with(opts []Option) *request {
 			r.preference = preference
 		}
 	}
-	if r.client != nil && r.err == nil {
-		r.warnIgnored(opts)
+	for _, o := range opts {
+		if reason := r.whyIgnored(o, opts); reason != "" {
+			r.reject("the option %q of %s would have no effect: %s", o.name, r.spec.name, reason)
+		}
+	}
+	if r.command == CommandUpdateByFilter && r.err == nil && find(opts, "upsert") == true {
+		r.addDefaultKey()
 	}
 	r.fallBackOn(r.defaults)
 	if r.client != nil {
@@ -255,7 +273,7 @@ func (r *request) fallBackOn(defaults []Option) {
 			if r.preference == "" && !r.spec.isWrite {
 				r.preference = o.value.(ReadPreference)
 			}
-		case r.spec.has(o.name) && !contains(r.names, o.name):
+		case r.spec.has(o.name) && !contains(r.names, o.name) && r.whyIgnored(o, nil) == "":
 			r.add(o.name, o.value)
 		}
 	}

@@ -89,6 +89,9 @@ func driveRoundTrips(client *Client) {
 			return outcome(documents("stored").Count(ctx, M{"name": name, field: M{operator: read.Get(field)}}))
 		}
 		document := D{{Key: "_id", Value: key}, {Key: "name", Value: name}, {Key: "value", Value: value}}
+		if field == "id" {
+			document[2].Key = field
+		}
 		must(NewCollection[M](client, "results").Insert(ctx, M{
 			"_id":        name,
 			"write":      outcome("", errOf(documents("written").Insert(ctx, document))),

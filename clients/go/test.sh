@@ -5,6 +5,7 @@ set -euo pipefail
 . "$(dirname "$0")/env.sh"
 use_module "$client"
 export NEXADB_BIN="${NEXADB_BIN:-$root/.build/release/nexadb}" NEXA_GO_TOUR="$build/tour"
+export NEXA_GO_ECOSYSTEM="$build/ecosystem"
 passed=0
 failed=0
 
@@ -44,6 +45,15 @@ passes_staticcheck() (
     GOFLAGS="-mod=mod -modcacherw -buildvcs=false" XDG_CACHE_HOME="$build" "$(command -v staticcheck || echo go-staticcheck)" ./...
 )
 
+# The module must not require MongoDB's driver, so these tests use Debian's packages through GOPATH:
+# golang-mongodb-mongo-driver-dev and golang-github-google-uuid-dev.
+build_ecosystem_tests() {
+    mkdir -p "$build/gopath/src/nexadb.example"
+    ln -sfn "$client" "$build/gopath/src/nexadb.example/nexadb"
+    GO111MODULE=off GOFLAGS="" GOPATH="$build/gopath:/usr/share/gocode" \
+        go test -c -ldflags=-w -o "$NEXA_GO_ECOSYSTEM" testdata/ecosystem/ecosystem_test.go
+}
+
 awk '/^```/ && inside { exit } inside; /^```go$/ { inside = 1 }' README.md >"$build/tour.go"
 race=()
 if [ "${NEXA_SOAK:-}" = 1 ]; then
@@ -54,6 +64,7 @@ step gofmt is_formatted
 step documentation is_documented
 step "go vet" go vet ./...
 step "the test binary" go test -c -vet=off -ldflags=-w "${race[@]}" -o "$build/tests" .
+step "the tests with MongoDB's driver" build_ecosystem_tests
 step "the tour of the README" go build -ldflags=-w -o "$build/tour" "$build/tour.go"
 
 if [ "${1:-}" != build ] && [ "$failed" -eq 0 ]; then

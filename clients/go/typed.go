@@ -6,8 +6,8 @@ import "nexadb.example/nexadb/internal/codec"
 // arithmetic: pass its String to a decimal library. The zero value is 0.
 type Decimal = codec.Decimal
 
-// A UUID is stored in 16 bytes. The UUID types of other packages convert to it, as in UUID(id);
-// unconverted, they are stored as text.
+// A UUID is stored in 16 bytes, and so is that of github.com/google/uuid. The UUID types of other
+// packages convert to it, as in UUID(id); unconverted, they are stored as text.
 type UUID = codec.UUID
 
 // An ObjectID is MongoDB's identifier of 12 bytes. UnmarshalText reads its 24 hexadecimal digits.

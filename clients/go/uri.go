@@ -136,6 +136,7 @@ func (c *Config) options() map[string]any {
 		"poolSize": &c.PoolSize, "maxQueue": &c.MaxQueue, "retryReads": &c.RetryReads,
 		"retryWrites": &c.RetryWrites, "tls": &c.TLS, "tlsCAFile": &c.TLSCAFile,
 		"tlsCertFile": &c.TLSCertFile, "tlsKeyFile": &c.TLSKeyFile, "tlsInsecure": &c.TLSInsecure,
+		"verbatim": &c.Verbatim,
 	}
 }
 

@@ -31,8 +31,10 @@ func (s *scanner) decode(v reflect.Value) error {
 	t := v.Type()
 	// Predeclared types have no methods, which spares most fields the lookup.
 	var info *typeInfo
-	if t.Kind() == reflect.Struct || t.PkgPath() != "" {
-		if info = infoOf(t); info.decode != byKind {
+	if t.Kind() == reflect.Struct || t.PkgPath() != "" || t.Kind() == reflect.Slice && t.Elem().Kind() == reflect.Struct {
+		if info = infoOf(t); info.decode == byConversion {
+			return s.foreign(v, info.conversion)
+		} else if info.decode != byKind {
 			return s.custom(v, info.decode)
 		}
 	}
@@ -45,6 +47,7 @@ func (s *scanner) decode(v reflect.Value) error {
 		return nil
 	}
 	isList := t.Kind() == reflect.Slice || t.Kind() == reflect.Array
+	start := s.pos
 	k, n := s.next()
 	switch {
 	case k == boolKind && t.Kind() == reflect.Bool:
@@ -52,7 +55,7 @@ func (s *scanner) decode(v reflect.Value) error {
 	case k == stringKind && t.Kind() == reflect.String:
 		v.SetString(string(s.tail(n)))
 	case k >= uintKind && k <= float64Kind && (v.CanInt() || v.CanUint() || v.CanFloat()):
-		if !setNumber(v, k, n) {
+		if !setNumber(v, k, n) || s.isExact && k == float64Kind && isRounded(v, n) {
 			return fmt.Errorf("%v does not fit in %v", number(k, n), t)
 		}
 	case isList && (k == arrayKind || k == binaryKind && t.Elem().Kind() == reflect.Uint8):
@@ -60,7 +63,7 @@ func (s *scanner) decode(v reflect.Value) error {
 	case k == mapKind && t.Kind() == reflect.Map && t.Key().Kind() == reflect.String:
 		return s.object(v, int(n))
 	case k == mapKind && t.Kind() == reflect.Struct:
-		return s.structure(v, info, int(n))
+		return s.structure(v, info, int(n), s.data[start:])
 	default:
 		return mismatch(k, t)
 	}
@@ -117,6 +120,11 @@ func setNumber(v reflect.Value, k kind, n uint64) bool {
 	return v.Float() < 0x1p64 && uint64(v.Float()) == n
 }
 
+func isRounded(v reflect.Value, bits uint64) bool {
+	f := math.Float64frombits(bits)
+	return v.CanFloat() && v.Float() != f && !math.IsNaN(f)
+}
+
 func (s *scanner) list(v reflect.Value, k kind, n int) error {
 	if v.Kind() == reflect.Slice {
 		v.Set(reflect.MakeSlice(v.Type(), n, n))
@@ -148,30 +156,55 @@ func (s *scanner) object(v reflect.Value, n int) error {
 	}
 	v.Set(reflect.MakeMapWithSize(t, n))
 	for ; n > 0; n-- {
-		name, element := string(s.key()), reflect.New(t.Elem()).Elem()
-		if err := s.decode(element); err != nil {
-			return within(name, err)
+		if err := s.entry(v, string(s.key())); err != nil {
+			return err
 		}
-		v.SetMapIndex(reflect.ValueOf(name).Convert(t.Key()), element)
 	}
 	return nil
 }
 
-func (s *scanner) structure(v reflect.Value, info *typeInfo, n int) error {
+// entry decodes a value into a map.
+func (s *scanner) entry(v reflect.Value, name string) error {
+	element := reflect.New(v.Type().Elem()).Elem()
+	if err := s.decode(element); err != nil {
+		return within(name, err)
+	}
+	v.SetMapIndex(reflect.ValueOf(name).Convert(v.Type().Key()), element)
+	return nil
+}
+
+// structure decodes the n fields of the object at the start of the bytes given.
+func (s *scanner) structure(v reflect.Value, info *typeInfo, n int, object []byte) error {
 	if info.err != nil {
 		return info.err
 	}
+	wasExact := s.isExact
 	for ; n > 0; n-- {
-		if f := info.byName[string(s.key())]; f == nil {
-			s.skip()
-		} else if f.value != nil {
-			if err := s.keys(v.FieldByIndex(f.index), v.FieldByIndex(f.value)); err != nil {
-				return within(f.name, err)
+		var err error
+		name := s.key()
+		f := info.byName[string(name)]
+		switch s.isExact = f != nil && f.isExact; {
+		case f == nil && info.rest != nil:
+			rest := settableAt(v, info.rest)
+			if rest.IsNil() {
+				rest.Set(reflect.MakeMap(rest.Type()))
 			}
-		} else if err := s.decode(v.FieldByIndex(f.index)); err != nil {
-			return within(f.name, err)
+			if err := s.entry(rest, string(name)); err != nil {
+				return err
+			}
+		case f == nil:
+			s.skip()
+			err = info.checkUnknown(name, object)
+		case f.value != nil:
+			err = s.keys(settableAt(v, f.index), settableAt(v, f.value))
+		default:
+			err = s.decode(settableAt(v, f.index))
+		}
+		if err != nil {
+			return within(string(name), err)
 		}
 	}
+	s.isExact = wasExact
 	return nil
 }
 
@@ -192,6 +225,8 @@ func (s *scanner) dynamic() any {
 		if raw := s.data[start:s.pos]; s.tail(n)[0] != timestampType || msgpack.Unmarshal(raw, &t) != nil {
 			if value := typed(raw); value != nil {
 				return value
+			} else if regex, ok := parseRegex(s.tail(n)); ok {
+				return regex
 			}
 			return append(msgpack.RawMessage{}, raw...)
 		}
@@ -242,10 +277,10 @@ func (s *scanner) custom(v reflect.Value, how method) (err error) {
 		err = msgpack.Unmarshal(raw, t)
 		*t = t.UTC()
 	case how == asTime && k == stringKind:
-		// The node's own times are in UTC and have no zone.
 		t, text := pointer.(*time.Time), string(value.tail(n))
-		if *t, err = time.Parse("2006-01-02T15:04:05", text); err != nil {
-			*t, err = time.Parse(time.RFC3339, text)
+		if *t, err = time.Parse(time.RFC3339, text); err != nil {
+			// As on the node, a time without a zone is in UTC.
+			*t, err = time.Parse("2006-01-02T15:04:05", text)
 		}
 	default:
 		return mismatch(k, v.Type())

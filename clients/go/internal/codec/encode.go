@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
-	"regexp"
 	"sort"
 	"sync"
 	"time"
@@ -21,7 +20,7 @@ type Mode uint8
 const (
 	// Plain adds no rule.
 	Plain Mode = iota
-	// Document omits the fields of the outermost struct that the node maintains.
+	// Document omits the revision of the outermost struct, and its key and times if they are unset.
 	Document
 	// NewDocument is Document, and generates a key that the outermost struct leaves unset.
 	NewDocument
@@ -33,8 +32,6 @@ func (m Mode) isDocument() bool { return m == Document || m == NewDocument }
 
 // pointerChainMax ends a cycle that consists of pointers alone, and so adds no level.
 const pointerChainMax = 32
-
-var regexpType = reflect.TypeOf((*regexp.Regexp)(nil)).Elem()
 
 type encoder struct {
 	buf  bytes.Buffer
@@ -75,10 +72,8 @@ func (e *encoder) value(v reflect.Value, levels int) error {
 	}
 	info := infoOf(v.Type())
 	switch kind := v.Kind(); {
-	case kind == reflect.Struct && e.mode == Filter && v.Type() == regexpType:
-		// Go has the options in the pattern, as the node may.
-		pattern := addressable(v).Addr().Interface().(*regexp.Regexp).String()
-		return e.out.Encode(Regex{Pattern: pattern})
+	case info.encode == byConversion:
+		return e.foreign(v, info.conversion, levels)
 	case info.encode != byKind:
 		return e.custom(v, info.encode, levels)
 	case kind == reflect.Bool:
@@ -129,13 +124,20 @@ func (e *encoder) array(v reflect.Value, levels int) error {
 }
 
 func (e *encoder) object(v reflect.Value, levels int) error {
+	_ = e.out.EncodeMapLen(v.Len())
+	return e.entries(v, nil, levels)
+}
+
+// entries writes the entries of a map, none of which may have a name that is taken.
+func (e *encoder) entries(v reflect.Value, taken map[string]*field, levels int) error {
 	keys := v.MapKeys()
 	if len(keys) > 1 {
 		sort.Slice(keys, func(i, j int) bool { return keys[i].String() < keys[j].String() })
 	}
-	_ = e.out.EncodeMapLen(len(keys))
 	for _, key := range keys {
-		if err := e.entry(key.String(), v.MapIndex(key), levels); err != nil {
+		if taken[key.String()] != nil {
+			return within(key.String(), errors.New("both the struct and its inline map have it"))
+		} else if err := e.entry(key.String(), v.MapIndex(key), levels); err != nil {
 			return err
 		}
 	}
@@ -164,42 +166,60 @@ func (e *encoder) structure(v reflect.Value, info *typeInfo, levels int) error {
 		return info.err
 	}
 	isDocument := e.mode.isDocument() && levels == e.top
-	var key E
-	if isDocument && e.mode == NewDocument {
-		var err error
-		if key, err = newKey(v, info); err != nil {
-			return err
-		}
+	type entry struct {
+		name  string
+		value reflect.Value
 	}
-	kept := make([]*field, 0, 32)
+	kept := make([]entry, 0, 16)
 	for i := range info.fields {
 		f := &info.fields[i]
-		switch {
-		case isDocument && (f.name == "_rev" || f.name == "_created_at" || f.name == "_updated_at"):
-		case f.name == key.Key || !f.omitEmpty || !isEmpty(v.FieldByIndex(f.index)):
-			kept = append(kept, f)
+		switch value := fieldAt(v, f.index); {
+		case isDocument && f.name == "_id" && f.isUnset(value):
+			if e.mode == NewDocument {
+				key, err := info.keyType.Generate(false)
+				if err != nil {
+					return within(f.name, fmt.Errorf("%w: set it", err))
+				} else if key != nil {
+					kept = append(kept, entry{f.name, reflect.ValueOf(key)})
+				}
+			}
+		case !value.IsValid(), isDocument && f.name == "_rev":
+		case isDocument && (f.name == "_created_at" || f.name == "_updated_at") && isNoTime(value):
+		case !f.omits(value):
+			kept = append(kept, entry{f.name, value})
 		case e.mode == Filter:
 			return within(f.name, errors.New("omitempty would drop it from the filter"))
 		}
 	}
-	_ = e.out.EncodeMapLen(len(kept))
-	for _, f := range kept {
-		value := v.FieldByIndex(f.index)
-		if f.name == key.Key {
-			value = reflect.ValueOf(key.Value)
+	var rest reflect.Value
+	count := len(kept)
+	if info.rest != nil {
+		if rest = fieldAt(v, info.rest); rest.IsValid() {
+			count += rest.Len()
 		}
-		if err := e.entry(f.name, value, levels); err != nil {
+	}
+	_ = e.out.EncodeMapLen(count)
+	for _, each := range kept {
+		if err := e.entry(each.name, each.value, levels); err != nil {
 			return err
 		}
+	}
+	if rest.IsValid() {
+		return e.entries(rest, info.byName, levels)
 	}
 	return nil
 }
 
-func isEmpty(v reflect.Value) bool {
-	if v.Kind() == reflect.Slice || v.Kind() == reflect.Map {
-		return v.Len() == 0
+// isNoTime reports whether v is nil or zero, which leaves the time of a document to the node.
+func isNoTime(v reflect.Value) bool {
+	if v.Kind() == reflect.Interface {
+		v = v.Elem()
 	}
-	return v.IsZero()
+	if v = reflect.Indirect(v); !v.IsValid() || v.IsZero() {
+		return true
+	}
+	t, ok := v.Interface().(time.Time)
+	return ok && t.IsZero()
 }
 
 func (e *encoder) custom(v reflect.Value, how method, levels int) error {

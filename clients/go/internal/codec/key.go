@@ -144,28 +144,29 @@ const (
 	notSearched = -2
 )
 
-// isKeyAt reports whether the object at an offset is the key of the document, or its copy "id".
-// The document is searched at most once, and only if it has an object whose name ends in "id".
+// isKeyAt reports whether the object at an offset is the key of the document. The document is
+// searched at most once, and only if it has an object whose name ends in "_id".
 func (s *scanner) isKeyAt(offset int) bool {
-	if s.keyAt == notSearched && bytes.HasSuffix(s.data[:offset], []byte("id")) {
-		var key, alias []byte
-		s.keyAt = 0
-		fields := scanner{data: s.data}
-		for _, n := fields.next(); n > 0; n-- {
-			name := fields.key()
-			start := fields.pos
-			switch value := fields.skip(); string(name) {
-			case "_id":
-				key, s.keyAt = value, start
-			case "id":
-				alias, s.aliasAt = value, start
-			}
-		}
-		if !bytes.Equal(key, alias) {
-			s.aliasAt = 0
-		}
+	if s.keyAt == notSearched && bytes.HasSuffix(s.data[:offset], []byte("_id")) {
+		s.keyAt = len(s.data) - len(find(s.data, "_id"))
 	}
-	return s.keyAt == everywhere || offset > 0 && (offset == s.keyAt || offset == s.aliasAt)
+	return s.keyAt == everywhere || offset > 0 && offset == s.keyAt
+}
+
+// WithoutKeyCopy removes the "id" that the response to an insert may have in front of "_id". It is
+// never a field of the document, which begins with "_id". The result shares the bytes of response.
+func WithoutKeyCopy(response []byte) []byte {
+	s := scanner{data: response}
+	k, n := s.next()
+	if k != mapKind || n < 2 || string(s.key()) != "id" {
+		return response
+	}
+	s.skip()
+	fields := response[s.pos:]
+	if string(s.key()) != "_id" {
+		return response
+	}
+	return append(AppendObjectHeader(response[:0], int(n-1)), fields...)
 }
 
 // keys decodes a key into value and its KeyText into text, or an array of keys into two slices.

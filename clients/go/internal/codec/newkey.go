@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"reflect"
+	"strings"
 	"time"
 )
 
@@ -41,42 +42,99 @@ func newUUID() (id UUID) {
 	return id
 }
 
-// newKey returns the field to add to a new document, so that its struct can read it back. It is
-// empty if the key is set, or if the key that the node would choose fits the struct.
-func newKey(v reflect.Value, info *typeInfo) (E, error) {
-	key, id := info.byName["_id"], info.byName["id"]
-	if key == nil {
-		key = id
-	}
-	if key == nil || key.isSet(v) {
-		return E{}, nil
-	}
-	t := v.FieldByIndex(key.index).Type()
-	for t.Kind() == reflect.Pointer {
+// A KeyType is the type that a struct declares for "_id". The zero value accepts every key.
+type KeyType struct{ declared reflect.Type }
+
+// KeyTypeOf returns the KeyType of T, which may be a pointer.
+func KeyTypeOf[T any]() KeyType { return infoOf(pointee(reflect.TypeOf((*T)(nil)).Elem())).keyType }
+
+func pointee(t reflect.Type) reflect.Type {
+	for hops := 0; t.Kind() == reflect.Pointer && hops < pointerChainMax; hops++ {
 		t = t.Elem()
 	}
-	if t.Kind() == reflect.String {
-		return E{}, nil
-	}
-	var chosen any = sampleKey
-	if id != nil && id.isSet(v) {
-		chosen = v.FieldByIndex(id.index).Interface()
-	}
-	if raw, err := Append(nil, chosen, Plain, KeyDepthMax); err == nil && Decode(raw, reflect.New(t).Interface()) == nil {
-		return E{}, nil
-	}
-	switch t {
-	case reflect.TypeOf(ObjectID{}):
-		return E{key.name, NewObjectID()}, nil
-	case reflect.TypeOf(UUID{}):
-		return E{key.name, newUUID()}, nil
-	}
-	return E{}, within(key.name, fmt.Errorf("a key of type %v cannot be generated: set it", t))
+	return t
 }
 
-// isSet reports whether the field of a struct is stored and is not null.
-func (f *field) isSet(structure reflect.Value) bool {
-	v := structure.FieldByIndex(f.index)
-	canBeUnset := f.omitEmpty || v.Kind() == reflect.Pointer || v.Kind() == reflect.Interface
-	return !canBeUnset || !isEmpty(v)
+// Generate returns a new key that the type can read, or nil if it can read the one that the node
+// would choose: a string, or on a verbatim connection an ObjectID.
+func (k KeyType) Generate(isVerbatim bool) (any, error) {
+	switch t := k.declared; {
+	case t == nil || t.Kind() == reflect.Interface || t.Kind() == reflect.String && !isVerbatim:
+		return nil, nil
+	case t == reflect.TypeOf(ObjectID{}):
+		return NewObjectID(), nil
+	case t == reflect.TypeOf(UUID{}):
+		return newUUID(), nil
+	case infoOf(t).conversion != nil && infoOf(t).conversion.generate != nil:
+		return infoOf(t).conversion.generate(), nil
+	case !k.isText():
+		return nil, fmt.Errorf("a key of type %v cannot be generated", t)
+	case isVerbatim:
+		return NewObjectID().String(), nil
+	}
+	return nil, nil
+}
+
+func (k KeyType) isText() bool {
+	t := k.declared
+	return t.Kind() == reflect.String ||
+		t.Kind() != reflect.Interface && Decode(AppendString(nil, sampleKey), reflect.New(t).Interface()) == nil
+}
+
+// LacksTextKey reports whether document is a struct whose key is unset and must be a string.
+func LacksTextKey(document any) bool {
+	v := reflect.ValueOf(document)
+	for hops := 0; (v.Kind() == reflect.Pointer || v.Kind() == reflect.Interface) && hops < pointerChainMax; hops++ {
+		v = v.Elem()
+	}
+	if v.Kind() != reflect.Struct {
+		return false
+	}
+	info := infoOf(v.Type())
+	key := info.byName["_id"]
+	return info.encode == byKind && info.err == nil && key != nil && key.isUnset(fieldAt(v, key.index)) && info.keyType.isText()
+}
+
+// WithTextKey returns a copy of b in which the object at an offset has a new string as its key.
+func WithTextKey(b []byte, offset int) []byte {
+	s := scanner{data: b, pos: offset}
+	_, n := s.next()
+	keyed := AppendObjectHeader(append(make([]byte, 0, len(b)+32), b[:offset]...), int(n+1))
+	return append(AppendString(AppendString(keyed, "_id"), NewObjectID().String()), b[s.pos:]...)
+}
+
+// NamesKey reports whether an encoded filter, update or replacement determines the key of a
+// document that an upsert inserts. In doubt it is false.
+func NamesKey(raw []byte) bool {
+	s := scanner{data: raw}
+	k, n := s.next()
+	for ; n > 0 && (k == mapKind || k == arrayKind); n-- {
+		name := "$and"
+		if k == mapKind {
+			name = string(s.key())
+		}
+		switch value := s.skip(); name {
+		case "$and", "$set", "$setOnInsert", "$pipeline":
+			if NamesKey(value) {
+				return true
+			}
+		default:
+			if (name == "_id" || strings.HasPrefix(name, "_id.")) && isOneValue(value) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// isOneValue reports whether a condition is a value or an equality.
+func isOneValue(condition []byte) bool {
+	s := scanner{data: condition}
+	k, n := s.next()
+	return k != mapKind || n == 0 || !strings.HasPrefix(string(s.key()), "$") || find(condition, "$eq") != nil
+}
+
+// isUnset reports whether the value of a field is missing, omitted or null.
+func (f *field) isUnset(v reflect.Value) bool {
+	return !v.IsValid() || f.omits(v) || (v.Kind() == reflect.Pointer || v.Kind() == reflect.Interface) && v.IsNil()
 }

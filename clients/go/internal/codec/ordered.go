@@ -69,7 +69,7 @@ func (e *encoder) ordered(d D, levels int) error {
 	return nil
 }
 
-// ordered is dynamic, except that an object is a D and a regular expression a Regex.
+// ordered is dynamic, except that an object is a D.
 func (s *scanner) ordered() any {
 	start := s.pos
 	switch k, n := s.next(); k {
@@ -86,10 +86,6 @@ func (s *scanner) ordered() any {
 			array[i] = s.ordered()
 		}
 		return array
-	case extKind:
-		if regex, ok := parseRegex(s.tail(n)); ok {
-			return regex
-		}
 	}
 	s.pos = start
 	return s.dynamic()

@@ -51,8 +51,10 @@ var formats = [32]struct {
 type scanner struct {
 	data []byte
 	pos  int
-	// keyAt and aliasAt are the offsets of the objects that are keys; see isKeyAt.
-	keyAt, aliasAt int
+	// keyAt is the offset of the object that is a key; see isKeyAt.
+	keyAt int
+	// isExact is that of the field of a struct that is being decoded.
+	isExact bool
 }
 
 // next consumes a scalar, or the header of an array or object. The number is the value or its bits,
@@ -122,6 +124,18 @@ func (s *scanner) skip() []byte {
 		}
 	}
 	return s.data[start:s.pos]
+}
+
+// find returns the bytes from the value of a field of an object on, or nil if it has no such field.
+func find(object []byte, name string) []byte {
+	s := scanner{data: object}
+	for _, n := s.next(); n > 0; n-- {
+		if string(s.key()) == name {
+			return object[s.pos:]
+		}
+		s.skip()
+	}
+	return nil
 }
 
 // responseDepthMax exceeds the 128 levels of a pipeline's row by the envelope of any response.
@@ -205,10 +219,12 @@ func AppendUint(b []byte, n uint64) []byte {
 	return append(b, byte(n>>24), byte(n>>16), byte(n>>8), byte(n))
 }
 
-// AppendObjectHeader appends the header of an object with n fields, at most 65,535.
+// AppendObjectHeader appends the header of an object with n fields.
 func AppendObjectHeader(b []byte, n int) []byte {
 	if n < 16 {
 		return append(b, 0x80|byte(n))
+	} else if n > math.MaxUint16 {
+		return append(b, 0xdf, byte(n>>24), byte(n>>16), byte(n>>8), byte(n))
 	}
 	return append(b, 0xde, byte(n>>8), byte(n))
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
-	"strings"
 	"sync"
 	"time"
 
@@ -45,21 +44,18 @@ const (
 	byMsgpack
 	byText
 	byBinary
+	byConversion
 )
-
-type field struct {
-	name      string
-	index     []int
-	omitEmpty bool
-	// value is set by the tag option "key=Name": that field gets a key, and this one its KeyText.
-	value []int
-}
 
 // typeInfo is what reflection finds out about a type once.
 type typeInfo struct {
 	encode, decode method
+	conversion     *conversion // for byConversion
 	fields         []field
 	byName         map[string]*field
+	keyType        KeyType
+	aliases        []alias
+	rest           []int // the index of the inline map; nil if there is none
 	err            error // the struct has no valid mapping
 }
 
@@ -69,27 +65,26 @@ func infoOf(t reflect.Type) *typeInfo {
 	if known, ok := typeInfos.Load(t); ok {
 		return known.(*typeInfo)
 	}
-	info := new(typeInfo)
-	info.encode, info.decode = methodsOf(reflect.New(t).Interface())
+	info := &typeInfo{conversion: conversionOf(t)}
+	info.encode, info.decode = methodsOf(t)
+	if info.encode == byKind && info.decode == byKind {
+		if err := checkBSONMethods(t); err != nil {
+			info.encode, info.decode, info.conversion = byConversion, byConversion, &conversion{refusal: err}
+		}
+	}
 	if t.Kind() == reflect.Struct {
-		info.err = info.addFields(t, nil)
-		info.byName = make(map[string]*field, len(info.fields))
-		for i, f := range info.fields {
-			if info.byName[f.name] != nil {
-				info.err = fmt.Errorf("%v has two fields named %q", t, f.name)
-			}
-			info.byName[f.name] = &info.fields[i]
-		}
-		if info.err == nil && len(info.fields) == 0 && t.NumField() > 0 {
-			info.err = fmt.Errorf("%v has no exported fields", t)
-		}
+		info.err = info.mapFields(t)
 	}
 	typeInfos.Store(t, info)
 	return info
 }
 
-// methodsOf prefers text to binary, so that a UUID can be a key and can be found by a filter.
-func methodsOf(pointer any) (encode, decode method) {
+// methodsOf prefers text to binary, so that a value can be written in a filter by hand.
+func methodsOf(t reflect.Type) (encode, decode method) {
+	if conversionOf(t) != nil {
+		return byConversion, byConversion
+	}
+	pointer := reflect.New(t).Interface()
 	switch pointer.(type) {
 	case *Raw:
 		return asRaw, asRaw
@@ -113,37 +108,6 @@ func methodsOf(pointer any) (encode, decode method) {
 		decode = byBinary
 	}
 	return encode, decode
-}
-
-func (info *typeInfo) addFields(t reflect.Type, parent []int) error {
-	for i := 0; i < t.NumField(); i++ {
-		f := t.Field(i)
-		name, option, _ := strings.Cut(f.Tag.Get("nexadb"), ",")
-		index := append(parent[:len(parent):len(parent)], i)
-		var value []int
-		if sibling, ok := t.FieldByName(strings.TrimPrefix(option, "key=")); ok && strings.HasPrefix(option, "key=") {
-			option, value = "", append(parent[:len(parent):len(parent)], sibling.Index...)
-		}
-		switch {
-		case option != "" && option != "omitempty":
-			return fmt.Errorf("%v.%s has the unknown tag option %q", t, f.Name, option)
-		case name == "-":
-		case f.Anonymous && name == "" && f.Type.Kind() == reflect.Struct:
-			if err := info.addFields(f.Type, index); err != nil {
-				return err
-			}
-		case f.Anonymous && name == "" && f.Type.Kind() == reflect.Pointer:
-			return fmt.Errorf("%v embeds the pointer %v: embed the value, or name it in a tag", t, f.Type)
-		case f.IsExported():
-			if name == "" {
-				name = f.Name
-			}
-			info.fields = append(info.fields, field{name, index, option != "", value})
-		case name != "":
-			return fmt.Errorf("%v.%s has a tag but is not exported", t, f.Name)
-		}
-	}
-	return nil
 }
 
 // HasField reports whether T is a struct, or a pointer to one, with a field of this stored name.
