@@ -67,12 +67,12 @@ typedef enum {
     NEXA_FILTER_TYPE_UUID = 1 << 12,
     NEXA_FILTER_TYPE_OBJECT_ID = 1 << 13,
     NEXA_FILTER_TYPE_REGEX = 1 << 14,
-    /* Strings that are the text of a UUID or an ObjectId. Only for `types` of a node. */
-    NEXA_FILTER_TYPE_UUID_TEXT = 1 << 15,
-    NEXA_FILTER_TYPE_OBJECT_ID_TEXT = 1 << 16,
-    /* NEXA_EXT_BINARY. `$type` has no name for it. */
-    NEXA_FILTER_TYPE_SUBTYPED = 1 << 17
+    /* NEXA_EXT_BINARY. */
+    NEXA_FILTER_TYPE_SUBTYPED = 1 << 15
 } nexa_filter_type;
+
+/* The bits of `nexa_filter_type` that describe the value [value, value + len). */
+uint32_t nexa_filter_type_of(const void *value, size_t len);
 
 /* What $mod compares: value % divisor == remainder, where the value is cut to an integer and the remainder has its sign. */
 typedef struct {
@@ -87,7 +87,6 @@ typedef struct {
     uint32_t segment_count; /* leaves: 0 for the value itself that the filter is held against */
     uint32_t operand;       /* offset in the pool; IN: index of the first member; TYPE, SIZE: the operand itself */
     uint32_t operand_len;   /* bytes; IN: number of members */
-    uint32_t types;         /* EQ to LTE: unless 0, only values of these types match */
 } nexa_filter_node;
 
 /* A member of $in: a value in the pool. */

@@ -123,20 +123,7 @@ static uint32_t type_of(const uint8_t *value, const uint8_t *end) {
     }
 }
 
-static uint32_t text_type_of(const uint8_t *value, const uint8_t *end) {
-    mp_head h;
-    if (!mp_read_head(value, end, &h) || h.kind != MP_STR || (h.len != 24 && h.len != 36)) return 0;
-    for (uint64_t i = 0; i < h.len; i++) {
-        const uint8_t c = h.body[i], letter = c | 0x20;
-        const bool is_hyphen = h.len == 36 && (i == 8 || i == 13 || i == 18 || i == 23);
-        if (is_hyphen ? c != '-' : !((c >= '0' && c <= '9') || (letter >= 'a' && letter <= 'f'))) return 0;
-    }
-    return h.len == 36 ? NEXA_FILTER_TYPE_UUID_TEXT : NEXA_FILTER_TYPE_OBJECT_ID_TEXT;
-}
-
-static __attribute__((noinline)) bool has_types(const leaf *l, const uint8_t *value) {
-    return ((type_of(value, l->end) | text_type_of(value, l->end)) & l->node->types) != 0;
-}
+uint32_t nexa_filter_type_of(const void *value, size_t len) { return len == 0 ? 0 : type_of(value, (const uint8_t *)value + len); }
 
 /* Cuts a number toward zero to a sign and a magnitude; false when it is no number or beyond the integers. */
 static bool read_whole(const uint8_t *value, const uint8_t *end, bool *negative, uint64_t *magnitude) {
@@ -188,7 +175,7 @@ static bool has_match(const leaf *l, const uint8_t *value) {
 }
 
 static bool test(const leaf *l, const uint8_t *value) {
-    if (l->node->op < NEXA_FILTER_IN) return (l->node->types == 0 || has_types(l, value)) && compare_leaf(l, value);
+    if (l->node->op < NEXA_FILTER_IN) return compare_leaf(l, value);
     switch (l->node->op) {
     case NEXA_FILTER_IN: {
         const uint8_t *next = mp_next(value, l->end);

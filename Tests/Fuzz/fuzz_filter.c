@@ -36,7 +36,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         nodes[i].segment_count = next(&in) % (SEGMENTS + 2);
         nodes[i].operand = next(&in);
         nodes[i].operand_len = next(&in) % 40;
-        nodes[i].types = nodes[i].operand_len % 4 == 0 ? nodes[i].operand << 9 : 0;
     }
     for (uint32_t i = 0; i < f.segment_count; i++) {
         segments[i] = (nexa_segment){next(&in), next(&in) % 16, next(&in) % 4};

@@ -17,6 +17,11 @@ extension ReplicationState {
         try refuse(action, becauseOf: nodeWithoutValueIDs)
     }
 
+    /// The same for an index whose entries a node of release 1.1 would choose differently.
+    package func requireWideTypes() throws(DocumentError) {
+        try refuse("A partial index on the type 'long' or 'binData'", becauseOf: nodeWithoutWideTypes)
+    }
+
     private func refuse(_ action: String, becauseOf older: OlderNode?) throws(DocumentError) {
         guard leads, let older else { return }
         let node = MessagePackValue.Entry("node", .string(older.name))
@@ -46,25 +51,10 @@ extension ReplicationState {
             guard let value = try? reader.readRawValue() else { break }
             if kind == .ext, TypedValue(value) != nil { hasTypedValue = true }
             guard let name = value.textBytes, name.first == UInt8(ascii: "$"), name.count <= 11 else { continue }
-            // A list is compared, and no member is stored unless an upsert takes the first.
-            if ["$in", "$nin"].contains(name.text), Self.listsRepresentations(reader) { try? reader.skipValue() }
             if ["$merge", "$out"].contains(name.text) { writes = true }
             if ["$convert", "$toDecimal", "$toObjectId", "$toUUID"].contains(name.text) { hasTypedValue = true }
         }
         guard writes, hasTypedValue else { return }
         try requireCurrentFormats(for: "A write with a decimal, a UUID, an ObjectId, a regular expression or $convert")
-    }
-
-    /// Whether the next value is an array in which each typed value is a representation of a
-    /// `TypeWrapper`, and follows its conversion.
-    private static func listsRepresentations(_ reader: MessagePackReader) -> Bool {
-        var reader = reader
-        guard let count = try? reader.readArrayHeader(), count % 3 == 0 else { return false }
-        return (0..<count / 3).allSatisfy { _ in
-            guard let first = try? reader.readRawValue(), let typed = try? reader.readRawValue(),
-                let object = try? reader.readRawValue()
-            else { return false }
-            return (first.kind == .string || first.kind == .float) && TypeWrapper.spells(object, typed)
-        }
     }
 }

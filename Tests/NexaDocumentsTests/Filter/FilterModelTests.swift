@@ -177,15 +177,15 @@ struct FilterModelTests {
                 switch value {
                 case .null: wanted == "null"
                 case .int(let number):
-                    wanted == "number" || wanted == (number >= -2_147_483_648 && number < 2_147_483_648 ? "int" : "long")
-                case .uint(let number): wanted == "number" || wanted == (number < 2_147_483_648 ? "int" : "long")
+                    wanted == "number" || wanted == "long" || (wanted == "int" && Int32(exactly: number) != nil)
+                case .uint(let number): wanted == "number" || wanted == "long" || (wanted == "int" && number < 2_147_483_648)
                 case .float32, .double: wanted == "number" || wanted == "double"
                 case .string: wanted == "string"
                 case .map: wanted == "object"
                 case .array: wanted == "array"
                 case .binary: wanted == "binData"
                 case .bool: wanted == "bool"
-                case .ext: wanted == "ext"
+                case .ext(let type, _): wanted == "ext" || (wanted == "binData" && type == 100)
                 }
             }
         }

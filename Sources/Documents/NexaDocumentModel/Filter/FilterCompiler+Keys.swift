@@ -7,33 +7,11 @@ import NexaWire
 extension FilterCompiler {
     /// Narrows the keys of the matches by a comparison that each of them meets.
     mutating func bindKey(_ op: nexa_filter_op, _ path: FilterPath, _ operands: some Sequence<UnsafeRawBufferPointer>) {
-        guard operands.allSatisfy(comparesAsKey) else { return }
-        func narrow(_ range: inout KeyRange) {
-            guard op != NEXA_FILTER_EQ else {
-                return range.require(oneOf: operands.compactMap { FilterCompiler.string($0) ?? DocumentKey(id: $0)?.bytes })
-            }
-            for operand in operands { range.require(op, ofTypeOf: operand) }
+        guard path.isKey, operands.allSatisfy(comparesAsKey) else { return }
+        guard op != NEXA_FILTER_EQ else {
+            return keyRange.require(oneOf: operands.compactMap { FilterCompiler.string($0) ?? DocumentKey(id: $0)?.bytes })
         }
-        if path.isKey {
-            narrow(&keyRange)
-        } else if ComputedFields(path: path.name) == .id {
-            narrow(&program.computedIDRange)
-        }
-    }
-
-    /// Narrows `keyAlternatives` by two bounds, of which each match meets the one of its id's type.
-    mutating func bindKey(
-        string: (op: nexa_filter_op, operand: UnsafeRawBufferPointer),
-        typed: (op: nexa_filter_op, operand: UnsafeRawBufferPointer)
-    ) {
-        guard string.operand.kind == .string, comparesAsKey(string.operand), typed.operand.kind == .ext,
-            Decimal128(typed.operand) == nil
-        else { return }
-        if program.keyAlternatives.isEmpty || program.keyAlternatives.last == KeyBounds.lowStrings {
-            program.keyAlternatives = [KeyRange(upper: DocumentKey.valueBound), KeyRange()]
-        }
-        program.keyAlternatives[0].require(string.op, ofTypeOf: string.operand)
-        program.keyAlternatives[1].require(typed.op, ofTypeOf: typed.operand)
+        for operand in operands { keyRange.require(op, ofTypeOf: operand) }
     }
 
     /// Compiles `{$expr: {$gt: ["$_id", id]}}` and the other three bounds without an expression; false
@@ -47,7 +25,7 @@ extension FilterCompiler {
         let path: FilterPath = try self.path(UnsafeRawBufferPointer(start: name.utf8Start, count: name.utf8CodeUnitCount))
         // In the order of values.
         let types: [UInt32] =
-            [Self.numberTypes]
+            [ValueTypes.number.rawValue]
             + [
                 NEXA_FILTER_TYPE_STRING, NEXA_FILTER_TYPE_MAP, NEXA_FILTER_TYPE_BIN, NEXA_FILTER_TYPE_BOOL, NEXA_FILTER_TYPE_DATE,
                 NEXA_FILTER_TYPE_UUID, NEXA_FILTER_TYPE_OBJECT_ID, NEXA_FILTER_TYPE_SUBTYPED,

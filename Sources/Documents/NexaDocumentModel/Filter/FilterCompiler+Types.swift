@@ -4,23 +4,6 @@ import CSupport
 import NexaWire
 
 extension FilterCompiler {
-    /// The types that `$type` takes, with MongoDB's names and numbers.
-    private static let types: [(name: StaticString, number: Int64?, set: UInt32)] = [
-        ("double", 1, NEXA_FILTER_TYPE_DOUBLE.rawValue), ("string", 2, NEXA_FILTER_TYPE_STRING.rawValue),
-        ("object", 3, NEXA_FILTER_TYPE_MAP.rawValue), ("array", 4, NEXA_FILTER_TYPE_ARRAY.rawValue),
-        ("binData", 5, NEXA_FILTER_TYPE_BIN.rawValue | NEXA_FILTER_TYPE_UUID.rawValue),
-        ("objectId", 7, NEXA_FILTER_TYPE_OBJECT_ID.rawValue), ("bool", 8, NEXA_FILTER_TYPE_BOOL.rawValue),
-        ("date", 9, NEXA_FILTER_TYPE_DATE.rawValue), ("null", 10, NEXA_FILTER_TYPE_NULL.rawValue),
-        ("regex", 11, NEXA_FILTER_TYPE_REGEX.rawValue),
-        ("int", 16, NEXA_FILTER_TYPE_INT.rawValue), ("long", 18, NEXA_FILTER_TYPE_LONG.rawValue),
-        ("decimal", 19, NEXA_FILTER_TYPE_DECIMAL.rawValue), ("number", nil, numberTypes),
-        ("uuid", nil, NEXA_FILTER_TYPE_UUID.rawValue), ("ext", nil, NEXA_FILTER_TYPE_EXT.rawValue),
-    ]
-
-    static let numberTypes: UInt32 =
-        NEXA_FILTER_TYPE_INT.rawValue | NEXA_FILTER_TYPE_LONG.rawValue | NEXA_FILTER_TYPE_DOUBLE.rawValue
-        | NEXA_FILTER_TYPE_DECIMAL.rawValue
-
     /// BAD_FILTER for a regular expression as a bound: the comparison could never hold.
     func checkTypedOperand(_ operand: UnsafeRawBufferPointer, _ op: nexa_filter_op, at path: FilterPath) throws(DocumentError) {
         guard limits.refusesOperatorsInLists, op != NEXA_FILTER_EQ, FilterCompiler.isRegex(operand) else { return }
@@ -39,19 +22,13 @@ extension FilterCompiler {
         for _ in 0..<count {
             let wanted = try value(&reader)
             var number = MessagePackReader(wanted)
-            let text = FilterCompiler.string(wanted)
-            let code = text == nil ? try? number.readInt64() : nil
-            guard
-                let type = FilterCompiler.types.first(where: { type in
-                    if let text { return type.name.withUTF8Buffer { $0.elementsEqual(text) } }
-                    return code != nil && type.number == code
-                })
-            else {
-                throw refuse(
-                    name, at: path,
-                    "needs a type or an array of types: \(FilterCompiler.types.map { "\($0.name)" }.joined(separator: ", "))")
+            let text: String? = FilterCompiler.string(wanted).map { String(decoding: $0, as: UTF8.self) }
+            let code: Int64? = text == nil ? try? number.readInt64() : nil
+            guard let types = text.flatMap(ValueTypes.init(name:)) ?? code.flatMap(ValueTypes.init(number:)) else {
+                let known: String = ValueTypes.named.map(\.name).joined(separator: ", ")
+                throw refuse(name, at: path, "needs a type or an array of types: \(known)")
             }
-            set |= type.set
+            set |= (limits.hasNarrowTypes ? types.narrowed : types).rawValue
         }
         guard set != 0 else { throw refuse(name, at: path, "needs at least one type") }
         let node = begin(NEXA_FILTER_TYPE, path)

@@ -13,10 +13,11 @@ package struct FilterLimits: Sendable {
     /// Whether `$in` and `$nin` refuse maps that begin with an operator. A client that sends one expects it to be executed.
     /// Without it, a regular expression in them is a value too.
     var refusesOperatorsInLists = true
-    /// Whether such a map may follow the typed value whose Extended JSON it is (`TypeWrapper`), and
-    /// `$_anyOf` is known. Older versions refuse both, so a stored filter must not have them.
-    /// There `$ne` also keeps their meaning, and excludes only its operand.
+    /// Whether `$ne` with an object such as `{"$oid": ...}` also excludes the value that it spells. Not
+    /// in a stored filter, which every release must read alike.
     var takesWrappers = true
+    /// Whether `$type` takes its names as `ValueTypes.narrowed`.
+    package var hasNarrowTypes = false
     /// Bytes of one `$regex`.
     package var patternByteCountMax = 32 << 10
     /// Patterns of one filter. Each may take `patternMemoryMax`.

@@ -79,6 +79,7 @@ extension UnsafeRawBufferPointer {
         case .binary: "binData"
         case .array: "array"
         case .map: "object"
+        case .ext where nexa_filter_type_of(baseAddress, count) & NEXA_FILTER_TYPE_SUBTYPED.rawValue != 0: "binData"
         case .ext, .reserved: nexa_mp_class(baseAddress, count) == 8 ? "date" : TypedValue(self)?.typeName ?? "ext"
         }
     }

@@ -10,6 +10,8 @@ package struct IndexRequest {
     package var collection: () throws(DocumentError) -> Collection? = { nil }
     /// Throws UNSUPPORTED, naming the given subject, while a member runs an older release.
     package var requireCurrentFormats: (String) throws(DocumentError) -> Void = { _ in }
+    /// Throws likewise while a member lacks `ReplicationFeature.wideTypes`.
+    package var requireWideTypes: () throws(DocumentError) -> Void = {}
     /// `ReplicaNode.needsOlderFormats`.
     package var needsOlderFormats = false
     /// Whether every node, and the table format in use, supports indexes of format 2.

@@ -97,6 +97,7 @@ extension Catalog {
     package var maintainedCollections: [Collection] { view.table.withJobs.values }
 
     package var hasFormat2Indexes: Bool { view.table.withFormat2.count > 0 }
+    package var hasIndexesWithWideTypes: Bool { view.table.withWideTypes.count > 0 }
 
     package static func noSuchIndex(_ name: String, _ collection: Collection) -> DocumentError {
         DocumentError(

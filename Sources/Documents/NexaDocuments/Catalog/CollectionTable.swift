@@ -14,6 +14,8 @@ struct CollectionTable: Sendable {
     private(set) var withJobs: HashTrie<UInt32, Collection> = HashTrie()
     /// Those with an index of format 2.
     private(set) var withFormat2: HashTrie<UInt32, Collection> = HashTrie()
+    /// Those with an index that has `IndexTraits.hasWideTypes`.
+    private(set) var withWideTypes: HashTrie<UInt32, Collection> = HashTrie()
     /// Of the databases that have any.
     private(set) var limits: HashTrie<String, TenantLimits> = HashTrie()
     private(set) var placements: HashTrie<String, Placement> = HashTrie()
@@ -74,6 +76,7 @@ struct CollectionTable: Sendable {
         for index in indexes where byIndexID[index.id] !== collection { byIndexID[index.id] = collection }
         setHasJobs(indexes.contains { $0.needsJob }, collection)
         Self.set(collection, in: &withFormat2, isMember: indexes.contains { $0.traits.hasFormat2 })
+        Self.set(collection, in: &withWideTypes, isMember: indexes.contains { $0.traits.hasWideTypes })
     }
 
     mutating func remove(_ collection: Collection) {
@@ -84,6 +87,7 @@ struct CollectionTable: Sendable {
         for index in collection.indexes { byIndexID[index.id] = nil }
         setHasJobs(false, collection)
         Self.set(collection, in: &withFormat2, isMember: false)
+        Self.set(collection, in: &withWideTypes, isMember: false)
     }
 
     private mutating func setHasJobs(_ hasJobs: Bool, _ collection: Collection) {

@@ -5,8 +5,8 @@ import NexaWire
 
 /// Secondary indexes in the catalog. The fields of an entry:
 ///
-///     state, error?, name, keys | collated_keys | typed_keys, unique?, sparse?, filters?,
-///     expire_after?, collation?
+///     state, error?, name, [wide_](keys | collated_keys | typed_keys), unique?, sparse?,
+///     filters?, expire_after?, collation?
 extension Index: CatalogIndex {
     package var name: String { definition.name }
     package var definitionFields: [MessagePackValue.Entry] { currentDefinition.entries }
@@ -17,7 +17,7 @@ extension Index: CatalogIndex {
         IndexTraits(
             noun: "index", hintRefusal: "is not ready",
             failureCode: definition.isUnique ? .duplicate : definition.isGeospatial ? .badRequest : .tooLarge,
-            hasFormat2: definition.hasTypes)
+            hasFormat2: definition.hasTypes, hasWideTypes: definition.typeNames == .wide)
     }
 
     package func follow(_ newer: any CatalogIndex, at lsn: LSN) -> Bool {
@@ -38,9 +38,10 @@ extension Index: CatalogIndex {
     }
 
     package func statistics(_ engine: Engine, at lsn: inout LSN) -> [MessagePackValue.Entry] {
-        guard let counted = engine.entryCount(under: id, at: lsn) else { return [] }
+        let mark: [MessagePackValue.Entry] = definition.typeNames == .narrow ? [.init("outdated", true)] : []
+        guard let counted = engine.entryCount(under: id, at: lsn) else { return mark }
         lsn = max(lsn, counted.lsn)
-        return [.init("entries", .int(Int64(counted.count)))]
+        return mark + [.init("entries", .int(Int64(counted.count)))]
     }
 
     package func verify(_ store: DocumentStore, _ collection: Collection) throws(DocumentError) -> String? {
@@ -52,7 +53,10 @@ extension IndexDefinition: CatalogIndexDefinition {
     package static let tag = UInt8(ascii: "i")
 
     package func relation(to index: any CatalogIndex) -> IndexRelation {
-        index is Index && index.definitionFields.dropFirst() == entries.dropFirst() ? .equivalent : .unrelated
+        guard let index = index as? Index, index.definitionFields.dropFirst() == entries.dropFirst() else { return .unrelated }
+        if index.definition.typeNames == typeNames { return .equivalent }
+        // Under another name it is built beside the outdated one, which stays in force meanwhile.
+        return index.name == name ? .supersedes : .unrelated
     }
 
     package func initialize(_ index: NewIndex) -> [MessagePackValue.Entry] {

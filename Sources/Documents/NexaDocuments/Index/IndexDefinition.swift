@@ -1,8 +1,20 @@
+import CSupport
 import NexaDocumentModel
 import NexaWire
 
 /// The definition of an index, as CREATE_INDEX gives it.
 package struct IndexDefinition: Sendable {
+    /// What `long` and `binData` mean in the filter; see `ValueTypes.narrowed`.
+    package enum TypeNames: Sendable {
+        /// The filter matches the same documents either way.
+        case irrelevant
+        /// Release 1.1 or an earlier one has created the index. It keeps that meaning, because its
+        /// entries depend on it.
+        case narrow
+        /// As in queries. Only nodes with `ReplicationFeature.wideTypes` can maintain the index.
+        case wide
+    }
+
     package static let nameByteCountMax = 255
 
     package let name: String
@@ -21,6 +33,8 @@ package struct IndexDefinition: Sendable {
     package let hasTypes: Bool
     /// As bits, the fields that have a type byte: those at the top level, except for `_id`.
     let typedFields: UInt32
+    /// No part of the identity.
+    package private(set) var typeNames: TypeNames = .irrelevant
     /// MongoDB's option, which its listings return and its builds ignore. No part of the identity.
     package var background: Bool?
 
@@ -31,8 +45,10 @@ package struct IndexDefinition: Sendable {
         collation: Collation = .binary, mayHaveTypes: Bool = true
     ) throws(DocumentError) {
         let keys = try Self.keys(keys)
-        let filter = try CompiledFilter.compile(filter, limits: .storedFilter).matchesEverything ? nil : Array(filter)
-        if let filter, let value = filter.withUnsafeBytes({ try? MessagePackValue(decoding: $0) }) { try Self.checkTimes(value) }
+        var filter = try CompiledFilter.compile(filter, limits: .storedFilter).matchesEverything ? nil : Array(filter)
+        if let value = filter?.withUnsafeBytes({ try? MessagePackValue(decoding: $0) }) {
+            filter = try Self.withStoredTimes(value).encoded()
+        }
         if isUnique, keys.contains(where: \.isSpherical) { throw Self.refusal("unique", "A 2dsphere index cannot be 'unique'") }
         let name: String = try Self.name(name, derivedFrom: Self.name(of: keys))
         if let expireAfter { try Self.check(expireAfter: expireAfter, keys, collation) }
@@ -40,6 +56,7 @@ package struct IndexDefinition: Sendable {
             name: name, keys: keys, isUnique: isUnique, isSparse: isSparse, filter: filter,
             expireAfter: expireAfter, collation: collation,
             hasTypes: mayHaveTypes && collation.isBinary && !keys.contains(where: \.isSpherical))
+        if try dependsOnTypeNames() { typeNames = .wide }
     }
 
     private init(
@@ -61,25 +78,35 @@ package struct IndexDefinition: Sendable {
     }
 
     /// The filter of a partial index is stored and compares bytes, in every version that maintains the
-    /// index. So it refuses the operands that only a query converts (`TimeOperand`).
-    private static func checkTimes(_ value: MessagePackValue, field: String? = nil) throws(DocumentError) {
+    /// index. So it refuses the operands that only a query converts (`TimeOperand`), and a time that
+    /// is written as reads show it loses its `Z`.
+    private static func withStoredTimes(_ value: MessagePackValue, field: String? = nil) throws(DocumentError) -> MessagePackValue
+    {
         switch value {
-        case .array(let values): for value in values { try checkTimes(value, field: field) }
-        case .map(let entries):
-            for entry in entries {
-                guard let name = entry.key.stringValue else { continue }
+        case .array(var values):
+            for place in values.indices { values[place] = try withStoredTimes(values[place], field: field) }
+            return .array(values)
+        case .map(var entries):
+            for (place, entry) in entries.enumerated() {
+                guard let name = entry.key.stringValue, name != "$regex", name != "$elemMatch" else { continue }
                 if name.hasPrefix("$") {
-                    if name != "$regex" && name != "$elemMatch" { try checkTimes(entry.value, field: field) }
+                    entries[place] = .init(name, try withStoredTimes(entry.value, field: field))
                 } else if FilterSubject.storedTimeNames.contains(name) {
-                    try checkTimes(entry.value, field: name)
+                    entries[place] = .init(name, try withStoredTimes(entry.value, field: name))
                 }
             }
+            return .map(entries)
         default:
+            guard let field else { return value }
             let converted = value.encoded().withUnsafeBytes { operand in
                 operand.timestamp
                     ?? operand.textBytes.flatMap(Timestamp.parse).flatMap { ($0.offset ?? 0) == 0 ? nil : $0.instant }
             }
-            guard let field, let converted else { return }
+            guard let converted else {
+                guard let text = value.stringValue, text.utf8.count == TimestampFormatter.byteCount + 1, text.hasSuffix("Z")
+                else { return value }
+                return .string(String(text.dropLast()))
+            }
             throw refusal(
                 "filters",
                 "The filter of an index compares '\(field)' as a string in UTC: write \"\(TimestampFormatter.text(of: converted))\""
@@ -92,6 +119,7 @@ package struct IndexDefinition: Sendable {
             name: name, keys: keys, isUnique: isUnique, isSparse: isSparse, filter: filter, expireAfter: expireAfter,
             collation: collation, hasTypes: hasTypes)
         definition.background = background
+        definition.typeNames = typeNames
         return definition
     }
 
@@ -174,25 +202,40 @@ package struct IndexDefinition: Sendable {
         return entries + collation.entries
     }
 
-    package func compileFilter() throws(DocumentError) -> CompiledFilter? {
-        try filter.map { filter throws(DocumentError) in
+    package func compileFilter() throws(DocumentError) -> CompiledFilter? { try compileFilter(typeNames) }
+
+    private func compileFilter(_ typeNames: TypeNames) throws(DocumentError) -> CompiledFilter? {
+        var limits = FilterLimits.storedFilter
+        limits.hasNarrowTypes = typeNames == .narrow
+        return try filter.map { filter throws(DocumentError) in
             try filter.span.withUnsafeBytes { bytes throws(DocumentError) in
-                try CompiledFilter.compile(bytes, collation: collation, limits: .storedFilter)
+                try CompiledFilter.compile(bytes, collation: collation, limits: limits)
             }
         }
     }
 
-    /// In the catalog, the keys of an index with a collation or with types have another name. An
-    /// older release then refuses the store, instead of maintaining the entries by its own rules.
+    /// The two programs can differ only in the operands of `$type`.
+    private func dependsOnTypeNames() throws(DocumentError) -> Bool {
+        guard let narrow = try compileFilter(.narrow), let wide = try compileFilter(.wide) else { return false }
+        return withExtendedLifetime((narrow, wide)) {
+            (0..<Int(wide.program.node_count)).contains { narrow.program.nodes[$0].operand != wide.program.nodes[$0].operand }
+        }
+    }
+
+    /// In the catalog, the keys of an index with a collation, with types or with wide type names have
+    /// another name. An older release then refuses the store, instead of maintaining the entries by
+    /// its own rules.
     package var storedEntries: [MessagePackValue.Entry] {
-        let name = hasTypes ? "typed_keys" : collation.isBinary ? "keys" : "collated_keys"
+        let name: String =
+            (typeNames == .wide ? "wide_" : "") + (hasTypes ? "typed_keys" : collation.isBinary ? "keys" : "collated_keys")
         return entries.map { $0.key == "keys" ? .init(name, $0.value) : $0 }
     }
 
     /// The definition in a catalog entry; nil if it is none.
     package init?(stored map: MessagePackValue) {
-        guard let name = map["name"]?.stringValue,
-            let keys = (map["typed_keys"] ?? map["keys"] ?? map["collated_keys"])?.encoded()
+        let keyNames: [String] = ["typed_keys", "keys", "collated_keys", "wide_typed_keys", "wide_keys", "wide_collated_keys"]
+        guard let name = map["name"]?.stringValue, let keyName = keyNames.first(where: { map[$0] != nil }),
+            let keys = map[keyName]?.encoded()
         else { return nil }
         guard (0...Self.expireAfterMax).contains(map["expire_after"]?.intValue ?? 0) else { return nil }
         let spec = keys.withUnsafeBytes { try? SortSpec(indexFields: $0) }
@@ -200,8 +243,9 @@ package struct IndexDefinition: Sendable {
         self.init(
             name: name, keys: spec.keys, isUnique: map["unique"]?.boolValue ?? false, isSparse: map["sparse"]?.boolValue ?? false,
             filter: map["filters"]?.encoded(), expireAfter: map["expire_after"]?.intValue, collation: collation,
-            hasTypes: map["typed_keys"] != nil)
+            hasTypes: keyName.hasSuffix("typed_keys"))
         background = map["background"]?.boolValue
+        if (try? dependsOnTypeNames()) == true { typeNames = keyName.hasPrefix("wide_") ? .wide : .narrow }
     }
 }
 

@@ -18,8 +18,7 @@ final class Schema: @unchecked Sendable {
     /// A rule about one type holds for the values of all other types.
     enum Rule {
         case never
-        /// `extensions`: the condition that decides for extension values.
-        case type(SchemaTypes, extensions: Int?)
+        case type(ValueTypes)
         /// A MessagePack array.
         case oneOfValues(Slice)
         /// Violated by a number that compares with the limit as `beyond`, which is -1 or 1.
@@ -64,8 +63,7 @@ final class Schema: @unchecked Sendable {
     private let properties: UnsafeBufferPointer<(name: Slice, node: Node)>
     private let patterns: UnsafeBufferPointer<(condition: Int, node: Node)>
     private let pool: UnsafeBufferPointer<UInt8>
-    /// Patterns and types of extension values are conditions of the filter language. The first is
-    /// `{"$type": "number"}`. `filters` owns their memory.
+    /// Patterns are conditions of the filter language. `filters` owns their memory.
     private let conditions: UnsafeBufferPointer<nexa_filter>
     private let filters: [CompiledFilter]
     private let patternSizes: [Int]
@@ -112,8 +110,7 @@ final class Schema: @unchecked Sendable {
             var holds: Bool = true
             switch rules[index] {
             case .never: holds = false
-            case .type(let types, let extensions):
-                holds = kind == .ext ? extensions.map { matches($0, value) } ?? false : types.includes(value)
+            case .type(let types): holds = types.includes(value)
             case .oneOfValues(let list): holds = try SchemaEquality.contains(bytes(list), value, budget)
             case .limit(let limit, let beyond, let isExclusive):
                 guard isNumber(value, kind) else { continue }
@@ -167,8 +164,6 @@ final class Schema: @unchecked Sendable {
                 isCovered = true
             }
             if isCovered || other.isEmpty { continue }
-            // A program that writes back what it has read sends the `id` that the response added.
-            if isRoot, walk.isNamed("id"), let id = findValue("_id", in: map), valuesAreEqual(id, walk.value) { continue }
             if let violation = try check(other, walk.value, budget) { return violation }
         }
         return nil
@@ -214,7 +209,7 @@ final class Schema: @unchecked Sendable {
     }
 
     private func isNumber(_ value: UnsafeRawBufferPointer, _ kind: MessagePackKind?) -> Bool {
-        kind == .int || kind == .float || (kind == .ext && matches(0, value))
+        kind == .int || kind == .float || (kind == .ext && ValueTypes.number.includes(value))
     }
 
     private func has(_ name: Slice, _ map: UnsafeRawBufferPointer) -> Bool {

@@ -27,7 +27,6 @@ struct SchemaCompiler {
 
     static func compile(_ schema: MessagePackValue) throws(DocumentError) -> Schema {
         var compiler = SchemaCompiler()
-        _ = try compiler.condition(["$type": "number"])
         if schema["enum"] != nil { throw compiler.refusal("enum", "is not supported for a whole document") }
         let root: Schema.Node = try compiler.node(schema, at: [])
         return Schema(compiler.program, root: root)
@@ -68,20 +67,16 @@ struct SchemaCompiler {
         let keyword: String = schema["type"] == nil ? "bsonType" : "type"
         guard let given = schema[keyword] else { return [] }
         let names: [String] = try distinctStrings(given.arrayValue == nil ? [given] : given, keyword)
-        var (types, extensions): (SchemaTypes, [MessagePackValue]) = ([], [])
+        var types: ValueTypes = []
         for name in names {
             let bsonName: String = keyword == "type" ? Self.jsonTypes[name] ?? "" : name
-            guard (try? Self.filter(["$type": .string(bsonName)])) != nil else {
+            guard let named = ValueTypes(name: bsonName) else {
                 let advice: String = name == "integer" ? ": use bsonType 'int' or 'long'" : ""
                 throw refusal(keyword, "has the unsupported type '\(printable(name, characterCountMax: 50))'\(advice)")
             }
-            types.formUnion(SchemaTypes(named: bsonName))
-            if SchemaTypes(named: bsonName).isEmpty || bsonName == "number" || bsonName == "binData" {
-                extensions.append(.string(bsonName))
-            }
+            types.formUnion(named)
         }
-        let condition: Int? = extensions.isEmpty ? nil : try condition(["$type": .array(extensions)])
-        return [(.type(types, extensions: condition), keyword, "must be of type \(names.joined(separator: " or "))")]
+        return [(.type(types), keyword, "must be of type \(names.joined(separator: " or "))")]
     }
 
     private mutating func valueRules(_ schema: MessagePackValue) throws(DocumentError) -> [Rule] {
@@ -100,9 +95,9 @@ struct SchemaCompiler {
                 continue
             }
             let bytes: [UInt8] = limit.encoded()
-            guard limit.arrayValue == nil, bytes.withUnsafeBytes(program.conditions[0].matchesElement),
-                limit.doubleValue?.isNaN != true
-            else { throw refusal(keyword, "must be a number") }
+            guard bytes.withUnsafeBytes(ValueTypes.number.includes), limit.doubleValue?.isNaN != true else {
+                throw refusal(keyword, "must be a number")
+            }
             let relation: String = isExclusive ? (beyond < 0 ? "above" : "below") : (beyond < 0 ? "at least" : "at most")
             let rule: Schema.Rule = .limit(Self.append(bytes, to: &program.pool), beyond: beyond, isExclusive: isExclusive)
             rules.append((rule, keyword, "must be \(relation) \(Self.shown(limit))"))

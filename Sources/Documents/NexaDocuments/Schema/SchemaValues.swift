@@ -1,56 +1,8 @@
-// The types, the divisibility and the equality of MessagePack values, as JSON Schema defines them.
+// The divisibility and the equality of MessagePack values, as JSON Schema defines them.
 
 import CSupport
 import NexaDocumentModel
 import NexaWire
-
-/// A set of the types that are not MessagePack extensions.
-struct SchemaTypes: OptionSet {
-    let rawValue: UInt16
-
-    init(rawValue: UInt16) { self.rawValue = rawValue }
-
-    /// By a name of `bsonType`; empty for other names. A stored integer has no declared width, so
-    /// `long` accepts all of them.
-    init(named name: String) {
-        self =
-            switch name {
-            case "null": Self.bit(.null)
-            case "bool": Self.bit(.bool)
-            case "int": Self.int32
-            case "long": Self.bit(.int)
-            case "double": Self.bit(.float)
-            case "number": [Self.bit(.int), Self.bit(.float)]
-            case "string": Self.bit(.string)
-            case "binData": Self.bit(.binary)
-            case "array": Self.bit(.array)
-            case "object": Self.bit(.map)
-            default: []
-            }
-    }
-
-    private static var int32: SchemaTypes { SchemaTypes(rawValue: 1 << 8) }
-
-    private static func bit(_ kind: MessagePackKind?) -> SchemaTypes {
-        switch kind {
-        case .null: SchemaTypes(rawValue: 1 << 0)
-        case .bool: SchemaTypes(rawValue: 1 << 1)
-        case .int: SchemaTypes(rawValue: 1 << 2)
-        case .float: SchemaTypes(rawValue: 1 << 3)
-        case .string: SchemaTypes(rawValue: 1 << 4)
-        case .binary: SchemaTypes(rawValue: 1 << 5)
-        case .array: SchemaTypes(rawValue: 1 << 6)
-        case .map: SchemaTypes(rawValue: 1 << 7)
-        case .ext, .reserved, nil: []
-        }
-    }
-
-    func includes(_ value: UnsafeRawBufferPointer) -> Bool {
-        var reader = MessagePackReader(value)
-        if !isDisjoint(with: Self.bit(reader.nextKind)) { return true }
-        return contains(Self.int32) && reader.nextKind == .int && (try? reader.readInt64()).flatMap(Int32.init(exactly:)) != nil
-    }
-}
 
 /// The magnitude of a number as `coefficient × 10^exponent`, so that 19.99 is a multiple of 0.01.
 /// A double is rounded to 15 digits, as in MongoDB.

@@ -39,6 +39,13 @@ package final class SecondaryAccessMethod: IndexAccessMethod {
         if definition.isGeospatial { try request.requireCurrentFormats("A 2dsphere index") }
         // Compiled with its collation, so that the catalog entry is known to be readable.
         _ = try definition.compileFilter()
+        do throws(DocumentError) { if definition.typeNames == .wide { try request.requireWideTypes() } } catch {
+            // A program that creates its indexes at each start must keep working during an upgrade.
+            guard let known = try request.collection()?.index(named: definition.name) as? Index, known.isKept,
+                known.currentDefinition == definition
+            else { throw error }
+            return known.currentDefinition
+        }
         return definition
     }
 
@@ -59,6 +66,8 @@ package final class SecondaryAccessMethod: IndexAccessMethod {
         }
         return TTLJob(index, of: collection, host, budget)
     }
+
+    package func makeJobs(_ host: JobHost) -> [any Job] { [OutdatedIndexWarning(host)] }
 
     package func writeMetrics(of indexes: [CollectionIndex], _ store: DocumentStore, to text: inout PrometheusText) {
         text.states("nexadb_indexes", "Indexes by state.", of: indexes)

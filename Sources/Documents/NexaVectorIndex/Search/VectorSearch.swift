@@ -19,6 +19,7 @@ package final class VectorSearch {
     /// The LSN that the search reads.
     package var lsn: LSN { source.snapshot.lsn }
     package var snapshot: Snapshot { source.snapshot }
+    package var metric: VectorMetric { source.metric }
     /// Whether the request has an array of vectors, each with its own results in the response.
     package let hasVectorList: Bool
     /// An index on the field that the search cannot use because of its metric or dimensions.
@@ -78,9 +79,10 @@ package final class VectorSearch {
         if let byteCount: Int = projection?.byteCount, byteCount > 0 { try memory.grow(to: memory.byteCount + byteCount) }
         filterMemory = memory
         let field = try VectorFieldName(spec.field)
+        let metric: VectorMetric = if let named = spec.metric { named } else { try Self.metric(of: field, in: collection) }
         let snapshot = snapshot ?? store.engine.makeSnapshot(atLeast: spec.atLeast)
         let ttlFilter = TTLFilter(of: collection, store.clock, snapshot)
-        targets = try VectorTarget.targets(of: spec, field, store, collection, snapshot, ttlFilter, context)
+        targets = try VectorTarget.targets(of: spec, field, metric, store, collection, snapshot, ttlFilter, context)
         let reduction = ResultReduction(projection, spec.shape)
         for target in targets { target.reduction = reduction }
         let reader = VectorReader(field, dimensions: targets[0].query.dimensions)
@@ -89,7 +91,7 @@ package final class VectorSearch {
         } else {
             try collection.checkIndexed(.vector(dimensions: reader.dimensions), at: field.path)
         }
-        source = VectorSource(store, collection, spec, filter, ttlFilter, snapshot, reader, context)
+        source = VectorSource(store, collection, spec, metric, filter, ttlFilter, snapshot, reader, context)
         if case .vectors = spec.wanted { hasVectorList = true } else { hasVectorList = false }
         shape = spec.shape
         deadline = spec.deadline
@@ -100,6 +102,25 @@ package final class VectorSearch {
         self.tiers = tiers
         reason = plan.choice.reason
         if reason == .index, spec.mayBlock || isShort { plan.found?.index.header.noteUse(at: WallClock.system.microseconds()) }
+    }
+
+    /// The metric of a search that names none: that of the field's indexes, or cosine if it has none
+    /// or one of several is for cosine. Their state is ignored, so that a build changes no ranking.
+    private static func metric(of field: VectorFieldName, in collection: Collection) throws(DocumentError) -> VectorMetric {
+        func index(_ metric: VectorMetric) -> VectorIndex? {
+            collection.vectorIndex { $0.definition.metric == metric && $0.definition.path == field.path }
+        }
+        guard collection.hasDelegatedIndexes, index(.cosine) == nil else { return .cosine }
+        switch (index(.l2), index(.dot)) {
+        case (nil, nil): return .cosine
+        case (.some, nil): return .l2
+        case (nil, .some): return .dot
+        case (let l2?, let dot?):
+            throw DocumentError(
+                .badRequest,
+                "'metric' is missing: the field has the index '\(l2.name)' for \"l2\" and '\(dot.name)' for \"dot\"",
+                details: [.init("field", "metric")])
+        }
     }
 
     /// Plans the search of a tier.

@@ -31,7 +31,8 @@ package struct VectorSearchSpec {
     package var limit = 10
     /// The number of best results to skip.
     package var skip = 0
-    package var metric = VectorMetric.cosine
+    /// Nil: that of the field's index.
+    package var metric: VectorMetric?
     /// The minimum score of a result.
     package var scoreMin: Double?
     package var effort = SearchEffort.balanced

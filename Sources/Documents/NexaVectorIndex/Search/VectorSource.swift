@@ -24,12 +24,13 @@ final class VectorSource {
     let cache: VectorCache?
 
     init(
-        _ store: DocumentStore, _ collection: Collection, _ spec: VectorSearchSpec, _ filter: CompiledFilter?,
-        _ ttlFilter: TTLFilter?, _ snapshot: Snapshot, _ vectorReader: VectorReader, _ context: WorkContext
+        _ store: DocumentStore, _ collection: Collection, _ spec: VectorSearchSpec, _ metric: VectorMetric,
+        _ filter: CompiledFilter?, _ ttlFilter: TTLFilter?, _ snapshot: Snapshot, _ vectorReader: VectorReader,
+        _ context: WorkContext
     ) {
         (self.store, self.collection, self.filter, self.ttlFilter) = (store, collection, filter, ttlFilter)
         (self.snapshot, self.vectorReader, self.context) = (snapshot, vectorReader, context)
-        (metric, isExact, mayBlock, cache) = (spec.metric, spec.isExact, spec.mayBlock, spec.cache)
+        (self.metric, isExact, mayBlock, cache) = (metric, spec.isExact, spec.mayBlock, spec.cache)
     }
 
     var isFiltered: Bool { filter?.matchesEverything == false }

@@ -9,9 +9,8 @@ extension VectorTarget {
     ///
     /// `snapshot` and `ttlFilter` determine whether the document of `like` exists.
     static func targets(
-        of spec: VectorSearchSpec, _ field: VectorFieldName, _ store: DocumentStore, _ collection: Collection,
-        _ snapshot: Snapshot,
-        _ ttlFilter: TTLFilter?, _ context: WorkContext
+        of spec: VectorSearchSpec, _ field: VectorFieldName, _ metric: VectorMetric, _ store: DocumentStore,
+        _ collection: Collection, _ snapshot: Snapshot, _ ttlFilter: TTLFilter?, _ context: WorkContext
     ) throws(DocumentError) -> [VectorTarget] {
         let memory = ResultMemory(byteCountMax: spec.resultByteCountMax, context)
         func target(_ query: VectorQuery, ownKey: [UInt8]? = nil) -> VectorTarget {
@@ -20,12 +19,12 @@ extension VectorTarget {
         }
         switch spec.wanted {
         case .vector(let value):
-            do throws(DocumentError) { return [target(try VectorQuery(value, metric: spec.metric))] } catch {
+            do throws(DocumentError) { return [target(try VectorQuery(value, metric: metric))] } catch {
                 // The error of an index names its field and dimensions.
                 if !field.isDefault { try collection.checkIndexed(VectorField.judge(value, VectorBuffer()), at: field.path) }
                 throw error
             }
-        case .vectors(let list): return try queries(in: list, spec.metric, memory).map { target($0) }
+        case .vectors(let list): return try queries(in: list, metric, memory).map { target($0) }
         case .like(let key):
             let reader = store.engine.makeReader(mayBlock: spec.mayBlock)
             let engineKey = Array(collection.keySpace.lower) + key.bytes
@@ -40,7 +39,7 @@ extension VectorTarget {
                         "There is no vector in '\(printable(String(decoding: field.path.text, as: UTF8.self), characterCountMax: 100))' of"
                     )
                 }
-                return try VectorQuery(value, metric: spec.metric)
+                return try VectorQuery(value, metric: metric)
             }
             return [target(query, ownKey: key.bytes)]
         }

@@ -52,7 +52,7 @@ extension MessageType {
             MessageRow("UPDATE_BY_FILTER", .writeData, .loop, isWrite: true, compact: [.collection, .filters, .updates], fields: [
                 .sort, .upsert, .hint, .data, .returning, .projection, .many, .startAfter, .rev, .includeVector, .opID,
                 .database, .durability, .writeConcern, .writeTimeoutMilliseconds, .timeoutMilliseconds
-            ], tolerated: [.limit, .atomic], others: "collation any_order", rules: [FieldRule(.atomic, excludes: .many)])
+            ], tolerated: [.limit, .atomic], others: "default_key collation any_order", rules: [FieldRule(.atomic, excludes: .many)])
         case .deleteByFilter:
             MessageRow("DELETE_BY_FILTER", .writeData, .loop, isWrite: true, compact: [.collection, .filters], fields: [
                 .sort, .hint, .returning, .projection, .many, .startAfter, .rev, .includeVector, .opID, .database,
@@ -87,7 +87,7 @@ extension MessageType {
             MessageRow("VECTOR_SEARCH", .read, .loop, compact: [.collection, .vector, .limit], fields: [
                 .skip, .filters, .field, .metric, .projection, .rev, .includeVector, .database, .after,
                 .waitMilliseconds, .maxStalenessMilliseconds, .readConcern, .timeoutMilliseconds
-            ], tolerated: [.dimensions], others: "like vectors min_score effort exact check")
+            ], tolerated: [.dimensions], others: "like vectors min_score effort exact")
         case .textSearch:
             MessageRow("TEXT_SEARCH", .read, .loop, fields: [
                 .collection, .limit, .skip, .filters, .projection, .rev, .includeVector, .database, .after,

@@ -49,6 +49,7 @@ final class StatusPublisher {
     func publishOlderNode() {
         replicationState.publish(olderNode: replica.node.olderNode, needsOlderFormats: replica.node.needsOlderFormats)
         replicationState.publish(nodeWithoutValueIDs: replica.node.nodeWithoutValueIDs)
+        replicationState.publish(nodeWithoutWideTypes: replica.node.nodeWithoutWideTypes)
     }
 
     /// Publishes what any event may have changed.

@@ -31,13 +31,19 @@ package enum ReplicationFeature {
     package static let indexFormat2 = "index-format-2"
     /// The sender decodes document keys of format 2: objects, fractions, binary data, Booleans, dates.
     package static let valueIDs = "value-ids"
+    /// The sender maintains partial indexes in which `long` is every integer and `binData` every subtype.
+    package static let wideTypes = "wide-types"
     /// The features without which a follower would misread some records. A leader does not write those.
     /// New ones are appended: `NodeReport` counts them.
-    package static let formats: [String] = [collections, typedValues, typedIDs, textAnalyzer2, indexFormat2, valueIDs]
+    package static let formats: [String] = [
+        collections, typedValues, typedIDs, textAnalyzer2, indexFormat2, valueIDs, wideTypes,
+    ]
     /// How many of `formats` release 0.3 has. The leader refuses the requests that need them.
     package static let requiredFormatCount = 3
     /// How many release 1.0 has. For the two of indexes the leader falls back to an older format.
     package static let indexFormatCount = 5
+    /// How many release 1.1 has.
+    package static let valueIDFormatCount = 6
 }
 
 /// 60 REPL_HELLO, follower -> upstream: who I am and what I have.

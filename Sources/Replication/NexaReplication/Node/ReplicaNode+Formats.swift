@@ -21,12 +21,19 @@ package struct StoredFormats: Equatable, Sendable {
     private let indexes2: Bool
     /// It would return malformed ids for these document keys.
     private let keys2: Bool
+    /// It would ignore these partial indexes too.
+    private let wideTypes: Bool
 
-    package init(indexes2: Bool = false, keys2: Bool = false) { (self.indexes2, self.keys2) = (indexes2, keys2) }
+    package init(indexes2: Bool = false, keys2: Bool = false, wideTypes: Bool = false) {
+        (self.indexes2, self.keys2, self.wideTypes) = (indexes2, keys2, wideTypes)
+    }
 
     /// What a follower with these features cannot read; nil if there is nothing.
     func unreadable(with features: [String]) -> String? {
         if indexes2, !features.contains(ReplicationFeature.indexFormat2) { return "an index of format 2" }
+        if wideTypes, !features.contains(ReplicationFeature.wideTypes) {
+            return "a partial index on the type 'long' or 'binData'"
+        }
         return keys2 && !features.contains(ReplicationFeature.valueIDs) ? "ids of the types that release 1.1 added" : nil
     }
 }
@@ -41,7 +48,10 @@ extension ReplicaNode {
     }
 
     /// On a leader: such a node that may lack `ReplicationFeature.valueIDs`.
-    package var nodeWithoutValueIDs: OlderNode? { node(withFewerFormatsThan: ReplicationFeature.formats.count) }
+    package var nodeWithoutValueIDs: OlderNode? { node(withFewerFormatsThan: ReplicationFeature.valueIDFormatCount) }
+
+    /// Likewise for `ReplicationFeature.wideTypes`.
+    package var nodeWithoutWideTypes: OlderNode? { node(withFewerFormatsThan: ReplicationFeature.formats.count) }
 
     private func node(withFewerFormatsThan count: Int) -> OlderNode? {
         guard case .leader(let leading) = state else { return nil }

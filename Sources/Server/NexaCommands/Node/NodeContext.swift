@@ -105,7 +105,9 @@ package final class NodeContext: Sendable {
         self.identity = identity
         self.replicationState = replicationState
         replicationState.storedFormats = { [weak store] in
-            StoredFormats(indexes2: store?.catalog.hasFormat2Indexes ?? false, keys2: store?.catalog.keyFormat.isFormat2 ?? false)
+            StoredFormats(
+                indexes2: store?.catalog.hasFormat2Indexes ?? false, keys2: store?.catalog.keyFormat.isFormat2 ?? false,
+                wideTypes: store?.catalog.hasIndexesWithWideTypes ?? false)
         }
         store.catalog.keyFormat.checkCluster = { format throws(DocumentError) in
             if format == 2 {

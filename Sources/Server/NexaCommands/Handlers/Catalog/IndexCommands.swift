@@ -14,6 +14,7 @@ extension RequestHandler {
     func indexRequest(_ fields: RequestFields, _ payload: Bytes) -> IndexRequest {
         var request = IndexRequest(fields, payload)
         request.requireCurrentFormats = replicationState.requireCurrentFormats
+        request.requireWideTypes = replicationState.requireWideTypes
         request.needsOlderFormats = replicationState.needsOlderFormats
         request.allowsFormat2 =
             !request.needsOlderFormats && !replicationState.hasOlderNode && engine.options.tableFormatVersion > 1

@@ -18,6 +18,8 @@ struct CountCommand: RequestHandler {
             return try QueryCommand(executor: executor).respondEmpty(spec.filter, call, session, output)
         }
         try fields.checkHint(collection)
+        let window = CountWindow(spec)
+        spec.skip = 0
         // The kept count of documents may be newer than what a follower shows.
         if countsAll,
             let (count, lsn) =
@@ -26,13 +28,14 @@ struct CountCommand: RequestHandler {
                 : worker.documentCount(collection, at: spec.atLeast, transaction: call.transaction),
             lsn <= engine.shownLSN
         {
-            respondToCount(count, at: lsn, collection, call, session, output)
+            respondToCount(window.apply(to: count), at: lsn, collection, call, session, output)
             return .responded(hold: lsn, commitCount: 0)
         }
         if !mayBlock, countsAll || collection.secondaryIndexes.isEmpty { throw .mustOffload }
         spec.mayBlock = mayBlock
         let cursor = try worker.makeCount(collection, spec, transaction: call.transaction)
-        let counting = Counting(cursor: cursor, collection: collection, advice: ScanAdvice(cursor, spec, collection))
+        let counting = Counting(
+            cursor: cursor, collection: collection, window: window, advice: ScanAdvice(cursor, spec, collection))
         return try start(counting, cursor, call, session, output)
     }
 
@@ -54,9 +57,20 @@ struct CountCommand: RequestHandler {
     }
 }
 
+/// The `skip` and `limit` of a COUNT, which then counts what a QUERY with them returns.
+private struct CountWindow {
+    private let skip: Int
+    private let limit: Int
+
+    init(_ spec: QuerySpec) { (skip, limit) = (spec.skip, spec.limit ?? .max) }
+
+    func apply(to matchCount: Int) -> Int { min(limit, max(0, matchCount - skip)) }
+}
+
 private struct Counting: LongOperation {
     let cursor: QueryCursor
     let collection: Collection
+    let window: CountWindow
     let advice: ScanAdvice
 
     func step(_ slice: inout OperationSlice) throws(DocumentError) -> OperationStep {
@@ -64,7 +78,7 @@ private struct Counting: LongOperation {
         guard try cursor.next(into: slice.output, budget: slice.budget).outcome == .done else { return .paused }
         advice.log(found: cursor.matchedCount, slice.executor.node)
         CountCommand(executor: slice.executor).respondToCount(
-            cursor.matchedCount, at: cursor.lsn, collection, slice.call, slice.session, slice.output)
+            window.apply(to: cursor.matchedCount), at: cursor.lsn, collection, slice.call, slice.session, slice.output)
         return .responded(hold: cursor.lsn)
     }
 

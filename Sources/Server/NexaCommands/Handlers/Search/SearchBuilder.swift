@@ -90,7 +90,7 @@ struct SearchBuilder {
 
     private func makeVector(_ collection: Collection, _ spec: VectorSearchSpec) throws(DocumentError) -> VectorSearch {
         let search: VectorSearch = try executor.worker.makeVectorSearch(collection, spec, at: snapshot)
-        VectorSearchCommand(executor: executor).logWarnings(of: search, spec.metric, in: collection)
+        VectorSearchCommand(executor: executor).logWarnings(of: search, in: collection)
         return search
     }
 

@@ -28,7 +28,7 @@ struct VectorSearchCommand: RequestHandler {
         }
         if !mayBlock, collection.vectorIndex(where: { _ in true }) == nil || spec.isExact { throw .mustOffload }
         let search = try worker.makeVectorSearch(collection, spec)
-        logWarnings(of: search, spec.metric, in: collection)
+        logWarnings(of: search, in: collection)
         if mayBlock { return .continuing(VectorSearching(search: search, collection: collection)) }
         guard search.isShort, try search.step(budget: StepBudget(nanoseconds: Self.shortSearchNanoseconds)) == .done else {
             throw .mustOffload
@@ -39,7 +39,7 @@ struct VectorSearchCommand: RequestHandler {
     }
 
     /// Logs that a search cannot use the index, and later that it has skipped vectors which no index counts.
-    func logWarnings(of search: VectorSearch, _ metric: VectorMetric, in collection: Collection) {
+    func logWarnings(of search: VectorSearch, in collection: Collection) {
         if !search.isFieldIndexed {
             search.didSkipInvalid = { [logger = node.logger] count, id in
                 guard collection.invalidVectorWarnings.admits(at: MonotonicClock.nanoseconds()) else { return }
@@ -58,7 +58,7 @@ struct VectorSearchCommand: RequestHandler {
             metadata: [
                 "database": "\(collection.database)", "collection": "\(collection.name)", "index": "\(index.definition.name)",
                 "reason": "\(search.report.reason.rawValue)", "index_metric": "\(index.definition.metric.rawValue)",
-                "search_metric": "\(metric.rawValue)",
+                "search_metric": "\(search.metric.rawValue)",
             ])
     }
 
