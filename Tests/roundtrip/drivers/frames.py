@@ -1,8 +1,8 @@
 """The driver of data frames and Parquet.
 
-Importing pandas costs most of a run, so NEXA_ROUND_TRIP has four addresses: for pandas and for
-Parquet, each without and with `keep_types`. The steps are those of ../native.py except `read`: a
-frame has its own types, so what was read shows in the conditions and in what is written back.
+Importing pandas costs most of a run, so NEXA_ROUND_TRIP has two addresses: for pandas and for
+Parquet. The steps are those of ../native.py except `read`: a frame has its own types, so what was
+read shows in the conditions and in what is written back.
 """
 import collections
 import contextlib
@@ -21,7 +21,7 @@ import nexadb.parquet
 import pandas as pd
 import pyarrow as pa
 import pyarrow.parquet as pq
-from python import BUILDERS, build, counts, main, moment, outcome
+from python import BUILDERS, build, counts, document, main, moment, outcome
 
 
 def pandas_moment(seconds: str, nanoseconds: str) -> Any:
@@ -29,11 +29,7 @@ def pandas_moment(seconds: str, nanoseconds: str) -> Any:
     return pd.Timestamp(time, nanosecond=time.nanosecond) if isinstance(time, nexadb.PreciseDateTime) else time
 
 
-def row(sample: dict) -> dict:
-    return {"_id": build(sample["key"]), "name": sample["_id"], "value": build(sample["value"])}
-
-
-def drive_pandas(keep_types: bool, db: nexadb.NexaClient, sample: dict) -> dict[str, str]:
+def drive_pandas(db: nexadb.NexaClient, sample: dict) -> dict[str, str]:
     read = functools.cache(lambda: db.collection("stored").find({"_id": build(sample["key"])}).to_pandas())
 
     def operand() -> object:
@@ -41,24 +37,24 @@ def drive_pandas(keep_types: bool, db: nexadb.NexaClient, sample: dict) -> dict[
         return None if value is pd.NA else value
 
     return {
-        "write": outcome(lambda: db.collection("written").insert_frame(pd.DataFrame([row(sample)]), keep_types=keep_types)),
+        "write": outcome(lambda: db.collection("written").insert_frame(pd.DataFrame([document(sample)]))),
         **counts(db, sample, operand),
-        "write back": outcome(lambda: db.collection("rewritten").put_frame(read(), keep_types=keep_types)),
+        "write back": outcome(lambda: db.collection("rewritten").put_frame(read())),
     }
 
 
 class Parquet:
     """Converts a file for each sample. One import for each collection then takes them all."""
 
-    def __init__(self, path: str, *options: str) -> None:
-        self.path, self.options = path, options
+    def __init__(self, path: str) -> None:
+        self.path = path
         self.converted: dict[str, bytes] = collections.defaultdict(bytes)
 
     def convert(self, table: pa.Table, collection: str) -> str:
         """Runs `python -m nexadb.parquet` in this process, and returns its warnings and errors."""
         pq.write_table(table, self.path)
         output, errors = io.TextIOWrapper(io.BytesIO()), io.StringIO()
-        with mock.patch.multiple(sys, argv=["parquet", self.path, *self.options], stdout=output, stderr=errors):
+        with mock.patch.multiple(sys, argv=["parquet", self.path], stdout=output, stderr=errors):
             try:
                 nexadb.parquet.main()
             except SystemExit as end:
@@ -71,8 +67,8 @@ class Parquet:
         """`write` is left out if pyarrow by itself makes no column with that value."""
         result, table = {}, None
         with contextlib.suppress(pa.ArrowException, OverflowError, TypeError):
-            table = pa.Table.from_pylist([row(sample)])
-        if table and table.to_pylist() == [row(sample)] and "struct<>" not in str(table.schema):
+            table = pa.Table.from_pylist([document(sample)])
+        if table and table.to_pylist() == [document(sample)] and "struct<>" not in str(table.schema):
             result["write"] = self.convert(table, "written")
         try:
             result["write back"] = self.convert(db.collection("stored").find({"_id": build(sample["key"])}).to_arrow(), "rewritten")
@@ -91,8 +87,6 @@ class Parquet:
 if __name__ == "__main__":
     BUILDERS["timestamp"] = pandas_moment
     uris = os.environ["NEXA_ROUND_TRIP"].split()
-    main(uris[0], functools.partial(drive_pandas, False))
-    main(uris[1], functools.partial(drive_pandas, True))
+    main(uris[0], drive_pandas)
     with tempfile.TemporaryDirectory() as directory:
-        Parquet(f"{directory}/a.parquet").run(uris[2])
-        Parquet(f"{directory}/a.parquet", "--keep-types").run(uris[3])
+        Parquet(f"{directory}/a.parquet").run(uris[1])

@@ -45,6 +45,10 @@ def build(description: list) -> Any:
     return BUILDERS[description[0]](*description[1:])
 
 
+def document(sample: dict) -> dict:
+    return {"_id": build(sample["key"]), "name": sample["_id"], "id" if sample["field"] == "id" else "value": build(sample["value"])}
+
+
 def outcome(step: Callable[[], object]) -> str:
     """The error of a step, or its warnings, or nothing."""
     with warnings.catch_warnings(record=True) as caught:
@@ -70,7 +74,7 @@ def drive(db: nexadb.NexaClient, sample: dict) -> dict[str, str]:
     key, value = build(sample["key"]), build(sample["value"])
     read = db.collection("stored").get({"_id": key} if isinstance(key, dict) else key)
     return {
-        "write": outcome(lambda: db.collection("written").insert_one({"_id": key, "name": sample["_id"], "value": value})),
+        "write": outcome(lambda: db.collection("written").insert_one(document(sample))),
         "built": repr(value),
         "read": repr(read[sample["field"]]),
         **counts(db, sample, lambda: read[sample["field"]]),

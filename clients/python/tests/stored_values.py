@@ -45,9 +45,19 @@ def documents(key):
     ]
 
 
-def insert_ids(collection, keys):
-    """A key that is an integer is also stored as `id`."""
-    collection.insert_many({"id" if type(each) is int else "_id": each, "n": 1} for each in keys)
+#: Rows cannot tell these apart by their values: missing fields and nulls, integers and doubles, orders of fields.
+IRREGULAR = [
+    {"_id": 1, "n": 1, "id": None, "o": {"a": 1, "b": None}, "lines": [{"x": 1}, {"y": 0.5}, None, {}], "v": [1, 0.5]},
+    {"_id": 2, "id": 2, "o": {"b": 2, "a": 1.0}, "n": 1.0, "a.b": None},
+    {"_id": 3, "n": None, "o": {}, "lines": []},
+    {"_id": 4},
+    {"_id": 4.5, "n": 0.5, "id": 7, "o": None, "lines": [{"y": 2, "x": None}], "v": [2.0]},
+]
+
+
+def fields(collection):
+    """The documents as text, which shows the order of their fields."""
+    return repr(collection.find(projection={"_created_at": 0, "_updated_at": 0}).to_list())
 
 
 def exact(collection):

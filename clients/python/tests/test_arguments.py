@@ -18,12 +18,9 @@ from faces import FLAVOURS, finish, run
 from scripted_node import Scripted, answer, sent
 
 import nexadb
-from nexadb import IgnoredArgumentWarning, InsertOne, ValidationError
-from nexadb._core import notices
+from nexadb import InsertOne, ValidationError
 from nexadb._core.engine import Engine
 from nexadb._core.messages import READS, Request
-
-pytestmark = pytest.mark.filterwarnings("ignore::nexadb.ConversionWarning")
 
 
 @dataclasses.dataclass
@@ -240,6 +237,10 @@ def ignored_parameters(observer, owner, method):
             continue
         others = arguments_of(observer, owner, method, parameter.name)
         first, second = (at_port(others | {parameter.name: each}, observer.node.port) for each in values_of(method, parameter))
+        if parameter.name == "keep_types":
+            with pytest.raises(ValidationError, match="keep_types=False"):
+                observer.observe(owner, method, first)
+            continue
         if parameter.name == "node" or (owner == "Transaction" and parameter.name in TRANSACTION_OPTIONS):
             with pytest.raises(ValidationError, match=parameter.name):
                 observer.observe(owner, method, second)
@@ -267,8 +268,8 @@ def test_the_options_of_a_collection_apply_to_each_of_its_methods(observer):
     kind = class_of(observer.flavour, "Collection")
     read, write = {"read_preference": "nearest", "read_concern": "local"}, {"w": 2, "wtimeout_ms": 3, "durability": "os"}
 
-    # A change stream has neither a time limit nor a read concern, and `put_frame` looks for keys on the leader.
-    for method in sorted({name for name, _ in inspect.getmembers(kind, inspect.isfunction) if name[0] != "_"} - {"watch", "put_frame"}):
+    # A change stream has neither a time limit nor a read concern.
+    for method in sorted({name for name, _ in inspect.getmembers(kind, inspect.isfunction) if name[0] != "_"} - {"watch"}):
         observer.observe("Collection", method, arguments_of(observer, "Collection", method), **read, **write, timeout_ms=600_000)
         assert observer.requests, method
         for request, payload, preference, is_unlimited in observer.requests:
@@ -284,14 +285,18 @@ def test_the_options_of_a_collection_apply_to_each_of_its_methods(observer):
         ("Collection", "watch", {"resume_after": b"a", "after": (1, 1)}, "after"),
         ("NexaClient", "batch_write", {"ordered": False}, "ordered=False"),
         ("NexaClient", "transaction", {"read_only": True, "durability": "os", "function": lambda tx: tx.count("c")}, "durability"),
-        ("NexaClient", "count", {"read_preference": "nearets"}, "read_preference='nearets'"),
+        ("NexaClient", "count", {"read_preference": "nearets"}, "not 'nearets'.*did you mean nearest"),
+        ("NexaClient", "get", {"read_preference": "Primary"}, "not 'Primary'"),
+        ("NexaClient", "get", {"read_preference": "primary:"}, "not 'primary:'"),
+        ("Collection", "with_options", {"read_preference": ""}, "not ''"),
+        ("Collection", "delete_many", {"filters": None}, "the filter is missing"),
+        ("Cursor", "to_list", {"limit": -1}, "limit"),
     ],
 )
-def test_an_argument_without_effect_in_its_call_warns_once(observer, monkeypatch, owner, method, arguments, name):
-    monkeypatch.setattr(notices, "_shown", set())
-    with pytest.warns(IgnoredArgumentWarning, match=f"^{name} has no effect") as caught:
-        [observer.observe(owner, method, arguments_of(observer, owner, method) | arguments) for _ in range(2)]
-    assert [each.filename for each in caught if each.category is IgnoredArgumentWarning] == [__file__]
+def test_an_argument_without_effect_in_its_call_is_an_error(observer, owner, method, arguments, name):
+    with pytest.raises(ValidationError, match=name):
+        observer.observe(owner, method, arguments_of(observer, owner, method) | arguments)
+    assert observer.requests == []
 
 
 @pytest.mark.parametrize("flavour", FLAVOURS)

@@ -81,7 +81,9 @@ def test_an_error_of_the_node_ends_an_unordered_list(flavour):
 def test_in_a_transaction_it_writes_all_or_nothing(db, name):
     db.collection(name).insert_one({"_id": "z"})
     with pytest.raises(DuplicateKeyError):
-        db.transaction(lambda each: each.collection(name).bulk_write(WRITES, ordered=False))
+        db.transaction(lambda each: each.collection(name).bulk_write(WRITES))
+    with pytest.raises(ValidationError, match="ordered=False"):
+        db.transaction(lambda each: each.collection(name).bulk_write(WRITES[:4], ordered=False))
     assert db.collection(name).count() == 1
     assert db.transaction(lambda each: each.collection(name).bulk_write(WRITES[:4])).modified == 2
 

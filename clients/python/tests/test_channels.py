@@ -93,13 +93,13 @@ def test_rejected_items_become_dead_letters_or_fail_their_batch(flavour, node, n
 class Visit:
     day: date
     pages: set[str]
-    id: str | None = None
+    _id: str | None = None
 
 
 def test_a_typed_collection_writes_its_type_and_others_get_plain_documents(db, name):
     visits = db.collection(name, Visit)
     with visits.channel("p") as channel:
-        channel.insert(Visit(date(2026, 1, 1), {"a"}, id="first"))
+        channel.insert(Visit(date(2026, 1, 1), {"a"}, _id="first"))
         channel.put("second", Visit(date(2026, 1, 2), {"b"}))
         channel.update("second", {"$set": {"pages": {"c"}}}, filters={"day": date(2026, 1, 2)})
         channel.put("day", {"visits": 2}, collection=f"{name}_totals")

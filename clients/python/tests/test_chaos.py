@@ -91,7 +91,7 @@ def test_reads_on_followers_see_what_the_client_wrote(make_cluster, flavour):
             db.add_listener(lambda event: served.add(event.address) if getattr(event, "operation", "") == "read" else None)
             for number in range(60):
                 written = await db.create("seen", {"n": number})
-                assert (await db.get("seen", written["id"]))["n"] == number
+                assert (await db.get("seen", written["_id"]))["n"] == number
             assert await db.count("seen") == 60
             leader = cluster.wait_leader()
             assert served
@@ -144,6 +144,6 @@ def test_a_position_makes_another_client_see_what_was_written(make_cluster, flav
                 written = await one.create("seen", {"n": number})
                 target = other.inner if flavour == "sync" else other
                 target.position = one.position
-                assert await other.get("seen", written["id"]) is not None
+                assert await other.get("seen", written["_id"]) is not None
 
     asyncio.run(run())

@@ -281,7 +281,7 @@ def test_a_forgotten_cursor_leaves_nothing_on_the_node(node, name, flavour):
 class Point:
     x: int
     y: int = 0
-    id: str | None = None
+    _id: str | None = None
 
 
 class Person(pydantic.BaseModel):
@@ -300,12 +300,12 @@ def test_documents_have_the_type_that_was_asked_for(node, name, flavour):
             points = db.collection(name, Point)
             stored = await points.insert_one(Point(1, 2))
             assert isinstance(stored, Point)
-            assert stored.id is not None
-            assert await points.get(stored.id) == stored
+            assert stored._id is not None
+            assert await points.get(stored._id) == stored
             assert await points.find_one({"x": 1}) == stored
             assert await points.find({"x": 1}).to_list() == [stored]
-            assert await points.get_many([stored.id, "none"]) == [stored, None]
-            assert (await points.update(stored.id, {"y": 9})).y == 9
+            assert await points.get_many([stored._id, "none"]) == [stored, None]
+            assert (await points.update(stored._id, {"y": 9})).y == 9
             people = db.collection(name + "p", Person)
             assert await people.insert_one(Person(name="Anna")) == Person(name="Anna")
             rows = db.collection(name + "r", Row)

@@ -151,6 +151,8 @@ class Runner:
                 for each in step.get("operations", []) * step.get("times", 1):
                     await getattr(writer, each["op"])(*arguments_of(each))
                 return (await writer.flush()).count
+        if op == "createVectorIndex":
+            return await db.create_index(collection, "vector", vector=step)
         if op == "vectorSearch":
             return await db.vector_search(collection, step.pop("vector", None), **step)
         if op == "listCollections":

@@ -34,7 +34,6 @@ class Limits(pydantic.BaseModel):
 
 
 class Account(pydantic.BaseModel):
-    id: str | None = None
     limits: list[Limits]
 
 
@@ -61,8 +60,16 @@ class Box:
         (types.MappingProxyType({"a": 1}), {"a": 1}),
         (Login(), {}),
         (Account(limits=[Limits(retries=None)]), {"limits": [{"retries": None}]}),
-        *[(numpy.array([1, 0.5], kind), bytes(Vector([1, 0.5]))) for kind in ("f2", "f4", ">f4", "f8")],
-        (array.array("d", [0.1]), bytes(Vector([0.1]))),
+        *[(numpy.array([1, 0.5], kind), bytes(Vector([1, 0.5]))) for kind in ("f2", "f4", ">f4")],
+        (array.array("f", [0.1]), bytes(Vector([0.1]))),
+        (array.array("d", [0.1]), [0.1]),
+        (numpy.array([19.99, 16_777_217.0, 1e300]), [19.99, 16_777_217.0, 1e300]),
+        (numpy.array([[0.1], [2]]), [[0.1], [2.0]]),
+        (numpy.array([[0.5, 2]], "f4"), [[0.5, 2.0]]),
+        (numpy.ma.array([0.5, 2], "f4", mask=[False, True]), [0.5, None]),
+        (numpy.array(0.5, "f4"), 0.5),
+        (numpy.float16(0.5), 0.5),
+        (numpy.bool_(True), True),
     ],
 )
 def test_a_value_is_stored_exactly(encode, value, stored):
@@ -84,8 +91,8 @@ def test_a_value_is_stored_exactly(encode, value, stored):
         datetime.time(12),
         memoryview(b"abcd")[::2],
         numpy.array([1j]),
-        numpy.array([1e300]),
-        numpy.zeros((2, 2)),
+        numpy.zeros(1, "V2"),
+        *([numpy.ones(1, "g"), numpy.longdouble(1)] if numpy.dtype("g").itemsize > 8 else []),
         numpy.zeros(1, [("a", "i4")]),
         numpy.array(["2026-01-01"], "M8[ns]"),
         numpy.datetime64("2026-01-01", "ns"),

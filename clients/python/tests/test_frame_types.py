@@ -1,4 +1,4 @@
-"""Frames carry every stored type, and a write that changes a type says so."""
+"""Frames carry every stored type, and the shape of every document."""
 
 import uuid
 from decimal import Decimal
@@ -7,9 +7,9 @@ import pandas as pd
 import pyarrow as pa
 import pytest
 from msgpack import Timestamp
-from stored_values import KEYS, VALUES, documents, exact, insert_ids
+from stored_values import IRREGULAR, KEYS, VALUES, documents, exact, fields
 
-from nexadb import ConversionWarning, NexaClient, ObjectId, ValidationError, arrow
+from nexadb import NexaClient, ObjectId, SchemaError, ValidationError, arrow
 
 UUID, OID = uuid.UUID(int=1), ObjectId("57e193d7a9cc81b4027498b5")
 FRAMES = {
@@ -36,40 +36,70 @@ def test_a_frame_that_was_read_is_written_back_unchanged(items, kind, key):
     assert exact(items) == before
 
 
-def stored_ids(collection):
-    """The keys of the documents that store `id`. A response has a computed one first."""
-    return [each["_id"] for each in collection.find() if next(iter(each)) != "id"]
-
-
-@pytest.mark.parametrize("projection", [None, ["id", "n"]], ids=["all", "projected"])
-@pytest.mark.parametrize("keys", [[1, 2], ["a", "b"], [1, "a", OID]], ids=["stored", "computed", "both"])
+@pytest.mark.parametrize("pipeline", [None, [{"$match": {}}]], ids=["find", "pipeline"])
 @pytest.mark.parametrize("kind", FRAMES)
-def test_writing_back_keeps_a_stored_id_and_stores_no_computed_one(items, kind, keys, projection):
-    insert_ids(items, keys)
-    items.put_frame(FRAMES[kind](items.find(projection=projection)))
-    assert stored_ids(items) == [each for each in keys if type(each) is int]
-    assert [each["id"] for each in items.find()] == keys
+def test_missing_fields_nulls_integers_and_the_order_of_fields_are_written_back(items, kind, pipeline):
+    items.insert_many(IRREGULAR)
+    frame = FRAMES[kind](items.find(batch_size=2) if pipeline is None else items.aggregate(pipeline))
+    items.put_frame(frame)
+    assert fields(items) == repr(IRREGULAR)
+    items.delete_many({})
+    items.insert_frame(frame)
+    assert fields(items) == repr(IRREGULAR)
 
 
-@pytest.mark.parametrize("method", ["insert_frame", "put_frame"])
-@pytest.mark.parametrize(("keys", "expected"), [([1, 2], [1, 2]), (["a", "b"], []), ([1, "a"], [])], ids=str)
+def test_changes_to_a_frame_are_written_whatever_the_shapes(items):
+    items.insert_many([{"_id": 1, "n": 1, "note": "a"}, {"_id": 2, "n": 0.5}, {"_id": 3, "n": 3}])
+    frame = items.find().to_pandas()
+    frame["n"] = [2.0, 1.0, 3.5]
+    frame["note"] = [None, "b", None]
+    items.put_frame(pd.concat([frame, pd.DataFrame({"_id": [4]})]))
+    expected = [{"_id": 1, "n": 2, "note": None}, {"_id": 2, "n": 1.0, "note": "b"}, {"_id": 3, "n": 3.5}, {"_id": 4, "n": None, "note": None}]
+    assert fields(items) == repr(expected)
+
+
+def test_only_irregular_documents_have_the_column_of_shapes(items):
+    items.insert_many([{"_id": 1, "n": 1}, {"_id": 2, "n": None}, {"_id": 3}, {"_id": 4, "n": 0.5}])
+    assert items.find({"_id": {"$lt": 3}}).to_arrow().column_names == ["_id", "_created_at", "_updated_at", "n"]
+    assert items.find(projection={"_id": 0, "n": 1}).to_arrow().column_names == ["n"]
+    assert items.aggregate([{"$group": {"_id": "$_id", "n": {"$sum": "$n"}}}]).to_arrow().column_names == ["_id", "n"]
+    shapes = ['{"_id":null,"n":"integer"}', "", '{"_id":null}', ""]
+    assert items.find(projection=["n"]).to_arrow()["_nexadb_shape"].to_pylist() == shapes
+    schema = {"_id": pa.int64(), "_nexadb_shape": pa.string(), "n": pa.float64()}
+    assert items.find(projection=["n"]).to_arrow(schema)["_nexadb_shape"].to_pylist() == shapes
+
+
+def test_other_values_under_the_name_of_the_shapes_are_refused(items):
+    with pytest.raises(ValidationError, match="'_nexadb_shape' contains 'round'"):
+        items.insert_frame(pa.table({"_nexadb_shape": ["round"]}))
+    items.insert_one({"_id": 1, "_nexadb_shape": "round"})
+    with pytest.raises(SchemaError, match="field '_nexadb_shape' of document 1"):
+        items.find().to_arrow()
+
+
 @pytest.mark.parametrize("kind", FRAMES)
-def test_a_copy_stores_an_id_that_equals_the_key_if_none_was_computed(items, kind, keys, expected, method):
-    insert_ids(items, keys)
+def test_a_copy_keeps_both_times_and_writing_back_advances_one(items, kind):
+    times = {"_created_at": "2019-03-01T08:00:00.000001Z", "_updated_at": "2020-03-01T08:00:00.000000Z"}
+    items.insert_one({"_id": 1, **times, "n": 1})
     frame = FRAMES[kind](items.find())
-    items.delete_many({})
-    getattr(items, method)(frame)
-    assert stored_ids(items) == expected
+    items.delete(1)
+    items.insert_frame(frame)
+    assert items.get(1) == {"_id": 1, **times, "n": 1}
+    items.update(1, {"n": 2})
+    updated_at = items.get(1)["_updated_at"]
+    items.put_frame(frame)
+    assert items.get(1)["_created_at"] == times["_created_at"]
+    assert items.get(1)["_updated_at"] >= updated_at > times["_updated_at"]
 
 
-def test_a_copy_of_a_pipeline_stores_no_computed_id(items):
-    items.insert_many([{"_id": "a"}, {"_id": "b", "id": 5}])
-    table = items.aggregate([{"$sort": {"id": -1}}]).to_arrow()
-    assert table["id"].to_pylist() == [None, 5]
-    table = items.aggregate([{"$match": {"_id": "a"}}, {"$project": {"id": 1}}]).to_arrow()
-    items.delete_many({})
-    items.insert_frame(table)
-    assert (table["id"].to_pylist(), stored_ids(items)) == (["a"], [])
+def test_a_name_with_dots_is_a_path_only_in_a_given_schema(items):
+    items.insert_many([{"_id": 1, "user": {"country": "DE"}}, {"_id": 2, "user.country": "BR"}, {"_id": 3}])
+    schema = {"user.country": pa.string()}
+    assert items.find().to_arrow(schema)["user.country"].to_pylist() == ["DE", "BR", None]
+    assert items.find().to_arrow()["user.country"].to_pylist() == [None, "BR", None]
+    items.insert_one({"_id": 4, "user": [{"country": "FR"}]})
+    with pytest.raises(SchemaError, match="of document 4 is within an array"):
+        items.find().to_arrow(schema)
 
 
 @pytest.mark.parametrize("kind", FRAMES)
@@ -100,7 +130,7 @@ def test_a_column_of_mixed_types_is_written_back_unchanged(items, kind, values):
 def test_the_values_and_the_text_of_a_mixed_column(items):
     items.insert_many([{"_id": "a", "price": Decimal("19.90")}, {"_id": OID, "price": 0}])
     table = items.find().to_arrow()
-    assert [table[name].type for name in ("_id", "id", "price")] == [arrow.MIXED] * 3
+    assert [table[name].type for name in ("_id", "price")] == [arrow.MIXED] * 2
     assert table["price"].cast(pa.string()).to_pylist() == ["decimal:19.90", "integer:0"]
     frame = items.find(projection=["price"]).to_pandas()
     assert (frame["_id"].tolist(), str(frame["price"].sum())) == (["a", OID], "19.90")
@@ -147,50 +177,27 @@ def test_a_stored_id_stands_beside_keys_of_another_type(items):
     assert items.find().to_arrow()["id"].to_pylist() == ["own", None]
 
 
-def test_a_schema_keeps_decimals_unless_it_also_converted_doubles(items):
-    schema = {"_id": pa.int64(), "v": pa.decimal128(5, 2)}
-    items.insert_many([{"_id": 1, "v": Decimal("1.1")}, {"_id": 2}])
-    items.put_frame(items.find(batch_size=1).to_arrow(schema))
-    assert repr(items.get(1)["v"]) == "Decimal('1.10')"
-    items.insert_one({"_id": 0, "v": 0.1})
-    with pytest.warns(ConversionWarning, match="decimals"):
-        items.put_frame(items.find(batch_size=1).to_arrow(schema))
-    assert repr(items.get(0)["v"]) == "0.1"
+def test_a_schema_converts_on_request(items):
+    items.insert_many([{"_id": 1, "v": Decimal("1.1")}, {"_id": 2, "v": 0.1}])
+    items.put_frame(items.find(batch_size=1).to_arrow({"_id": pa.int64(), "v": pa.decimal128(5, 2)}))
+    assert repr([each["v"] for each in items.find()]) == "[Decimal('1.10'), Decimal('0.10')]"
 
 
+@pytest.mark.parametrize("options", [{}, {"keep_types": True}], ids=str)
 @pytest.mark.parametrize("make", [pa.table, pd.DataFrame])
-def test_a_write_warns_once_about_what_keep_types_would_keep(items, make):
-    frame = make({"n": list(range(1001)), "price": [Decimal("1.10")] * 1001, "ref": [UUID] * 1001})
-    with pytest.warns(ConversionWarning) as caught:
-        items.insert_frame(frame, key="n")
-    changes = "integer keys as strings in column 'n'; decimals as integers or doubles in column 'price'; UUIDs as strings in column 'ref'"
-    assert [(str(each.message), each.filename) for each in caught] == [(f"storing {changes}. keep_types=True keeps their types", __file__)]
-    items.insert_frame(frame, key="n", keep_types=True)
-    assert [repr((each["price"], each["ref"])) for each in items.get_many(["7", 7])] == [repr((1.1, str(UUID))), repr((Decimal("1.10"), UUID))]
+def test_a_write_keeps_decimals_uuids_and_integer_keys(items, make, options):
+    items.insert_frame(make({"n": [7], "price": [Decimal("1.10")], "ref": [UUID]}), key="n", **options)
+    assert fields(items) == repr([{"_id": 7, "n": 7, "price": Decimal("1.10"), "ref": UUID}])
 
 
-@pytest.mark.parametrize(
-    ("existing", "column", "given", "keep_types"),
-    [
-        (UUID, "_id", UUID, False),
-        (str(UUID), "_id", UUID, True),
-        (UUID, "_id", str(UUID), False),
-        (OID, "_id", str(OID), False),
-        (str(OID), "_id", OID, False),
-        (7, "k", 7, False),
-        ("7", "k", 7, True),
-        ("7", "k", Decimal("7.0"), True),
-    ],
-)
-def test_a_put_finds_a_key_of_the_other_type(items, existing, column, given, keep_types):
-    items.insert_one({"_id": existing})
-    with pytest.warns(ConversionWarning) as caught:
-        items.put_frame(pd.DataFrame({column: [given], "n": [1]}), key=column, keep_types=keep_types)
-    assert f"exists as {existing!r}" in str(caught[-1].message)
-    assert [(each["_id"], each["n"]) for each in items.find()] == [(existing, 1)]
-
-
-def test_a_put_prefers_its_own_key_and_keeps_integer_ids_apart_from_strings(items):
-    items.insert_many({"_id": each} for each in ("7", str(UUID), UUID))
-    items.put_frame(pd.DataFrame({"_id": [7, UUID], "n": [1, 2]}), keep_types=True)
-    assert {each["_id"]: each.get("n") for each in items.find()} == {7: 1, "7": None, str(UUID): None, UUID: 2}
+def test_a_put_replaces_only_a_key_of_its_own_type(items):
+    items.insert_many({"_id": each} for each in ("7", str(UUID), OID))
+    items.put_frame(pd.DataFrame({"k": [7, UUID, str(OID)]}), key="k")
+    assert {each["_id"]: "k" in each for each in items.find()} == {
+        7: True,
+        "7": False,
+        UUID: True,
+        str(UUID): False,
+        str(OID): True,
+        OID: False,
+    }

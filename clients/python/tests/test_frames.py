@@ -14,7 +14,7 @@ import pyarrow as pa
 import pytest
 from msgpack import ExtType, Timestamp
 
-from nexadb import AsyncNexaClient, BulkWriteError, ConversionWarning, NexaClient, SchemaError, ServerError, ValidationError, Vector
+from nexadb import AsyncNexaClient, BulkWriteError, NexaClient, SchemaError, ServerError, ValidationError, Vector
 from nexadb._frames import reading
 from nexadb.arrow import OBJECT_ID
 
@@ -69,14 +69,14 @@ def items(db, name):
 
 
 def stored(collection):
-    return [{name: value for name, value in each.items() if name not in ("_id", "id", *reading.SERVER_TIMES)} for each in collection.find()]
+    return [{name: value for name, value in each.items() if name not in ("_id", *reading.SERVER_TIMES)} for each in collection.find()]
 
 
 @pytest.mark.parametrize("omit_nulls", [False, True])
 @pytest.mark.parametrize("start", [0, 1])
 def test_every_type_round_trips_with_its_schema(items, omit_nulls, start):
     table = pa.table(INFERRED | DECLARED).slice(start)
-    assert items.insert_frame(table, omit_nulls=omit_nulls, keep_types=True) == len(table)
+    assert items.insert_frame(table, omit_nulls=omit_nulls) == len(table)
     read = items.find(batch_size=3).to_arrow(table.schema)
     read.validate(full=True)
     assert read.schema == table.schema
@@ -93,7 +93,7 @@ def test_inference_restores_types_and_sees_all_chunks(items):
     items.insert_frame(table)
     read = items.find(batch_size=1).to_arrow()
     assert read.select(table.schema.names) == table
-    assert read["_created_at"][0].as_py() == dt.datetime.fromisoformat(items.find_one()["_created_at"]).replace(tzinfo=UTC)
+    assert read["_created_at"][0].as_py() == dt.datetime.fromisoformat(items.find_one()["_created_at"].replace("Z", "+00:00"))
 
 
 def test_a_copy_through_pandas_is_equal(db, items, name):
@@ -132,9 +132,9 @@ def test_the_values_of_an_object_column_keep_their_types(items):
         (NOON.date(), dt.datetime(2026, 3, 1, tzinfo=UTC)),
         (NOON.replace(tzinfo=None), NOON),
         (2**62 + 1, 2**62 + 1),
-        (Decimal("1.10"), 1.1),
+        (Decimal("1.10"), Decimal("1.10")),
         (dt.timedelta(milliseconds=-1500), -1.5),
-        (key, str(key)),
+        (key, key),
         (b"a", b"a"),
         (ExtType(1, b"a"), ExtType(1, b"a")),
         ({"a": (np.int64(1), pd.NaT)}, {"a": [1, None]}),
@@ -142,19 +142,17 @@ def test_the_values_of_an_object_column_keep_their_types(items):
         (pd.NA, None),
         (np.nan, None),
     ]
-    with pytest.warns(ConversionWarning, match="UUIDs as strings in column 'v'; decimals as"):
-        items.insert_frame(pd.DataFrame({"v": pd.Series([given for given, _ in pairs], dtype=object)}))
+    items.insert_frame(pd.DataFrame({"v": pd.Series([given for given, _ in pairs], dtype=object)}))
     assert [each["v"] for each in stored(items)] == [expected for _, expected in pairs]
 
 
-@pytest.mark.filterwarnings("ignore:storing integer keys")
 def test_a_named_index_is_a_column(items):
     frame = pd.DataFrame({"sku": [7, 8, 9], "n": [1, 2, 3]})
     items.insert_frame(frame.set_index("sku").iloc[:1], key="sku")
     items.insert_frame(frame.set_index("sku", drop=False).iloc[1:2], key="sku")
     items.insert_frame(frame[frame.n == 3], key="sku")
     assert stored(items) == frame.to_dict("records")
-    assert [each["_id"] for each in items.find()] == ["7", "8", "9"]
+    assert [each["_id"] for each in items.find()] == [7, 8, 9]
 
 
 def test_a_column_named_id_is_an_ordinary_column(items):
@@ -167,12 +165,11 @@ def test_a_column_named_id_is_an_ordinary_column(items):
 
 @pytest.mark.parametrize("method", ["insert_frame", "put_frame"])
 @pytest.mark.parametrize(("ids", "key"), [(["x", "x"], "k"), (["2", "1"], "k"), ([7, None], "k"), (["1", "2"], "id"), ([1, 2], "id")], ids=str)
-@pytest.mark.filterwarnings("ignore:storing integer keys")
 def test_a_column_named_id_is_the_key_only_on_request(items, method, ids, key):
     table = pa.table({"k": [1, 2], "id": ids})
     getattr(items, method)(table, key=key)
     items.put_frame(items.find().to_pandas())
-    assert items.find().to_arrow().select(["_id", "k", "id"]) == table.add_column(0, "_id", [["1", "2"]])
+    assert items.find().to_arrow().select(["_id", "k", "id"]) == table.add_column(0, "_id", table[key])
 
 
 def test_numpy_values_in_an_object_column(items):
@@ -346,10 +343,10 @@ def test_an_unusable_schema_is_refused_even_without_documents(items, schema):
         (pd.DataFrame({"n": pd.period_range("2026-01", periods=1, freq="M")}), {}, "column 'n'"),
         (pd.DataFrame({"n": [2**64]}), {}, "'n'"),
         (pd.DataFrame({"n": [{1}]}), {}, "'n'"),
-        (pa.table({"n": [Decimal("0.12345678901234567891")]}), {}, "column 'n'.*digits.*keep_types=True"),
+        (pa.table({"n": [Decimal("0." + "1" * 35)]}), {}, "'n'.*34 digits"),
+        (pa.table({"n": [1]}), {"keep_types": False}, "keep_types=False"),
         (pa.table({"n": pa.array([[(1, 1)]], pa.map_(pa.int8(), pa.int8()))}), {}, "column 'n'.*map"),
         (pa.table({"n": pa.array([[("a", 1), ("a", 2)]], pa.map_(pa.string(), pa.int8()))}), {}, "repeats a key"),
-        (pa.table({"_collection_init": [True]}), {}, "'_collection_init' is reserved"),
         (pa.table({"_id": [float("nan")]}), {}, "contains nan"),
         (pa.table({"_id": ["a", None]}), {}, "contains None"),
         (pa.table({"k": [[1]]}), {"key": "k"}, r"contains \[1\]"),

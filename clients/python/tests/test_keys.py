@@ -17,7 +17,7 @@ import pytest
 from faces import FLAVOURS, client
 from stored_values import exact
 
-from nexadb import ConversionWarning, DuplicateKeyError, IncompleteWriteError, ObjectId, PreciseDateTime, UpdateOne, ValidationError
+from nexadb import DuplicateKeyError, IncompleteWriteError, ObjectId, PreciseDateTime, UpdateOne, ValidationError
 from nexadb._core.by_filter import Progress
 from nexadb.errors import ServerError
 
@@ -103,7 +103,7 @@ def test_the_integers_of_a_column_id_are_keys(db, name):
     things = db.collection(name)
     things.insert_frame(pa.table({"_id": [0, 7], "n": [1, 2]}))
     assert things.get(np.int64(7))["n"] == 2
-    assert things.find().to_arrow().select(["_id", "id"]).to_pydict() == {"_id": [0, 7], "id": [0, 7]}
+    assert things.find().to_arrow().select(["_id"]).to_pydict() == {"_id": [0, 7]}
 
 
 def test_equal_values_are_one_key(db, name):
@@ -214,15 +214,13 @@ def test_objects_with_the_same_fields_are_a_struct(db, name):
     things = db.collection(name)
     things.insert_many([{"_id": {"a": 1, "b": "x"}}, {"_id": {"a": 2, "b": None}}])
     table = things.find().to_arrow()
-    assert table["_id"].type == table["id"].type == pa.struct({"a": pa.int64(), "b": pa.string()})
-    assert table["id"].to_pylist() == [{"a": 1, "b": "x"}, {"a": 2, "b": None}]
+    assert table["_id"].type == pa.struct({"a": pa.int64(), "b": pa.string()})
+    assert table["_id"].to_pylist() == [{"a": 1, "b": "x"}, {"a": 2, "b": None}]
 
 
 def test_a_key_column_may_have_any_type_of_key(db, name):
     things = db.collection(name)
-    with pytest.warns(ConversionWarning, match="integer keys as strings"):
-        things.insert_frame(pa.table({"k": [1]}), key="k")
-    with pytest.warns(ConversionWarning, match="the key 1.0 exists as '1'"):
-        things.put_frame(pd.DataFrame({"k": [1.0, 1.5, True, {"a": 1}, b"a", NOON.date()]}), key="k")
-    assert same([(each["_id"], each["k"]) for each in things.find()][:2], [(1.5, 1.5), ("1", 1.0)])
+    things.insert_frame(pa.table({"k": [1]}), key="k")
+    things.put_frame(pd.DataFrame({"k": [1.0, 1.5, True, {"a": 1}, b"a", NOON.date()]}), key="k")
+    assert same([(each["_id"], each["k"]) for each in things.find()][:2], [(1, 1.0), (1.5, 1.5)])
     assert same([each["_id"] for each in things.find()][2:], [{"a": 1}, b"a", True, NOON.replace(hour=0)])

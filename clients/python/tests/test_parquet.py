@@ -2,6 +2,7 @@
 
 import datetime
 import decimal
+import re
 import struct
 import subprocess
 import sys
@@ -13,7 +14,7 @@ import pyarrow.parquet as pq
 import pytest
 from rig import manual
 from rig.node import BINARY, Node
-from stored_values import documents, exact, insert_ids
+from stored_values import IRREGULAR, documents, exact, fields
 
 from nexadb import NexaClient
 
@@ -32,12 +33,12 @@ def test_rows_become_documents_with_vectors(node, name, tmp_path):
     pq.write_table(pa.Table.from_pylist(rows[2000:]), tmp_path / "b", compression="zstd")
     converted, loaded = imported(node, name, tmp_path / "a", tmp_path / "b", "--vector", "embedding")
     assert (converted.returncode, loaded.returncode) == (0, 0), converted.stderr + loaded.stderr
-    assert converted.stderr == b"warning: storing decimals as integers or doubles in column 'price'. --keep-types keeps their types\n"
+    assert converted.stderr == b""
     with NexaClient(host="127.0.0.1", port=node.port) as db:
         assert db.count(name) == 3000
-        expected = {**same, "day": moment.replace(hour=0, minute=0, second=0), "price": 1.1, "embedding": struct.pack("<2f", 1250.5, 1)}
-        assert {field: db.get(name, "2501")[field] for field in expected} == expected
-        assert [hit.id for hit in db.collection(name).vector_search([3.4, 1], 2, field="embedding", metric="l2")] == ["7", "6"]
+        expected = {**same, "day": moment.replace(hour=0, minute=0, second=0), "embedding": struct.pack("<2f", 1250.5, 1)}
+        assert {field: db.get(name, 2501)[field] for field in expected} == expected
+        assert [hit.id for hit in db.collection(name).vector_search([3.4, 1], 2, field="embedding", metric="l2")] == [7, 6]
 
 
 def test_the_example_of_the_manual(tmp_path):
@@ -55,7 +56,7 @@ def test_the_example_of_the_manual(tmp_path):
         ({"v": [[1.0], [float("nan")]]}, "row 2: 'v' is not a list of finite"),
         ({"v": [[1.0], [None]]}, "row 2: 'v' is not a list of finite"),
         ({"w": [1, 2]}, "0 columns are named 'v'; it has key, w"),
-        ({"v": [[1.0], [2.0]], "d": [None, decimal.Decimal("0.12345678901234567891")]}, "row 2: no integer or double has the digits"),
+        ({"v": [[1.0], [2.0]], "d": [None, decimal.Decimal("0." + "1" * 35)]}, "row 2: .*34 digits"),
         (None, "Parquet"),
     ],
 )
@@ -66,17 +67,18 @@ def test_a_fault_is_named_and_fails_the_import_too(node, name, tmp_path, columns
         (tmp_path / "a").write_text("key,v\n1,2\n")
     converted, loaded = imported(node, name, tmp_path / "a", "--vector", "v")
     assert converted.returncode == 1
-    assert cause in converted.stderr.decode()
+    assert re.search(cause, converted.stderr.decode())
     assert loaded.returncode != 0
 
 
-def test_keep_types_leaves_the_other_conversions_alone(tmp_path):
+@pytest.mark.parametrize("options", [[], ["--keep-types"]], ids=str)
+def test_the_stored_forms_of_arrow_types(tmp_path, options):
     row = {"price": decimal.Decimal("1.10"), "key": uuid.UUID(int=1), "at": datetime.time(8, 30), "for": datetime.timedelta(seconds=2)}
     table = pa.Table.from_pylist([row]).append_column(
         "map", pa.array([[(1, datetime.time(0, 0, 0, 500_000))]], pa.map_(pa.int8(), pa.time32("ms")))
     )
     pq.write_table(table, tmp_path / "a")
-    converted = subprocess.run([sys.executable, "-m", "nexadb.parquet", tmp_path / "a", "--keep-types"], capture_output=True)
+    converted = subprocess.run([sys.executable, "-m", "nexadb.parquet", tmp_path / "a", *options], capture_output=True)
     price, key = msgpack.ExtType(98, b"d128" + bytes([110, *[0] * 13, 0x3C, 0x30])), msgpack.ExtType(96, bytes(15) + b"\1")
     expected = {"price": price, "key": key, "at": "08:30:00", "for": 2.0, "map": [[1, "00:00:00.500000"]]}
     assert (converted.stdout, converted.stderr) == (msgpack.packb(expected), b"")
@@ -93,19 +95,16 @@ def test_a_file_that_was_read_from_a_collection_imports_with_all_its_types(node,
         assert exact(copy) == exact(original)
 
 
-@pytest.mark.parametrize(("keys", "is_copy"), [([1, "a"], False), (["a"], False), (["a"], True), ([1, 2], True)], ids=str)
-def test_an_import_stores_only_a_stored_id(node, name, tmp_path, keys, is_copy):
+def test_an_import_restores_the_shapes_and_times_of_documents(node, name, tmp_path):
     with NexaClient(host="127.0.0.1", port=node.port) as db:
         items = db.collection(name)
-        insert_ids(items, keys)
-        before = [list(each) for each in items.find()]
+        items.insert_many(IRREGULAR)
+        before = items.find().to_list()
         pq.write_table(items.find().to_arrow(), tmp_path / "a")
-        if is_copy:
-            items.delete_many({})
+        items.delete_many({})
         converted = subprocess.run([sys.executable, "-m", "nexadb.parquet", tmp_path / "a"], capture_output=True, check=True)
-        command = [BINARY, "import", name, "-", "--format", "msgpack", "--mode", "replace", "--port", str(node.port)]
-        subprocess.run(command, input=converted.stdout, check=True)
-        assert [list(each) for each in items.find()] == before
+        subprocess.run([BINARY, "import", name, "-", "--format", "msgpack", "--port", str(node.port)], input=converted.stdout, check=True)
+        assert (fields(items), items.find().to_list()) == (repr(IRREGULAR), before)
 
 
 def test_timestamps_are_exact_before_1970_and_at_the_end_of_9999(node, name, tmp_path):
@@ -115,4 +114,4 @@ def test_timestamps_are_exact_before_1970_and_at_the_end_of_9999(node, name, tmp
     converted, loaded = imported(node, name, tmp_path / "a")
     assert (converted.returncode, loaded.returncode) == (0, 0), converted.stderr + loaded.stderr
     with NexaClient(host="127.0.0.1", port=node.port) as db:
-        assert [db.get(name, key)["at"] for key in "01"] == moments
+        assert [db.get(name, key)["at"] for key in (0, 1)] == moments

@@ -179,7 +179,7 @@ def test_what_is_unsupported_is_refused_by_name(items, feature):
 
 
 def test_options_of_the_client_take_effect_or_are_reported():
-    address = "nexadbs://ann:p%40ss@a,b:7/shop?durability=os&appName=till&readConcern=committed&tz_aware=true"
+    address = "nexadbs://ann:p%40ss@a,b:7/shop?durability=os&appName=till&readConcern=committed&tz_aware=true&verbatim=true"
     with MongoClient(address, serverSelectionTimeoutMS=1500, poolSize=2, localThresholdMS=20) as client:
         options = client._backend.engine.options
         assert (options.hosts, options.username, options.password, options.tls) == ((("a", 6970), ("b", 7)), "ann", "p@ss", True)
@@ -194,6 +194,9 @@ def test_options_of_the_client_take_effect_or_are_reported():
         ("a/shop", "must begin with nexadb://"),
         ("nexadb://a?durability=x", "durab"),
         ("nexadb://a?tls=yes", "tls"),
+        ("nexadb://a?readPreference=Secondary", "Secondary"),
+        ("nexadb://a?wtimeoutSM=5", "Unknown option.*wtimeoutsm"),
+        ("nexadb://a?verbatim=false", "always verbatim"),
         ("nexadb://a?tlsCAFiel=ca.pem", "Unknown option.*tlscafile"),
         ("nexadb://a?tls=false&tlsCertFile=c.pem&tlsKeyFile=k.pem", "contradict"),
     ]:

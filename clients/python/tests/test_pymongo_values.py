@@ -6,6 +6,7 @@ import enum
 import re
 import subprocess
 import sys
+import uuid
 from datetime import datetime, timezone
 from decimal import Decimal
 
@@ -17,8 +18,8 @@ from pymongo.collation import Collation
 from pymongo.read_concern import ReadConcern
 from pymongo.read_preferences import Secondary
 
-from nexadb import ConversionWarning, ObjectId, ValidationError
-from nexadb._core import codec, notices
+from nexadb import ObjectId, ValidationError
+from nexadb._core import codec
 
 OID = "57e193d7a9cc81b4027498b5"
 
@@ -31,7 +32,10 @@ OID = "57e193d7a9cc81b4027498b5"
         (bson.Decimal128("-19.90"), Decimal("-19.90")),
         (bson.Int64(7), 7),
         (bson.Binary(b"a"), b"a"),
-        (bson.Code("f()"), "f()"),
+        (bson.Binary(b"a", 128), msgpack.ExtType(100, b"\x80a")),
+        (bson.Binary(bytes(16), 3), msgpack.ExtType(100, b"\3" + bytes(16))),
+        (bson.Binary(bytes(16), 4), uuid.UUID(int=0)),
+        (bson.Regex(r"\pL", "iu"), msgpack.ExtType(99, b"\\pL\0iu")),
         (bson.Regex("^a", "im"), re.compile("^a", re.I | re.M)),
         (bson.DatetimeMS(-1), datetime(1969, 12, 31, 23, 59, 59, 999_000, timezone.utc)),
         (bson.SON([("b", 1), ("a", 2)]), {"b": 1, "a": 2}),
@@ -44,19 +48,10 @@ def test_a_value_is_stored_as_its_equivalent(encode, value, read):
 
 
 @pytest.mark.parametrize("encode", [codec._ormsgpack_encode, codec._msgpack_encode])
-@pytest.mark.parametrize(
-    ("value", "read", "warning"),
-    [
-        (bson.Binary(b"a", 128), b"a", "without its subtype 128: nexadb.pymongo keeps it"),
-        (bson.Binary(bytes(16), 4), bytes(16), "without its subtype 4: pass a uuid.UUID"),
-        (bson.Code("f(x)", {"x": 1}), "f(x)", "without its scope"),
-    ],
-)
-def test_a_value_that_loses_a_part_causes_one_warning(encode, value, read, warning, monkeypatch):
-    monkeypatch.setattr(notices, "_shown", set())
-    with pytest.warns(ConversionWarning, match=warning) as shown:
-        assert [encode({"v": [value]}) for _ in range(2)] == [msgpack.packb({"v": [read]})] * 2
-    assert [each.filename for each in shown] == [__file__]
+@pytest.mark.parametrize("value", [bson.Code("f()"), bson.Code("f(x)", {"x": 1}), bson.Timestamp(1, 1), bson.MinKey(), bson.MaxKey()], ids=repr)
+def test_a_value_without_an_equivalent_is_refused_by_name(encode, value):
+    with pytest.raises(ValidationError, match=rf"'v\.0' cannot be stored: PyMongo's {type(value).__name__} "):
+        encode({"v": [value]})
 
 
 @pytest.mark.parametrize("encode", [codec._ormsgpack_encode, codec._msgpack_encode])
@@ -71,7 +66,7 @@ def test_other_subclasses_are_stored_as_their_content(encode):
 
 def test_the_values_of_bson_are_keys(db, name):
     things = db.collection(name)
-    for n, key in enumerate([bson.Decimal128("0.1"), bson.DatetimeMS(-1), bson.Binary(b"a"), bson.DBRef("users", 1)]):
+    for n, key in enumerate([bson.Decimal128("0.1"), bson.DatetimeMS(-1), bson.Binary(b"a"), bson.Binary(b"a", 3), bson.DBRef("users", 1)]):
         things.insert_one({"_id": key, "n": n})
         assert things.get(key)["n"] == n
 
@@ -92,6 +87,13 @@ def test_a_dataclass_keeps_the_classes_of_bson(db, name):
     kind = dataclasses.make_dataclass("Order", [("total", bson.Decimal128), ("_id", bson.ObjectId | None, None)])
     read = db.collection(name, kind).insert_one(kind(bson.Decimal128("1.50")))
     assert (read.total, type(read._id)) == (bson.Decimal128("1.50"), bson.ObjectId)
+
+
+@pytest.mark.parametrize("value", [bson.Int64(7), bson.Binary(b"a"), bson.Binary(b"a", 128), bson.Binary(bytes(16), 4)], ids=repr)
+def test_a_field_is_read_as_its_class_of_bson(db, name, value):
+    kind = dataclasses.make_dataclass("Holder", [("value", type(value))])
+    read = db.collection(name, kind).insert_one(kind(value)).value
+    assert (type(read), read) == (type(value), value)
 
 
 def test_operations_and_options_have_their_effect(db, name):

@@ -385,7 +385,7 @@ def test_stored_forms(db, name):
         ({"login_count": 7, "loginCount": 8}, Account(loginCount=8)),
         ({"item": [{"kind": 2, "pet_name": "Rex"}]}, Wrapper[list[Pet]](item=[DOG])),
         ({"cents": 50, "euros": 0.5}, Priced(cents=50)),
-        ({"id": ObjectId("0" * 24)}, Keyed(_id=ObjectId("0" * 24))),
+        ({"_id": ObjectId("0" * 24), "id": ObjectId("0" * 24)}, Keyed(_id=ObjectId("0" * 24))),
     ],
 )
 def test_documents_of_release_1_0_0_are_read(db, name, fields, expected):
@@ -395,7 +395,7 @@ def test_documents_of_release_1_0_0_are_read(db, name, fields, expected):
 
 def test_an_open_model_still_has_the_fields_of_the_server(db, name):
     read = db.collection(name, Open).insert_one(Open(more=1))
-    assert (read.id, read.model_extra["_id"], dict(read.model_extra)) == (*[db.query(name)[0]["_id"]] * 2, {"more": 1})
+    assert (read.model_extra["_id"], dict(read.model_extra)) == (db.query(name)[0]["_id"], {"more": 1})
 
 
 def test_a_strict_model_refuses_a_stored_value_of_another_type(db, name):

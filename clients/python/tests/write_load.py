@@ -53,7 +53,7 @@ class Load:
                 self.failures.append(error)
                 self.unknown.add(number)
             else:
-                self.acknowledged[number] = document["id"]
+                self.acknowledged[number] = document["_id"]
 
     def wait(self, more, within=20.0):
         target, until = len(self.acknowledged) + more, time.monotonic() + within
@@ -65,7 +65,7 @@ class Load:
         """Checks that every acknowledged write exists with the returned key, and that no write exists twice."""
         found: dict[int, list[str]] = {}
         for document in documents:
-            found.setdefault(document["number"], []).append(document["id"])
+            found.setdefault(document["number"], []).append(document["_id"])
         lost = [number for number, key in self.acknowledged.items() if found.get(number) != [key] and key not in found.get(number, [])]
         assert not lost, f"{len(lost)} acknowledged writes are lost, such as number {lost[0]}"
         twice = [number for number, keys in found.items() if len(keys) > 1]

@@ -274,11 +274,11 @@ class SchemaError(NexaError, ValueError):
 
 
 class ConversionWarning(UserWarning):
-    """The write of a data frame, a dataclass or a model changes the type of values or keys."""
+    """A value of a dataclass or model is read back as another type, or `nexadb.pymongo` truncates a timestamp."""
 
 
 class IgnoredArgumentWarning(UserWarning):
-    """An argument has no effect in this call."""
+    """`nexadb.pymongo` was given an option or a listener for PyMongo's own connections, which it does not use."""
 
 
 class BulkWriteError(NexaError):

@@ -64,6 +64,8 @@ class ClientOptions:
     read_concern: ReadConcern | None = _option(None, "readConcern", choices=get_args(ReadConcern))
     compress: Literal["lz4", "none"] = _option("none", "compress", choices=("lz4", "none"))
     app_name: str | None = _option(None, "appName")
+    #: Documents have only `_id` and the program's own fields, and generated keys are ObjectIds.
+    verbatim: bool = _option(False, "verbatim")
     tls: bool = _option(False, "tls")
     tls_ca_file: str | None = _option(None, "tlsCAFile")
     tls_cert_file: str | None = _option(None, "tlsCertFile")
@@ -74,8 +76,6 @@ class ClientOptions:
     max_frame_bytes: int = 64 << 20
     #: Traces and metrics with OpenTelemetry, which has to be installed.
     telemetry: bool = False
-    #: Documents have only `_id` and the program's own fields, and `id` is an ordinary field.
-    verbatim: bool = False
 
     def __post_init__(self) -> None:
         if not self.hosts:

@@ -4,7 +4,6 @@ python -m nexadb.parquet articles.parquet --vector embedding | nexadb import art
 """
 
 import argparse
-import functools
 import sys
 from collections.abc import Sequence
 
@@ -12,7 +11,7 @@ from collections.abc import Sequence
 _BROKEN = b"\xc1"
 
 
-def _convert(paths: Sequence[str], vectors: Sequence[str], keep_types: bool) -> str | None:
+def _convert(paths: Sequence[str], vectors: Sequence[str]) -> str | None:
     """Returns why the output is incomplete."""
     try:
         from ._frames.parquet_rows import records
@@ -20,13 +19,9 @@ def _convert(paths: Sequence[str], vectors: Sequence[str], keep_types: bool) -> 
     except ImportError:
         return "Parquet needs pyarrow: pip install pyarrow"
 
-    @functools.cache
-    def warn_once(message: str) -> None:
-        print(f"warning: {message}", file=sys.stderr)
-
     for path in paths:
         try:
-            sys.stdout.buffer.writelines(records(path, vectors, keep_types, warn_once))
+            sys.stdout.buffer.writelines(records(path, vectors))
         except BrokenPipeError:
             raise
         except (OSError, ValueError, OverflowError, pa.ArrowException) as error:
@@ -38,10 +33,10 @@ def main() -> None:
     parser = argparse.ArgumentParser("python -m nexadb.parquet", description=__doc__, formatter_class=argparse.RawTextHelpFormatter)
     parser.add_argument("files", nargs="+", metavar="FILE")
     parser.add_argument("--vector", action="append", default=[], metavar="COLUMN", help="a column of lists to store as float32")
-    parser.add_argument("--keep-types", action="store_true", help="keep decimals and UUIDs instead of converting them to numbers and strings")
+    parser.add_argument("--keep-types", action="store_true", help="keep the types of decimals and UUIDs (the default)")
     options = parser.parse_args()
     try:
-        if problem := _convert(options.files, options.vector, options.keep_types):
+        if problem := _convert(options.files, options.vector):
             sys.stdout.buffer.write(_BROKEN)
         sys.stdout.buffer.flush()
     except BrokenPipeError:

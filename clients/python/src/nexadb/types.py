@@ -30,6 +30,23 @@ Projection = Union[Mapping[str, Any], Sequence[str]]
 Update = Union[Mapping[str, Any], Sequence[Mapping[str, Any]]]
 
 
+class Created(dict[str, Any]):
+    """The result of `create`. Unless the document has a field `id`, looking that up gives the key.
+
+    The key is no item under that name, so copies and writes of the document do not get it.
+    """
+
+    __slots__ = ()
+
+    def __missing__(self, name: str) -> Any:
+        if name != "id":
+            raise KeyError(name)
+        return self["_id"]
+
+    def get(self, name: str, default: Any = None, /) -> Any:
+        return super().get(name, super().get("_id", default) if name == "id" else default)
+
+
 @dataclass(frozen=True)
 class Hit(Generic[T]):
     """A result of a search. A higher score means a nearer vector or a better match."""

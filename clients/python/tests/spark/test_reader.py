@@ -74,7 +74,7 @@ def test_inference(items, target):
     schema = source(target).schema()
     assert {field.name: field.dataType.simpleString() for field in schema} == {
         "_id": "string",
-        "id": "string",
+        "_nexadb_shape": "string",
         "_created_at": "timestamp",
         "_updated_at": "timestamp",
         "a.b": "string",
@@ -132,7 +132,7 @@ def test_a_schema_or_columns_select_fields_on_the_node(items, target, monkeypatc
     monkeypatch.setattr(Reader, "_batch", lambda self, documents: received.update(*documents) or convert(self, documents))
     assert read(struct(o=struct(x=T.ByteType()), absent=T.StringType()), **target).to_pylist() == [{"o": {"x": 2}, "absent": None}]
     assert read(columns="o, n", **target).to_pylist() == [{"o": {"x": 2, "y": 3}, "n": 1}]
-    assert received - {"_id", "id"} == {"n", "o"}
+    assert received - {"_id"} == {"n", "o"}
     with pytest.raises(ConfigurationError, match="no sampled document has the field 'm'"):
         read(columns="m", **target)
     with pytest.raises(SchemaError, match="field 'n'"):
@@ -214,7 +214,7 @@ def test_a_pushed_filter_keeps_every_row_that_spark_accepts(items, column):
     [
         ("a.b", T.LongType(), 1),
         ("$a", T.LongType(), 1),
-        ("id", T.LongType(), 1),
+        ("_nexadb_shape", T.StringType(), "x"),
         ("_rev", T.LongType(), 1),
         ("_created_at", T.StringType(), "x"),
         ("a", T.StringType("UTF8_LCASE"), "x"),

@@ -216,10 +216,10 @@ def test_increments_add_and_other_columns_are_set(items, target, key):
     schema = struct(**{key: T.StringType()}, n=T.LongType(), paid=T.DecimalType(9, 2), city=T.StringType())
     items.insert_one({"_id": "a", "n": 10, "kept": True})
     rows = [("a", 1, Decimal("0.10"), "Oslo"), ("a", None, Decimal("0.20"), "Rome"), ("b", None, None, None)]
-    Query(schema, key=key, increment="n, paid", keepTypes=True, **target).run(0, [dict(zip(schema.names, each, strict=True)) for each in rows])
+    Query(schema, key=key, increment="n, paid", **target).run(0, [dict(zip(schema.names, each, strict=True)) for each in rows])
     assert [content(each) for each in items.find()] == [
-        {"_id": "a", "id": "a", key: "a", "n": 11, "paid": Decimal("0.30"), "city": "Rome", "kept": True},
-        {"_id": "b", "id": "b", key: "b", "n": 0, "paid": 0, "city": None},
+        {"_id": "a", key: "a", "n": 11, "paid": Decimal("0.30"), "city": "Rome", "kept": True},
+        {"_id": "b", key: "b", "n": 0, "paid": 0, "city": None},
     ]
 
 

@@ -8,9 +8,9 @@ from decimal import Decimal
 import pytest
 from driver import batches, read, source, struct, writer
 from pyspark.sql import types as T
-from stored_values import KEYS, documents, exact, insert_ids
+from stored_values import IRREGULAR, KEYS, documents, exact, fields
 
-from nexadb import ConfigurationError, ConversionWarning, DuplicateKeyError, NexaClient, NexaError, ValidationError, Vector
+from nexadb import ConfigurationError, DuplicateKeyError, NexaClient, NexaError, ValidationError, Vector
 
 KEYED = struct(_id=T.StringType(), n=T.LongType())
 KEYLESS = struct(n=T.LongType())
@@ -83,23 +83,18 @@ def test_rows_that_were_read_are_written_back_with_their_types(items, target, ke
     assert exact(items) == before
 
 
-def test_writing_back_keeps_a_stored_id_and_stores_no_computed_one(items, target):
-    insert_ids(items, [1])
-    items.insert_one({"_id": 2, "n": 1})
+def test_writing_back_keeps_the_shapes_of_documents(items, target):
+    items.insert_many(IRREGULAR)
     writer(source(target).schema(), **target).write_partition(0, read(**target).to_batches())
-    server = ["_id", "_created_at", "_updated_at"]
-    assert [list(each) for each in items.find()] == [[*server, "id", "n"], ["id", *server, "n"]]
+    assert fields(items) == repr(IRREGULAR)
 
 
-def test_keep_types_keeps_decimals_and_replaces_the_documents_of_a_write_without_it(items, target):
+@pytest.mark.parametrize("options", [{}, {"keepTypes": True}], ids=str)
+def test_a_write_keeps_decimals_and_integer_keys(items, target, options):
     schema = struct(n=T.LongType(), price=T.DecimalType(5, 2))
-    rows = batches([{"n": n, "price": Decimal("1.10")} for n in (1, 2)], schema)
-    with pytest.warns(ConversionWarning, match="decimals as integers or doubles in column 'price'"):
-        writer(schema, key="n", **target).write_partition(0, [rows[0][:1]])
-    assert items.get("1")["price"] == 1.1
-    with pytest.warns(ConversionWarning, match="the key 1 exists as '1'"):
-        writer(schema, key="n", keepTypes=True, **target).write_partition(0, rows)
-    assert [(each["_id"], str(each["price"])) for each in items.find()] == [(2, "1.10"), ("1", "1.10")]
+    items.insert_one({"_id": "1"})
+    writer(schema, key="n", **options, **target).write_partition(0, batches([{"n": 1, "price": Decimal("1.10")}], schema))
+    assert fields(items) == repr([{"_id": 1, "n": 1, "price": Decimal("1.10")}, {"_id": "1"}])
 
 
 @pytest.mark.parametrize(
@@ -131,11 +126,10 @@ def test_rows_that_were_read_replace_their_own_documents(items, target, keys):
 
 def test_key_vectors_and_nulls(items, target):
     schema = struct(id=T.LongType(), v=T.ArrayType(T.FloatType()), note=T.StringType())
-    with pytest.warns(ConversionWarning, match="integer keys as strings in column 'id'. keepTypes=true"):
-        planned = writer(schema, key="id", vectors="v", omitNulls=True, **target)
+    planned = writer(schema, key="id", vectors="v", omitNulls=True, **target)
     planned.write_partition(0, batches([{"id": 7, "v": [1, 0.5]}], schema))
     planned.abort([None])
-    document = items.get("7")
+    document = items.get(7)
     assert (document["id"], document["v"], "note" in document) == (7, Vector([1, 0.5]).data, False)
 
 
@@ -143,7 +137,7 @@ def test_key_vectors_and_nulls(items, target):
 def test_a_column_named_id_is_not_the_key(items, target, key):
     schema = struct(id=T.StringType(), n=T.LongType())
     rows = [{"id": "same", "n": 1}, {"id": "same", "n": 2}]
-    writer(schema, **target, **({"key": key, "keepTypes": True} if key else {})).write_partition(0, batches(rows, schema))
+    writer(schema, **target, **({"key": key} if key else {})).write_partition(0, batches(rows, schema))
     assert items.find(sort="n").to_arrow().select(schema.names).to_pylist() == rows
 
 
@@ -184,6 +178,8 @@ def test_bad_writes_fail_before_any_task(target):
         writer(KEYED, filter="{}", **target)
     with pytest.raises(ConfigurationError, match=r"field 'n' .* cannot have the nexadb.type 'uuid'"):
         writer(T.StructType().add("n", T.LongType(), metadata={"nexadb.type": "uuid"}), **target)
+    with pytest.raises(ConfigurationError, match="keepTypes=false"):
+        writer(KEYED, keepTypes=False, **target)
     with pytest.raises(ConfigurationError, match="no columns"):
         writer(struct(), **target)
     with pytest.raises(ValidationError, match="no column 'k'"):

@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-import warnings
 from collections.abc import Iterable, Mapping, Sequence
-from typing import Any, TypeVar, cast
+from typing import Any, Literal, TypeVar, cast
 
 from .._core import requests
 from .._core.arguments import (
@@ -12,6 +11,7 @@ from .._core.arguments import (
     checked_preference,
     document_of,
     documents_of,
+    inserted_of,
     named,
     packed_document,
     packed_filter,
@@ -22,7 +22,7 @@ from .._core.arguments import (
 )
 from .._core.keys import checked_key, packed_key, packed_keys
 from .._core.messages import NOT_FOUND
-from ..errors import ConversionWarning
+from ..errors import invalid
 from ..options import Durability, ReadConcern, ReadPreference, WriteConcern
 from ..types import Collation, Document, Filter, Key, Projection, Sort, Update
 from .bulk import AsyncBulkWriter
@@ -56,7 +56,7 @@ class AsyncCollection(AsyncText[T], AsyncChannels[T]):
             self.database,
             read=self._read if read_concern is None else {**self._read, "read_concern": read_concern},
             write={**self._write, **{name: value for name, value in write.items() if value is not None}},
-            preference=checked_preference(read_preference) if read_preference else self._preference,
+            preference=checked_preference(read_preference) or self._preference,
             timeout_ms=self._timeout_ms if timeout_ms is None else timeout_ms,
         )
 
@@ -65,7 +65,7 @@ class AsyncCollection(AsyncText[T], AsyncChannels[T]):
     async def insert_one(self, document: T) -> T:
         """Stores a document and returns it with its key."""
         call = self._call(requests.create(packed_document(self._shape.inserted(document))))
-        return self._shape.of(document_of(await self._result(call)))
+        return self._shape.of(inserted_of(await self._result(call)))
 
     async def insert_many(self, documents: Iterable[T]) -> list[Any]:
         """Stores all documents or none in one request, and returns their keys. For more than one frame use `bulk_writer`."""
@@ -108,66 +108,39 @@ class AsyncCollection(AsyncText[T], AsyncChannels[T]):
         )
 
     async def insert_frame(
-        self, frame: Any, *, key: str | None = None, vectors: Sequence[str] = (), omit_nulls: bool = False, keep_types: bool = False
+        self, frame: Any, *, key: str | None = None, vectors: Sequence[str] = (), omit_nulls: bool = False, keep_types: Literal[True] = True
     ) -> int:
         """Inserts the rows of a pandas DataFrame or an Arrow table or stream, and returns their number.
 
         The keys are in the column `key`, by default `_id`, or else generated. The columns in `vectors`
-        are stored as float32. Without `keep_types`, decimals become numbers, and UUIDs and the integer
-        keys of `key` strings, with a ConversionWarning; a frame that a cursor returned keeps its types.
+        are stored as float32. Values keep their types, which is all that `keep_types` can ask for.
         Rows are written in order and in batches; an existing key ends the write with a BulkWriteError.
         Needs the extra `arrow` or `pandas`.
         """
         return await self._write_frame(frame, key, vectors, omit_nulls, keep_types, replaces=False)
 
     async def put_frame(
-        self, frame: Any, *, key: str = "_id", vectors: Sequence[str] = (), omit_nulls: bool = False, keep_types: bool = False
+        self, frame: Any, *, key: str = "_id", vectors: Sequence[str] = (), omit_nulls: bool = False, keep_types: Literal[True] = True
     ) -> int:
-        """Like `insert_frame`, but replaces the documents whose keys exist, as given or as their text."""
+        """Like `insert_frame`, but replaces the documents whose keys exist."""
         return await self._write_frame(frame, key, vectors, omit_nulls, keep_types, replaces=True)
 
     async def _write_frame(
         self, frame: Any, column: str | None, vectors: Sequence[str], omit_nulls: bool, keep_types: bool, *, replaces: bool
     ) -> int:
-        from .._frames.keys import ALIAS_WARNING, aliased
         from .._frames.sources import open_frame, with_keys
 
-        has_aliases = False
+        if not keep_types:
+            raise invalid("a write always keeps types: instead of keep_types=False, cast the columns", "keep_types")
         async with self.bulk_writer() as writer:
-            layout, slices = open_frame(frame, column, vectors, omit_nulls, keep_types)
-            for rows in with_keys(slices):
-                if warning := layout.warning():
-                    warnings.warn(warning, ConversionWarning, stacklevel=3)
-                aliases = await self._existing_aliases(rows, layout.key) if replaces else {}
-                if aliases and not has_aliases:
-                    has_aliases = True
-                    warnings.warn(ALIAS_WARNING.format(*next(iter(aliases.items()))), ConversionWarning, stacklevel=3)
-                for given, fields in rows:
-                    key = aliased(given, aliases)
-                    document = cast(T, layout.document((given, fields), key, replaces=replaces))
+            for rows in with_keys(open_frame(frame, column, vectors, omit_nulls)):
+                for key, fields in rows:
+                    document = cast(T, {"_id": key, **fields})
                     if replaces:
                         await writer.put({"_id": key}, document)
                     else:
                         await writer.insert(document)
         return writer.acknowledged
-
-    async def _existing_aliases(self, rows: Iterable[tuple[Key | None, Document]], column: str | None) -> dict[Key, Key]:
-        """For the keys of rows that exist only with another type, the existing key."""
-        from .._frames.keys import aliases_of
-
-        aliases = aliases_of(rows, column)
-        found = await self._existing_keys(aliases.values())
-        aliases = {key: alias for key, alias in aliases.items() if alias in found}
-        found = await self._existing_keys(aliases)
-        return {key: alias for key, alias in aliases.items() if key not in found}
-
-    async def _existing_keys(self, keys: Iterable[Key]) -> set[Key]:
-        """Asks the leader, because a follower may lack the latest documents."""
-        if not (wanted := list(keys)):
-            return set()
-        query = requests.query(packed_filter({"_id": {"$in": wanted}}), {"projection": {"_id": 1}, "limit": len(wanted)})
-        call = self._runner.call(query, self.name, database=self.database, preference="primary")
-        return {each["_id"] for each in await self._runner.documents(call, self._timeout_ms)}
 
     # Reading
 
@@ -228,7 +201,8 @@ class AsyncCollection(AsyncText[T], AsyncChannels[T]):
     async def count(self, filters: Filter | None = None, *, hint: str | None = None, collation: Collation | None = None) -> int:
         call = self._call(
             requests.count(
-                packed_filter(self._shape.filters(filters)), {"hint": hint, "collation": collation} if hint or collation is not None else None
+                packed_filter(self._shape.filters(filters)),
+                {"hint": hint, "collation": collation} if hint is not None or collation is not None else None,
             )
         )
         return int(document_of(await self._result(call))["count"])

@@ -11,6 +11,7 @@ from .._core.arguments import (
     checked_preference,
     document_of,
     documents_of,
+    inserted_of,
     packed_document,
     packed_filter,
     packed_update,
@@ -20,10 +21,10 @@ from .._core.codec import decode
 from .._core.engine import Engine
 from .._core.keys import packed_key, packed_keys
 from .._core.messages import NOT_FOUND, SUCCESS
-from .._core.notices import ignored
 from .._core.typed import Shape
+from ..errors import invalid
 from ..options import Durability, ReadConcern, ReadPreference, WriteConcern
-from ..types import Collation, Document, Filter, Key, Projection, Sort, Update
+from ..types import Collation, Created, Document, Filter, Key, Projection, Sort, Update
 from .collection import AsyncCollection
 from .cursor import AsyncCursor
 from .runner import Runner
@@ -49,11 +50,14 @@ class AsyncDocuments:
         durability: Durability | None = None,
         timeout_ms: int | None = None,
     ) -> Document:
-        """Stores a document and returns it. Its key is `_id` or `id`, if given. Raises DuplicateKeyError if the key exists."""
+        """Stores a document and returns it. Raises DuplicateKeyError if its `_id` exists.
+
+        If the document has no field `id`, `result["id"]` is its key.
+        """
         options: requests.CreateOptions = {"w": w, "wtimeout_ms": wtimeout_ms, "durability": durability}
         call = self._runner.call(requests.create(packed_document(data), options), collection, database=database)
         reply = await self._runner.run(call, timeout_ms)
-        return document_of(self._engine.result(reply))
+        return Created(inserted_of(self._engine.result(reply)))
 
     async def get(
         self,
@@ -67,8 +71,8 @@ class AsyncDocuments:
         timeout_ms: int | None = None,
     ) -> Document | None:
         """The document with this key, or None. `rev` adds its revision as `_rev`."""
-        options: requests.ReadOptions | None = {"rev": rev, "read_concern": read_concern} if rev or read_concern else None
-        preference = read_preference and checked_preference(read_preference)
+        options: requests.ReadOptions | None = {"rev": rev, "read_concern": read_concern} if rev or read_concern is not None else None
+        preference = None if read_preference is None else checked_preference(read_preference)
         reply = await self._runner.read(collection, packed_key(key), options, database, preference, timeout_ms)
         if reply[0] == SUCCESS:
             return document_of(decode(reply[2]))
@@ -89,7 +93,7 @@ class AsyncDocuments:
             requests.multi_read(packed_keys(keys), {"read_concern": read_concern}),
             collection,
             database=database,
-            preference=read_preference and checked_preference(read_preference),
+            preference=checked_preference(read_preference),
         )
         found: list[Document | None] = list(documents_of(self._engine.result(await self._runner.run(call, timeout_ms))))
         return found
@@ -169,7 +173,7 @@ class AsyncDocuments:
             requests.query(packed_filter(filters), options),
             collection,
             database=database,
-            preference=read_preference and checked_preference(read_preference),
+            preference=checked_preference(read_preference),
         )
         return await self._runner.documents(call, timeout_ms)
 
@@ -206,7 +210,7 @@ class AsyncDocuments:
             requests.query(packed_filter(filters), options),
             collection,
             database=database,
-            preference=read_preference and checked_preference(read_preference),
+            preference=checked_preference(read_preference),
         )
         return AsyncCursor(self._runner, call, timeout_ms, Shape[Document](None))
 
@@ -226,7 +230,7 @@ class AsyncDocuments:
             requests.count(packed_filter(filters), {"hint": hint, "collation": collation, "read_concern": read_concern}),
             collection,
             database=database,
-            preference=read_preference and checked_preference(read_preference),
+            preference=checked_preference(read_preference),
         )
         return int(document_of(self._engine.result(await self._runner.run(call, timeout_ms)))["count"])
 
@@ -254,9 +258,7 @@ class AsyncDocuments:
             "any_order": any_order or None,
             "read_concern": read_concern,
         }
-        call = self._runner.call(
-            requests.aggregate(options), collection, database=database, preference=read_preference and checked_preference(read_preference)
-        )
+        call = self._runner.call(requests.aggregate(options), collection, database=database, preference=checked_preference(read_preference))
         return AsyncCursor(self._runner, call, timeout_ms, Shape[Document](None))
 
     async def batch_write(
@@ -286,8 +288,8 @@ class AsyncDocuments:
             "durability": durability,
         }
         if atomic and not ordered:
-            ignored("ordered=False", "an atomic batch writes all items or none; pass atomic=False to continue after an error")
-        call = batch_call(self._runner, collection, documents, operations, options, database, is_verbatim=self._engine.options.verbatim)
+            raise invalid("an atomic batch writes all items or none: ordered=False needs atomic=False", "ordered")
+        call = batch_call(self._runner, collection, documents, operations, options, database)
         return complete_batch(document_of(self._engine.result(await self._runner.run(call, timeout_ms))), ordered)
 
     # Collections

@@ -8,8 +8,10 @@ import types
 import typing
 from typing import Any, NamedTuple, TypeVar, cast
 
-#: The names under which a document has its key.
-KEY_NAMES = ("_id", "id")
+#: The node shows these as ISO 8601 strings in UTC.
+SERVER_TIMES = ("_created_at", "_updated_at")
+#: The fields that the node sets in a document that lacks them.
+SERVER_FIELDS = frozenset({"_id", *SERVER_TIMES})
 _QUALIFIERS = ("Annotated", "Final", "Required", "NotRequired", "ReadOnly")
 
 

@@ -9,15 +9,14 @@ from typing import Any, Protocol, cast, get_args
 
 from ..errors import ConfigurationError, ProtocolError, invalid, suggestion
 from ..options import DEFAULT_PORT, ClientOptions, ReadPreference, options_of
-from ..uri import INSECURE_WARNING, ipv6_host, parse_uri
+from ..uri import INSECURE_WARNING, ipv6_host, parse_address, parse_uri
 from . import requests
 from .bson_values import preference_name
 from .calls import Call
-from .codec import encode, fields_of, replacement
+from .codec import encode
 from .conditions import check_operations, packed_conditions
-from .generated_keys import with_key
+from .generated_keys import with_declared_key, with_key
 from .keys import with_unwrapped_key
-from .notices import ignored
 
 log = logging.getLogger("nexadb")
 _EMPTY_MAP = encode({})
@@ -37,7 +36,7 @@ def _packed_map(data: object) -> bytes:
 
 
 def packed_replacement(data: object) -> bytes:
-    return _packed_map(replacement(data))
+    return _packed_map(data)
 
 
 def packed_update(updates: object) -> bytes:
@@ -58,11 +57,14 @@ def checked_name(what: str, name: object) -> str:
     return name
 
 
-def checked_preference(preference: object) -> ReadPreference:
-    """Also accepts a `pymongo.ReadPreference`."""
+def checked_preference(preference: object) -> ReadPreference | None:
+    """Also accepts a `pymongo.ReadPreference`, and the `host:port` of one node."""
+    if preference is None:
+        return None
     name = preference if isinstance(preference, str) else preference_name(preference)
-    if name not in _PREFERENCES and ":" not in name:
-        ignored(f"read_preference={name!r}", f"it is read as 'secondary'{suggestion(name, _PREFERENCES)}")
+    if name not in _PREFERENCES and not (":" in name and parse_address(name)):
+        known = ", ".join(_PREFERENCES)
+        raise invalid(f"read_preference must be one of {known}, not {name!r}{suggestion(name, _PREFERENCES)}", "read_preference")
     return cast(ReadPreference, name)
 
 
@@ -75,7 +77,7 @@ def watch_fields(
     operations: Iterable[str] | None, resume_after: bytes | None, after: tuple[int, int] | None, before_images: bool
 ) -> dict[str, Any]:
     if resume_after is not None and after is not None:
-        ignored("after", "the change stream starts at resume_after")
+        raise invalid("a change stream starts at resume_after or at after: pass only one", "after")
     return {
         "operations": None if operations is None else list(operations),
         "resume_after": resume_after,
@@ -107,6 +109,14 @@ def document_of(value: Any) -> dict[str, Any]:
     return value  # pyright: ignore[reportUnknownVariableType]
 
 
+def inserted_of(value: Any) -> dict[str, Any]:
+    """The document in the response to CREATE. A stored one begins with `_id`, so an `id` before that is only the key."""
+    document = document_of(value)
+    if next(iter(document)) == "id":
+        del document["id"]
+    return document
+
+
 def client_options(uri: str | None, host: str | None, port: int | None, more: dict[str, Any]) -> ClientOptions:
     """The options of a client from the arguments of its constructor."""
     known = {each.name for each in fields(ClientOptions)}
@@ -116,16 +126,24 @@ def client_options(uri: str | None, host: str | None, port: int | None, more: di
     if host is not None or port is not None:
         if uri is not None or "hosts" in more:
             raise ConfigurationError("specify either an address or host and port, not both")
-        more = {**more, "hosts": ((_host_alone(host or "localhost"), port or DEFAULT_PORT),)}
+        more = {**more, "hosts": ((_host_alone("localhost" if host is None else host), _checked_port(port)),)}
     options = options_of(more) if uri is None else parse_uri(uri).to_options(**more)
     if options.tls_insecure:
         log.warning("%s", INSECURE_WARNING)
     return options
 
 
+def _checked_port(port: int | None) -> int:
+    if port == 0:
+        raise ConfigurationError("port must be a number from 1 to 65535, not 0")
+    return DEFAULT_PORT if port is None else port
+
+
 def _host_alone(host: str) -> str:
     """Parses a host without a port: a name, or an address with or without brackets."""
     host = host.strip()
+    if not host:
+        raise ConfigurationError("host is empty")
     if ":" not in host:
         return host
     address = ipv6_host(host[1:-1] if host.startswith("[") and host.endswith("]") else host)
@@ -140,12 +158,6 @@ class CallFactory(Protocol):
     def call(self, message: requests.Message, collection: str | None = None, *, database: str | None = None) -> Call: ...
 
 
-def _verbatim(document: object) -> object:
-    """A replacement on a `verbatim` connection, which has no computed `id`."""
-    fields = fields_of(document)
-    return document if fields is None else fields
-
-
 def batch_call(
     engine: CallFactory,
     collection: str,
@@ -153,8 +165,6 @@ def batch_call(
     operations: Iterable[Mapping[str, Any]] | None,
     options: requests.BatchWriteOptions,
     database: str | None,
-    *,
-    is_verbatim: bool = False,
 ) -> Call:
     if (documents is None) == (operations is None):
         raise invalid("specify either documents or operations", "documents")
@@ -163,7 +173,7 @@ def batch_call(
     items = list(operations or ())
     has_guards = check_operations(items)
     items = [with_unwrapped_key(each) for each in items]
-    for action, prepare in (("put", _verbatim if is_verbatim else replacement), ("create", with_key)):
+    for action, prepare in (("put", with_declared_key), ("create", with_key)):
         items = [{**each, "data": prepare(each["data"])} if each.get("op") == action and "data" in each else each for each in items]
     call = engine.call(requests.batch_write_operations(encode(items), options), collection, database=database)
     call.has_guards = has_guards

@@ -11,12 +11,12 @@ from typing import Any, cast
 
 import msgpack
 
-from ..errors import ConversionWarning, invalid
-from .notices import warn_once
+from ..errors import invalid
 
-_REGEX_OPTIONS = {"i": re.IGNORECASE, "m": re.MULTILINE, "s": re.DOTALL, "x": re.VERBOSE}
+_REGEX_OPTIONS = {"i": re.IGNORECASE, "m": re.MULTILINE, "s": re.DOTALL, "u": re.UNICODE, "x": re.VERBOSE}
 _INSTEAD = {
     "Timestamp": "use a datetime with a time zone, as from its as_datetime()",
+    "Code": "store str(code), and its scope in another field",
     "MinKey": "omit the lower bound",
     "MaxKey": "omit the upper bound",
     "WriteConcern": "pass w=, wtimeout_ms= and durability=",
@@ -54,20 +54,11 @@ def equivalent(value: Any) -> object:
         return "committed" if value.level == "majority" else value.level
     if name is None:
         raise TypeError(f"a document cannot hold a {kind.__name__}")
-    raise TypeError(f"PyMongo's {name} is not supported: {_INSTEAD.get(name, 'use nexadb.pymongo for the API of PyMongo')}")
+    raise unsupported(name)
 
 
-def warn_of_loss(value: Any) -> None:
-    """For a subclass of `bytes` or `str`, which is stored as that type.
-
-    Another form would keep the subtype, but would no longer match the values that are already stored.
-    """
-    name = bson_name(type(value)) if hasattr(value, "_type_marker") else None
-    if name == "Binary" and value.subtype != 0:
-        remedy = "pass a uuid.UUID, or use nexadb.pymongo" if value.subtype in (3, 4) else "nexadb.pymongo keeps it"
-        warn_once(ConversionWarning, f"a bson.Binary is stored as bytes, without its subtype {value.subtype}: {remedy}")
-    elif name == "Code" and value.scope:
-        warn_once(ConversionWarning, "a bson.Code is stored as a string, without its scope: store that in another field")
+def unsupported(name: str) -> TypeError:
+    return TypeError(f"PyMongo's {name} is not supported: {_INSTEAD.get(name, 'use nexadb.pymongo for the API of PyMongo')}")
 
 
 def preference_name(preference: Any) -> str:

@@ -4,8 +4,8 @@ A `datetime` with a time zone becomes a timestamp (ext type -1) and is decoded a
 `PreciseDateTime` if it has nanoseconds. Timestamps outside the range of `datetime` are decoded as
 `msgpack.Timestamp`. A `date` becomes its midnight in UTC. `extensions` has decimals, UUIDs,
 ObjectIds and regular expressions; other ext types are decoded as `msgpack.ExtType`. Vectors and
-arrays of floats become float32 bytes, other arrays become lists, and dataclasses and pydantic models
-become maps. The error for any other value names its path.
+one-dimensional arrays of float32 or float16 become float32 bytes, other arrays become lists, and
+dataclasses and pydantic models become maps. The error for any other value names its path.
 Decoding accepts exactly one value, and its memory use is proportional to the number of received bytes.
 """
 
@@ -27,7 +27,8 @@ import msgpack
 from ..errors import NexaError, ProtocolError, invalid
 from ..precise import PreciseDateTime
 from ..vector import Vector, float32_bytes, is_array
-from .bson_values import equivalent, warn_of_loss
+from .annotations import SERVER_FIELDS
+from .bson_values import equivalent
 from .extensions import REGEX, from_extension, to_extension
 
 try:
@@ -90,19 +91,19 @@ def _plain(value: object) -> object:
         return value.data
     if isinstance(value, array.array):
         numbers = cast("array.array[float]", value)
-        return float32_bytes(numbers) if numbers.typecode in "fd" else numbers.tolist()
+        return float32_bytes(numbers) if numbers.typecode == "f" else numbers.tolist()
     if is_array(value):
         return _plain_array(value)
     if dataclasses.is_dataclass(value) and not isinstance(value, type):
         fields = {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
-        # A new document may have no key yet. Then the node creates one.
-        declared = {name: each for name, each in fields.items() if each is not None or name not in ("id", "_id")}
+        # A new document may have no key and times yet. Then the node creates them.
+        declared = {name: each for name, each in fields.items() if each is not None or name not in SERVER_FIELDS}
         return declared | getattr(value, UNDECLARED_FIELDS, {})
     dump = getattr(value, "model_dump", None)
     if dump is not None:
         if not _needs_none(cast(Any, type(value))):
             return dump(exclude_none=True)
-        return {name: each for name, each in dump().items() if each is not None or name not in ("id", "_id")}
+        return {name: each for name, each in dump().items() if each is not None or name not in SERVER_FIELDS}
     if isinstance(value, enum.Enum):
         return value.value
     if isinstance(value, Mapping):
@@ -110,18 +111,6 @@ def _plain(value: object) -> object:
     if isinstance(value, int):
         raise TypeError("an integer must fit in 64 bits")
     return equivalent(value)
-
-
-def replacement(document: object) -> object:
-    """A document for a put or replacement.
-
-    A dataclass or model that was read may have a computed `id`, but lacks the server's other fields.
-    Beside one of those, which it drops, the node omits that `id` if the replaced document has none.
-    """
-    fields = fields_of(document)
-    if fields is None:
-        return document
-    return {**fields, "_updated_at": None} if "id" in fields else fields
 
 
 def fields_of(document: object) -> dict[str, Any] | None:
@@ -136,14 +125,13 @@ def fields_of(document: object) -> dict[str, Any] | None:
 
 
 def _plain_array(value: Any) -> object:
-    """Converts a numpy array or scalar. Only a one-dimensional array of floats is a vector."""
-    dtype = getattr(value, "dtype", None)
-    kind = getattr(dtype, "kind", "f")
-    if kind in "cmM" or getattr(dtype, "names", None):
+    """Converts a numpy array or scalar. Only a row of floats that float32 holds exactly is a vector."""
+    dtype: Any = getattr(value, "dtype", None)
+    kind = getattr(dtype, "kind", "V")
+    if kind not in "biufOSTU" or (kind == "f" and dtype.itemsize > 8):
         raise TypeError(f"a document cannot hold the numpy type {dtype}")
-    if kind in "biuOSTU" or (hasattr(value, "mask") and value.mask.any()):
-        return value.tolist()
-    return value.item() if value.ndim == 0 else float32_bytes(value)
+    is_vector = kind == "f" and dtype.itemsize <= 4 and value.ndim == 1 and not (hasattr(value, "mask") and value.mask.any())
+    return float32_bytes(value) if is_vector else value.tolist()
 
 
 @functools.lru_cache(maxsize=256)
@@ -172,7 +160,6 @@ def _builtin(value: Any) -> object:
         return list(cast("Iterable[object]", value))
     if isinstance(value, (int, float)):
         return int.__index__(value) if isinstance(value, int) else float.__float__(value)
-    warn_of_loss(value)
     return str.__str__(value) if isinstance(value, str) else bytes(memoryview(value))
 
 

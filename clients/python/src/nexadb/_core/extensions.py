@@ -8,11 +8,12 @@ from typing import Any, cast
 from uuid import UUID
 
 from ..objectid import ObjectId
-from .bson_values import bson_name, regex_body
+from .bson_values import bson_name, regex_body, unsupported
 
 _UUID, _OBJECT_ID, _DECIMAL, REGEX = 96, 97, 98, 99
 #: Binary data with a BSON subtype in its first byte. It stays an `ExtType`, and can be a key.
 SUBTYPED_BINARY = 100
+_UUID_SUBTYPE = 4
 _DECIMAL_MARKER = b"d128"
 _DIGIT_COUNT_MAX, _EXPONENT_MIN, _EXPONENT_MAX = 34, -6176, 6111
 _OPTIONS = {"i": re.IGNORECASE, "m": re.MULTILINE, "s": re.DOTALL, "x": re.VERBOSE}
@@ -52,7 +53,22 @@ def _from_bson(value: Any) -> tuple[int, bytes] | None:
         return _OBJECT_ID, value.binary
     if name == "Decimal128":
         return _DECIMAL, _DECIMAL_MARKER + value.bid
+    if name == "Binary" and value.subtype != 0:
+        data = bytes(memoryview(value))
+        return (_UUID, data) if value.subtype == _UUID_SUBTYPE and len(data) == 16 else (SUBTYPED_BINARY, bytes((value.subtype,)) + data)
+    if name == "Code":
+        # As a subclass of `str`, it would pass for one.
+        raise unsupported(name)
     return (REGEX, regex_body(value)) if name == "Regex" else None
+
+
+def as_bson_binary(kind: Any, value: Any) -> Any:
+    """A decoded value as the `bson.Binary` that is stored in the same way, if there is one."""
+    if isinstance(value, UUID):
+        return kind(value.bytes, _UUID_SUBTYPE)
+    if getattr(value, "code", None) == SUBTYPED_BINARY and value.data:
+        return kind(value.data[1:], value.data[0])
+    return kind(value) if type(value) is bytes else value
 
 
 def from_extension(code: int, data: bytes) -> object | None:

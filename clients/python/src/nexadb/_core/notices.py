@@ -5,14 +5,8 @@ from __future__ import annotations
 import inspect
 import warnings
 
-from ..errors import IgnoredArgumentWarning
-
 _SHOWN_COUNT_MAX = 1024
 _shown: set[str] = set()
-
-
-def ignored(argument: str, reason: str) -> None:
-    warn_once(IgnoredArgumentWarning, f"{argument} has no effect: {reason}")
 
 
 def warn_once(category: type[Warning], message: str) -> None:

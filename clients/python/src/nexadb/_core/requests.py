@@ -78,6 +78,7 @@ if TYPE_CHECKING:
     UpdateByFilterOptions = TypedDict("UpdateByFilterOptions", {
         "sort": str | Mapping[str, int] | Sequence[Sequence[str | int]] | None,
         "upsert": bool | None,
+        "default_key": Key | None,
         "hint": str | None,
         "data": object | None,
         "return": str | None,

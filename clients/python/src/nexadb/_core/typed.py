@@ -6,22 +6,24 @@ option, serializer or annotation can change a value unnoticed.
 
 from __future__ import annotations
 
-import dataclasses
 import functools
 import typing
 from collections.abc import Callable, Iterable, Mapping
-from typing import Any, Generic, TypeVar, cast
+from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
 
 from ..errors import ConfigurationError, ConversionWarning, NexaError, invalid
-from .annotations import KEY_NAMES, declared_fields, is_model, is_record, is_root_model, members
-from .codec import decode, encode, fields_of
+from .annotations import SERVER_FIELDS, declared_fields, is_model, is_record, is_root_model, members
+from .codec import decode, encode
 from .conditions import check_options
-from .generated_keys import generated_key
+from .generated_keys import needs_key, new_key, upsert_key, with_declared_key
 from .notices import warn_once
-from .typed_check import SERVER_FIELDS, differences
+from .typed_check import differences
 from .typed_operands import operand
 from .typed_records import record_of
 from .typed_writing import SCALARS, stored, stored_record
+
+if TYPE_CHECKING:
+    from .requests import UpdateByFilterOptions
 
 T = TypeVar("T")
 
@@ -36,6 +38,7 @@ class Shape(Generic[T]):
         self._make: Any = _reader(shape) if self._kind else getattr(kind, "model_validate", None)
         if self._make is None and kind is not None and dict not in getattr(kind, "__mro__", ()):
             raise ConfigurationError(f"{getattr(kind, '__name__', kind)} is neither a TypedDict nor a dataclass nor a pydantic model")
+        self._needs_key = shape is not None and needs_key(shape, is_verbatim=is_verbatim)
 
     def untyped(self) -> Shape[Any]:
         """The shape of the same client's collections without a type."""
@@ -46,23 +49,29 @@ class Shape(Generic[T]):
 
     def inserted(self, document: object) -> object:
         """The document for an insert, with a generated key if its class declares the type of one."""
-        if self._kind is None:
+        if self._kind is None and not self._needs_key:
             return document
-        if not is_record(cast("Any", type(document))):
-            return self._operand(document, "data")
-        fields = self._fields(document)
-        return fields | generated_key(cast("Any", type(document)), fields, self._is_verbatim)
+        form, kind = self.replacement(document), cast("Any", type(document))
+        if not isinstance(form, Mapping) or "_id" in form:
+            return cast("object", form)
+        fields = cast("Mapping[str, Any]", form)
+        key = new_key(kind if is_record(kind) and kind is not self._kind else self._shape, is_verbatim=self._is_verbatim)
+        return fields if key is None else {"_id": key, **fields}
 
     def all_inserted(self, documents: Iterable[object]) -> Iterable[object]:
-        return documents if self._kind is None else map(self.inserted, documents)
+        return documents if self._kind is None and not self._needs_key else map(self.inserted, documents)
 
     def replacement(self, document: object) -> object:
-        """The document for a put or replacement. `codec.replacement` explains `_updated_at`, which `verbatim` refuses."""
-        if self._kind is None or not is_record(cast("Any", type(document))):
-            fields = fields_of(document) if self._is_verbatim else None
-            return self.inserted(document) if fields is None else fields
-        fields = self._fields(document)
-        return fields | {"_updated_at": None} if "id" in fields and not self._is_verbatim else fields
+        """The document for a put or replacement."""
+        if self._kind is None:
+            return with_declared_key(document)
+        return self._fields(document) if is_record(cast("Any", type(document))) else self._operand(document, "data")
+
+    def upserting(self, options: UpdateByFilterOptions, filters: Any, change: Any) -> UpdateByFilterOptions:
+        """The options of a change by filter, with a key of the declared type in case it inserts a document."""
+        if self._needs_key and options.get("upsert"):
+            options["default_key"] = upsert_key(self._shape, filters, change, is_verbatim=self._is_verbatim)
+        return options
 
     def key(self, key: Any) -> Any:
         """A key in the form that it has within a document, such as the text of a naive `datetime`."""
@@ -123,8 +132,8 @@ class Shape(Generic[T]):
             _check(document, fields, self._make if kind is self._kind else _reader(kind))
         if isinstance(extra := getattr(document, "__pydantic_extra__", None) or getattr(document, "root", None), _OwnFields):
             fields = {name: each for name, each in extra.server.items() if name == "_id"} | fields
-        # A new document may have no key yet.
-        return {name: each for name, each in fields.items() if each is not None or name not in KEY_NAMES}
+        # A new document may have no key and times yet.
+        return {name: each for name, each in fields.items() if each is not None or name not in SERVER_FIELDS}
 
 
 @functools.lru_cache(maxsize=1024)
@@ -162,7 +171,7 @@ def _reason(error: Any) -> str:
 class _OwnFields(dict[str, Any]):
     """The extra fields of a model, or its root. The server's fields can be looked up, but are no items.
 
-    So the model equals the one that was written, and `model.id` still returns its key.
+    So the model equals the one that was written, and `model_extra["_id"]` still returns its key.
     """
 
     server: Mapping[str, Any] = {}
@@ -192,17 +201,16 @@ def _hidden_fields(kind: Any) -> frozenset[str]:
     fields = declared_fields(kind)
     if is_root_model(kind):
         roots = [each for each in members(fields["root"].annotation) if is_record(each)]
-        return frozenset[str].intersection(*map(_hidden_fields, roots)) if roots else SERVER_FIELDS | {"id"}
-    hidden = SERVER_FIELDS | {"id"} if getattr(kind, "model_config", {}).get("extra") in ("allow", "forbid") else {"id"} & fields.keys()
-    return frozenset(hidden) - {name for each in fields.values() for name in each.accepted}
+        return frozenset[str].intersection(*map(_hidden_fields, roots)) if roots else SERVER_FIELDS
+    if getattr(kind, "model_config", {}).get("extra") not in ("allow", "forbid"):
+        return frozenset()
+    return SERVER_FIELDS - {name for each in fields.values() for name in each.accepted}
 
 
 def _read_model(kind: Any, build: Callable[[Any], Any], document: dict[str, Any]) -> Any:
     if not (hidden := _hidden_fields(kind)):
         return build(document)
-    # A response has a computed `id` first, and a stored one after `_id`.
-    is_computed = next(iter(document), None) == "id" and document["id"] == document.get("_id", dataclasses.MISSING)
-    server = {name: document[name] for name in hidden if name in document and (name != "id" or is_computed)}
+    server = {name: document[name] for name in hidden if name in document}
     fields = {name: each for name, each in document.items() if name not in server}
     is_wrapped = is_root_model(kind) and fields.keys() == {"root"} and not _is_map_root(kind)
     model = build(fields["root"] if is_wrapped else fields)

@@ -7,11 +7,9 @@ from collections.abc import Iterator, Mapping
 from typing import Any, NamedTuple, cast
 
 from ..errors import NexaError
-from .annotations import declared_fields, is_model, is_record, is_root_model, needs_init_variable
+from .annotations import SERVER_FIELDS, declared_fields, is_model, is_record, is_root_model, needs_init_variable
 from .codec import UNDECLARED_FIELDS, decode, encode_portably
 from .typed_writing import stored
-
-SERVER_FIELDS = frozenset({"_id", "_created_at", "_updated_at"})
 
 
 class Difference(NamedTuple):

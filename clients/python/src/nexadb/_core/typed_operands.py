@@ -96,7 +96,7 @@ def _place(shape: Any, path: tuple[str, ...]) -> _Place:
     annotation, model = shape, shape if is_model(shape) else None
     names = [name for each in path for name in each.split(".")]
     for index, name in enumerate(names):
-        if (found := _declared(annotation, name) or (_declared(annotation, "id") if name == "_id" and index == 0 else None)) is None:
+        if (found := _declared(annotation, name)) is None:
             continue
         owner, field = found
         annotation, model = field.annotation, model or (owner if is_model(owner) else None)

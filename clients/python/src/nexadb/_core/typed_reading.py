@@ -11,6 +11,7 @@ import collections
 import collections.abc
 import enum
 import functools
+import sys
 import typing
 from collections.abc import Callable
 from datetime import date, datetime, time, timedelta, timezone
@@ -22,6 +23,8 @@ from ..objectid import ObjectId
 from ..vector import Vector
 from .annotations import bare, is_record, members, resolved
 from .bson_values import bson_name
+from .codec import encode
+from .extensions import as_bson_binary
 from .typed_writing import SCALARS, is_text_type, stored, stored_key
 
 Converter = Callable[[Any], Any]
@@ -120,6 +123,13 @@ class Converters:
         return functools.partial(_best, exact, active)
 
 
+def server_time(otherwise: Converter | None) -> Converter:
+    """For `_created_at` and `_updated_at` as a `datetime`. The node shows them as text, and takes a timestamp."""
+    # `fromisoformat` reads the suffix only from Python 3.11 on.
+    parse = _when(str, lambda text: datetime.fromisoformat(f"{text[:-1]}+00:00") if text.endswith("Z") else text)
+    return lambda value: _applied(otherwise, parse(value))
+
+
 def _applied(convert: Converter | None, value: Any) -> Any:
     return value if convert is None else convert(value)
 
@@ -172,11 +182,26 @@ def _duration(seconds: Any) -> timedelta:
     return timedelta(microseconds=(2_000_000 * numerator + denominator) // (2 * denominator))
 
 
+def _numpy_array(value: Any) -> Any:
+    """The program has imported numpy, since it names its class. A list stays one if numpy would coerce its elements."""
+    numpy: Any = sys.modules["numpy"]
+    if isinstance(value, bytes):
+        return numpy.frombuffer(value, "<f4").copy()
+    array = numpy.array(value)
+    return array if encode(array) == encode(value) else value
+
+
 def _scalar(kind: Any, is_validated: bool) -> Converter | None:
     if (name := bson_name(kind)) == "ObjectId":
         return _when(ObjectId, lambda value: kind(value.binary))
     if name == "Decimal128":
         return _when(Decimal, kind)
+    if name == "Binary":
+        return functools.partial(as_bson_binary, kind)
+    if name == "Int64":
+        return lambda value: kind(value) if type(value) is int else value
+    if (kind.__module__, kind.__name__) == ("numpy", "ndarray"):
+        return _when((bytes, list), _numpy_array)
     if kind is Vector:
         return _when(bytes, Vector)
     if issubclass(kind, enum.Enum):

@@ -6,12 +6,16 @@ import dataclasses
 import functools
 import json
 import typing
+from datetime import datetime
 from typing import Any, cast
 
-from .annotations import KEY_NAMES, Field, bare, declared_fields, is_model, is_root_model, needs_init_variable
+from .annotations import SERVER_TIMES, Field, bare, declared_fields, is_model, is_root_model, members, needs_init_variable
 from .codec import UNDECLARED_FIELDS
-from .typed_reading import Converter, Converters
+from .typed_reading import Converter, Converters, server_time
 from .typed_writing import SCALARS, stored, stored_record
+
+#: A stored map may lack these fields because they were None.
+_OMITTED_IF_NONE = ("_id", "id")
 
 
 class Record:
@@ -43,6 +47,8 @@ class Record:
     def converters(self) -> dict[str, Converter]:
         converters = Converters(record_of, self._is_validated or self._is_model)
         found = {name: _json_text if each.is_json else converters.of(each.annotation) for name, each in self._fields.items()}
+        times = [each for each in self._fields.values() if not set(each.accepted).isdisjoint(SERVER_TIMES)]
+        found |= {each.name: server_time(found[each.name]) for each in times if datetime in members(each.annotation)}
         return {name: convert for name, convert in found.items() if convert}
 
     @functools.cached_property
@@ -77,8 +83,7 @@ class Record:
         return wrong + self._missing(fields), 2 * len(fields.keys() - self._known)
 
     def _missing(self, fields: dict[str, Any]) -> int:
-        # A key that was None may have been omitted.
-        required = (each for each in self._fields.values() if each.is_required and each.name not in KEY_NAMES)
+        required = (each for each in self._fields.values() if each.is_required and each.name not in _OMITTED_IF_NONE)
         return sum(fields.keys().isdisjoint((*each.names, *each.path[:1])) for each in required)
 
     def __call__(self, value: Any) -> Any:
@@ -95,7 +100,7 @@ class Record:
         fields = cast("dict[str, Any]", value)
         if self._missing(fields):
             return fields
-        unset = {name: None for name in KEY_NAMES if name in self._fields and self._fields[name].is_required and name not in fields}
+        unset = {name: None for name in _OMITTED_IF_NONE if name in self._fields and self._fields[name].is_required and name not in fields}
         instance = self.build(fields | unset if unset else fields)
         if undeclared := fields.keys() - self._known:
             if not hasattr(instance, "__dict__"):

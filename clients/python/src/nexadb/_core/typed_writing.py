@@ -20,7 +20,7 @@ from typing import Any, cast
 from uuid import UUID
 
 from ..objectid import ObjectId
-from .annotations import KEY_NAMES, Field, declared_fields, is_model, is_record, is_root_model, members
+from .annotations import Field, declared_fields, is_model, is_record, is_root_model, members
 from .codec import UNDECLARED_FIELDS, ExtType, _needs_none, encode_portably
 
 SCALARS = frozenset({str, int, float, bool, bytes, type(None)})
@@ -118,7 +118,7 @@ def stored_record(record: Any, *, is_document: bool = False) -> Any:
 
 
 def _is_unset_key(kind: Any, name: str) -> bool:
-    return name in KEY_NAMES and declared_fields(kind)[name].defaults_to_none
+    return name == "_id" and declared_fields(kind)[name].defaults_to_none
 
 
 def _dump(model: Any) -> Any:

@@ -125,18 +125,27 @@ def _from_pymongo(operation: object) -> Write:
 
 
 def _change_of(write: UpdateOne | UpdateMany | ReplaceOne | DeleteOne | DeleteMany, shape: Shape[Any] = _UNTYPED) -> Change:
-    target = packed_target(shape.filters(write.filters))
     any_order = None if isinstance(write, (UpdateMany, DeleteMany)) else write.any_order or None
     if isinstance(write, (DeleteOne, DeleteMany)):
+        target = packed_target(shape.filters(write.filters))
         message = requests.delete_by_filter(target, {"hint": write.hint, "collation": write.collation, "any_order": any_order})
         return Change(message, isinstance(write, DeleteMany), is_delete=True)
     sort = None if isinstance(write, UpdateMany) else write.sort
     options: requests.UpdateByFilterOptions = {"sort": sort, "upsert": write.upsert or None, "hint": write.hint, "collation": write.collation}
     options["any_order"] = any_order
     if isinstance(write, ReplaceOne):
-        return Change(requests.update_by_filter_data(target, packed_replacement(shape.replacement(write.document)), options))
-    message = requests.update_by_filter(target, packed_update(shape.updates(write.updates)), options)
-    return Change(message, isinstance(write, UpdateMany))
+        return Change(replacement_message(shape, write.filters, write.document, options))
+    return Change(update_message(shape, write.filters, write.updates, options), isinstance(write, UpdateMany))
+
+
+def update_message(shape: Shape[Any], filters: Filter, updates: Update, options: requests.UpdateByFilterOptions) -> requests.Message:
+    target, change = packed_target(shape.filters(filters)), shape.updates(updates)
+    return requests.update_by_filter(target, packed_update(change), shape.upserting(options, filters, change))
+
+
+def replacement_message(shape: Shape[Any], filters: Filter, document: object, options: requests.UpdateByFilterOptions) -> requests.Message:
+    target, change = packed_target(shape.filters(filters)), shape.replacement(document)
+    return requests.update_by_filter_data(target, packed_replacement(change), shape.upserting(options, filters, change))
 
 
 @dataclass

@@ -10,14 +10,9 @@ from typing import Any
 
 from .._core.codec import encode_portably
 from ..errors import ValidationError
-from ..types import Document
 from . import require
-from .computed_id import as_response, repeats_key
 from .scalars import pa
-from .stored_type import STORED_ID, is_marked
-from .values import Conversion, describe_changes, objects
-
-_OPTION = "--keep-types"
+from .values import Conversion, documents
 
 
 class _Conversion(Conversion):
@@ -41,23 +36,17 @@ def _trimmed(time: str) -> str:
     return f"{seconds}.{fraction.ljust(6 if len(fraction) <= 6 else 9, '0')}" if fraction else seconds
 
 
-def records(path: str, vectors: Sequence[str], keep_types: bool, warn: Callable[[str], None]) -> Iterator[bytes]:
+def records(path: str, vectors: Sequence[str]) -> Iterator[bytes]:
     """Raises ValueError, OSError or ArrowException."""
     with require("pyarrow.parquet", "parquet").ParquetFile(path) as file:
         names: list[str] = file.schema_arrow.names
         for name in [*vectors, *names]:
             if names.count(name) != 1:
                 raise ValueError(f"{names.count(name)} columns are named '{name}'; it has {', '.join(names)}")
-        keep_types = keep_types or is_marked(file.schema_arrow)
-        columns = {name: _Conversion(omit_nulls=False, keep_types=keep_types or name in vectors, option=_OPTION) for name in names}
-        # A file with the node's times was read from a collection.
-        may_compute_id = {"_id", "id", "_created_at"} <= set(names) and not is_marked(file.schema_arrow, STORED_ID)
-        encode = functools.partial(_encoded, columns, vectors, may_compute_id)
+        encode = functools.partial(_encoded, vectors)
         count = 0
         for batch in file.iter_batches(batch_size=1024):
             yield from _located(batch, encode, count)
-            if count == 0 and (changes := [(name, change) for name in names for change in sorted(columns[name].changes)]):
-                warn(describe_changes(changes, _OPTION))
             count += len(batch)
 
 
@@ -72,21 +61,12 @@ def _located(batch: Any, encode: Callable[[Any], list[bytes]], start: int) -> li
     return _located(batch[:half], encode, start) + _located(batch[half:], encode, start + half)
 
 
-def _encoded(columns: dict[str, _Conversion], vectors: Sequence[str], may_compute_id: bool, batch: Any) -> list[bytes]:
-    values = {name: conversion.values(batch.column(name)) for name, conversion in columns.items()}
+def _encoded(vectors: Sequence[str], batch: Any) -> list[bytes]:
+    conversion = _Conversion(omit_nulls=False)
+    values = {name: conversion.values(batch.column(name)) for name in batch.schema.names}
     for name in dict.fromkeys(vectors):
         values[name] = [None if each is None else _vector(name, each) for each in values[name]]
-    rows = objects(values, len(batch), omit_nulls=False)
-    if may_compute_id:
-        rows = list(map(_with_possibly_computed_id, rows))
-    return list(map(encode_portably, rows))
-
-
-def _with_possibly_computed_id(row: Document) -> Document:
-    """A computed `id` is null if its column cannot hold it."""
-    if row["id"] is None:
-        del row["id"]
-    return as_response(row["_id"], row) if repeats_key(row) else row
+    return list(map(encode_portably, documents(values, len(batch), omit_nulls=False)))
 
 
 def _vector(name: str, numbers: Any) -> bytes:

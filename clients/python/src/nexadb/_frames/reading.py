@@ -18,19 +18,18 @@ from types import NoneType
 from typing import Any
 from uuid import UUID
 
+from .._core.annotations import SERVER_TIMES
 from .._core.codec import ExtType, Timestamp
 from ..errors import SchemaError, invalid
 from ..objectid import ObjectId
 from ..types import Document
 from ..vector import Vector
 from . import require
-from .computed_id import may_be_computed, repeats_key
-from .scalars import SECOND, converter, is_uuid, native_type, pa, scale_of
-from .stored_type import KEEP_TYPES, STORED_ID, StoredType, is_marked
+from .scalars import SECOND, converter, native_type, pa, scale_of
+from .shapes import SHAPE, shapes_of
+from .stored_type import StoredType
 from .text_forms import FORMS
 
-#: The node returns these fields as ISO 8601 strings in UTC, and ignores them in a write.
-SERVER_TIMES = ("_created_at", "_updated_at")
 #: Objects whose field names are data would otherwise become a column for each distinct name.
 INFERRED_FIELDS_MAX = 10_000
 #: Not Arrow's own UUID, which Polars turns into plain bytes.
@@ -47,14 +46,12 @@ class _Place:
     path: str
     #: The document that contains the value with this index.
     owner: Callable[[int], Document]
-    #: Collects the types of the values that enter decimal and UUID columns anywhere in the frame.
-    sources: set[type]
 
     def field(self, name: str) -> _Place:
-        return _Place(f"{self.path}.{name}" if self.path else name, self.owner, self.sources)
+        return _Place(f"{self.path}.{name}" if self.path else name, self.owner)
 
     def elements(self, offsets: list[int]) -> _Place:
-        return _Place(f"{self.path}[]", lambda index: self.owner(bisect.bisect_right(offsets, index) - 1), self.sources)
+        return _Place(f"{self.path}[]", lambda index: self.owner(bisect.bisect_right(offsets, index) - 1))
 
     def error(self, index: int, problem: str) -> SchemaError:
         key = self.owner(index).get("_id")
@@ -76,18 +73,19 @@ def checked_schema(schema: Any) -> Any:
 
 
 def table(chunks: Sequence[list[Document]], *, is_pipeline: bool = False) -> Any:
-    """A table of all fields of these documents."""
+    """A table of all fields of these documents, with their shapes if they are stored documents that need them."""
     documents = [document for chunk in chunks for document in chunk]
     schema = infer_schema(documents, is_pipeline=is_pipeline)
-    if not any(may_be_computed(each, is_pipeline) for each in documents) and any(map(repeats_key, documents)):
-        schema = schema.with_metadata({STORED_ID: "true"})
-    sources: set[type] = set()
-    return joined([record_batch(chunk, schema, sources) for chunk in chunks], schema)
+    result = joined([record_batch(chunk, schema) for chunk in chunks], schema)
+    # The rows of a pipeline have an `_id` even if they are groups.
+    if ("_created_at" if is_pipeline else "_id") not in schema.names:
+        return result
+    shapes = [shapes_of(chunk, schema) for chunk in chunks]
+    return result.append_column(SHAPE, pa.chunked_array(shapes, pa.string())) if any(map(any, shapes)) else result
 
 
 def joined(batches: list[Any], schema: Any) -> Any:
-    """A table of batches that shared their `sources`, so that the last has the mark for all."""
-    return pa.Table.from_batches(batches, batches[-1].schema if batches else schema)
+    return pa.Table.from_batches(batches, schema)
 
 
 def data_frame(source: Any) -> Any:
@@ -100,24 +98,22 @@ def data_frame(source: Any) -> Any:
             # Among objects, NaN would be written back as a missing value.
             if not any(type(each) is float and math.isnan(each) for each in values):
                 frame.isetitem(index, pandas.Series(values, dtype=object))
-    frame.attrs.update({mark: True for mark in (KEEP_TYPES, STORED_ID) if is_marked(source.schema, mark)})
     return frame
 
 
 def infer_schema(documents: list[Document], *, is_pipeline: bool = False) -> Any:
     """The schema of all fields, in the order of their first appearance."""
-    top = _Place("", documents.__getitem__, set())
+    top = _Place("", documents.__getitem__)
     fields: list[Any] = []
     for name in _names(documents, top):
         values = [each.get(name) for each in documents]
-        if name == "id" and len(set(map(type, values)) - {NoneType}) > 1:
-            stored = [None if may_be_computed(each, is_pipeline) else each.get("id") for each in documents]
-            values = stored if any(each is not None for each in stored) else values
-        elif name in SERVER_TIMES:
+        if name == SHAPE:
+            problem = "has the name of the column of shapes: exclude or rename it"
+            raise top.field(name).error(next(index for index, each in enumerate(documents) if name in each), problem)
+        if name in SERVER_TIMES:
             values = _server_times(values)
         kind = _infer(values, top.field(name))
-        holds_keys = name == "_id" or (name == "id" and pa.types.is_struct(kind) and any(map(repeats_key, documents)))
-        is_lossy = holds_keys and not is_pipeline and not all(_has_fields_of(kind, each) for each in values)
+        is_lossy = name == "_id" and not is_pipeline and not all(_has_fields_of(kind, each) for each in values)
         fields.append(pa.field(name, _MIXED if is_lossy else kind))
     return pa.schema(fields)
 
@@ -130,28 +126,44 @@ def _has_fields_of(kind: Any, value: Any) -> bool:
 
 
 def record_batch(
-    documents: list[Document], schema: Any, sources: set[type] | None = None, *, checks_fields: bool = False, checks_nested_fields: bool = False
+    documents: list[Document], schema: Any, *, is_given: bool = False, checks_fields: bool = False, checks_nested_fields: bool = False
 ) -> Any:
     """Converts documents. Fields outside the schema are ignored, or an error if they are checked.
 
-    The batch has the mark `KEEP_TYPES` if all values of its decimal and UUID columns were stored as
-    such. `sources` carries that knowledge from one batch to the next.
+    In a schema that `is_given` by the program, a name with dots is a path unless the document has a
+    field of that name.
     """
-    top = _Place("", documents.__getitem__, set() if sources is None else sources)
+    top = _Place("", documents.__getitem__)
     if checks_fields:
-        _check_names(documents, schema, top)
+        _check_names(documents, [each for each in schema if each.name != SHAPE], top)
     columns: list[Any] = []
     for field in schema:
         name = field.name
-        values = _ids(documents, _fits(field.type)) if name == "id" else [each.get(name) for each in documents]
+        if name == SHAPE:
+            continue
+        values = _at_path(documents, name, top.field(name)) if is_given and "." in name else [each.get(name) for each in documents]
         if name in SERVER_TIMES and pa.types.is_timestamp(field.type):
             values = _server_times(values)
         if name == "_id" and checks_nested_fields:
             _check_keys(values, field.type, top.field(name))
         columns.append(_column(values, documents, field, top.field(name), checks_nested_fields))
+    if SHAPE in schema.names:
+        shapes = _column(shapes_of(documents, schema), documents, schema.field(SHAPE), top.field(SHAPE), checks_fields=False)
+        columns.insert(schema.names.index(SHAPE), shapes)
     batch = pa.RecordBatch.from_struct_array(pa.Array.from_buffers(pa.struct(schema), len(documents), [None], children=columns))
-    is_typed = top.sources and top.sources <= {Decimal, UUID}
-    return batch.replace_schema_metadata({**(schema.metadata or {}), **({KEEP_TYPES.encode(): b"true"} if is_typed else {})} or None)
+    return batch.replace_schema_metadata(schema.metadata)
+
+
+def _at_path(documents: list[Document], path: str, place: _Place) -> list[Any]:
+    values: list[Any] = []
+    for index, document in enumerate(documents):
+        value: Any = document
+        for name in [path] if path in document else path.split("."):
+            if value.__class__ is list:
+                raise place.error(index, "is within an array: give the array a column of lists")
+            value = value.get(name) if value.__class__ is dict else None
+        values.append(value)
+    return values
 
 
 def _check_keys(keys: list[Any], kind: Any, place: _Place) -> None:
@@ -160,25 +172,11 @@ def _check_keys(keys: list[Any], kind: Any, place: _Place) -> None:
             raise place.mismatch(index, each, kind)
 
 
-def _ids(documents: list[Document], fits: Callable[[Any], bool]) -> list[Any]:
-    """The values of `id`. The copy of `_id` that the node shows in a document without one is left out unless it fits."""
-    return [None if repeats_key(each) and not fits(each["id"]) else each.get("id") for each in documents]
-
-
-def _fits(kind: Any) -> Callable[[Any], bool]:
-    scalar = kind.value_type if pa.types.is_dictionary(kind) else kind
-    if scalar == _MIXED:
-        return lambda key: True
-    if pa.types.is_struct(scalar):
-        return lambda key: key.__class__ is dict and _has_fields_of(scalar, key)
-    convert = converter(scalar)
-    return lambda key: native_type(scalar) is str if type(key) is str else convert is not None and convert(key) is not None
-
-
 def _server_times(values: list[Any]) -> list[Any]:
     """Parses the node's times. A pipeline can put other values in these fields, which are kept."""
     try:
-        ticks = pa.array(values, pa.string()).cast(pa.timestamp("us")).cast(pa.int64()).to_pylist()
+        texts = pa.array([each.removesuffix("Z") if type(each) is str else each for each in values], pa.string())
+        ticks = texts.cast(pa.timestamp("us")).cast(pa.int64()).to_pylist()
     except pa.ArrowException:
         return values
     return [None if each is None else Timestamp(each // 10**6, each % 10**6 * 1000) for each in ticks]
@@ -322,12 +320,6 @@ def _nested(values: list[Any], kind: Any, offsets: list[int] | None, children: l
     return pa.Array.from_buffers(kind, len(values), buffers, children=children)
 
 
-def _leaf_types(value: Any) -> set[type]:
-    if value.__class__ not in (dict, list):
-        return {value.__class__}
-    return {kind for each in (value.values() if value.__class__ is dict else value) for kind in _leaf_types(each)}
-
-
 def _scalars(values: list[Any], kind: Any, place: _Place) -> Any:
     if {native_type(kind), NoneType}.issuperset(map(type, values)) and native_type(kind) is not None:
         try:
@@ -341,10 +333,6 @@ def _scalars(values: list[Any], kind: Any, place: _Place) -> Any:
     for index, each in enumerate(converted):
         if each is None and values[index] is not None:
             raise place.mismatch(index, values[index], kind)
-    if pa.types.is_decimal(kind) or is_uuid(kind) or kind in (StoredType("decimal"), StoredType("uuid")):
-        place.sources.update({each.__class__ for each in values} - {NoneType})
-    elif kind == _MIXED:
-        place.sources.update(_leaf_types(values) & {Decimal, UUID})
     if isinstance(kind, pa.BaseExtensionType):
         return pa.ExtensionArray.from_storage(kind, pa.array(converted, kind.storage_type))
     return pa.array(converted, kind)

@@ -1,4 +1,4 @@
-"""Exact conversions of stored scalars to Arrow types, and of decimals and durations to numbers.
+"""Exact conversions of stored scalars to Arrow types, and of durations to numbers.
 
 Timestamps are `msgpack.Timestamp` here, because `datetime` has no nanoseconds and ends with the
 year 9999.
@@ -108,7 +108,7 @@ def is_uuid(kind: Any) -> bool:
 
 
 def _uuid(value: Any) -> bytes | None:
-    """Also takes the text that a write stores by default."""
+    """Also takes the canonical text of a UUID."""
     try:
         parsed = UUID(value) if type(value) is str else value
     except ValueError:

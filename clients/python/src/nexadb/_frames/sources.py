@@ -9,9 +9,7 @@ from __future__ import annotations
 import datetime
 import math
 import sys
-import uuid
 from collections.abc import Iterator, Mapping, Sequence
-from decimal import Decimal
 from typing import Any, cast
 
 from .._core.codec import ExtType, timestamp
@@ -19,30 +17,25 @@ from ..errors import invalid
 from ..types import Document, Key
 from . import require
 from .scalars import pa, seconds
-from .stored_type import KEEP_TYPES, STORED_ID, is_marked
 from .values import Conversion
 from .writing import SLICE_ROW_COUNT, Layout, Row, new_key_prefix
 
 _MICROSECOND = datetime.timedelta(microseconds=1)
 
 
-def open_frame(frame: Any, key: str | None, vectors: Sequence[str], omit_nulls: bool, keep_types: bool) -> tuple[Layout, Iterator[list[Row]]]:
-    """The layout of a frame, and its rows a slice at a time."""
+def open_frame(frame: Any, key: str | None, vectors: Sequence[str], omit_nulls: bool) -> Iterator[list[Row]]:
+    """The rows of a frame, a slice at a time."""
     pandas: Any = sys.modules.get("pandas")
     if pandas is not None and isinstance(frame, pandas.DataFrame):
         columns = _with_index(frame)
-        layout = Layout(
-            list(columns.columns), key, vectors, omit_nulls, keep_types, is_marked=KEEP_TYPES in frame.attrs, stores_id=STORED_ID in frame.attrs
-        )
-        return layout, _pandas_slices(columns, layout)
+        return _pandas_slices(columns, Layout(list(columns.columns), key, vectors, omit_nulls))
     try:
         reader = pa.RecordBatchReader.from_stream(frame)
     except (TypeError, pa.ArrowInvalid) as error:
         raise invalid(f"a frame must be a pandas DataFrame or an Arrow table or stream, not a {type(frame).__name__}", "frame") from error
-    schema = reader.schema
-    layout = Layout(schema.names, key, vectors, omit_nulls, keep_types, is_marked=is_marked(schema), stores_id=is_marked(schema, STORED_ID))
-    layout.check_types(schema)
-    return layout, (rows for batch in reader for rows in layout.arrow_rows(batch))
+    layout = Layout(reader.schema.names, key, vectors, omit_nulls)
+    layout.check_types(reader.schema)
+    return (rows for batch in reader for rows in layout.arrow_rows(batch))
 
 
 def with_keys(slices: Iterator[list[Row]]) -> Iterator[list[tuple[Key, Document]]]:
@@ -103,15 +96,11 @@ def _stored(value: Any, pandas: Any, conversion: Conversion) -> Any:
         return seconds(value // _MICROSECOND * 1000 + getattr(value, "nanoseconds", 0))
     if isinstance(value, datetime.time):
         return str(value)
-    if isinstance(value, uuid.UUID):
-        return conversion.uuids([value])[0]
-    if isinstance(value, Decimal):
-        return conversion.decimals([value])[0]
     kind = getattr(getattr(value, "dtype", None), "kind", None)
     if kind in ("M", "m") and value.ndim <= 1:
         moments = conversion.values(pa.array(value.reshape(-1), from_pandas=True))
         return moments if value.ndim else moments[0]
-    # The codec would round an array of doubles to a float32 vector.
+    # pyarrow returns lists as arrays, so only a column in `vectors` has vectors.
     if kind in ("f", "i", "u", "O"):
         if value.dtype.itemsize > 8:
             raise ValueError(f"a document cannot hold the numpy type {value.dtype}")

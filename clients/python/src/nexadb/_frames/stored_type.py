@@ -1,8 +1,4 @@
-"""How a frame says which stored types its columns stand for, so that writing it restores them.
-
-A type that Arrow lacks is an extension type. Arrow's own decimals and UUIDs, which a write converts
-by default, are kept if the frame has the mark `KEEP_TYPES`.
-"""
+"""Extension types for the stored types that Arrow lacks, so that writing a frame restores them."""
 
 from __future__ import annotations
 
@@ -13,11 +9,6 @@ from . import require
 from .text_forms import FORMS, parse
 
 pa = require("pyarrow", "arrow")
-
-#: A key of a schema's metadata, or of the `attrs` of a pandas DataFrame.
-KEEP_TYPES = "nexadb.keep_types"
-#: Another such key: every `id` that equals `_id` was stored, so a copy stores it too.
-STORED_ID = "nexadb.stored_id"
 
 
 class StoredType(pa.ExtensionType):  # type: ignore[misc,name-defined]
@@ -56,12 +47,6 @@ class _Scalar(pa.ExtensionScalar):  # type: ignore[misc,name-defined]
         """The value as `find` returns it."""
         scalar: Any = self
         return None if scalar.value is None else decode(encode(scalar.type.stored(scalar.value.as_py())))
-
-
-def is_marked(schema: Any, mark: str = KEEP_TYPES) -> bool:
-    """Whether an Arrow schema has the mark, also by way of `DataFrame.to_parquet`."""
-    metadata: dict[bytes, bytes] = schema.metadata or {}
-    return mark.encode() in metadata or mark.encode() in metadata.get(b"PANDAS_ATTRS", b"")
 
 
 for _name in (*FORMS, "integer"):

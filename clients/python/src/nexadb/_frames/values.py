@@ -6,50 +6,31 @@ A value is stored exactly or not at all: `scalars.converter` restores it from th
 from __future__ import annotations
 
 import itertools
-from decimal import Decimal
 from typing import Any
 from uuid import UUID
 
 from .._core.codec import Timestamp
 from ..types import Document
-from .scalars import SECOND, is_uuid, native_type, number, pa, seconds, tick_nanoseconds
+from .scalars import SECOND, is_uuid, native_type, pa, seconds, tick_nanoseconds
+from .shapes import SHAPE, reshaped
 from .stored_type import StoredType
 
 
 class Conversion:
-    """Converts the values of one column, and records which of them changed their type."""
+    """Converts the values of a column."""
 
-    def __init__(self, *, omit_nulls: bool, keep_types: bool, option: str):
-        """`option` is how the user sets `keep_types`."""
-        self.omit_nulls, self.keep_types, self._option = omit_nulls, keep_types, option
-        self.changes: set[str] = set()
-
-    def decimals(self, values: list[Decimal | None]) -> list[Any]:
-        if self.keep_types:
-            return values
-        self.changes.add("decimals as integers or doubles")
-        try:
-            return [None if each is None else number(each) for each in values]
-        except ValueError as error:
-            raise ValueError(f"{error}, or use {self._option}") from None
-
-    def uuids(self, values: list[UUID | None]) -> list[Any]:
-        if self.keep_types:
-            return values
-        self.changes.add("UUIDs as strings")
-        return [None if each is None else str(each) for each in values]
+    def __init__(self, *, omit_nulls: bool):
+        self.omit_nulls = omit_nulls
 
     def values(self, array: Any) -> list[Any]:
         """Raises ValueError if a document cannot hold the type or one of the values."""
         kind, types = array.type, pa.types
-        if native_type(kind) is not None or types.is_null(kind) or types.is_fixed_size_binary(kind):
+        if native_type(kind) is not None or types.is_null(kind) or types.is_fixed_size_binary(kind) or types.is_decimal(kind):
             return list(array.to_pylist())
         if types.is_floating(kind):
             return list(array.cast(pa.float64()).to_pylist())
         if types.is_time(kind):
             return list(array.cast(pa.string()).to_pylist())
-        if types.is_decimal(kind):
-            return self.decimals(array.to_pylist())
         if types.is_timestamp(kind) or types.is_date(kind) or types.is_duration(kind):
             tick, ticks = tick_nanoseconds(kind), array.view(pa.int32() if kind.bit_width == 32 else pa.int64()).to_pylist()
             if types.is_duration(kind):
@@ -58,7 +39,7 @@ class Conversion:
         if types.is_dictionary(kind):
             return self.values(array.dictionary_decode())
         if is_uuid(kind):
-            return self.uuids([None if each is None else UUID(bytes=each) for each in array.storage.to_pylist()])
+            return [None if each is None else UUID(bytes=each) for each in array.storage.to_pylist()]
         if isinstance(kind, StoredType):
             return list(map(kind.stored, array.storage.to_pylist()))
         if types.is_struct(kind):
@@ -86,10 +67,10 @@ class Conversion:
         return [each if is_valid else None for each, is_valid in zip(rows, array.is_valid().to_pylist(), strict=True)]
 
 
-def describe_changes(changes: list[tuple[str, str]], option: str) -> str:
-    """The warning for pairs of a column and what was changed in it."""
-    listed = "; ".join(f"{change} in column '{name}'" for name, change in changes)
-    return f"storing {listed}. {option} keeps their types"
+def documents(columns: dict[str, list[Any]], count: int, omit_nulls: bool) -> list[Document]:
+    """The documents of `count` rows. Raises ValueError."""
+    rows = objects(columns, count, omit_nulls)
+    return list(map(reshaped, rows)) if SHAPE in columns else rows
 
 
 def objects(columns: dict[str, list[Any]], count: int, omit_nulls: bool) -> list[Document]:

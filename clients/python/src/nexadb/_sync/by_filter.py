@@ -7,14 +7,14 @@ from collections.abc import Iterable, Iterator
 from typing import Any, Literal, TypeVar
 
 from .._core import requests
-from .._core.arguments import document_of, packed_filter, packed_replacement, packed_update, row_of
+from .._core.arguments import document_of, packed_filter, row_of
 from .._core.by_filter import Progress, no_pages, packed_target, page_of, returned
 from .._core.calls import array_header
 from .._core.codec import decode, encode
 from .._core.engine import clock
 from .._core.messages import SUCCESS
-from .._core.writes import BulkWriteResult, Change, Write, add_change, add_failure, checked, steps_of
-from ..errors import NexaError
+from .._core.writes import BulkWriteResult, Change, Write, add_change, add_failure, checked, replacement_message, steps_of, update_message
+from ..errors import NexaError, invalid
 from ..types import Collation, Filter, Key, Page, Projection, Sort, Update, UpdateResult
 from .collection_base import CollectionBase
 from .connection import Expired
@@ -44,7 +44,7 @@ class ByFilter(CollectionBase[T]):
         With `any_order` it takes any match instead of the first by key, which can spare reading the others.
         """
         options = _one_options(sort, upsert, hint, collation, any_order)
-        return self._change_one(requests.update_by_filter(self._target(filters), packed_update(self._shape.updates(updates)), options))
+        return self._change_one(update_message(self._shape, filters, updates, options))
 
     def replace_one(
         self,
@@ -59,9 +59,7 @@ class ByFilter(CollectionBase[T]):
     ) -> UpdateResult:
         """Replaces the first matching document; its key stays the same."""
         options = _one_options(sort, upsert, hint, collation, any_order)
-        return self._change_one(
-            requests.update_by_filter_data(self._target(filters), packed_replacement(self._shape.replacement(document)), options)
-        )
+        return self._change_one(replacement_message(self._shape, filters, document, options))
 
     def delete_one(
         self, filters: Filter, *, sort: Sort | None = None, hint: str | None = None, collation: Collation | None = None, any_order: bool = False
@@ -86,7 +84,7 @@ class ByFilter(CollectionBase[T]):
     ) -> T | None:
         """Same as `update_one`, but returns the document before or after the change; None if there is none."""
         options = _returning(return_document, projection, _one_options(sort, upsert, hint, collation, any_order))
-        return self._find_and_change(requests.update_by_filter(self._target(filters), packed_update(self._shape.updates(updates)), options))
+        return self._find_and_change(update_message(self._shape, filters, updates, options))
 
     def find_one_and_replace(
         self,
@@ -103,9 +101,7 @@ class ByFilter(CollectionBase[T]):
     ) -> T | None:
         """Same as `replace_one`, but returns the document before or after the change; None if there is none."""
         options = _returning(return_document, projection, _one_options(sort, upsert, hint, collation, any_order))
-        return self._find_and_change(
-            requests.update_by_filter_data(self._target(filters), packed_replacement(self._shape.replacement(document)), options)
-        )
+        return self._find_and_change(replacement_message(self._shape, filters, document, options))
 
     def find_one_and_delete(
         self,
@@ -146,11 +142,7 @@ class ByFilter(CollectionBase[T]):
         time limit passes before the end, IncompleteWriteError contains the progress, and a call with `start_after` continues
         there.
         """
-        message = requests.update_by_filter(
-            self._target(filters),
-            packed_update(self._shape.updates(updates)),
-            {"upsert": upsert or None, "hint": hint, "collation": collation},
-        )
+        message = update_message(self._shape, filters, updates, {"upsert": upsert or None, "hint": hint, "collation": collation})
         return self._change_many(message, start_after)
 
     def delete_many(
@@ -169,6 +161,8 @@ class ByFilter(CollectionBase[T]):
         The first failure ends the list, unless `ordered` is False. Failures raise a BulkWriteError with the result; the other
         writes remain. Consecutive inserts share a request, and every other operation is one of its own.
         """
+        if self._is_transactional and not ordered:
+            raise invalid("a transaction ends at its first failed write, so it takes no ordered=False", "ordered")
         result = BulkWriteResult()
         for step in steps_of(operations, self._shape):
             try:
@@ -281,8 +275,9 @@ class ByFilter(CollectionBase[T]):
         progress = Progress(self._shape.id_value(start_after), budget_ms, clock())
         while True:
             # Each request is a separate write with its own op_id. If documents matched in an earlier one, nothing is inserted.
-            upsert = None if progress.matched else options.get("upsert")
-            call = self._call((kind, values, {**options, "upsert": upsert, "many": True, "start_after": progress.next}, names))
+            if progress.matched:
+                options |= {"upsert": None, "default_key": None}
+            call = self._call((kind, values, {**options, "many": True, "start_after": progress.next}, names))
             call.answer_ms = progress.answer_ms
             try:
                 reply = self._runner.run(call, progress.timeout_ms(clock()))

@@ -18,10 +18,10 @@ from .._core.arguments import (
 )
 from .._core.calls import Position, checked_position
 from .._core.engine import Engine
-from .._core.notices import ignored
 from .._core.transaction import TransactionState
 from .._core.typed import Shape
 from .._core.vectors import search
+from ..errors import invalid
 from ..events import Listener
 from ..options import ClientOptions, Durability, Effort, ReadConcern, ReadPreference, WriteConcern
 from ..types import Document, Filter, IndexKeys, Key, Projection
@@ -104,10 +104,8 @@ class NexaClient(Documents, Administration):
         """
         concern: requests.CommitOptions = {"w": w, "wtimeout_ms": wtimeout_ms, "durability": durability}
         for name in [name for name, value in concern.items() if value is not None] if read_only else ():
-            ignored(name, "a read-only transaction writes nothing")
-        state = TransactionState(
-            self._engine, read_only, read_preference and checked_preference(read_preference), concern, timeout_ms, max_attempts
-        )
+            raise invalid(f"a read-only transaction writes nothing, so it takes no {name}", name)
+        state = TransactionState(self._engine, read_only, checked_preference(read_preference), concern, timeout_ms, max_attempts)
         return run_transaction(self._runner, state, lambda runner: function(Transaction(runner, type(self))))
 
     # Searches
@@ -151,7 +149,7 @@ class NexaClient(Documents, Administration):
             search(vector, like, limit, options),
             collection,
             database=database,
-            preference=read_preference and checked_preference(read_preference),
+            preference=checked_preference(read_preference),
         )
         return documents_of(self._engine.result(self._runner.run(call, timeout_ms)))
 
@@ -208,7 +206,7 @@ class NexaClient(Documents, Administration):
             {"database": database, **watch_fields(operations, resume_after, after, before_images)},
             heartbeat_ms,
             Shape[Document](None),
-            read_preference and checked_preference(read_preference),
+            checked_preference(read_preference),
             selection=packed_selection(filters, projection),
             consumer=consumer,
         )

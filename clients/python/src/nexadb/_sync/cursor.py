@@ -67,6 +67,8 @@ class Cursor(Generic[T]):
 
     def to_list(self, limit: int | None = None) -> list[T]:
         """All remaining documents, or the next `limit` of them."""
+        if limit is not None and limit < 0:
+            raise invalid(f"limit must not be negative, not {limit}", "limit")
         found: list[T] = []
         try:
             while limit is None or len(found) < limit:
@@ -91,9 +93,8 @@ class Cursor(Generic[T]):
             if schema is not None:
                 schema = reading.checked_schema(schema)
             parts: list[Any] = []
-            sources: set[type] = set()
             while chunk := self._next_exact_chunk():
-                parts.append(chunk if schema is None else reading.record_batch(chunk, schema, sources))
+                parts.append(chunk if schema is None else reading.record_batch(chunk, schema, is_given=True))
         return reading.table(parts, is_pipeline=self._call.type != Request.QUERY) if schema is None else reading.joined(parts, schema)
 
     def to_pandas(self, schema: Any = None) -> Any:
@@ -111,7 +112,7 @@ class Cursor(Generic[T]):
         with self:
             schema = reading.checked_schema(schema)
             while chunk := self._next_exact_chunk():
-                yield reading.record_batch(chunk, schema)
+                yield reading.record_batch(chunk, schema, is_given=True)
 
     def _next_exact_chunk(self) -> list[Document]:
         """The next documents as `decode_exactly` returns them; empty at the end."""

@@ -129,7 +129,7 @@ def copies(checkpoint: Document, writes: Sequence[Document], target: ThreadKeys)
         {
             "op": "put",
             "key": target.digest + each["_id"][len(target.digest) :],
-            "data": {name: value for name, value in each.items() if name != "id" and name[0] != "_"} | _references(target, blobs_of(each)),
+            "data": {name: value for name, value in each.items() if name[0] != "_"} | _references(target, blobs_of(each)),
         }
         for each in (*writes, {**checkpoint, "thread": target.digest, "thread_id": target.thread_id})
     ]

@@ -16,7 +16,7 @@ from ..options import BY_URI_NAME, ClientOptions, options_of
 from ..uri import parse_uri
 
 #: Options of a NexaDB connection string that PyMongo does not know.
-_NATIVE = ("durability", "poolSize", "maxQueue", "compress", "tlsCertFile", "tlsKeyFile")
+_NATIVE = ("durability", "poolSize", "maxQueue", "compress", "tlsCertFile", "tlsKeyFile", "verbatim")
 #: PyMongo applies these itself, or puts them into its commands. Names are in lower case.
 _PYMONGO = """
     document_class tz_aware tzinfo type_registry uuidrepresentation unicode_decode_error_handler datetime_conversion connect
@@ -68,20 +68,19 @@ def split(host: str | Sequence[str] | None, keywords: dict[str, Any]) -> tuple[l
             except errors.ConfigurationError as error:
                 raise ConfigurationError(str(error)) from None
             theirs = [pair for pair in pairs if pair not in ours] + (["tls=true"] if scheme[1] == "nexadbs" else [])
-            _check_tls_options(theirs)
+            _check_options(theirs)
             each = f"mongodb://{address}" + (("?" if "/" in address else "/?") + "&".join(theirs) if theirs else "")
         hosts.append(each)
     return None if host is None else hosts, native
 
 
-def _check_tls_options(pairs: list[str]) -> None:
-    """PyMongo only warns of an invalid option of an address, and would then connect in plaintext."""
+def _check_options(pairs: list[str]) -> None:
+    """PyMongo only warns of an invalid option of an address, and would go on without it, even in plaintext."""
     for pair in pairs:
-        if pair.lower().startswith(("tls", "ssl")):
-            try:
-                split_options(pair)
-            except ValueError as error:
-                raise ConfigurationError(str(error)) from None
+        try:
+            split_options(pair)
+        except ValueError as error:
+            raise ConfigurationError(str(error)) from None
 
 
 def client_options(client: Any, native: dict[str, Any]) -> ClientOptions:
@@ -89,6 +88,8 @@ def client_options(client: Any, native: dict[str, Any]) -> ClientOptions:
     given, parsed = client.options._options, client._resolve_srv_info
     if any(port is None for _, port in parsed["seeds"]):
         raise ConfigurationError("NexaDB does not support Unix domain sockets")
+    if native.get("verbatim") is False:
+        raise ConfigurationError("nexadb.pymongo is always verbatim: use NexaClient for the server's fields")
     # PyMongo's defaults: operations have no time limit.
     options: dict[str, Any] = {"timeout_ms": 0, "server_selection_timeout_ms": 30_000, "connect_timeout_ms": 20_000}
     for key in given:
@@ -104,12 +105,16 @@ def client_options(client: Any, native: dict[str, Any]) -> ClientOptions:
         elif name in _PYMONGO or value is None or value is False or (name in _IMPLIED and given.get("tlsinsecure")):
             continue
         elif name in _WITHOUT_EFFECT:
-            warnings.warn(f"the option {given.cased_key(key)} has no effect with NexaDB", stacklevel=3)
+            warnings.warn(f"the option {given.cased_key(key)} has no effect with NexaDB", errors.IgnoredArgumentWarning, stacklevel=3)
         else:
             raise ConfigurationError(f"NexaDB does not support the option {given.cased_key(key)}")
     for listener in client.options.event_listeners:
         if not isinstance(listener, monitoring.CommandListener):
-            warnings.warn(f"{type(listener).__name__} gets no events with NexaDB: only a CommandListener does", stacklevel=3)
+            warnings.warn(
+                f"{type(listener).__name__} gets no events with NexaDB: only a CommandListener does",
+                errors.IgnoredArgumentWarning,
+                stacklevel=3,
+            )
     if client.options.pool_options._ssl_context is not None or given.get("tls") is False:
         options["tls"] = client.options.pool_options._ssl_context is not None
     options |= {"username": parsed["username"] or None, "password": parsed["password"] or None}

@@ -11,7 +11,8 @@ from collections.abc import Iterable, Sequence
 from datetime import date, datetime, time, timezone
 from typing import Any
 
-from .._frames.reading import SERVER_TIMES
+from .._core.annotations import SERVER_TIMES
+from .._frames.shapes import SHAPE
 from ..types import Document
 from .api import STORED_TYPE, types
 
@@ -89,11 +90,7 @@ def _literal_type(attribute: Sequence[str], schema: Any) -> type | None:
         return None
     # In a filter, these fields can have another value or type than in a row.
     top = attribute[0]
-    if (
-        top == "_rev"
-        or (top == "id" and (literal_type is not str or len(attribute) > 1))
-        or (top in SERVER_TIMES and literal_type is not datetime)
-    ):
+    if top in ("_rev", SHAPE) or (top in SERVER_TIMES and literal_type is not datetime):
         return None
     return literal_type
 

@@ -9,11 +9,8 @@ from typing import Any
 
 from .._core.channels import Batch, ChannelBatcher, Operation, Rejected
 from .._core.codec import encode_portably
-from .._frames.keys import aliased
-from .._frames.writing import SLICE_ROW_COUNT, Row, new_key_prefix
-from .._sync.collection import Collection
+from .._frames.writing import SLICE_ROW_COUNT, Row
 from ..errors import ConfigurationError, TooLargeError, ValidationError, suggestion
-from ..types import Document, Key
 from .api import pa
 from .filters import is_path_segment
 from .layout import SparkLayout
@@ -36,21 +33,19 @@ class Items:
         if options.increment:
             _check_increment(options.increment, self.layout)
 
-    def batches(self, collection: Collection[Document], record_batches: Iterable[Any], max_frame: int) -> Iterator[Batch]:
+    def batches(self, record_batches: Iterable[Any], max_frame: int) -> Iterator[Batch]:
         """The offset of each batch is the number of rows up to its end."""
         batcher = ChannelBatcher(self._batch_size, _BATCH_BYTES_MAX, math.inf, min(max_frame, _ROW_BYTES_MAX))
-        prefix, numbers = new_key_prefix(), itertools.count(1)
+        numbers = itertools.count(1)
         for record_batch in record_batches:
             for start in range(0, record_batch.num_rows, SLICE_ROW_COUNT):
                 part = record_batch.slice(start, SLICE_ROW_COUNT)
-                rows = self._rows(part)
-                aliases = self.layout.aliases(collection, [each for each in rows if isinstance(each, tuple)])
-                for index, row in enumerate(rows):
+                for index, row in enumerate(self._rows(part)):
                     number = next(numbers)
                     try:
                         if isinstance(row, ValidationError):
                             raise row
-                        batcher.add(self._item(row, aliases, prefix, number))
+                        batcher.add(self._item(row))
                     except (ValidationError, TooLargeError) as error:
                         batcher.add(self._rejected(part.slice(index, 1), error))
                     yield from batcher.advance(str(number), 0)
@@ -66,16 +61,12 @@ class Items:
         half = part.num_rows // 2
         return self._rows(part.slice(0, half)) + self._rows(part.slice(half))
 
-    def _item(self, row: Row, aliases: dict[Key, Key], prefix: str, number: int) -> bytes:
-        given, fields = row
-        if given is None:
-            # Without `_id`, the node takes `id` for the key.
-            return encode_portably({"_id": f"{prefix}{number:010x}", **fields} if "id" in fields else fields)
-        key = aliased(given, aliases)
-        document = self.layout.document(row, key, replaces=not self._increment)
+    def _item(self, row: Row) -> bytes:
+        key, document = row
+        if key is None:
+            return encode_portably(document)
         if not self._increment:
             return Operation(encode_portably({"op": "put", "key": key, "data": document}))
-        del document["_id"]
         amounts = {name: document.pop(name, None) or 0 for name in self._increment}
         updates = {"$inc": amounts, "$set": document} if document else {"$inc": amounts}
         return Operation(encode_portably({"op": "update", "key": key, "updates": updates, "upsert": True}))

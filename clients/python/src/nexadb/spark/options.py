@@ -89,7 +89,6 @@ class WriteOptions:
     key: str | None
     vectors: list[str]
     omit_nulls: bool
-    keep_types: bool
     batch_size: int
 
     @staticmethod
@@ -98,10 +97,10 @@ class WriteOptions:
 
     @staticmethod
     def of(given: _Given) -> WriteOptions:
+        if not given.flag("keepTypes", default=True):
+            raise ConfigurationError("a write always keeps types: instead of keepTypes=false, cast the columns")
         batch_size = given.number("batchSize", 100_000) or 1000
-        return WriteOptions(
-            given.target(), given.text("key"), given.names("vectors"), given.flag("omitNulls"), given.flag("keepTypes"), batch_size
-        )
+        return WriteOptions(given.target(), given.text("key"), given.names("vectors"), given.flag("omitNulls"), batch_size)
 
 
 @dataclass(frozen=True)

@@ -27,6 +27,7 @@ from .._core.extensions import SUBTYPED_BINARY
 from .._core.values import list_of, map_of
 from .._frames import require
 from .._frames.reading import infer_schema, record_batch
+from .._frames.shapes import SHAPE
 from .._sync.client import NexaClient
 from .._sync.collection import Collection
 from ..errors import ConfigurationError, NexaError, SchemaError
@@ -87,7 +88,9 @@ def sample_schema(options: ReadOptions) -> Any:
     for name in options.columns:
         if name not in fields:
             raise ConfigurationError(f"no sampled document has the field '{name}': give a schema, or raise the option 'sampleSize'")
-    return types.StructType([spark_field(fields[name]) for name in options.columns or fields])
+    schema = types.StructType([spark_field(fields[name]) for name in options.columns or fields])
+    # Documents outside the sample may need their shapes.
+    return schema if options.columns else schema.add(SHAPE, types.StringType())
 
 
 def _sample(collection: Collection[Document], options: ReadOptions) -> list[Document]:
@@ -153,7 +156,7 @@ class Reader(datasource.DataSourceReader):  # type: ignore[misc]
 
     def _batch(self, documents: list[Document]) -> Any:
         if not self._is_inferred:
-            return record_batch(documents, self._stored_schema)
+            return record_batch(documents, self._stored_schema, is_given=True)
         try:
             return record_batch(documents, self._stored_schema, checks_fields=not self._options.columns, checks_nested_fields=True)
         except SchemaError as error:

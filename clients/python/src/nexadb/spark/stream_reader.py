@@ -201,7 +201,7 @@ class StreamReader(datasource.DataSourceStreamReader, streaming.SupportsTriggerA
             for count, (_, event) in enumerate(itertools.islice(changes.until(partition.lsn), partition.count), 1):
                 rows.append(_row(event, partition.sequence + count - 1))
                 if count == partition.count or len(rows) >= options.batch_size or changes.byte_count - converted_bytes >= _CHUNK_BYTES_MAX:
-                    batch = record_batch(rows, self._stored_schema)
+                    batch = record_batch(rows, self._stored_schema, is_given=True)
                     yield batch if self._stored_schema == self._arrow_schema else retyped(batch, self._arrow_schema)
                     rows, converted_bytes = [], changes.byte_count
         if count != partition.count:

@@ -26,7 +26,7 @@ from .._frames import require
 from .._sync.channel_writer import ChannelWriter
 from .._sync.client import NexaClient
 from .._sync.collection import Collection
-from ..errors import ChannelFencedError, ConfigurationError, ConversionWarning, NexaError, NotFoundError, ServerError
+from ..errors import ChannelFencedError, ConfigurationError, NexaError, NotFoundError, ServerError
 from ..types import Document
 from .api import datasource
 from .items import Items
@@ -98,7 +98,7 @@ class StreamWriter(datasource.DataSourceStreamArrowWriter):  # type: ignore[misc
 
     def stage(self, query: str, micro_batch: int, record_batches: Iterable[Any]) -> Staged:
         with self._client() as client:
-            batches = self._items.batches(client.collection(self._target.collection), record_batches, retried(lambda: _max_frame(client)))
+            batches = self._items.batches(record_batches, retried(lambda: _max_frame(client)))
             return Staged(query, Staging(client, query, micro_batch).write(batches))
 
     def commit(self, messages: list[Staged], batchId: int) -> None:
@@ -146,8 +146,6 @@ class StreamWriter(datasource.DataSourceStreamArrowWriter):  # type: ignore[misc
 
     def _check_new_query(self, collection: Collection[Document], name: str) -> None:
         """A query whose checkpoint was deleted has a new id, and may read its source from the start."""
-        if warning := self._items.layout.warning():
-            warnings.warn(warning, ConversionWarning, stacklevel=1)
         if self._is_idempotent or self._checkpoint is None:
             return
         for other, offset in retried(lambda: _offsets(collection)).items():

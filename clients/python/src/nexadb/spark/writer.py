@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import functools
 import hashlib
-import warnings
 from collections.abc import Iterable, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import closing, suppress
@@ -21,10 +20,9 @@ from .._core.batching import Batcher
 from .._core.calls import array_header
 from .._core.codec import encode, encode_portably
 from .._frames import require
-from .._frames.keys import aliased
 from .._frames.writing import new_key_prefix
 from .._sync.client import NexaClient
-from ..errors import ConflictError, ConversionWarning, NexaError
+from ..errors import ConflictError, NexaError
 from .api import datasource
 from .keys import ContentKeys, keys_of
 from .layout import SparkLayout
@@ -48,8 +46,6 @@ class Writer(datasource.DataSourceArrowWriter):  # type: ignore[misc]
     def __init__(self, options: WriteOptions, schema: Any):
         self._target, self._batch_size = options.target, options.batch_size
         self._layout = SparkLayout(options, schema)
-        if warning := self._layout.warning():
-            warnings.warn(warning, ConversionWarning, stacklevel=1)
         self._prefix = new_key_prefix()
 
     def write(self, iterator: Iterator[Any]) -> Written:
@@ -60,7 +56,7 @@ class Writer(datasource.DataSourceArrowWriter):  # type: ignore[misc]
         row_count = 0
         sending: Future[None] | None = None
         with self._target.client() as client, ThreadPoolExecutor(1) as sender, closing(ContentKeys(self._prefix, partition)) as keys:
-            for operations in self._batches(client, record_batches, keys):
+            for operations in self._batches(record_batches, keys):
                 packed = array_header(len(operations)) + b"".join(operations)
                 op_id = hashlib.blake2b(f"{self._prefix}-{partition}-{row_count}-".encode() + packed, digest_size=24).digest()
                 if sending is not None:
@@ -95,19 +91,14 @@ class Writer(datasource.DataSourceArrowWriter):  # type: ignore[misc]
             with self._target.client(timeout_ms=0) as client:
                 retried(lambda: client.collection(self._target.collection).delete_many(keys_of(self._prefix)))
 
-    def _batches(self, client: NexaClient, record_batches: Iterable[Any], keys: ContentKeys) -> Iterator[list[bytes]]:
+    def _batches(self, record_batches: Iterable[Any], keys: ContentKeys) -> Iterator[list[bytes]]:
         """Batch boundaries depend on the rows alone, never on time, so that attempts agree on them."""
         batcher = Batcher(self._batch_size, _BATCH_BYTES_MAX, 0)
-        collection = client.collection(self._target.collection)
         for record_batch in record_batches:
             for rows in self._layout.arrow_rows(record_batch):
-                aliases = self._layout.aliases(collection, rows)
                 for given, document in rows:
                     data = encode_portably(document)
-                    key = keys.next(data) if given is None else aliased(given, aliases)
-                    if "id" in document:
-                        # Without `_id`, the node takes `id` for the key.
-                        data = encode_portably(self._layout.document((given, document), key, replaces=True))
+                    key = keys.next(data) if given is None else given
                     if full := batcher.add(_PUT + encode(key) + _DATA + data, 0):
                         yield full
         if len(batcher):
