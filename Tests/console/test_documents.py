@@ -45,14 +45,14 @@ UUID = "c8edabc3-f738-4ca3-b68d-ab92a91478a3"
 @pytest.mark.parametrize("key, shown, old, new", [
     ("7", "7", '"19.90"', '"20.00"'), (f'{{"$uuid":"{UUID}"}}', f'UUID("{UUID}")', '"a.b": null', '"a.b": 2')], ids=["update", "replacement"])
 def test_typed_values_and_ids_are_shown_and_survive_an_edit(console, api, name, key, shown, old, new):
-    api("POST", f"/collections/{name}?keep_types=true", f'{{"_id":{key},{TYPED}}}')
+    api("POST", f"/collections/{name}", f'{{"_id":{key},{TYPED}}}')
     editor = open_document(console, name, shown)
     for text in ('NumberDecimal("19.90")', 'ObjectId("57e193d7a9cc81b4027498b5")'):
         expect(console.page.get_by_role("cell", name=text, exact=True)).to_be_attached()
     replace(editor, old, new)
     save(console)
     types = '"price":{"$type":"decimal"},"ref":{"$type":"objectId"},"rule":{"$type":"regex"}'
-    found = api.text("POST", f"/collections/{name}/query?keep_types=true", f'{{"filter":{{"_id":{key},{types}}}}}')
+    found = api.text("POST", f"/collections/{name}/query", f'{{"filter":{{"_id":{key},{types}}}}}')
     assert TYPED.replace(old.replace(" ", ""), new.replace(" ", "")) in found
 
 

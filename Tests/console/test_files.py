@@ -32,7 +32,7 @@ SAME_ROWS = {
     "bom-crlf.csv": TABLE.replace("\n", "\r\n").encode("utf-8-sig"),
     "cr.csv": TABLE.replace("\n", "\r").rstrip().encode(),
     "utf16.csv": TABLE.encode("utf-16"),
-    "utf16be-without-bom.csv": TABLE.encode("utf-16-be"),
+    "utf16be.csv": f"\ufeff{TABLE}".encode("utf-16-be"),
     "semicolons.csv": SEMICOLONS.encode(),
     "declared.csv": f"sep=;\n{SEMICOLONS}".encode(),
     "tabs.txt": SEMICOLONS.replace(";", "\t").encode("utf-16"),
@@ -61,6 +61,7 @@ OTHER_ROWS = [
 
 REFUSED = [
     ("a.csv", TABLE.encode("cp1252"), "not valid UTF-8"),
+    ("a.csv", "a,b\n1,2\n".encode("utf-16-le"), "--encoding"),
     ("a.csv", b"a\n" + b"x\n" * 140_000 + b"\xe9\n", "not valid UTF-8"),
     ("a.csv", f"Prices of May\n{TABLE}".encode(), "Is that line a title?"),
     ("a.csv", f"Prices of May,,,\n{TABLE}".encode(), "Is that line a title?"),
@@ -155,7 +156,7 @@ def test_exports_are_exact_and_hold_no_formula(console, api, name):
     assert [json.loads(each) for each in read(console, "a.ndjson", lines)] == documents
     table = export(console, "CSV")
     assert [[row[0], *row[3:]] for row in csv.reader(io.StringIO(table.decode("utf-8-sig"), newline=""))] == [
-        ["_id", "n", "text", "'@late"], ["a", "18446744073709551615", "'=1+1", ""], ["b", "-5", 'x,"y"\n', r'{"\u0024oid":"mine"}']]
+        ["_id", "n", "text", "' @late"], ["a", "18446744073709551615", "' =1+1", ""], ["b", "-5", 'x,"y"\n', r'{"\u0024oid":"mine"}']]
     assert [json.loads(each) for each in read(console, "a.csv", table)] == documents
 
 

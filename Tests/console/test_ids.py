@@ -25,11 +25,11 @@ SHOWN = {
 
 def insert(api, collection, documents):
     for document in documents:
-        api("POST", f"/collections/{collection}?keep_types=true", document)
+        api("POST", f"/collections/{collection}", document)
 
 
 def stored(api, collection):
-    documents = api("POST", f"/collections/{collection}/query?keep_types=true", {"sort": {"name": 1}})["documents"]
+    documents = api("POST", f"/collections/{collection}/query", {"sort": {"name": 1}})["documents"]
     return [(each["_id"], each["name"]) for each in documents]
 
 

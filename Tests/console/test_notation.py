@@ -24,7 +24,7 @@ OID_TEXT, AT_TEXT = TYPED["oid"][1], TYPED["at"][1]
 
 def insert(api, collection, *documents):
     for document in documents:
-        api("POST", f"/collections/{collection}?keep_types=true", document)
+        api("POST", f"/collections/{collection}", document)
 
 
 def count_in_shell(node, collection, condition):
@@ -79,7 +79,7 @@ def test_the_editor_a_conflict_and_the_clipboard_show_constructors(console, node
         console.button(label).click()
         node.wait_until(lambda part=part: part in console.page.evaluate("navigator.clipboard.readText()"), label)
 
-    path = f"/collections/{name}/{OID}?id_type=objectId&keep_types=true&bare=true"
+    path = f"/collections/{name}/{OID}?id_type=objectId&bare=true"
     before = api("GET", path)
     save(console)
     assert api("GET", path) == before
@@ -141,7 +141,7 @@ def test_a_slow_query_shows_its_values_as_constructors(make_console, tmp_path):
         api("POST", "/collections/c/bulk", [{"n": n} for n in range(20_000)])
 
         def is_logged():
-            api("POST", "/collections/c/count?keep_types=true", {"filter": {"n": {"$in": [VALUES["oid"], VALUES["at"]]}}})
+            api("POST", "/collections/c/count", {"filter": {"n": {"$in": [VALUES["oid"], VALUES["at"]]}}})
             return any(each["type"] == "COUNT" for each in api("GET", "/slow-queries")["queries"])
 
         node.wait_until(is_logged, "a slow count")

@@ -26,7 +26,7 @@ ACCEPTED = [
     "[NumberDecimal('19.90'), Decimal128('-1E+6000'), NumberDecimal(7), NumberDecimal('NaN')]",
     "[NumberLong('9007199254740993'), NumberLong(-7), NumberInt('+7'), NumberInt(-2147483648)]",
     "[Long('9007199254740993'), new Int32(7), Double(7), Double(-0.0), Double(1e21), Double(2.5), Double(-Infinity)]",
-    "[BinData(0, 'AAEC'), BinData(0, ''), BinData(4, 'yO2rw/c4TKO2jauSqRR4ow==')]",
+    "[BinData(0, 'AAEC'), BinData(0, ''), BinData(4, 'yO2rw/c4TKO2jauSqRR4ow=='), BinData(128, 'AAEC')]",
     r"""[/^a/mi, /[/'"#]\/\d+/, /[\]/]/, RegExp('^a/', 'xi'), new RegExp("\\d")]""",
     f"[{{$oid: '{OID}'}}, {{$numberLong: '7'}}, {{$date: 0}}, {{$binary: 'AAEC'}}, {{$numberDecimal: '1.0'}}, {{$regex: /a/}}]",
 ]
@@ -34,7 +34,7 @@ REFUSED = [
     "undefined", "word", "new Word()", "“a”", r"'\x41'", r"'\ud83d'", "{a: 1, 'a': 2}", "[1,,]", "/* c */ 1", "/a", "1e999", "1_000", "-", "0x",
     "18446744073709551617", "ObjectId('57')", "ObjectId", f"ObjectId('{OID}', 1)", "UUID(5)", "ISODate('2026-02-30')", "Date(1.5)",
     "NumberInt(2147483648)", "NumberLong('1.0')", "NumberDecimal(9.99)", "NumberDecimal('1,5')", "RegExp('a', 'I')",
-    "Int32(2147483648)", "Long(1, 2)", "Double('x')", "BinData(0)", "BinData(0, 'A')", "BinData(4, 'AAEC')", "BinData(5, 'AAEC')",
+    "Int32(2147483648)", "Long(1, 2)", "Double('x')", "BinData(0)", "BinData(0, 'A')", "BinData(256, 'AAEC')", "BinData(-1, 'AAEC')",
 ]
 INSERT = """async ([collection, texts]) => {
     const { fetchExact } = await import("./core/api.js"), { parse } = await import("./core/json.js");
@@ -52,14 +52,14 @@ INSERT = """async ([collection, texts]) => {
 
 
 def shell(node, *statements):
-    return tool("shell", "--port", str(node.port), "--keep-types", *(part for each in statements for part in ("-e", each)))
+    return tool("shell", "--port", str(node.port), *(part for each in statements for part in ("-e", each)))
 
 
 def stored(node, collection):
     """The documents without their times, in a form that tells 1 from 1.0 and keeps the order of fields."""
     with node.wire() as link:
         documents = link.ask(wire.QUERY, {"collection": collection}).value
-    return [repr({key: value for key, value in each.items() if key not in ("id", "_created_at", "_updated_at")}) for each in documents]
+    return [repr({key: value for key, value in each.items() if key not in ("_created_at", "_updated_at")}) for each in documents]
 
 
 def test_the_console_reads_a_text_as_the_shell_does(console, node, name):
@@ -84,7 +84,7 @@ def test_every_editor_takes_the_syntax_of_the_shell(console, api, name):
         f"// new\n{{_id: ObjectId('{OID}'), name: 'Typed', price: NumberDecimal('19.90'), new: [ObjectId(), UUID(), new Date()]}}")
     console.dialog.get_by_role("button", name="Insert").click()
     expect(page.locator("dialog")).to_have_count(0)
-    oid, key, now = api("GET", f"/collections/{name}/{OID}?id_type=objectId&keep_types=true&bare=true")["new"]
+    oid, key, now = api("GET", f"/collections/{name}/{OID}?id_type=objectId&bare=true")["new"]
     assert start <= int(oid["$oid"][:8], 16) <= time.time() and uuid.UUID(key["$uuid"]).version == 4
     assert now["$date"] >= time.strftime("%Y-%m-%dT%H:%M", time.gmtime(start))
 
@@ -215,7 +215,7 @@ def test_an_export_is_imported_with_every_type_and_id(console, node, api, name, 
     assert stored(node, name) == everything
     if kind != "CSV":
         assert json.dumps({"$numberDecimal": "19.90"}, separators=(",", ":")) in path.read_text()
-        assert tool("import", f"{name}_tool", str(path), "--keep-types", "--port", str(node.port)).returncode == 0
+        assert tool("import", f"{name}_tool", str(path), "--port", str(node.port)).returncode == 0
         assert stored(node, f"{name}_tool") == everything
 
 
@@ -231,5 +231,5 @@ def test_what_a_file_cannot_keep_is_named(console, node, api, name, tmp_path):
     create(node, name, {"price": PRICE, "none": None, "json": "[1]", "kept": 1.5})
     lines = export_file(console, name, "CSV", tmp_path / "a.csv").splitlines()
     assert [line.rsplit(": ", 1)[1] for line in lines[1:] if line] == ["price", "none", "json"]
-    (tmp_path / "a.json").write_text('{"a": 1}\n{"a": {"$binary": {"base64": "AA==", "subType": "80"}}}')
+    (tmp_path / "a.json").write_text('{"a": 1}\n{"a": {"$symbol": "x"}}')
     assert "NexaDB lacks, first on line 2" in import_file(console, api, f"{name}_new", tmp_path / "a.json")

@@ -121,7 +121,7 @@ def test_endless_body_of_lines_takes_bounded_memory(api, node, name):
 def test_merge_patch_takes_fields_away(api, name):
     api("POST", f"/collections/{name}", {"_id": "x", "a": 1, "b": {"c": 2, "d": 3}, "e": [1]})
     created = api("GET", f"/collections/{name}/x?bare=true")[1]["_created_at"]
-    patch = {"a": None, "b": {"c": None, "f": 4}, "e": {"g": 5}, "_id": "y"}
+    patch = {"a": None, "b": {"c": None, "f": 4}, "e": {"g": 5}}
     assert api("PATCH", f"/collections/{name}/x", patch, Content_Type="application/merge-patch+json")[0] == 200
     document = api("GET", f"/collections/{name}/x?bare=true")[1]
     assert {key: document.get(key) for key in ("a", "b", "e", "_id")} == {"a": None, "b": {"d": 3, "f": 4}, "e": {"g": 5}, "_id": "x"}
@@ -130,9 +130,37 @@ def test_merge_patch_takes_fields_away(api, name):
     assert api("PATCH", f"/collections/{name}/x", patch, Content_Type="application/merge-patch+json", If_Match='"1"')[0] == 412
 
 
-def test_merge_patch_keeps_a_vector_that_is_not_asked_for(api, name):
+def test_a_dot_is_a_path_in_fields_and_part_of_a_name_in_a_merge_patch(api, name):
+    url = f"/collections/{name}/x"
+    api("PUT", url, {"b": {"c": 1, "d": 1}})
+    assert api("PATCH", url, {"b.c": 2})[0] == api("PATCH", url, {"b.d": 3}, Content_Type="application/merge-patch+json")[0] == 200
+    assert list(api("GET", f"{url}?bare=true")[1].items())[3:] == [("b", {"c": 2, "d": 1}), ("b.d", 3)]
+
+
+def test_merge_patch_stores_or_refuses_a_server_field(api, name):
+    url, merge = f"/collections/{name}/x", {"Content_Type": "application/merge-patch+json"}
+    api("PUT", url, {"_created_at": {"$date": "2020-01-01T00:00:00Z"}})
+    assert api("PATCH", url, {"_updated_at": "2021-01-01T09:00:00+09:00"}, **merge)[0] == 200
+    expected = {"_id": "x", "_created_at": "2020-01-01T00:00:00.000000Z", "_updated_at": "2021-01-01T00:00:00.000000Z"}
+    for patch in ({"_id": "y"}, {"_id": None}, {"_created_at": "soon"}):
+        assert api("PATCH", url, patch, **merge)[0] == 400
+    assert api("GET", f"{url}?bare=true")[1] == expected
+
+
+def test_a_parameter_that_a_write_would_ignore_is_refused(api, name):
+    path = f"/collections/{name}"
+    for method, url, body in [("POST", f"{path}?bare=true", {}), ("PUT", f"{path}/x?include_vector=false", {}),
+                              ("PATCH", f"{path}/x?merge=false&upsert=true", {}), ("POST", f"{path}/bulk?ordered=false", [{}]),
+                              ("POST", f"{path}/update?rev=true", {"filter": {}, "update": {"n": 1}}),
+                              ("POST", "/batch", {"ordered": False, "operations": [{"op": "create", "collection": name, "data": {}}]})]:
+        assert api(method, url, body)[0] == 400, url
+    assert api("POST", f"{path}?bare=true", {"_id": "x"}, Prefer="return=representation")[1]["_id"] == "x"
+    assert api("POST", f"{path}/count", {})[1]["count"] == 1 and api("POST", f"{path}/count", {"sort": {"n": 1}})[0] == 400
+
+
+def test_merge_patch_keeps_the_vector(api, name):
     api("POST", f"/collections/{name}", {"_id": "x", "vector": [1.0, 2.0]})
-    status, _ = api("PATCH", f"/collections/{name}/x?include_vector=false", {"a": 1}, Content_Type="application/merge-patch+json")
+    status, _ = api("PATCH", f"/collections/{name}/x", {"a": 1}, Content_Type="application/merge-patch+json")
     assert status == 200 and api("GET", f"/collections/{name}/x?bare=true")[1]["vector"] == [1.0, 2.0]
 
 
@@ -151,7 +179,7 @@ def test_update_operators_have_a_content_type_of_their_own(api, name):
 
 
 def test_merge_patch_with_upsert_makes_what_is_not_there(api, name):
-    patch = {"a": 1, "b": {"c": None, "d": 2}, "e": None, "_id": "y"}
+    patch = {"a": 1, "b": {"c": None, "d": 2}, "e": None, "_id": "x"}
     merge = {"Content_Type": "application/merge-patch+json"}
     status, answer = api("PATCH", f"/collections/{name}/x?upsert=true", patch, **merge)[:2]
     assert (status, answer["message"]) == (201, "Document inserted")
@@ -159,7 +187,7 @@ def test_merge_patch_with_upsert_makes_what_is_not_there(api, name):
     assert {key: document.get(key) for key in ("_id", "a", "b")} == {"_id": "x", "a": 1, "b": {"d": 2}} and "e" not in document
     assert api("PATCH", f"/collections/{name}/x?upsert=true", {"a": 3}, **merge)[0] == 200
     assert api("GET", f"/collections/{name}/x?bare=true")[1]["a"] == 3
-    assert api("PATCH", f"/collections/{name}/no?upsert=true", patch, If_Match="*", **merge)[0] == 412
+    assert api("PATCH", f"/collections/{name}/no?upsert=true", {"a": 1}, If_Match="*", **merge)[0] == 412
 
 
 def test_a_value_that_a_unique_index_refuses_is_told_so(api, name):

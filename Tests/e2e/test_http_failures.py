@@ -93,8 +93,8 @@ def test_a_chunked_request_of_http_1_0_is_the_last_of_its_connection(node, name)
 
 @pytest.mark.parametrize("action, counted", [("update", "modified"), ("delete", "deleted")])
 def test_an_interrupted_change_by_filter_fails_and_can_be_resumed(api, name, action, counted):
-    load(api, name, [{"_id": {"$oid": f"{n:024x}"}, "n": 0} for n in range(20_000)], "?keep_types=true")
-    path = f"/collections/{name}/{action}?keep_types=true"
+    load(api, name, [{"_id": {"$oid": f"{n:024x}"}, "n": 0} for n in range(20_000)])
+    path = f"/collections/{name}/{action}"
     body = {"filter": {}, "many": True} | ({"update": {"$inc": {"n": 1}}} if action == "update" else {})
     status, problem = api("POST", path, body, X_Nexa_Timeout_Ms="2")
     # The time may be over before the change has begun.

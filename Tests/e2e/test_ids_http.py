@@ -26,19 +26,18 @@ def segment(form) -> str:
 @pytest.mark.parametrize(("key", "id_type", "text", "form"), SPELLED)
 def test_http_names_the_type_in_a_parameter(node, db, name, key, id_type, text, form):
     api, path = Http(node), f"/collections/{name}"
-    assert api("POST", f"{path}?keep_types=true", {"_id": form})[1]["document_id"] == form
+    assert api("POST", f"{path}", {"_id": form})[1]["document_id"] == form
     location = api.last.headers["Location"]
     assert location == f"{path}/{text}?id_type={id_type}" and api("GET", f"{path}/{text}?id_type=string")[0] == 404
     assert api("PUT", location, {"a": 1})[0] == api("PATCH", location, {"b": 2})[0] == 200
     assert api("PATCH", location, {"c": 3}, Content_Type="application/merge-patch+json")[0] == 200
-    document = api("GET", f"/document?collection={name}&id={text}&id_type={id_type}&keep_types=true&bare=true")[1]
+    document = api("GET", f"/document?collection={name}&id={text}&id_type={id_type}&bare=true")[1]
     assert [document[field] for field in ("_id", "a", "b", "c")] == [form, 1, 2, 3] and found(db, name) == [key]
     assert api("DELETE", location)[0] == 200 and api("PUT", location, {})[0] == 201 and api("DELETE", location)[0] == 200
-    lines = api("POST", f"{path}/bulk?keep_types=true", json.dumps({"_id": form}), Content_Type="application/x-ndjson", Accept="application/x-ndjson")[1]
+    lines = api("POST", f"{path}/bulk", json.dumps({"_id": form}), Content_Type="application/x-ndjson", Accept="application/x-ndjson")[1]
     assert json.loads(lines.splitlines()[0])["id"] == form
     for wrong in (f"x?id_type={id_type}", f"{text}?id_type=int"):
         assert api("DELETE", f"{path}/{wrong}")[1]["parameter"] == "id_type"
-    assert "keep_types" in api("POST", path, {"_id": {"$oid": OID}})[1]["detail"]
     assert found(db, name) == [key]
 
 
@@ -75,14 +74,12 @@ def test_extended_json_in_a_url_is_a_typed_id(node, db, name, key, id_type, text
     api, written = Http(node), json.dumps(form)
     url = f"/collections/{name}/{quote(written)}"
     db.batch(name, documents=[{"_id": text}])
-    assert api("PUT", url, {})[0] == 200 and "string" in api.last.headers["X-Nexa-Warning"] and found(db, name) == [text]
-    assert api("PUT", url + "?keep_types=true", {})[0] == 201 and found(db, name) == [text, key]
-    assert api("PUT", url + "?id_type=string", {})[0] == 201
-    for query, left in (("?id_type=string", [text, key]), ("?keep_types=true", [text])):
-        assert api("DELETE", url)[0] == 409
-        assert api("DELETE", url + query)[0] == 200 and found(db, name) == left
-    assert api("DELETE", url)[0] == 200 and found(db, name) == []
-    assert api("PATCH", url + "?upsert=true", {"n": 1})[0] in (200, 201) and found(db, name) == [key]
+    assert api("GET", url)[0] == api("DELETE", url)[0] == 404
+    assert api("PUT", url, {})[0] == 201 and found(db, name) == [text, key]
+    assert api("PUT", url + "?id_type=string", {})[0] == 201 and api("DELETE", url)[0] == 409
+    assert api("DELETE", url + "?id_type=string")[0] == 200 and found(db, name) == [text, key]
+    assert api("DELETE", url)[0] == 200 and found(db, name) == [text]
+    assert api("PATCH", url + "?upsert=true", {"n": 1})[0] in (200, 201) and found(db, name) == [text, key]
 
 
 @pytest.mark.parametrize("sort", ["_id", "-_id", "text"])
@@ -107,19 +104,19 @@ def test_pages_over_http_do_not_repeat_a_string_that_precedes_the_integers(node,
 @EACH_FORM
 def test_json_in_a_url_names_any_id(api, db, name, key, form):
     path = f"/collections/{name}"
-    assert Exactly(form) == api("POST", f"{path}?keep_types=true", {"_id": form})[1]["document_id"]
+    assert Exactly(form) == api("POST", f"{path}", {"_id": form})[1]["document_id"]
     location = api.last.headers["Location"]
     parent, _, text = urlsplit(location).path.rpartition("/")
     assert (path, Exactly(form), ["json"]) == (parent, json.loads(unquote(text)), parse_qs(urlsplit(location).query)["id_type"])
     assert api("GET", f"{path}/{text}?id_type=string")[0] == 404
     assert api("PUT", location, {"a": 1})[0] == api("PATCH", location, {"b": 2})[0] == 200
     assert api("PATCH", location, {"c": 3}, Content_Type="application/merge-patch+json")[0] == 200
-    document = api("GET", f"/document?collection={name}&id={segment(form)}&id_type=json&keep_types=true&bare=true")[1]
+    document = api("GET", f"/document?collection={name}&id={segment(form)}&id_type=json&bare=true")[1]
     assert [Exactly(form), 1, 2, 3] == [document[field] for field in ("_id", "a", "b", "c")] and found(db, name) == [key]
-    assert api("PUT", location + "&keep_types=true", document)[0] == 200
+    assert api("PUT", location, document)[0] == 200
     assert api("DELETE", location)[0] == 200 and api("PUT", location, {})[0] == 201 and found(db, name) == [key]
     assert api("DELETE", location)[0] == 200
-    lines = api("POST", f"{path}/bulk?keep_types=true", json.dumps({"_id": form}), Content_Type="application/x-ndjson", Accept="application/x-ndjson")[1]
+    lines = api("POST", f"{path}/bulk", json.dumps({"_id": form}), Content_Type="application/x-ndjson", Accept="application/x-ndjson")[1]
     assert Exactly(form) == json.loads(lines.splitlines()[0])["id"] and found(db, name) == [key]
 
 

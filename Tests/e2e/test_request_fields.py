@@ -335,7 +335,7 @@ def test_what_cannot_change_a_result_is_accepted(node):
         assert api("GET", f"/collections/users/ann?{query}")[0] == 200, query
     assert api("GET", "/health/ready?verbose=1")[0] == api("GET", "/metrics?format=prometheus")[0] == 200
     assert api("GET", "/health/ready?max_lag=1")[1]["suggestion"] == "max_lag_ms"
-    harmless = {"comment": "x", "database": "default", "collection": "users", "cursor": None, "skip": 0, "sort": {"n": 1}}
+    harmless = {"comment": "x", "database": "default", "collection": "users", "cursor": None, "skip": 0, "sort": {}}
     assert api("POST", "/collections/users/count", {"filter": {}, "query": {"_id": "ann"}, **harmless})[1]["count"] == 1
     assert api("POST", "/vector/items/search", {"vector": [1, 0], "dimensions": 768, "database": "default"})[1]["count"] == 1
 

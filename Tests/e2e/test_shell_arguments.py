@@ -47,6 +47,18 @@ REFUSED = {
     "db.users.vectorSearch([1], {fitlers: {}})": "did you mean filters?",
     "DELETE {collection: 'c', key: 'a', filters: {n: 5}}": "'filters' is not a valid field of DELETE",
     "BATCH_WRITE {operations: [{op: 'delete', key: 'a', filter: {}}]}": "did you mean filters?",
+    "db.users.deleteMany()": "{} matches every document",
+    "db.users.updateMany(null, {n: 2})": "{} matches every document",
+    "db.users.find().sort({n: 1}).count()": "'sort' does not apply to count()",
+    "db.users.find({}, {n: 0}).project({m: 0})": "already has a projection",
+    "db.users.find().limit(1).limit(2)": "already has a limit",
+    "db.users.insertMany([{}], {ordered: false})": "needs 'atomic: false'",
+    "db.users.insertOne({}, {ordered: true})": "'ordered' does not apply",
+    "db.users.update('a', {n: 2}, {sort: {n: 1}})": "'sort' is not a valid option of update",
+    "db.users.deleteMany({n: 1}, {projection: {n: 1}})": "'projection' does not apply",
+    "db.users.createIndex({n: 1}, {v: 2})": "'v' is not a valid option",
+    "db.users.createIndex({n: 1}, {background: false})": "can only be true",
+    "db.users.findOneAndUpdate({}, {n: 2}, {returnDocument: 'after', returnNewDocument: false})": "'returnNewDocument' does not apply",
     ".exit 1": "no arguments",
 }
 
@@ -59,25 +71,16 @@ def test_an_argument_without_effect_is_an_error(run):
     assert run("db.users.find()").stdout == before
 
 
-@pytest.mark.parametrize(("statement", "option"), [
-    ("db.users.find().limit(1).count()", "'limit'"),
-    ("db.users.insertMany([{}], {ordered: false})", "'ordered: false'"),
-    ("db.users.insertOne({}, {ordered: true})", "'ordered'"),
-    ("db.users.updateOne({_id: 'a'}, {n: 2}, {sort: {n: 1}})", "'sort'"),
-    ("db.users.deleteMany({n: 5}, {projection: {n: 1}})", "'projection'"),
-    ("db.users.insertOne({}, {comment: 'why'})", "'comment'"),
-    ("db.users.createIndex({n: 1}, {background: true})", "'background'"),
-    ("db.users.createIndex({n: 1}, {v: 2})", "'v'"),
-    ("db.users.findOneAndUpdate({}, {n: 2}, {returnDocument: 'after', returnNewDocument: false})", "'returnNewDocument'"),
-])
-def test_a_released_option_without_effect_causes_one_warning(run, statement, option):
-    ran = run(statement, statement)
-    assert ran.returncode == 0 and ran.stderr.count(f"warning: {option} has no effect") == 1, ran
+def test_count_applies_skip_and_limit(run):
+    chains = {"limit(2)": 2, "limit(5)": 3, "limit(0)": 0, "skip(1)": 2, "skip(2).limit(2)": 1, "skip(7)": 0}
+    ran = run(*(f"db.users.find().{chain}.count()" for chain in chains))
+    assert ([int(line) for line in ran.stdout.split()], ran.stderr) == (list(chains.values()), "")
 
 
 def test_options_with_an_effect_cause_no_warning(run):
     ran = run("db.users.find({n: 1}).count()", "db.users.insertMany([{}], {ordered: false, atomic: false})",
-              "db.users.findOneAndUpdate({n: 1}, {n: 2}, {projection: {n: 1}})")
+              "db.users.findOneAndUpdate({n: 1}, {n: 2}, {projection: {n: 1}})", "db.users.insertOne({}, {comment: 'why'})",
+              "db.users.updateOne({_id: 'a'}, {n: 3}, {sort: {n: 1}})", "db.users.createIndex({n: 1}, {background: true})")
     assert (ran.returncode, ran.stderr) == (0, "")
 
 
@@ -108,6 +111,13 @@ def test_dropping_what_does_not_exist_is_an_error(run, name):
 def test_an_unknown_option_of_the_address_is_an_error(node):
     ran = tool("shell", f"nexadb://127.0.0.1:{node.port}/?readconcern=committed", "-e", "ping")
     assert ran.returncode == 64 and "did you mean readConcern?" in ran.stderr, ran
+
+
+def test_an_option_of_the_address_has_its_effect_or_is_an_error(node, name):
+    ran = tool("shell", f"nexadb://127.0.0.1:{node.port}/?w=majority", "-e", "ping")
+    assert ran.returncode == 64 and "option w " in ran.stderr, ran
+    ran = tool("shell", f"nexadb://127.0.0.1:{node.port}/?verbatim=true", "-e", f"db.{name}.insertOne({{_id: 1, n: 2}})")
+    assert json.loads(ran.stdout) == {"_id": 1, "n": 2}, ran
 
 
 def test_a_script_with_a_syntax_error_does_not_start(run, node, name, tmp_path):

@@ -111,23 +111,22 @@ def test_a_join_compares_a_stored_pattern_and_converts_an_objectid(db, name):
     assert [[each["_id"] for each in row[field]] for field in ("same", "named")] == [["00000"], [OID]]
 
 
-def test_http_reads_and_writes_extended_json_on_request(node, db, name):
+def test_http_reads_and_writes_extended_json(node, db, name):
     api, path = Http(node), f"/collections/{name}"
-    assert api("POST", f"{path}?keep_types=true", {"_id": "a", **FORMS})[0] == 201
-    assert api("PUT", f"{path}/b?keep_types=true", FORMS)[0] == 201
-    assert api("POST", f"{path}/bulk?keep_types=true", [{"_id": "c", **FORMS}])[0] == 201
-    assert api("POST", f"{path}/bulk?keep_types=true", json.dumps({"_id": "d", **FORMS}), Content_Type="application/x-ndjson")[0] < 300
-    # Without the parameter a document survives a round trip too.
+    assert api("POST", f"{path}", {"_id": "a", **FORMS})[0] == 201
+    assert api("PUT", f"{path}/b", FORMS)[0] == 201
+    assert api("POST", f"{path}/bulk", [{"_id": "c", **FORMS}])[0] == 201
+    assert api("POST", f"{path}/bulk", json.dumps({"_id": "d", **FORMS}), Content_Type="application/x-ndjson")[0] < 300
     plain = own(api("GET", f"{path}/a?bare=true")[1])
-    assert plain["ref"] == {"$ext": {"type": 97, "data": "V+GT16nMgbQCdJi1"}} and api("PUT", f"{path}/e", plain)[0] == 201
+    assert plain == FORMS and api("PUT", f"{path}/e", plain)[0] == 201
     assert [own(db.get(name, key)) for key in "abcde"] == [VALUES] * 5
-    assert api("POST", f"{path}/update?keep_types=true", {"filter": {"_id": "a"}, "update": {"$inc": {"price": {"$numberDecimal": "0.005"}}}})[0] == 200
+    assert api("POST", f"{path}/update", {"filter": {"_id": "a"}, "update": {"$inc": {"price": {"$numberDecimal": "0.005"}}}})[0] == 200
     filters = {"price": {"$gt": FORMS["price"]}, "ref": FORMS["ref"], "_id": {"$regularExpression": {"pattern": "A", "options": "i"}},
                "key": {"$binary": {"base64": "yO2rw/c4TKO2jauSqRR4ow==", "subType": "04"}}}
-    for _, response in [api("POST", f"{path}/query?keep_types=true", {"filter": filters}), api("GET", f"{path}?keep_types=true&filter={quote(json.dumps(filters))}")]:
+    for _, response in [api("POST", f"{path}/query", {"filter": filters}), api("GET", f"{path}?filter={quote(json.dumps(filters))}")]:
         assert [own(each) for each in response["documents"]] == [{**FORMS, "price": {"$numberDecimal": "12.505"}}]
     for wrong in ({"$oid": "57"}, {"$uuid": 5}, {"$numberDecimal": "1" * 35}, {"$numberDecimal": "1,5"}, {"$regularExpression": "a"}):
-        status, response = api("POST", f"{path}?keep_types=true", {"v": wrong})
+        status, response = api("POST", f"{path}", {"v": wrong})
         assert status == 400 and f"{next(iter(wrong))} needs" in json.dumps(response)
 
 

@@ -131,7 +131,7 @@ struct UpsertSeed {
     }
 
     /// The id that an update sets as `_id`; nil: none.
-    static func id(ofUpdate update: UnsafeRawBufferPointer, usesIDField: Bool = false) -> UnsafeRawBufferPointer? {
+    static func id(ofUpdate update: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer? {
         values("_id", in: update).first { DocumentKey.withKey(of: $0) { $0 != nil } }
     }
 

@@ -47,6 +47,15 @@ extension Exchange {
         }
     }
 
+    /// Checks the parameters that shape the document in the response to a write, before that is
+    /// applied. `option` is what asks for the document.
+    func checkShape(isReturned: Bool, by option: String) throws(Problem) {
+        for name in ["bare", "include_vector", "rev"] {
+            guard try parameters.flag(name) != nil, !isReturned else { continue }
+            throw QueryParameters.bad(name, "does not apply unless \(option) asks for the document")
+        }
+    }
+
     private var target: Target? {
         switch route {
         case .collection(let target), .documents(let target), .document(let target, _), .action(let target, _),

@@ -14,6 +14,7 @@ extension Exchange {
             throw Problem(
                 .badRequest, "'fields' does not apply unless 'return' asks for the document", details: [.init("field", "fields")])
         }
+        try checkShape(isReturned: try map.text("return") ?? "count" != "count", by: "'return'")
         if try map.flag("upsert") == true, map.value("start_after") != nil {
             throw Problem(
                 .badRequest, "'upsert' does not apply with 'start_after': a document before that key may have matched",

@@ -11,9 +11,7 @@ extension Exchange {
     func create(in target: Target) async throws(Problem) -> Answer {
         try checkTagless()
         let preference = Preference(request.headers[.prefer])
-        if !parameters.isEmpty, preference != .representation, let shape = parameters.first("bare", "include_vector", "rev") {
-            throw QueryParameters.bad(shape.name, "does not apply without Prefer: return=representation")
-        }
+        if !parameters.isEmpty { try checkShape(isReturned: preference == .representation, by: "Prefer: return=representation") }
         let text = try await body()
         let create = try await work(on: text.readableBytes) { () throws(Problem) in try createFrame(target, text) }
         return try await created(try await ask(create, isWrite: true), target, preference)
