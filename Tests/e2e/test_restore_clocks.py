@@ -80,6 +80,16 @@ def test_a_clock_that_is_wrong_for_a_while_shortens_nothing(lab, error):
     assert lab.repository.ok("verify")["ok"] and wait_restorable(lab.node)
 
 
+def test_supplied_times_do_not_date_a_write(lab):
+    moments = []
+    for key, time_of_document in [("b", "2999-01-01"), ("c", "2001-01-01"), ("c", "2998-01-01"), ("d", "2002-01-01")]:
+        with Link(lab.node) as link:
+            link.put("c", key, n=1, _created_at=time_of_document, _updated_at=time_of_document)
+        moments.append(time.time())
+    lab.write("e")
+    assert [lab.restored("--to", moment(each)) for each in moments] == ["ab", "abc", "abc", "abcd"]
+
+
 @pytest.mark.parametrize("restarts", [False, True])
 def test_a_time_that_the_clock_showed_twice_is_refused_with_both_positions(lab, restarts):
     first, twice = lab.write("b")

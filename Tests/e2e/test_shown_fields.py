@@ -1,10 +1,11 @@
-"""The fields that the server shows in a response, `id`, `_rev`, `_created_at` and `_updated_at`,
-mean in a request what they show.
+"""The fields that the server shows in a response, `_rev`, `_created_at` and `_updated_at`, mean in
+a request what they show. `id` and the other names are ordinary fields.
 
 The oracle is a second collection without indexes, which stores the shown values in ordinary fields.
 """
 import datetime
 import json
+import re
 
 import msgpack
 import pytest
@@ -15,6 +16,8 @@ from rig.transaction_link import Link
 from rig.typed import object_id, uuid
 
 COPIES = {"id": "copy_id", "_rev": "copy_rev", "_created_at": "copy_at"}
+EARLY, LATER = "2019-03-01T08:00:00.000001Z", "2020-05-06T07:08:09.100000Z"
+TIMES = {"_created_at": EARLY, "_updated_at": LATER}
 INDEXES = [
     None,
     {"keys": "id"},
@@ -23,11 +26,13 @@ INDEXES = [
     {"keys": "group", "filters": {"id": {"$gt": "k050"}}},
     {"keys": "_rev"},
     {"keys": "_created_at"},
+    {"keys": {"group": 1, "_created_at": -1}},
 ]
 
 
 def instant(text: str) -> datetime.datetime:
-    return datetime.datetime.fromisoformat(text).replace(tzinfo=datetime.UTC)
+    assert re.fullmatch(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{6}Z", text), text
+    return datetime.datetime.fromisoformat(text)
 
 
 def stamp(moment: datetime.datetime, nanoseconds: int = 0) -> msgpack.Timestamp:
@@ -59,8 +64,8 @@ def fill(db, rng, name, own_share):
         db.batch(name, documents=documents)
     shown = db.query(name, rev=True)
     db.batch(f"{name}_oracle", documents=[
-        {"_id": one["_id"], "group": one["group"], "copy_id": one["id"], "copy_rev": one["_rev"],
-         "copy_at": stamp(instant(one["_created_at"]))} for one in shown])
+        {"_id": one["_id"], "group": one["group"], "copy_rev": one["_rev"],
+         "copy_at": stamp(instant(one["_created_at"]))} | ({"copy_id": one["id"]} if "id" in one else {}) for one in shown])
     return shown
 
 
@@ -69,10 +74,10 @@ def random_filter(rng, shown):
         one = rng.choice(shown)
         if field == "_created_at":
             return stamp(instant(one[field]), rng.choice([0, 0, 500]))
-        return one[field] if field == "_rev" else rng.choice([one["id"], one["id"], one["_id"], None])
+        return one[field] if field == "_rev" else rng.choice([one.get("id"), one.get("id"), one["_id"], None])
 
     def condition():
-        field = rng.choice(["id", "id", "id", "_rev", "_created_at"])
+        field = rng.choice(["id", "_rev", "_created_at", "_created_at"])
         operator = rng.choice(["$eq", "$ne", "$gt", "$gte", "$lt", "$lte", "$in", "$nin", None])
         if field == "id" and rng.random() < 0.15:
             return {field: rng.choice([{"$exists": True}, {"$exists": False}, {"$regex": "^k01"}, {"$type": "string"}])}
@@ -85,7 +90,7 @@ def random_filter(rng, shown):
                        {rng.choice(["$or", "$nor"]): [condition(), condition()]}])
 
 
-@pytest.mark.parametrize("own_share", [0, 0.5, 0.98, 1])
+@pytest.mark.parametrize("own_share", [0, 0.5, 1])
 @pytest.mark.parametrize("index", INDEXES, ids=json.dumps)
 def test_requests_see_what_responses_show(db, rng, name, own_share, index):
     shown = fill(db, rng, name, own_share)
@@ -116,33 +121,49 @@ def test_requests_see_what_responses_show(db, rng, name, own_share, index):
     assert keys(db.query(name)) == keys(db.query(oracle)), filters
 
 
-def test_an_index_on_id_serves_stored_and_computed_ids(db, name):
-    for collection, own in [(f"{name}_stored", lambda n: {"id": f"u{n:04}"}), (f"{name}_computed", lambda n: {})]:
-        db.batch(collection, documents=[{"_id": f"k{n:04}", **own(n)} for n in range(2000)])
-        db.call(wire.CREATE_INDEX, {"collection": collection, "keys": "id"})
-        explained = db.call(wire.EXPLAIN, {"collection": collection, "filters": {"id": {"$in": ["u0007", "k0008"]}}})
-        assert (explained["documents_examined"], explained["documents_returned"]) == (1, 1), explained
-    explained = db.call(wire.EXPLAIN, {"collection": f"{name}_stored", "sort": "-id", "limit": 5})
-    assert explained["plan"]["sort"] == "index", explained
-
-
-def test_pages_in_the_order_of_id(db, name):
-    db.batch(name, documents=[{"_id": "b"}, {"_id": "x", "id": "a"}, {"_id": "d"}, {"_id": "y", "id": "c"}, {"_id": "e"}])
-    for sort, expected in [("id", "abcde"), ("-id", "edcba")]:
-        seen, page = "", True
-        while page:
-            response = db.query(name, sort=sort, limit=2, page=page)
-            seen, page = seen + "".join(one["id"] for one in response["documents"]), response.get("next")
-        assert seen == expected
-
-
-def test_the_envelope_dialect_shows_no_id_and_finds_none(node, db, name):
+@pytest.mark.parametrize("dialect", ["plain", "envelope"])
+def test_only_a_stored_id_is_shown_and_found(node, db, name, dialect):
     db.batch(name, documents=[{"_id": "a"}, {"_id": "b", "id": "a"}])
-    with PlainClient(node.port) as old:
-        old.wire.connect(dialect="envelope")
-        assert keys(old.query(name, {"id": "a"})["documents"]) == ["b"]
-        assert keys(old.query(name, {"id": {"$exists": False}})["documents"]) == ["a"]
-    assert keys(db.query(name, {"id": "a"})) == ["a", "b"]
+    with PlainClient(node.port) as client:
+        client.wire.connect(dialect=dialect)
+        for filters, expected in [({"id": "a"}, [("b", "a")]), ({"id": {"$exists": False}}, [("a", "absent")])]:
+            found = client.query(name, filters)
+            assert [(one["_id"], one.get("id", "absent")) for one in (found if dialect == "plain" else found["documents"])] == expected
+
+
+def test_only_create_puts_the_key_in_front_as_id(db, name):
+    assert list(db.create(name, {"_id": "a"}).items())[:2] == [("id", "a"), ("_id", "a")]
+    assert "id" not in db.get(name, "a") and "id" not in db.update(name, "a", {"n": 1})
+    for own in ["a", 7, None, [1]]:
+        made = db.create(name, {"id": own})
+        assert list(made) == ["_id", "_created_at", "_updated_at", "id"] and made["id"] == own and len(made["_id"]) == 16
+
+
+@pytest.mark.parametrize("body", [{"data": {"id": "x"}}, {"updates": {"id": "x"}}, {"updates": {"$set": {"id": "x"}}},
+                                  {"updates": [{"$set": {"id": "x"}}]}], ids=json.dumps)
+def test_an_upsert_does_not_take_id_for_the_key(db, name, body):
+    for tenant in "ab":
+        db.call(wire.UPDATE_BY_FILTER, {"collection": name, "filters": {"tenant": tenant, "id": "x"}, "upsert": True, **body})
+    assert [(len(one["_id"]), one["id"]) for one in db.query(name)] == [(16, "x")] * 2
+
+
+def test_an_upsert_takes_the_default_key_if_it_names_none(db, name):
+    request = {"collection": name, "updates": {"$inc": {"n": 1}}, "default_key": 7}
+    for filters in [{"a": 1}, {"a": 1}, {"_id": 8}]:
+        db.call(wire.UPDATE_BY_FILTER, request | {"filters": filters, "upsert": True})
+    assert [(one["_id"], one["n"]) for one in db.query(name)] == [(7, 2), (8, 1)]
+    with pytest.raises(Refused, match="default_key"):
+        db.call(wire.UPDATE_BY_FILTER, request | {"filters": {}})
+
+
+@pytest.mark.parametrize("connect,count", [(None, 2), ({"dialect": "plain"}, 2), ({"dialect": "envelope"}, 2), ({}, 0)], ids=str)
+def test_a_marker_is_discarded_only_without_a_named_dialect(node, db, name, connect, count):
+    with PlainClient(node.port) as client:
+        if connect is not None:
+            client.wire.connect(**connect)
+        client.create(name, {"_collection_init": True})
+        client.batch(name, documents=[{"_nexadb_collection_marker": True, "_vector_dimensions": 3}])
+    assert len(db.query(name)) == count
 
 
 def test_a_stored_rev_keeps_its_meaning(db, name):
@@ -174,7 +195,6 @@ def test_a_revision_that_is_written_back_is_not_stored(db, name):
 
 
 def stored_fields(db, name):
-    """A pipeline that does not name `id` returns documents as they are stored."""
     rows = db.call(wire.AGGREGATE, {"collection": name, "pipeline": [{"$unset": ["_created_at", "_updated_at"]}]})
     return [list(row.items()) for row in rows]
 
@@ -200,7 +220,7 @@ def test_writing_back_what_was_read_changes_nothing(node, db, name, key, own):
             transaction.committed()
 
     def put_sorted(one):
-        put({field: one[field] for field in ("_created_at", "_id", "n", "id")})
+        put({field: one[field] for field in ("_created_at", "_id", "n", "id") if field in one})
 
     updates = [lambda one: db.update(name, key, one), lambda one: db.update(name, key, {"$set": one})]
     for write in [put, lambda one: put(one, 2), put_sorted, replace, put_in_transaction, *updates]:
@@ -219,10 +239,11 @@ def test_a_large_copy_adds_no_id(db, name):
     assert stored_fields(db, f"{name}_copy") == [[("_id", n), *[("id", n)] * (n % 2)] for n in range(300)]
 
 
-def test_an_id_of_the_programs_own_is_stored(db, name):
-    db.batch(name, documents=[{"id": "a"}, {"id": "b", "_id": "b"}, {"_id": "c"}, {"_id": "d"}])
-    db.batch(name, operations=[{"op": "put", "data": {"id": "c"}}, {"op": "put", "data": db.get(name, "d") | {"id": "x"}}])
-    assert [dict(one)["id"] for one in stored_fields(db, name)] == ["a", "b", "c", "x"]
+def test_an_id_is_stored_in_any_position(db, name):
+    times = {"_created_at": EARLY, "_updated_at": EARLY}
+    db.batch(name, documents=[{"id": "a", "_id": "a", **times}, {"_id": "b"}, {"_id": "c"}])
+    db.batch(name, operations=[{"op": "put", "data": db.get(name, "b") | {"id": "b"}}, {"op": "update", "key": "c", "updates": {"id": "c"}}])
+    assert [dict(one)["id"] for one in stored_fields(db, name)] == ["a", "b", "c"]
 
 
 @pytest.mark.parametrize("update", [{"id": "k"}, {"$set": {"id": "k"}}, [{"$set": {"id": "k"}}]])
@@ -235,8 +256,8 @@ def test_an_update_sets_a_stored_id_to_the_key(db, name, update):
 def test_projections_and_restored_documents(db, name):
     db.create(name, {"_id": "a", "n": 0})
     revision = db.get(name, "a", rev=True)["_rev"]
-    assert db.query(name, projection={"id": 1, "_rev": 1, "_id": 0}) == [{"id": "a", "_rev": revision}]
-    pipeline = [{"$group": {"_id": "$n", "one": {"$first": "$$ROOT"}}}, {"$replaceWith": "$one"}, {"$match": {"id": "a"}}]
+    assert db.query(name, projection={"id": 1, "_rev": 1, "_id": 0}) == [{"_rev": revision}]
+    pipeline = [{"$group": {"_id": "$n", "one": {"$first": "$$ROOT"}}}, {"$replaceWith": "$one"}, {"$match": {"_rev": revision}}]
     assert keys(db.call(wire.AGGREGATE, {"collection": name, "pipeline": pipeline})) == ["a"]
 
 
@@ -251,26 +272,13 @@ def test_a_bound_that_is_no_time_is_refused(db, name):
 
 def test_guards_and_changes_by_filter(db, name):
     db.create(name, {"_id": "a", "n": 0})
-    filters = {"id": "a", "_rev": db.get(name, "a", rev=True)["_rev"], "_created_at": {"$gt": msgpack.Timestamp(0)}}
+    filters = {"id": None, "_rev": db.get(name, "a", rev=True)["_rev"], "_created_at": {"$gt": msgpack.Timestamp(0)}}
     guarded = [{"op": "update", "key": "a", "filters": filters, "updates": {"$inc": {"n": 1}}}]
     db.batch(name, operations=guarded)
     with pytest.raises(Refused, match="does not match"):
         db.batch(name, operations=guarded)
-    db.call(wire.UPDATE_BY_FILTER, {"collection": name, "filters": {"id": "a"}, "updates": {"$inc": {"n": 1}}, "upsert": True})
-    assert [one["n"] for one in db.query(name)] == [2]
-
-
-def test_lookup_and_vector_search_by_id(db, name):
-    db.batch(name, documents=[{"_id": "ann", "vector": [1, 0]}, {"_id": "bob", "vector": [0, 1], "boss": "ann"}])
-    for _ in ["table", "index"]:
-        rows = db.call(wire.AGGREGATE, {"collection": name, "pipeline": [
-            {"$lookup": {"from": name, "localField": "boss", "foreignField": "id", "as": "up"}},
-            {"$lookup": {"from": name, "localField": "id", "foreignField": "boss", "as": "down"}},
-            {"$project": {"up": "$up.id", "down": "$down._id"}}]})
-        assert rows == [{"_id": "ann", "up": [], "down": ["bob"]}, {"_id": "bob", "up": ["ann"], "down": []}]
-        db.call(wire.CREATE_INDEX, {"collection": name, "keys": "id"})
-    hits = db.call(wire.VECTOR_SEARCH, {"collection": name, "vector": [1, 0], "filters": {"id": {"$ne": "ann"}}})
-    assert [hit["id"] for hit in hits] == ["bob"]
+    db.call(wire.UPDATE_BY_FILTER, {"collection": name, "filters": {"id": "a"}, "updates": {"$inc": {"n": 5}}, "upsert": True})
+    assert sorted(one["n"] for one in db.query(name)) == [1, 5]
 
 
 def test_server_times_compare_as_instants(db, name):
@@ -304,3 +312,164 @@ def test_a_partial_index_refuses_a_time_that_it_would_compare_as_bytes(db, name)
     for operand in [msgpack.Timestamp(1577836800), "2020-01-01T02:00:00+02:00"]:
         with pytest.raises(Refused, match='write "2020-01-01T00:00:00.000000"'):
             db.call(wire.CREATE_INDEX, {"collection": name, "keys": "n", "filters": {"_created_at": {"$gte": operand}}})
+
+
+def aggregate(db, name, *stages):
+    return db.call(wire.AGGREGATE, {"collection": name, "pipeline": list(stages)})
+
+
+def times(document):
+    return {field: document[field] for field in TIMES}
+
+
+@pytest.mark.parametrize("width", [0, 40])
+@pytest.mark.parametrize("index", [None, {"_created_at": 1}, {"_updated_at": -1, "n": 1, "_created_at": 1}], ids=["scan", "one", "both"])
+def test_the_times_have_their_zone_wherever_they_are_shown(db, name, width, index):
+    """Enough wide documents for a scan that selects their fields."""
+    documents = [{"_id": n, **TIMES, "n": n, "vector": [1.0, n], **{f"f{k}": k for k in range(width)}} for n in range(100)]
+    db.batch(name, documents=documents)
+    if index:
+        db.call(wire.CREATE_INDEX, {"collection": name, "keys": index})
+    assert db.query(name, limit=100) == documents and db.call(wire.MULTI_READ, {"collection": name, "keys": [3]}) == [documents[3]]
+    assert times(db.get(name, 3, rev=True)) == times(db.query(name, projection={"n": 0, "_created_at.x": 0})[0]) == TIMES
+    assert times(db.call(wire.VECTOR_SEARCH, {"collection": name, "vector": [1, 0]})[0]["document"]) == TIMES
+    for field, time in TIMES.items():
+        match = {field: {"$gte": time}}
+        assert db.query(name, match, projection={field: 1, "_id": 0}, sort=field, limit=100) == [{field: time}] * 100
+        assert db.call(wire.DISTINCT, {"collection": name, "field": field})["values"] == [time]
+        for first in [[], [{"$match": match}], [{"$sort": {field: 1}}], [{"$sort": {"n": -1}}, {"$limit": 70}], [{"$sample": {"size": 2}}]]:
+            assert aggregate(db, name, *first, {"$group": {"_id": f"${field}"}}) == [{"_id": time}]
+            assert times(aggregate(db, name, *first)[0]) == TIMES
+        for spelling in [time, time[:-1]]:
+            for filters in [{field: spelling}, {field: {"$in": [spelling]}}, {"$expr": {"$eq": [f"${field}", spelling]}},
+                            {field: {"$lte": spelling, "$regex": "Z$"}}, {field: spelling, "$expr": {"$eq": [{"$strLenCP": f"${field}"}, 27]}}]:
+                assert len(db.query(name, filters, limit=200)) == len(aggregate(db, name, {"$skip": 1}, {"$match": filters})) + 1 == 100, filters
+            for operator in ["$gt", "$lt", "$ne"]:
+                for filters in [{field: {operator: spelling}}, {"$expr": {operator: [f"${field}", spelling]}}]:
+                    assert db.query(name, filters) == aggregate(db, name, {"$skip": 1}, {"$match": filters}) == [], filters
+        for filters in [{field: {"$regex": "^" + re.escape(time)}}, {"$expr": {"$in": [f"${field}", [time]]}}]:
+            assert len(db.query(name, filters, limit=200)) == 100, filters
+    joins = [{"$lookup": {"from": name, "localField": "n", "foreignField": "_id", "as": "to"}},
+             {"$lookup": {"from": name, "pipeline": [{"$sort": {"n": 1}}, {"$limit": 1}], "as": "to"}}]
+    assert {json.dumps(times(row["to"][0])) for join in joins for row in aggregate(db, name, join)} == {json.dumps(TIMES)}
+    assert [times(row) for row in aggregate(db, name, {"$unionWith": name})] == [TIMES] * 200
+    assert db.update(name, 0, [{"$set": {"copy": "$_created_at"}}])["copy"] == EARLY
+
+
+@pytest.mark.parametrize("indexed", [False, True])
+def test_a_copy_of_a_time_equals_it_with_and_without_the_zone(db, name, indexed):
+    db.batch(name, documents=[{"_id": n, **TIMES, "copy": EARLY[:26 + n % 2]} for n in range(40)])
+    for field in ["copy", "_created_at"] * indexed:
+        db.call(wire.CREATE_INDEX, {"collection": name, "keys": field})
+    assert len(db.query(name, {"$expr": {"$eq": ["$copy", "$_created_at"]}}, limit=50)) == 40
+    for local, foreign in [("copy", "_created_at"), ("_created_at", "copy"), ("_created_at", "_created_at")]:
+        match = {"$match": {"$expr": {"$eq": [f"${foreign}", "$$at"]}, "_updated_at": {"$lte": LATER}}}
+        for join in [{"localField": local, "foreignField": foreign}, {"let": {"at": f"${local}"}, "pipeline": [match]}]:
+            rows = aggregate(db, name, {"$lookup": {"from": name, "as": "to", **join}})
+            assert [len(row["to"]) for row in rows] == [40] * 40, join
+
+
+def by_filter(db, name, **fields):
+    db.call(wire.UPDATE_BY_FILTER, {"collection": name, "filters": {"_id": "k"}, "upsert": True} | fields)
+
+
+def in_transaction(node, name, fields):
+    with Link(node) as link:
+        transaction = link.begin()
+        transaction.ok(wire.BATCH_WRITE, collection=name, operations=[{"op": "put", "key": "k", "data": fields}])
+        transaction.committed()
+
+
+WRITES = {
+    "put": lambda node, db, name, fields: db.batch(name, operations=[{"op": "put", "key": "k", "data": fields}]),
+    "batch": lambda node, db, name, fields: db.batch(name, operations=[{"op": "update", "key": "k", "updates": fields, "upsert": True}]),
+    "update": lambda node, db, name, fields: db.update(name, "k", fields, upsert=True),
+    "set": lambda node, db, name, fields: db.update(name, "k", {"$set": fields}, upsert=True),
+    "pipeline": lambda node, db, name, fields: db.update(name, "k", [{"$set": fields}], upsert=True),
+    "filter": lambda node, db, name, fields: by_filter(db, name, updates=fields),
+    "replace": lambda node, db, name, fields: by_filter(db, name, data=fields),
+    "transaction": lambda node, db, name, fields: in_transaction(node, name, fields),
+}
+
+
+@pytest.mark.parametrize("exists", [False, True])
+@pytest.mark.parametrize("way", WRITES)
+def test_supplied_times_are_stored_and_a_write_back_advances(node, db, name, way, exists):
+    start = instant(db.create(name, {"_id": "k" if exists else "other"})["_created_at"])
+    WRITES[way](node, db, name, {"_created_at": stamp(instant(EARLY)), "_updated_at": "2020-05-06T09:08:09.1+02:00"})
+    assert times(db.get(name, "k")) == TIMES
+    WRITES[way](node, db, name, {**TIMES, "n": 1})
+    stored = db.get(name, "k")
+    assert stored["_created_at"] == EARLY and instant(stored["_updated_at"]) >= start
+    WRITES[way](node, db, name, {"_created_at": EARLY, "_updated_at": "2999-01-01", "n": 1})
+    assert times(db.get(name, "k")) == {"_created_at": EARLY, "_updated_at": "2999-01-01T00:00:00.000000Z"}
+
+
+@pytest.mark.parametrize("time", [1.5, True, "yesterday", "1969-12-31", msgpack.Timestamp(1, 1), msgpack.Timestamp(2**38)], ids=str)
+def test_a_time_that_cannot_be_stored_is_refused(db, name, time):
+    for field in TIMES:
+        for write in [lambda *arguments: db.create(name, arguments[-1]), *(WRITES[way] for way in WRITES if way != "transaction")]:
+            with pytest.raises(Refused, match=field):
+                write(None, db, name, {field: time})
+    assert db.query(name) == []
+
+
+def test_the_times_of_new_documents(db, name):
+    start = db.create(name, {"_id": "unset", "_created_at": None, "_updated_at": ""})["_created_at"]
+    assert times(db.create(name, {"_updated_at": LATER})) == {"_created_at": LATER, "_updated_at": LATER}
+    assert db.create(name, {"_created_at": EARLY})["_updated_at"] >= start
+    for time in [EARLY, LATER]:
+        assert db.update(name, "once", {"$setOnInsert": {"_created_at": time}}, upsert=True)["_created_at"] == EARLY
+    by_filter(db, name, filters={"_id": "k", "_created_at": EARLY}, updates={"$set": {"_updated_at": LATER}})
+    assert times(db.get(name, "k")) == TIMES
+    db.batch(name, operations=[{"op": "create", "data": {"_id": "named"}, "created_at": EARLY}])
+    assert db.get(name, "named")["_created_at"] == EARLY
+
+
+def test_an_import_stores_times_and_names_as_they_are(node, db, name):
+    document = {"_id": "k", **TIMES, "No. of rooms": 3}
+    with PlainClient(node.port, features=["import"]) as importer:
+        for operation in [{"op": "update", "updates": document, "upsert": True}, {"op": "put", "data": document}] * 2:
+            importer.batch(name, operations=[operation | {"key": "k"}])
+            assert db.get(name, "k") == document
+
+
+def test_a_pipeline_supplies_the_times_that_it_sets(db, name):
+    start = db.create(f"{name}_merged", {"_id": "k"})["_created_at"]
+    db.create(name, {"_id": "k", **TIMES, "at": "2001-02-03"})
+    for last, target, inherited in [("$out", f"{name}_out", EARLY), ("$merge", f"{name}_merged", start)]:
+        db.call(wire.MATERIALIZE, {"collection": name, "pipeline": [{last: target}]})
+        assert db.get(target, "k")["_created_at"] == inherited and db.get(target, "k")["_updated_at"] >= start
+        db.call(wire.MATERIALIZE, {"collection": name, "pipeline": [{"$set": dict.fromkeys(TIMES, "$at")}, {last: target}]})
+        assert times(db.get(target, "k")) == dict.fromkeys(TIMES, "2001-02-03T00:00:00.000000Z")
+
+
+def test_an_event_has_the_time_of_the_write_and_shows_the_supplied_ones(node, db, name):
+    start = instant(db.create(name, {"_id": "other"})["_created_at"]).timestamp()
+    with PlainClient(node.port, features=["request_id"]) as watcher:
+        watcher.call(wire.SUBSCRIBE_CHANGES, {"collection": name, "event_filters": {"fullDocument._updated_at": LATER[:-1]}})
+        for n, way in enumerate(["put", "update", "put", "transaction"]):
+            created = f"201{n}-01-01T00:00:00.000000Z"
+            WRITES[way](node, db, name, {"_created_at": created, "_updated_at": LATER, f"n{n}": n})
+            event = watcher.wire.recv().value
+            assert times(event["fullDocument"]) == {"_created_at": created, "_updated_at": LATER}
+            assert start - 0.001 <= event["timestamp"] < start + 600
+            assert event.get("updateDescription", {}).get("updatedFields") == ({f"n{n}": n} if n else None)
+            assert event.get("updateDescription", {}).get("removedFields") == [None, None, ["n0", "n1"], ["n2"]][n]
+
+
+@pytest.mark.parametrize("way", ["batch", "update", "filter"])
+def test_a_dotted_name_in_an_update_without_operators_is_a_path(db, name, way):
+    def write(fields):
+        WRITES[way](None, db, name, fields)
+        return dict(stored_fields(db, name)[0][1:])
+
+    assert write({"address.city": "Oslo", "tags": [1, 2]}) == {"address": {"city": "Oslo"}, "tags": [1, 2]}
+    assert write({"_id": "k", "address.zip": 1, "tags.1": 5}) == {"address": {"city": "Oslo", "zip": 1}, "tags": [1, 5]}
+    for fields in [{"address.city.part": 1}, {"address": {}, "address.city": "Rome"}, {"address.city": "Rome", "address": {}}, {"a..b": 1}]:
+        with pytest.raises(Refused, match="address|a..b"):
+            write(fields)
+    literal = {"a": 1, "a.b": 2, "etc.": 3}
+    WRITES["put"](None, db, name, literal)
+    assert write(db.get(name, "k") | {"a.b": 4}) == literal | {"a.b": 4}
+    assert write(db.get(name, "k") | {"c.d": 5}) == literal | {"a.b": 4, "c": {"d": 5}}

@@ -151,5 +151,5 @@ def test_the_names_of_the_server_times_are_refused(loaded, name, field):
 
 def test_other_connections_keep_the_server_fields(loaded, node, name):
     with connect(node) as plain, node.wire() as envelope:
-        assert list(plain.ok(wire.READ, collection=name, key=1))[:4] == ["id", "_id", "_created_at", "_updated_at"]
+        assert list(plain.ok(wire.READ, collection=name, key=1))[:3] == ["_id", "_created_at", "_updated_at"]
         assert envelope.connect(features=["verbatim"])["features"] == []

@@ -204,9 +204,9 @@ var specs = [256]*spec{
 	}},
 
 	CommandUpdateByFilter: {"UPDATE_BY_FILTER", true, false, []string{
-		"collection", "filters", "sort", "upsert", "hint", "updates", "data", "return",
-		"projection", "many", "start_after", "rev", "include_vector", "collation", "any_order",
-		"op_id", "database", "durability", "w", "wtimeout_ms", "timeout_ms",
+		"collection", "filters", "sort", "upsert", "default_key", "hint", "updates", "data",
+		"return", "projection", "many", "start_after", "rev", "include_vector", "collation",
+		"any_order", "op_id", "database", "durability", "w", "wtimeout_ms", "timeout_ms",
 	}},
 
 	CommandDeleteByFilter: {"DELETE_BY_FILTER", true, false, []string{

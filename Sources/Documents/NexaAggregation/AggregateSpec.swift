@@ -25,7 +25,7 @@ package struct AggregateSpec {
     package var collation: Collation = .binary
     /// Counts the rows of each stage, for `Aggregation.explainedStages`.
     package var isExplained: Bool = false
-    /// The shape of documents in the dialect, which decides whether they have an `id`.
+    /// The shape of documents in the dialect, which decides whether they show their times.
     package var shape: DocumentShape = []
     package var atLeast: LSN = 0
     /// The transaction that the pipeline reads through.

@@ -16,6 +16,7 @@ extension PipelineCompiler {
         var key: JoinField?
         if given["localField"] != nil || given["foreignField"] != nil || given["pipeline"] == nil {
             let local = try localValues(given, "localField")
+            local.asServerTimes = fields.rows.holdsTime(at: try given.text("localField"))
             key = JoinField(try given.path("foreignField"), local)
         }
         guard let stages = given["pipeline"] else {
@@ -110,7 +111,7 @@ extension PipelineCompiler {
         let (leading, stages): (ValueBytes, [Stage]) = try compile(value, in: place)
         (number, expressions.stage) = (1, 1)
         var subject = FilterSubject(documents: source.shape, text: collection ?? TextSchema.placeholder)
-        subject.join = key
+        (subject.join, subject.mayHaveZones) = (key, true)
         let filter: CompiledFilter = try filter(leading.isEmpty ? program.single.emptyMap : leading, on: subject)
         let computed: ComputedFields = fields.computed.union(filter.computedFields)
         completeUnions()
@@ -151,7 +152,7 @@ extension PipelineCompiler {
         _ collection: Collection?, on key: JoinField, and restriction: ValueBytes? = nil, computing computed: ComputedFields = []
     ) throws(DocumentError) -> AdaptiveJoin {
         var subject = FilterSubject(documents: source.shape)
-        subject.join = key
+        (subject.join, subject.mayHaveZones) = (key, true)
         let filter = try filter(restriction ?? program.single.emptyMap, on: subject)
         let computed = computed.intersection(subject.computedFields).union(filter.computedFields)
         return try join(

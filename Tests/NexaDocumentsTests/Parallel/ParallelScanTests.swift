@@ -98,7 +98,7 @@ struct ParallelScanTests {
             case .query(let filter, let sort, let limit):
                 let cursor = try test.makeQuery(filter, sort: sort, in: things) { spec in
                     spec.limit = limit
-                    spec.shape = [.addsID, .addsRevision]
+                    spec.shape = .addsRevision
                 }
                 while try cursor.next(into: output, budget: budget).outcome != .done { if try between() { cursor.park() } }
                 outcome.counts = [cursor.scannedCount, cursor.matchedCount]

@@ -45,8 +45,8 @@ struct ProjectionTests {
         #expect(try project(.array([]), document) == document)
     }
 
-    @Test func keepsThePlainID() throws {
-        #expect(try project(["a": 1], document) { $0.shape = .plain } == ["id": "k", "_id": "k", "a": 1])
+    @Test func addsNoID() throws {
+        #expect(try project(["a": 1], document) { $0.shape = .plain } == ["_id": "k", "a": 1])
         #expect(try project(["a": 1, "_id": 0], document) { $0.shape = .plain } == ["a": 1])
         #expect(try project(["id": 0, "m": 0, "l": 0, "b": 0], document) { $0.shape = .plain } == ["_id": "k", "a": 1])
         #expect(try project(["a": 1], ["_id": "k", "id": "own", "a": 1]) { $0.shape = .plain } == ["_id": "k", "a": 1])

@@ -267,15 +267,14 @@ struct QueryTests {
         #expect(numbers(try output.values()) == [0, 1, 2, 3])
     }
 
-    @Test func addsTheIDOfThePlainDialect() throws {
+    @Test func showsOnlyAStoredID() throws {
         let test = try TestStore()
         let things = try test.collection()
         try test.create(["_id": "a", "n": 1], in: things)
         try test.create(["_id": "b", "id": "own"], in: things)
         let plain = try test.query(in: things) { $0.shape = .plain }
-        #expect(plain.map { $0["id"] } == ["a", "own"])
-        #expect(plain[0].fieldNames == ["id", "_id", "_created_at", "_updated_at", "n"])
-        #expect(try test.query(in: things).map { $0["id"] } == [nil, "own"])
+        #expect(plain.map { $0["id"] } == [nil, "own"])
+        #expect(plain[0].fieldNames == ["_id", "_created_at", "_updated_at", "n"])
     }
 
     @Test func leavesVectorsOutWhereTheDialectDoes() throws {

@@ -47,7 +47,7 @@ extension DocumentWorker {
 
     private static func answer(_ result: WriteResult) throws -> RepeatableAnswer {
         RepeatableAnswer(
-            document: result.isGone ? .null : try MessagePackValue(decoding: result.document.bytes),
+            document: result.isGone ? .null : try result.document.shown(),
             key: result.document.key.string, lsn: result.lsn, isGone: result.isGone)
     }
 }

@@ -78,7 +78,7 @@ final class TestStore {
         var options = WriteOptions()
         adjust(&options)
         let result = try withBytes(document) { try worker.create(collection, document: $0, options: options) }
-        return (try MessagePackValue(decoding: result.document.bytes), result.lsn, result.document.key.string)
+        return (try result.document.shown(), result.lsn, result.document.key.string)
     }
 
     func update(
@@ -89,7 +89,7 @@ final class TestStore {
         return try withBytes(key) { key in
             try withBytes(updates) { updates in
                 guard let result = try worker.update(collection, key: key, updates: updates, options: options) else { return nil }
-                return try MessagePackValue(decoding: result.document.bytes)
+                return try result.document.shown()
             }
         }
     }
@@ -103,7 +103,7 @@ final class TestStore {
     func read(_ key: String, in collection: Collection) throws -> MessagePackValue? {
         try withBytes(key) { key in
             guard let view = try worker.read(collection, key: key, at: .max, mayBlock: true) else { return nil }
-            return try MessagePackValue(decoding: view.bytes)
+            return try view.shown()
         }
     }
 
@@ -237,4 +237,13 @@ final class TestClock: Sendable {
 
     /// Sets the time of day; no time passes.
     func jump(microseconds: Int64) { now.add(microseconds, ordering: .relaxed) }
+}
+
+extension DocumentView {
+    /// The document as a response shows it.
+    func shown(_ shape: DocumentShape = .plain) throws -> MessagePackValue {
+        let output = OutputBytes()
+        append(to: output, shape: shape)
+        return try output.values()[0]
+    }
 }

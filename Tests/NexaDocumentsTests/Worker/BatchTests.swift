@@ -202,7 +202,8 @@ struct BatchTests {
         let test = try TestStore()
         let things = try test.collection()
         let outcome = try test.batch(
-            documents: [["_nexadb_collection_marker": true, "_vector_dimensions": 2], ["a": 1]], in: things)
+            documents: [["_nexadb_collection_marker": true, "_vector_dimensions": 2], ["a": 1]], in: things
+        ) { $0.options.takesMarkers = true }
         #expect(outcome.keys.count == 2)
         #expect(try test.count(in: things) == 1)
         #expect(things.vectorDimensions == 2)

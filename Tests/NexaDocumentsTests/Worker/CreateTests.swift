@@ -10,7 +10,7 @@ struct CreateTests {
         let things = try test.collection()
         let stored = try test.create(["b": 1, "_id": "k", "a": ["x": [1, 2]], "c": "é"], in: things)
         #expect(stored.fieldNames == ["_id", "_created_at", "_updated_at", "b", "a", "c"])
-        #expect(stored["_created_at"]?.stringValue == "2026-11-22T14:22:46.595872")
+        #expect(stored["_created_at"]?.stringValue == "2026-11-22T14:22:46.595872Z")
         #expect(stored["_updated_at"] == stored["_created_at"])
         #expect(stored.withoutTimestamps == ["_id": "k", "b": 1, "a": ["x": [1, 2]], "c": "é"])
         #expect(try test.read("k", in: things) == stored)
@@ -28,35 +28,35 @@ struct CreateTests {
         #expect(ids.allSatisfy { $0.utf8.count == 16 })
     }
 
-    @Test func ignoresTimestampsOfTheUser() throws {
-        let test = try TestStore()
-        let things = try test.collection()
-        let stored = try test.create(["_created_at": 1.5, "a": 1, "_updated_at": "x", "_id": "k", "b": 2], in: things)
-        #expect(stored.fieldNames == ["_id", "_created_at", "_updated_at", "a", "b"])
-        #expect(stored["_created_at"]?.stringValue == "2026-11-22T14:22:46.595872")
-    }
-
-    @Test func keepsWhatLiesBetweenTheFieldsThatItDrops() throws {
+    @Test func storesSuppliedTimesAndKeepsWhatLiesBetweenThem() throws {
         let test = try TestStore()
         let things = try test.collection()
         let document: MessagePackValue = [
-            "a": 1, "_updated_at": 1, "id": nil, "b": 2, "c": 3, "_id": "k", "d": 4, "_created_at": 2, "e": 5,
+            "a": 1, "_updated_at": "2020-05-06", "id": nil, "b": 2, "_id": "k", "_created_at": "2019-03-01T10:00:00+02:00",
+            "e": 5,
         ]
-        let stored = try test.create(document, in: things) { $0.usesIDField = true }
-        #expect(stored.id == "k")
-        #expect(stored.withoutTimestamps == ["_id": "k", "a": 1, "b": 2, "c": 3, "d": 4, "e": 5])
+        let stored = try test.create(document, in: things)
+        #expect(stored.withoutTimestamps == ["_id": "k", "a": 1, "id": nil, "b": 2, "e": 5])
+        #expect(stored["_created_at"] == "2019-03-01T08:00:00.000000Z")
+        #expect(stored["_updated_at"] == "2020-05-06T00:00:00.000000Z")
     }
 
-    @Test func takesIDAsKeyOnlyInThePlainDialect() throws {
+    @Test func refusesTimesThatItCannotStore() throws {
         let test = try TestStore()
         let things = try test.collection()
-        let plain = try test.create(["id": "seven", "a": 1], in: things) { $0.usesIDField = true }
-        #expect(plain.id == "seven")
-        #expect(plain["id"] == "seven")
-        let envelope = try test.create(["id": "seven", "a": 1], in: things)
-        #expect(envelope.id != "seven")
-        #expect(envelope["id"] == "seven")
-        let both = try test.create(["id": "x", "_id": "y"], in: things) { $0.usesIDField = true }
+        for time in [1.5, "x", "1969-12-31", "+010000-01-01", "2020-01-01T00:00:00.0000001Z"] as [MessagePackValue] {
+            #expect(errorOf { try test.create(["_created_at": time], in: things) }?.code == .badRequest)
+        }
+        #expect(try test.count(in: things) == 0)
+    }
+
+    @Test func idIsAnOrdinaryField() throws {
+        let test = try TestStore()
+        let things = try test.collection()
+        let stored = try test.create(["id": "seven", "a": 1], in: things)
+        #expect(stored.id != "seven")
+        #expect(stored["id"] == "seven")
+        let both = try test.create(["id": "x", "_id": "y"], in: things)
         #expect(both.id == "y")
         #expect(both["id"] == "x")
     }
@@ -64,12 +64,10 @@ struct CreateTests {
     @Test func takesNilAsNoIDOnlyInThePlainDialect() throws {
         let test = try TestStore()
         let things = try test.collection()
-        let stored = try test.create(["_id": nil, "id": nil, "a": 1], in: things) { $0.usesIDField = true }
+        let stored = try test.create(["_id": nil, "id": nil, "a": 1], in: things) { $0.allowsNullID = true }
         #expect(stored.id.count == 16)
-        #expect(stored.fieldNames == ["_id", "_created_at", "_updated_at", "a"])
-        let envelope = try test.create(["id": nil], in: things)
+        #expect(stored.fieldNames == ["_id", "_created_at", "_updated_at", "id", "a"])
         #expect(throws: DocumentError.self) { try test.create(["_id": nil], in: things) }
-        #expect(envelope.fieldNames == ["_id", "_created_at", "_updated_at", "id"])
     }
 
     @Test func refusesKeysThatAreArraysEmptyOrTooLong() throws {
@@ -78,7 +76,6 @@ struct CreateTests {
         let array = errorOf { try test.create(["_id": [7]], in: things) }
         #expect(array?.code == .badRequest)
         #expect(array?.message.contains("must be a string") == true)
-        #expect(errorOf { try test.create(["id": [7]], in: things) { $0.usesIDField = true } }?.code == .badRequest)
         #expect(try test.create(["id": 7], in: things)["id"] == 7)
         #expect(errorOf { try test.create(["_id": ""], in: things) }?.code == .badRequest)
         let longest = String(repeating: "k", count: 1024)
@@ -143,12 +140,21 @@ struct CreateTests {
             "_nexadb_collection_marker": true, "_created_at": 1.5, "name": "_collection_marker", "value": -999_999,
             "_vector_dimensions": 4,
         ]
-        let answer = try test.create(marker, in: things)
+        let answer = try test.create(marker, in: things) { $0.takesMarkers = true }
         #expect(answer.id.count == 16)
-        try test.create(["_collection_init": true], in: things)
+        try test.create(["_collection_init": true], in: things) { $0.takesMarkers = true }
         #expect(try test.count(in: things) == 0)
         #expect(things.vectorDimensions == 4)
         #expect(try test.reopened().store.catalog.view.collection(database: "default", name: "v")?.vectorDimensions == 4)
+    }
+
+    @Test func otherClientsStoreTheFieldsOfAMarker() throws {
+        let test = try TestStore()
+        let things = try test.collection()
+        let document: MessagePackValue = ["_id": "k", "_collection_init": true, "_vector_dimensions": 4]
+        try test.create(document, in: things)
+        #expect(try test.read("k", in: things)?.withoutTimestamps == document)
+        #expect(things.vectorDimensions == nil)
     }
 
     @Test func refusesVectorsOfOtherDimensions() throws {

@@ -28,7 +28,7 @@ struct NewDocumentsTests {
         #expect(outcome.keys.last == "k099")
         let document = try #require(try test.read("k042", in: things))
         #expect(document["n"] == 42)
-        #expect(document["_created_at"] == "2026-11-22T14:22:46.595872")
+        #expect(document["_created_at"] == "2026-11-22T14:22:46.595872Z")
         #expect(try test.count(in: things) == 100)
     }
 

@@ -48,22 +48,22 @@ struct ReadTests {
         #expect(found == 3)
         #expect(documents.arrayValue?.map { $0["n"] } == [2, nil, 1, 2])
         #expect(documents[1] == .null)
-        #expect(documents[0]?["id"] == "b")
+        #expect(documents[0]?["_id"] == "b")
         #expect(try multiRead(test, things, []).documents == [])
     }
 
-    /// Answers are put together in another way from 15 fields, and from keys of 32 bytes, on.
-    @Test(arguments: [(0, 1), (11, 31), (12, 31), (11, 32), (40, 5)])
-    func theIDStandsInFrontOfTheOtherFields(fieldCount: Int, keyByteCount: Int) throws {
+    /// Answers are put together in another way if more than 48 bytes precede the times.
+    @Test(arguments: [(0, 1), (12, 31), (13, 32), (0, 41), (0, 42), (40, 300)])
+    func theTimesHaveTheirZone(fieldCount: Int, keyByteCount: Int) throws {
         let test = try TestStore()
         let things = try test.collection()
         let key = MessagePackValue.string(String(repeating: "k", count: keyByteCount))
         let fields = (0..<fieldCount).map { MessagePackValue.Entry("f\($0)", .int(Int64($0))) }
         try test.create(.map([.init("_id", key)] + fields), in: things)
-        let time = MessagePackValue.string("2026-11-22T14:22:46.595872")
+        let time = MessagePackValue.string("2026-11-22T14:22:46.595872Z")
         let times = [MessagePackValue.Entry("_created_at", time), .init("_updated_at", time)]
         let (_, documents) = try multiRead(test, things, .array([key]))
-        #expect(documents == .array([.map([.init("id", key), .init("_id", key)] + times + fields)]))
+        #expect(documents == .array([.map([.init("_id", key)] + times + fields)]))
     }
 
     @Test func multiReadRefusesAndLeavesTheOutputAsItWas() throws {

@@ -14,9 +14,11 @@ struct ReplaceTests {
 
     @discardableResult
     private func replace(_ test: TestStore, with documents: [MessagePackValue]) throws -> (collection: Collection, lsn: LSN) {
-        try withBytes(.array(documents)) {
+        var options = WriteOptions()
+        options.takesMarkers = true
+        return try withBytes(.array(documents)) {
             let (collection, result) = try BatchWriter(test.worker).replaceCollection(
-                database: "default", name: "things", documents: $0, options: WriteOptions())
+                database: "default", name: "things", documents: $0, options: options)
             return (collection, result.lsn)
         }
     }

@@ -12,8 +12,8 @@ struct UpdateTests {
         test.clock.advance(microseconds: 5_000_000)
         let updated = try #require(try test.update("k", ["m": ["x": 9], "new": true, "a": nil], in: things))
         #expect(updated.withoutTimestamps == ["_id": "k", "a": nil, "m": ["x": 9], "z": "end", "new": true])
-        #expect(updated["_created_at"] == "2026-11-22T14:22:46.595872")
-        #expect(updated["_updated_at"] == "2026-11-22T14:22:51.595872")
+        #expect(updated["_created_at"] == "2026-11-22T14:22:46.595872Z")
+        #expect(updated["_updated_at"] == "2026-11-22T14:22:51.595872Z")
         #expect(try test.read("k", in: things) == updated)
     }
 
@@ -23,7 +23,7 @@ struct UpdateTests {
         let made = try test.create(["_id": "k", "a": 1], in: things)
         test.clock.jump(microseconds: -3_600_000_000)
         #expect(try test.update("k", ["a": 2], in: things)?["_updated_at"] == made["_created_at"])
-        #expect(try test.create(["_id": "l"], in: things)["_created_at"] == "2026-11-22T13:22:46.595872")
+        #expect(try test.create(["_id": "l"], in: things)["_created_at"] == "2026-11-22T13:22:46.595872Z")
     }
 
     @Test func answersNilForAMissingDocument() throws {
@@ -47,7 +47,7 @@ struct UpdateTests {
         let test = try TestStore()
         let things = try test.collection()
         let stored = try test.create(["_id": "k", "a": 1], in: things)
-        let updated = try test.update("k", ["_id": "k", "_created_at": "x", "_updated_at": 3, "a": 2], in: things)
+        let updated = try test.update("k", ["_id": "k", "_created_at": nil, "_updated_at": "", "a": 2], in: things)
         #expect(updated?.fieldNames == ["_id", "_created_at", "_updated_at", "a"])
         #expect(updated?["_created_at"] == stored["_created_at"])
         for other in ["other", 7, nil] as [MessagePackValue] {
@@ -86,13 +86,23 @@ struct UpdateTests {
         #expect(upsert?.code == .conflict)
     }
 
-    @Test func aPlainDocumentWrittenBackGainsNoFieldOfItsOwn() throws {
+    @Test func aWriteBackAdvancesTheTimeAndOtherTimesAreStored() throws {
         let test = try TestStore()
         let things = try test.collection()
-        try test.create(["_id": "k", "a": 1], in: things)
-        let updated = try test.update("k", ["id": "k", "_id": "k", "a": 2], in: things) { $0.usesIDField = true }
-        #expect(updated?.withoutTimestamps == ["_id": "k", "a": 2])
-        #expect(try test.update("k", ["id": "k"], in: things)?["id"] == "k")
+        let stored = try test.create(["_id": "k", "a": 1], in: things)
+        test.clock.advance(microseconds: 5_000_000)
+        #expect(try test.update("k", stored, in: things)?["_updated_at"] == "2026-11-22T14:22:51.595872Z")
+        #expect(try test.update("k", stored, in: things) { $0.timeRules = .exact } == stored)
+        #expect(try test.update("k", ["_created_at": "2019-03-01"], in: things)?["_created_at"] == "2019-03-01T00:00:00.000000Z")
+        #expect(errorOf { _ = try test.update("k", ["_updated_at": 3], in: things) }?.code == .badUpdate)
+    }
+
+    @Test func aDottedNameIsAPathUnlessItIsWrittenBack() throws {
+        let test = try TestStore()
+        let things = try test.collection()
+        try test.create(["_id": "k", "a.b": 1], in: things)
+        #expect(try test.update("k", ["_id": "k", "a.b": 2], in: things)?.withoutTimestamps == ["_id": "k", "a.b": 2])
+        #expect(try test.update("k", ["a.b": 3], in: things)?.withoutTimestamps == ["_id": "k", "a.b": 2, "a": ["b": 3]])
     }
 
     @Test func mergesManyFieldsAgainstManyFields() throws {

@@ -194,14 +194,14 @@ import Testing
     @Test func plainAnswersAreTheResultsThemselves() async throws {
         try await LoopbackNode.run { port in
             let client = try RawClient(port: port)
-            let made = try client.call(.create, ["collection": "c", "data": ["id": "k", "n": 1]])
+            let made = try client.call(.create, ["collection": "c", "data": ["_id": "k", "n": 1]])
             #expect(made["id"] == "k")
             #expect(made["_id"] == "k")
             let generated = try client.call(.create, ["collection": "c", "data": [:]])
             #expect(generated["id"] == generated["_id"])
             #expect(generated["id"]?.stringValue?.utf8.count == 16)
             let updated = try client.call(.update, ["collection": "c", "key": "k", "updates": ["n": 2]])
-            #expect(updated["n"] == 2)
+            #expect(updated["n"] == 2 && updated["id"] == nil)
             #expect(updated["_created_at"] == made["_created_at"])
             #expect(try client.call(.count, ["collection": "c"]).value == ["count": 2])
             let list = try client.call(.query, ["collection": "c", "filters": ["n": ["$gte": 2]]])

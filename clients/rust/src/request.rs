@@ -69,6 +69,8 @@ builder! {
     sort(Document) = "sort";
     /// Inserts a document if none matches.
     upsert(bool) = "upsert";
+    /// The key of an upserted document if the request names none, instead of a generated one.
+    default_key(impl serde::Serialize) = "default_key";
     /// As in QUERY. A filter for one `_id` needs no index, so the hint is then only checked to name
     /// one.
     hint(&str) = "hint";

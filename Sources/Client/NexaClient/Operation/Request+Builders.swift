@@ -78,14 +78,15 @@ extension Request {
     /// Updates the first or all documents that match a filter.
     static func updateByFilter(
         database: String? = nil, collection: String, filters: Document, sort: DocumentValue? = nil, upsert: Bool? = nil,
-        hint: String? = nil, updates: DocumentValue? = nil, data: EncodedValue? = nil, returning: String? = nil,
-        projection: DocumentValue? = nil, many: Bool? = nil, startAfter: DocumentValue? = nil, rev: Bool? = nil,
-        includeVector: Bool? = nil, collation: DocumentValue? = nil, anyOrder: Bool? = nil
+        defaultKey: DocumentValue? = nil, hint: String? = nil, updates: DocumentValue? = nil, data: EncodedValue? = nil,
+        returning: String? = nil, projection: DocumentValue? = nil, many: Bool? = nil, startAfter: DocumentValue? = nil,
+        rev: Bool? = nil, includeVector: Bool? = nil, collation: DocumentValue? = nil, anyOrder: Bool? = nil
     ) -> Request {
         var request = Request(.updateByFilter, isWrite: true, database: database, collection: collection)
         request.add(filter: filters, isRequired: true)
         request.add("sort", sort)
         request.add("upsert", scalar: upsert)
+        request.add("default_key", defaultKey)
         request.add("hint", scalar: hint)
         request.add("updates", updates)
         request.add("data", encoded: data)

@@ -37,7 +37,8 @@ final class InnerScan: RowSource {
         needs: Scan? = nil, _ source: PipelineSource, _ work: WorkClock
     ) {
         (self.collection, self.filter, self.needs, self.source, self.work) = (collection, filter, needs, source, work)
-        self.computed = computed.union(ComputedFields(impliedBy: source.shape))
+        self.computed = computed.union(ComputedFields(impliedBy: source.shape)).needed(for: needs?.fields)
+            .union(filter.computedFields)
         (sort, sample) = (stages.first as? SortStage, stages.first as? SampleStage)
         (skip, countsOnly) = (SkipStage.served(by: needs, among: stages), needs?.countsOnly == true)
         neededCount = sort?.neededCount ?? (stages.first as? LimitStage)?.count ?? needs?.count

@@ -10,7 +10,7 @@ final class JoinField: JoinCondition {
 
     init(_ field: FieldPath, _ local: LocalValues) {
         (self.field, self.local) = (field, local)
-        local.asServerTimes = field.text.withUnsafeBytes(FilterSubject(times: .stored).holdsTime)
+        if field.text.withUnsafeBytes(FilterSubject(times: .stored).holdsTime) { local.asServerTimes = true }
     }
 
     var bounds: ExpressionBounds {

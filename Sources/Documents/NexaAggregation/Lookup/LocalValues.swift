@@ -22,8 +22,7 @@ final class LocalValues {
     let path: [Segment]
     private let work: WorkClock
     private let seen: GroupTable
-    /// The foreign field holds server times, so a time in another form is converted, as in a
-    /// filter.
+    /// One side holds server times, so a time also stands for both spellings of that, as in a filter.
     var asServerTimes = false
     /// The path has met an array in some row.
     private(set) var hasMetArray = false
@@ -64,9 +63,12 @@ final class LocalValues {
 
     private func add(_ value: ValueBytes) throws(DocumentError) {
         if asServerTimes, let instant = value.date, instant.nanoseconds % 1000 == 0 {
-            let text = MessagePackValue.string(TimestampFormatter.text(of: instant)).encoded()
-            let group = try text.span.withUnsafeBytes { text throws(DocumentError) in try seen.group(text) }
-            return try values.append(seen.key(group))
+            for zone in ["", "Z"] {
+                let text = MessagePackValue.string(TimestampFormatter.text(of: instant) + zone).encoded()
+                let group = try text.span.withUnsafeBytes { text throws(DocumentError) in try seen.group(text) }
+                try values.append(seen.key(group))
+            }
+            if value.serverTime != nil { return }
         }
         if values.count >= Self.uncheckedCount {
             let count = seen.count

@@ -52,7 +52,7 @@ final class MergeUpdate {
         try bindings.evaluate(on: new)
         let document: ValueBytes = computed.added(to: stored, in: &buffer)
         if try chain.first.take(document) != .more { while try chain.run(isInputOver: false) != .open {} }
-        return try stripped.copy(result.row.bytes, without: computed.missing(from: stored), key: stored.key)
+        return try stripped.copy(result.row.bytes, without: computed.missing(from: stored))
     }
 }
 

@@ -28,7 +28,7 @@ package final class Materialization {
     private let options: WriteOptions
     private let merge: MergeOperations?
     private let origins: RowOrigins?
-    private let keepsCreationTime: Bool
+    private let timeRules: SuppliedTimes.Rules
     private var staging: StagingCollection?
     /// What the batches are written to.
     private var collection: Collection?
@@ -69,13 +69,39 @@ package final class Materialization {
         let isInPlace = destination.merge == nil && existing != nil && existing?.id == collection?.id
         origins = RowOrigins(rows, rewriting: isInPlace ? collection : nil, worker.store.engine)
         // A copy of an old document must not expire as soon as it is written.
-        keepsCreationTime =
+        let keepsCreationTime: Bool =
             isInPlace
             || !(existing?.secondaryIndexes ?? []).map(\.currentDefinition).contains {
                 $0.expireAfter != nil && $0.keys[0].path.text.elementsEqual("_created_at".utf8)
             }
+        // A time that the rows have only inherited is not supplied.
+        var rules: SuppliedTimes.Rules = .exact
+        if !Self.assigns("_created_at", spec.pipeline) { rules.insert(keepsCreationTime ? .inheritsCreation : .ignoresCreation) }
+        if !Self.assigns("_updated_at", spec.pipeline) { rules.insert(.ignoresUpdate) }
+        timeRules = rules
         batch = RowBuffer(worker.context, for: "The batch")
         pageMemory = MemoryReservation(worker.context, for: "The batch")
+    }
+
+    /// Whether a stage within `value` computes a field of this name, other than as a copy of itself.
+    private static func assigns(_ name: StaticString, _ value: ValueBytes) -> Bool {
+        guard var walk = FieldWalk(value) else {
+            var elements = ElementWalk(value)
+            while let element: ValueBytes = elements.next() { if assigns(name, element) { return true } }
+            return false
+        }
+        while walk.next() {
+            if walk.isNamed(name) {
+                // Flags and directions are numbers or Booleans.
+                let isFlag: Bool = walk.value.kind == .bool || UpdateNumber(walk.value) != nil
+                if !isFlag, walk.value.textBytes?.text != "$\(name)" { return true }
+            } else if !["$match", "$lookup", "$graphLookup", "$geoNear"].contains(walk.name.text),
+                SearchStage(rawValue: walk.name.text) == nil, assigns(name, walk.value)
+            {
+                return true
+            }
+        }
+        return false
     }
 
     /// Returns whether it is complete.
@@ -158,7 +184,8 @@ package final class Materialization {
                     items: isReplacing ? .documents(batch.bytes) : .operations(batch.bytes), database: database,
                     collection: collection)
                 (request.isAtomic, request.options) = (false, options)
-                (request.options.usesIDField, request.options.keepsCreationTime) = (false, keepsCreationTime)
+                (request.options.allowsNullID, request.options.takesMarkers) = (false, false)
+                request.options.timeRules = timeRules
                 return try BatchWriter(worker).write(request)
             }
             (count, lsn) = (count + result.count, max(lsn, result.lsn))

@@ -100,8 +100,9 @@ struct MergeOperations {
             filter.output.writeString("$eq")
             if value.isEmpty { filter.output.writeNil() } else { filter.output.append(value) }
         }
-        return try CompiledFilter.compile(
-            filter.bytes, collation: merge.on.isEmpty ? .binary : work.collation, limits: .storedValues)
+        var subject = FilterSubject(times: .stored)
+        subject.collation = merge.on.isEmpty ? .binary : work.collation
+        return try CompiledFilter.compile(filter.bytes, on: subject, limits: .storedValues)
     }
 
     private func write(_ operation: StaticString, _ document: ValueBytes, key: ValueBytes?, revision: LSN?, to batch: RowBuffer)

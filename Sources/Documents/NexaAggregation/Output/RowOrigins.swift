@@ -6,7 +6,7 @@ import NexaWire
 
 /// Restores what the stages have changed about the server's fields, before a row is written.
 ///
-/// A row does not show whether its `id` and `_rev` were stored or computed for the stages, and it may
+/// A row does not show whether its `_rev` was stored or computed for the stages, and it may
 /// have lost its `_created_at`. The document that the pipeline has read under the same `_id` tells.
 /// That costs a point read for each such row. One thread at a time.
 final class RowOrigins {
@@ -21,7 +21,7 @@ final class RowOrigins {
 
     /// Nil if all rows are written as they are.
     init?(_ rows: Aggregation, rewriting rewritten: Collection?, _ engine: Engine) {
-        computed = rows.computed.subtracting(.withoutTimes)
+        computed = rows.computed.intersection(.revision)
         guard !computed.isEmpty || rewritten != nil else { return nil }
         (collections, self.rewritten, self.engine) = (rows.origins, rewritten, engine)
         snapshot = rows.source.snapshot!
@@ -38,25 +38,25 @@ final class RowOrigins {
             scratch throws(DocumentError) in
             guard let id = findValue("_id", in: row), let key = DocumentKey.key(of: id, scratch: scratch.baseAddress!),
                 NameRules.isValidKey(key)
-            else { return try buffer.copy(row, without: computed.intersection(.revision), key: .none) }
+            else { return try buffer.copy(row, without: computed) }
             let added = computed.isEmpty ? [] : try addedFields(key, reader)
             guard lacksTime, let rewritten, let old = try read(key, in: rewritten, reader) else {
-                return try buffer.copy(row, without: added, key: key)
+                return try buffer.copy(row, without: added)
             }
             guard let layout = StoredLayout(old.bytes) else { throw StoredLayout.damage(old) }
             let time = old.bytes[layout.createdAtOffset...].prefix(TimestampFormatter.byteCount)
-            return try buffer.copy(row, without: added, key: key, createdAt: ValueBytes(rebasing: time))
+            return try buffer.copy(row, without: added, createdAt: ValueBytes(rebasing: time))
         }
     }
 
-    /// The fields that the documents of `key` were given. Without such a document a stage has made
-    /// the `_id`, so an equal `id` is data. A stored `_rev` would hide the real one.
+    /// The fields that the documents of `key` were given. Without such a document, a stored `_rev`
+    /// would hide the real one.
     private func addedFields(_ key: ValueBytes, _ reader: Reader) throws(DocumentError) -> ComputedFields {
         var added: ComputedFields?
         for collection in collections {
             if let document = try read(key, in: collection, reader) { added = (added ?? computed).missing(from: document) }
         }
-        return added ?? computed.intersection(.revision)
+        return added ?? computed
     }
 
     private func read(_ key: ValueBytes, in collection: Collection, _ reader: Reader) throws(DocumentError) -> DocumentView? {
@@ -73,19 +73,17 @@ final class RowOrigins {
 }
 
 extension RowBuffer {
-    /// `row` without those of `fields` that still look computed: an `id` that equals `key`, and a
-    /// numeric `_rev`. `createdAt` is added as `_created_at`. Valid until the buffer changes.
-    func copy(_ row: ValueBytes, without fields: ComputedFields, key: ValueBytes, createdAt: ValueBytes? = nil)
-        throws(DocumentError) -> ValueBytes
+    /// `row` without a numeric `_rev`, if that is among `fields`. `createdAt` is added as
+    /// `_created_at`. Valid until the buffer changes.
+    func copy(_ row: ValueBytes, without fields: ComputedFields, createdAt: ValueBytes? = nil) throws(DocumentError) -> ValueBytes
     {
-        guard !fields.isEmpty || createdAt != nil, var walk = FieldWalk(row) else { return row }
+        guard fields.contains(.revision) || createdAt != nil, var walk = FieldWalk(row) else { return row }
         release()
         try reserve(row.count + (createdAt?.count ?? 0))
         let header = MapHeaderMark(output, countMax: walk.fieldCount + 1)
         var count = 0
         while walk.next() {
             let field = ComputedFields(path: walk.name).intersection(fields)
-            if field == .id, DocumentKey.isKey(key, of: walk.value) { continue }
             if field == .revision, UpdateNumber(walk.value) != nil { continue }
             output.append(walk.entry)
             count += 1

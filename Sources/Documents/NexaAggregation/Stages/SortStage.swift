@@ -18,6 +18,9 @@ final class SortStage: Stage {
     var isPassing = false
     /// The rows are documents that may not come in key order.
     var breaksTiesByKey = false
+    /// The rows are documents whose times have not got their zone yet.
+    var addsZones = false
+    private let zoned: RowBuffer
     private var projection: (shape: RowShape, program: ExpressionProgram, row: RowBuffer)?
 
     /// `capacity`: the most rows that are needed.
@@ -25,6 +28,7 @@ final class SortStage: Stage {
         self.sort = sort
         self.capacity = capacity
         self.byteCountMax = byteCountMax
+        zoned = RowBuffer(work.context)
         super.init(work)
     }
 
@@ -52,7 +56,7 @@ final class SortStage: Stage {
     var neededCount: Int? { capacity == .max ? nil : capacity }
 
     override func take(_ row: ValueBytes) throws(DocumentError) -> Flow {
-        if isPassing { return try pass(row) }
+        if isPassing { return try passZoned(row) }
         if sorter == nil { sorter = makeSorter() }
         let sorter = sorter!
         var kept = row
@@ -71,6 +75,15 @@ final class SortStage: Stage {
             try withUnsafeBytes(of: rowCount.bigEndian, offer)
         }
         return sorter.isPending ? .stop : .more
+    }
+
+    @inline(__always)
+    private func passZoned(_ row: ValueBytes) throws(DocumentError) -> Flow {
+        guard addsZones else { return try pass(row) }
+        defer { zoned.release() }
+        try zoned.reserve(row.count + 2)
+        zoned.output.appendZoned(row)
+        return try pass(zoned.bytes)
     }
 
     /// Leaves out the rows that the sort would not keep.
@@ -120,7 +133,7 @@ final class SortStage: Stage {
         guard try sorter.resume(work.isTimeUp) else { return .pause }
         guard isInputOver else { return .more }
         while let row = sorter.current?.document.bytes {
-            let flow = try pass(row)
+            let flow = try passZoned(row)
             try sorter.advance()
             if flow == .stop { return .stop }
             if try work.isTimeUp(after: row.count) { return .pause }

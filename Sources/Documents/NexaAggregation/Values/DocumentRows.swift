@@ -16,6 +16,9 @@ struct DocumentRows: ~Copyable {
 
     /// `first` takes the rows. A sort selects its own fields, and only of the rows that it keeps.
     init(computing computed: ComputedFields, fields: [[UInt8]]?, for first: Stage) {
+        var computed: ComputedFields = computed.needed(for: fields)
+        // The zone does not change the order, so a sort adds it only to the rows that it passes on.
+        if let sort = first as? SortStage { sort.addsZones = computed.remove(.zones) != nil }
         (self.computed, self.fields) = (computed, first is SortStage ? nil : fields)
     }
 

@@ -7,8 +7,8 @@ package struct ComputedFields: OptionSet, Sendable {
 
     package init(rawValue: UInt8) { self.rawValue = rawValue }
 
-    /// `id`, equal to `_id`, in the plain dialect.
-    package static var id: ComputedFields { ComputedFields(rawValue: 1) }
+    /// No field, but the zone of the server's times.
+    package static var zones: ComputedFields { ComputedFields(rawValue: 1) }
     /// `_rev`, the LSN of the last write.
     package static var revision: ComputedFields { ComputedFields(rawValue: 2) }
     /// No field, but the removal of the server's times. It excludes the other members.
@@ -18,21 +18,22 @@ package struct ComputedFields: OptionSet, Sendable {
 extension ComputedFields {
     /// The fields that the requests of a dialect can name.
     package init(availableIn shape: DocumentShape) {
-        self = shape.contains(.dropsTimes) ? [] : shape.contains(.addsID) ? [.id, .revision] : .revision
+        self = shape.contains(.dropsTimes) ? [] : .revision
     }
 
     /// What every document needs on its way into an expression, whichever fields that names.
-    package init(impliedBy shape: DocumentShape) { self = shape.contains(.dropsTimes) ? .withoutTimes : [] }
+    package init(impliedBy shape: DocumentShape) { self = shape.contains(.dropsTimes) ? .withoutTimes : .zones }
+
+    /// Without `zones` if a reader of only these top-level fields cannot see them; nil: all fields.
+    package func needed(for fields: [[UInt8]]?) -> ComputedFields {
+        let readsTime: Bool = fields?.contains { $0.withUnsafeBytes(FilterSubject(times: .stored).holdsTime) } ?? true
+        return readsTime ? self : subtracting(.zones)
+    }
 
     /// The field at this path; empty for any other path.
     @inline(__always)
     package init(path: some Swift.Collection<UInt8>) {
-        self =
-            switch path.count {
-            case 2 where path.elementsEqual("id".utf8): .id
-            case 4 where path.elementsEqual("_rev".utf8): .revision
-            default: []
-            }
+        self = path.count == 4 && path.elementsEqual("_rev".utf8) ? .revision : []
     }
 
     /// The fields that the expressions within `value` name. Sets `readsRoot` if one is `$$ROOT`.
@@ -65,7 +66,6 @@ extension ComputedFields {
     /// Those of the fields that `document` does not store.
     package func missing(from document: DocumentView) -> ComputedFields {
         var missing = self
-        if document.flags.contains(.ownID) { missing.remove(.id) }
         if contains(.revision), var walk = FieldWalk(document.bytes) {
             while walk.next() { if walk.isNamed("_rev") { missing.remove(.revision) } }
         }
@@ -99,11 +99,11 @@ extension ComputedFields {
             document.appendWithoutTimes(to: output, addsRevision: false)
             return output.bytes
         }
-        output.writeMapHeader(walk.fieldCount + missing.rawValue.nonzeroBitCount)
-        output.append(UnsafeRawBufferPointer(rebasing: document.bytes[walk.bodyStart...]))
-        if missing.contains(.id) {
-            output.writeString("id")
-            output.writeID(key: document.key)
+        output.writeMapHeader(walk.fieldCount + (missing.contains(.revision) ? 1 : 0))
+        if contains(.zones) {
+            output.appendZoned(document.bytes, from: walk.bodyStart)
+        } else {
+            output.append(UnsafeRawBufferPointer(rebasing: document.bytes[walk.bodyStart...]))
         }
         if missing.contains(.revision) {
             output.writeString("_rev")

@@ -43,17 +43,18 @@ package struct DocumentSplice {
         }
     }
 
-    /// Removes the first entry that `matches`, and returns whether there was one. The runs must
-    /// consist of whole entries.
+    /// Removes the `_rev` that a response has added to `old`, so that writing back what was read
+    /// changes nothing. The runs must consist of whole entries.
     @inline(never)
-    mutating func removeEntry(where matches: (UnsafeRawBufferPointer) -> Bool) -> Bool {
+    package mutating func removeRevision(of old: DocumentView) {
         for index in runs.indices {
             let run = runs[index]
             var reader = MessagePackReader(run)
             var start = 0
             while reader.position < run.count, (try? reader.skipValue()) != nil, (try? reader.skipValue()) != nil {
                 defer { start = reader.position }
-                guard matches(UnsafeRawBufferPointer(rebasing: run[start..<reader.position])) else { continue }
+                let entry = UnsafeRawBufferPointer(rebasing: run[start..<reader.position])
+                guard ComputedFields.isRevision(entry, of: old) else { continue }
                 runs.remove(at: index)
                 if reader.position < run.count {
                     runs.insert(UnsafeRawBufferPointer(rebasing: run[reader.position...]), at: index)
@@ -61,10 +62,9 @@ package struct DocumentSplice {
                 if start > 0 { runs.insert(UnsafeRawBufferPointer(rebasing: run[..<start]), at: index) }
                 runByteCount -= reader.position - start
                 fieldCount -= 1
-                return true
+                return
             }
         }
-        return false
     }
 
     /// Whether the runs are the user's fields of `document` as they are stored.

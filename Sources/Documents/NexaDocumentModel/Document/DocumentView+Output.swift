@@ -1,58 +1,29 @@
 import NexaWire
 
-/// Writes a stored document into an answer, in the shape of a dialect. The stored bytes are copied; at most the map header
-/// changes, a field is left out, and `id` or `_rev` is added.
+/// Writes a stored document into a response, in the shape of a dialect. The stored bytes are copied,
+/// and the times get their zone. At most the map header changes, a field is left out, and `id` or
+/// `_rev` is added.
 extension DocumentView {
     /// Appends the document as one MessagePack map.
     package func append(to output: OutputBytes, shape: DocumentShape) {
-        if shape.rawValue == DocumentShape.addsID.rawValue, flags.rawValue & DocumentFlags.ownID.rawValue == 0,
-            appendSmall(to: output)
-        {
-            return
-        }
         if shape.contains(.dropsTimes) { return appendWithoutTimes(to: output, addsRevision: shape.contains(.addsRevision)) }
         let addsID = shape.contains(.addsID) && !flags.contains(.ownID)
         let dropsVector = shape.contains(.dropsVector) && flags.contains(.vector)
         let addsRevision = shape.contains(.addsRevision)
-        guard addsID || dropsVector || addsRevision, let walk = FieldWalk(bytes) else {
-            output.append(bytes)
-            return
-        }
-        let dropped = dropsVector ? vectorEntry() : 0..<0
+        guard addsID || dropsVector || addsRevision, let walk = FieldWalk(bytes) else { return output.appendZoned(bytes) }
+        let dropped = dropsVector ? vectorEntry() : bytes.count..<bytes.count
         let change = (addsID ? 1 : 0) + (addsRevision ? 1 : 0) - (dropped.isEmpty ? 0 : 1)
         output.writeMapHeader(walk.fieldCount + change)
         if addsID {
             output.writeString("id")
             output.writeID(key: key)
         }
-        if dropped.isEmpty {
-            output.append(UnsafeRawBufferPointer(rebasing: bytes[walk.bodyStart...]))
-        } else {
-            output.append(UnsafeRawBufferPointer(rebasing: bytes[walk.bodyStart..<dropped.lowerBound]))
-            output.append(UnsafeRawBufferPointer(rebasing: bytes[dropped.upperBound...]))
-        }
+        output.appendZoned(UnsafeRawBufferPointer(rebasing: bytes[..<dropped.lowerBound]), from: walk.bodyStart)
+        output.append(UnsafeRawBufferPointer(rebasing: bytes[dropped.upperBound...]))
         if addsRevision {
             output.writeString("_rev")
             output.writeUInt(lsn)
         }
-    }
-
-    /// The usual case, with one check for room in the output: adds `id`, equal to `_id`, in front of a document with a short
-    /// string as key and at most 14 fields. False for other documents: then nothing was written.
-    @inline(__always)
-    private func appendSmall(to output: OutputBytes) -> Bool {
-        let head = bytes[0]
-        guard head & 0xF0 == 0x80, head != 0x8F, key.count < 32, !DocumentKey.isTyped(key) else { return false }
-        output.append(atMost: bytes.count + 4 + key.count) { target in
-            target.storeBytes(of: head + 1, as: UInt8.self)
-            // The texts `id` and the key.
-            target.storeBytes(of: (0xA269_64A0 | UInt32(key.count)).bigEndian, toByteOffset: 1, as: UInt32.self)
-            (target + 5).copyMemory(from: key.baseAddress!, byteCount: key.count)
-            let rest = target + 5 + key.count
-            rest.copyMemory(from: bytes.baseAddress! + 1, byteCount: bytes.count - 1)
-            return rest + bytes.count - 1
-        }
-        return true
     }
 
     /// Copies the two runs around the server's times. A row that an index has covered may lack them.
@@ -70,10 +41,55 @@ extension DocumentView {
     }
 
     private func vectorEntry() -> Range<Int> {
-        guard var walk = FieldWalk(bytes) else { return 0..<0 }
+        guard var walk = FieldWalk(bytes) else { return bytes.count..<bytes.count }
         while walk.next() {
             if walk.isNamed("vector") { return walk.entryStart..<walk.position }
         }
-        return 0..<0
+        return bytes.count..<bytes.count
+    }
+}
+
+extension OutputBytes {
+    /// Appends `map` from the offset `start` on, which is not behind its first entry, and gives the
+    /// server's times their zone. `map` is a stored document or some of its fields.
+    @inline(__always)
+    package func appendZoned(_ map: UnsafeRawBufferPointer, from start: Int = 0) {
+        guard let times: Range<Int> = StoredLayout(map)?.timeEntries else { return appendZoned(partial: map, from: start) }
+        let source: UnsafeRawPointer = map.baseAddress!
+        let (headCount, restCount) = (times.lowerBound &- start, map.count &- times.upperBound)
+        append(atMost: map.count &+ 2) { target in
+            // A copy of fixed size needs no call. The times are longer, so its excess is readable.
+            if headCount <= 48 {
+                target.copyMemory(from: source + start, byteCount: 48)
+            } else {
+                target.copyMemory(from: source + start, byteCount: headCount)
+            }
+            let second = StoredLayout.writeZoned(source + times.lowerBound, to: target + headCount)
+            let rest = StoredLayout.writeZoned(source + times.lowerBound + StoredLayout.timestampFieldByteCount, to: second)
+            rest.copyMemory(from: source + times.upperBound, byteCount: restCount)
+            return rest + restCount
+        }
+    }
+
+    /// An index or a selection of fields may have left one time, or none.
+    @inline(never)
+    private func appendZoned(partial map: UnsafeRawBufferPointer, from start: Int) {
+        var start: Int = start
+        if var walk = FieldWalk(map) {
+            while walk.next() {
+                guard StoredLayout.isTime(walk.entry) else { continue }
+                append(UnsafeRawBufferPointer(rebasing: map[start..<walk.entryStart]))
+                appendZoned(entry: walk.entry)
+                start = walk.position
+            }
+        }
+        append(UnsafeRawBufferPointer(rebasing: map[start...]))
+    }
+
+    /// Appends a top-level entry of a stored document as it is shown.
+    @inline(__always)
+    package func appendZoned(entry: UnsafeRawBufferPointer) {
+        guard StoredLayout.isTime(entry) else { return append(entry) }
+        append(atMost: entry.count + 1) { StoredLayout.writeZoned(entry.baseAddress!, to: $0) }
     }
 }

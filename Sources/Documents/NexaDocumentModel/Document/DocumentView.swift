@@ -9,7 +9,8 @@ package struct DocumentFlags: OptionSet, Sendable {
     package let rawValue: UInt8
     package init(rawValue: UInt8) { self.rawValue = rawValue }
 
-    /// The document has a top-level field `id` from the user, which the plain dialect must not replace by the key.
+    /// There is a top-level field `id`. Earlier releases, which may run on other members, show the
+    /// key as `id` unless this is set.
     package static let ownID = DocumentFlags(rawValue: 1)
     /// There is a top-level field `vector`.
     package static let vector = DocumentFlags(rawValue: 2)
@@ -50,7 +51,7 @@ public struct DocumentShape: OptionSet, Sendable {
     public let rawValue: UInt8
     @inlinable public init(rawValue: UInt8) { self.rawValue = rawValue }
 
-    /// Put `id`, equal to `_id`, in front if the document has no `id` of its own (plain dialect).
+    /// Put `id`, equal to `_id`, in front if the document has no `id` (CREATE in the plain dialect).
     @inlinable public static var addsID: DocumentShape { DocumentShape(rawValue: 1) }
     /// Leave the top-level field `vector` out (envelope dialect without `include_vector`).
     @inlinable public static var dropsVector: DocumentShape { DocumentShape(rawValue: 2) }
@@ -59,7 +60,7 @@ public struct DocumentShape: OptionSet, Sendable {
     /// Leave `_created_at` and `_updated_at` out (the feature `verbatim`).
     @inlinable public static var dropsTimes: DocumentShape { DocumentShape(rawValue: 8) }
 
-    @inlinable public static var plain: DocumentShape { addsID }
+    @inlinable public static var plain: DocumentShape { [] }
     @inlinable public static var envelope: DocumentShape { dropsVector }
     @inlinable public static var verbatim: DocumentShape { dropsTimes }
 }

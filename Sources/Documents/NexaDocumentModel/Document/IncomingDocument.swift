@@ -5,47 +5,49 @@ import NexaWire
 /// Fields that the server keeps itself (`_id`, `_created_at`, `_updated_at`) are dropped from their place; their names come
 /// first in the stored document. All offsets count from the start of `bytes`.
 package struct IncomingDocument {
+    /// The times whose names are refused, for the feature `verbatim`, where no field may vanish.
+    package enum ReservedTimes {
+        case none, both
+        /// The rows of a pipeline may have `_created_at`: one that rewrites a collection has put it back.
+        case updatedAt
+    }
+
     package private(set) var bytes: UnsafeRawBufferPointer
     let fieldCount: Int
     let bodyStart: Int
     /// Value of `_id`, unless nil.
     package private(set) var idValue = UnsafeRawBufferPointer.none
     private var hasNullID = false
-    /// Value of `id`; where `id` may be the key, unless nil.
-    private(set) var ownIDValue = UnsafeRawBufferPointer.none
+    private var hasIDField = false
     package private(set) var vectorValue = UnsafeRawBufferPointer.none
-    /// Entries that are not copied, in their order: at most `_id`, `id: nil` and the two timestamps, as no key stands twice in a
-    /// map.
-    private var dropped = InlineArray<4, Range<Int>>(repeating: 0..<0)
+    /// Entries that are not copied, in their order: at most `_id` and the two times, as no key
+    /// stands twice in a map.
+    private var dropped = InlineArray<3, Range<Int>>(repeating: 0..<0)
     private var droppedCount = 0
-    package private(set) var echoed: EchoedFields = []
-    /// Value of `_created_at`.
-    package private(set) var creationTimeValue = UnsafeRawBufferPointer.none
+    /// There is a `_rev`, which a response may have added.
+    package private(set) var hasRevision = false
+    private var hasTimes = false
+    package var times = SuppliedTimes()
     /// The document is a marker, which only asks for its collection to be created.
     package private(set) var isMarker = false
     package private(set) var markerDimensions: Int?
 
-    private let usesIDField: Bool
-
-    /// Walks `document`. BAD_REQUEST if it is not a map. With `usesIDField` (plain dialect) `id` may be the key, and nil counts
-    /// as absent; without, it is a field like any other. `isAlone` false: more bytes may follow the document, and `bytes` ends
-    /// with it.
-    package init(_ document: UnsafeRawBufferPointer, usesIDField: Bool, isAlone: Bool = true) throws(DocumentError) {
+    /// Walks `document`. BAD_REQUEST if it is not a map, or has a time that cannot be stored.
+    /// `isAlone` false: more bytes may follow the document, and `bytes` ends with it.
+    package init(
+        _ document: UnsafeRawBufferPointer, takesMarkers: Bool = false, reserved: ReservedTimes = .none, isAlone: Bool = true
+    ) throws(DocumentError) {
         guard var walk = FieldWalk(document) else {
             throw DocumentError(.badRequest, "A document must be an object")
         }
         bytes = document
-        self.usesIDField = usesIDField
         fieldCount = walk.fieldCount
         bodyStart = walk.bodyStart
         while walk.next() {
-            // Five names matter, and all of them start with one of three letters.
+            // All names that matter start with one of three letters.
             switch walk.name.first {
-            case UInt8(ascii: "_"): visitReserved(walk)
-            case UInt8(ascii: "i") where walk.isNamed("id"):
-                // A response shows `id: nil` only if it is stored, and then behind the server's fields.
-                let isAbsent = usesIDField && walk.value[0] == 0xC0 && (idValue.isEmpty || creationTimeValue.textBytes == nil)
-                if isAbsent { drop(walk) } else { ownIDValue = walk.value }
+            case UInt8(ascii: "_"): visitReserved(walk, takesMarkers: takesMarkers)
+            case UInt8(ascii: "i") where walk.isNamed("id"): hasIDField = true
             case UInt8(ascii: "v") where walk.isNamed("vector"): vectorValue = walk.value
             default: break
             }
@@ -54,42 +56,34 @@ package struct IncomingDocument {
             throw DocumentError(.badPayload, "The document is not well-formed MessagePack")
         }
         if !isAlone { bytes = UnsafeRawBufferPointer(rebasing: document[..<walk.position]) }
-        if !ownIDValue.isEmpty, droppedCount > 0 { echoed.insert(beginsAsResponse ? [.id, .leadingID] : .id) }
+        // A marker is not stored, and its `_created_at` is a number.
+        if hasTimes, !isMarker { try readTimes(reserved) }
     }
 
-    /// For the feature `verbatim`, where no field may vanish. A pipeline that rewrites a collection
-    /// `keepsCreationTime`, and has put it back into its rows.
     @inline(never)
-    package mutating func takeVerbatim(keepsCreationTime: Bool) throws(DocumentError) {
-        (isMarker, markerDimensions, echoed) = (false, nil, echoed.intersection(.revision))
+    private mutating func readTimes(_ reserved: ReservedTimes) throws(DocumentError) {
         for index in 0..<droppedCount {
             var reader = MessagePackReader(bytes, position: dropped[index].lowerBound)
             guard let name = try? reader.readStringBytes(), !name.elementsEqual("_id".utf8) else { continue }
-            if keepsCreationTime, name.elementsEqual("_created_at".utf8) { continue }
-            throw StoredLayout.reservedName(name.text, .badRequest)
+            if reserved == .both || (reserved == .updatedAt && name.elementsEqual("_updated_at".utf8)) {
+                throw StoredLayout.reservedName(name.text, .badRequest)
+            }
+            let value = UnsafeRawBufferPointer(rebasing: bytes[reader.position..<dropped[index].upperBound])
+            _ = try times.take(name, value, .badRequest)
         }
     }
 
-    /// Whether the first fields are those of a response with a computed `id`, in their order.
-    private var beginsAsResponse: Bool {
-        guard droppedCount == 3, areEqual(ownIDValue, idValue), var walk = FieldWalk(bytes) else { return false }
-        return walk.next() && walk.isNamed("id") && walk.next() && walk.isNamed("_id") && walk.next()
-            && walk.isNamed("_created_at") && walk.value.textBytes != nil && walk.next() && walk.isNamed("_updated_at")
-    }
-
     @inline(never)
-    private mutating func visitReserved(_ walk: FieldWalk) {
+    private mutating func visitReserved(_ walk: FieldWalk, takesMarkers: Bool) {
         if walk.isNamed("_id") {
             drop(walk)
             if walk.value[0] != 0xC0 { idValue = walk.value } else { hasNullID = true }
-        } else if walk.isNamed("_created_at") {
+        } else if walk.isNamed("_created_at") || walk.isNamed("_updated_at") {
             drop(walk)
-            creationTimeValue = walk.value
-        } else if walk.isNamed("_updated_at") {
-            drop(walk)
+            hasTimes = true
         } else if walk.isNamed("_rev") {
-            echoed.insert(.revision)
-        } else if walk.isNamed("_nexadb_collection_marker") || walk.isNamed("_collection_init") {
+            hasRevision = true
+        } else if takesMarkers, walk.isNamed("_nexadb_collection_marker") || walk.isNamed("_collection_init") {
             if walk.value[0] == 0xC3 { isMarker = true }
         } else if walk.isNamed("_vector_dimensions") {
             var reader = MessagePackReader(walk.value)
@@ -102,19 +96,17 @@ package struct IncomingDocument {
         droppedCount += 1
     }
 
-    /// The key that the document brings along: `_id`, else, where the dialect says so, `id`. No bytes if it brings none.
+    /// The key that the document brings along as `_id`. No bytes if it brings none.
     /// `scratch`: as for `DocumentKey.key`. `_id: null` is refused unless `allowsNull`: the request
     /// names the key elsewhere, or is an insert of the plain dialect, whose object mappers send it.
     package func givenKey(_ scratch: UnsafeMutableRawPointer, allowsNull: Bool = false) throws(DocumentError)
         -> UnsafeRawBufferPointer
     {
-        let fromID = idValue.count == 0
-        let value = fromID ? (usesIDField ? ownIDValue : .none) : idValue
-        guard value.count > 0 else {
+        guard idValue.count > 0 else {
             if hasNullID, !allowsNull { throw Self.nullID }
             return .none
         }
-        guard let key = DocumentKey.key(of: value, scratch: scratch) else { throw Self.notAnID(fromID ? "id" : "_id", value) }
+        guard let key = DocumentKey.key(of: idValue, scratch: scratch) else { throw Self.notAnID("_id", idValue) }
         try Self.checkKey(key)
         return key
     }
@@ -139,7 +131,7 @@ package struct IncomingDocument {
         let isJSON: Bool =
             walk?.next() == true
             && ["$oid", "$uuid", "$numberLong", "$numberInt", "$numberDouble", "$numberDecimal"].contains(walk?.name.text)
-        let hint: String = isJSON ? ": Extended JSON needs keep_types" : ""
+        let hint: String = isJSON ? ": use the type of the client library, not its Extended JSON" : ""
         return DocumentError(
             .badRequest, "'\(name)' is the document key and must be \(DocumentKey.types(unlike: value))\(hint)",
             details: [.init("path", .string(name))])
@@ -154,13 +146,14 @@ package struct IncomingDocument {
     }
 
     /// Lists the runs of bytes that are kept: what lies between the dropped entries, without the
-    /// `echoed` fields that were computed. Returns the flags of the document.
+    /// `_rev` of `old`. Returns the flags of the document.
     @inline(__always)
-    package func collectRuns(replacing old: DocumentView?, showsID: Bool, into splice: inout DocumentSplice) -> DocumentFlags {
+    package func collectRuns(replacing old: DocumentView?, into splice: inout DocumentSplice) -> DocumentFlags {
         splice.begin()
         forEachRun { splice.append($0, fieldCount: 0) }
         splice.append(.none, fieldCount: keptFieldCount)
-        return echoed.removeComputed(from: &splice, flags: flags, replacing: old, showsID: showsID)
+        if hasRevision, let old { splice.removeRevision(of: old) }
+        return flags
     }
 
     @inline(__always)
@@ -178,7 +171,7 @@ package struct IncomingDocument {
 
     package var flags: DocumentFlags {
         var flags: DocumentFlags = []
-        if ownIDValue.count > 0 { flags.insert(.ownID) }
+        if hasIDField { flags.insert(.ownID) }
         if vectorValue.count > 0 { flags.insert(.vector) }
         return flags
     }

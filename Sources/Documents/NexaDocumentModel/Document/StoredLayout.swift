@@ -6,7 +6,8 @@ import NexaWire
 ///     ab "_created_at"   ba, 26 bytes
 ///     ab "_updated_at"   ba, 26 bytes
 ///
-/// They always come first and in this order, so that an update finds them without a search.
+/// They always come first and in this order, so that an update finds them without a search. The
+/// times are in UTC, and get their zone `Z` wherever they are shown.
 package struct StoredLayout {
     package static var timestampFieldByteCount: Int { 12 + 1 + TimestampFormatter.byteCount }
 
@@ -48,6 +49,14 @@ package struct StoredLayout {
         let count = name.utf8CodeUnitCount
         return entry.load(as: UInt8.self) == 0xA0 | UInt8(count) && compareBytes(entry + 1, name.utf8Start, count) == 0
             && entry.load(fromByteOffset: 1 + count, as: UInt8.self) == 0xA0 | UInt8(TimestampFormatter.byteCount)
+    }
+
+    /// Whether a top-level entry of a stored document is one of its times.
+    @inline(__always)
+    package static func isTime(_ entry: UnsafeRawBufferPointer) -> Bool {
+        entry.count == timestampFieldByteCount
+            && (isTimestamp(named: "_created_at", at: entry.baseAddress!)
+                || isTimestamp(named: "_updated_at", at: entry.baseAddress!))
     }
 
     package static func damage(_ document: DocumentView) -> DocumentError {
@@ -92,6 +101,15 @@ package struct StoredLayout {
         target.storeBytes(of: 0xA0 | UInt8(TimestampFormatter.byteCount), as: UInt8.self)
         (target + 1).copyMemory(from: text, byteCount: TimestampFormatter.byteCount)
         return 1 + TimestampFormatter.byteCount
+    }
+
+    /// Copies the entry of a time with its zone, and returns the end of the copy.
+    @inline(__always)
+    package static func writeZoned(_ entry: UnsafeRawPointer, to target: UnsafeMutableRawPointer) -> UnsafeMutableRawPointer {
+        target.copyMemory(from: entry, byteCount: timestampFieldByteCount)
+        target.storeBytes(of: 0xA0 | UInt8(TimestampFormatter.byteCount + 1), toByteOffset: 12, as: UInt8.self)
+        target.storeBytes(of: UInt8(ascii: "Z"), toByteOffset: timestampFieldByteCount, as: UInt8.self)
+        return target + timestampFieldByteCount + 1
     }
 
     static func stringHeaderByteCount(_ count: Int) -> Int {

@@ -17,9 +17,17 @@ extension UnsafeRawBufferPointer {
 
     /// The instant of a string in the format of `_created_at`, which operators take for a date.
     @inline(__always)
-    package var serverTime: Timestamp? {
-        guard count == 1 + TimestampFormatter.byteCount else { return nil }
-        return textBytes.flatMap(TimestampFormatter.microseconds).map(Timestamp.init(microseconds:))
+    package var serverTime: Timestamp? { storedTime.flatMap(TimestampFormatter.microseconds).map(Timestamp.init(microseconds:)) }
+
+    /// The text without its zone, if this is a string as long as a server time: as that is stored,
+    /// or as it is shown.
+    @inline(__always)
+    package var storedTime: UnsafeRawBufferPointer? {
+        let zoneCount: Int = count &- 1 &- TimestampFormatter.byteCount
+        guard zoneCount == 0 || (zoneCount == 1 && self[count - 1] == UInt8(ascii: "Z")), self[0] & 0xE0 == 0xA0 else {
+            return nil
+        }
+        return UnsafeRawBufferPointer(rebasing: self[1...TimestampFormatter.byteCount])
     }
 
     /// The instant of a timestamp, or of a text in ISO 8601: without a zone it is in UTC.

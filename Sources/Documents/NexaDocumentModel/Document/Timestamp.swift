@@ -1,6 +1,6 @@
 import NexaWire
 
-/// Text of a point in time as `_created_at` and `_updated_at` hold it: 26 bytes of ISO 8601, UTC, microseconds, no zone.
+/// Text of a point in time as `_created_at` and `_updated_at` store it: 26 bytes of ISO 8601, UTC, microseconds, no zone.
 ///
 ///     2026-11-22T14:22:46.595872
 ///     |---- per second ---|micro|

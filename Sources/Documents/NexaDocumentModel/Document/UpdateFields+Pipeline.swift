@@ -6,7 +6,6 @@ extension UpdateFields {
     struct LoadedPipeline {
         let stages: any UpdatePipeline
         let key: UnsafeRawBufferPointer
-        let usesIDField: Bool
         /// The input of the stages, where that is not the stored document.
         var row: OutputBytes?
         /// What the stages made of the last document.
@@ -25,9 +24,7 @@ extension UpdateFields {
     }
 
     @inline(never)
-    mutating func loadPipeline(_ stages: UnsafeRawBufferPointer, _ key: UnsafeRawBufferPointer, _ usesIDField: Bool)
-        throws(DocumentError)
-    {
+    mutating func loadPipeline(_ stages: UnsafeRawBufferPointer, _ key: UnsafeRawBufferPointer) throws(DocumentError) {
         guard stages.kind == .array, let pipelineCompiler, let context: WorkContext = program.budget.context else {
             throw DocumentError(.badUpdate, "An update must be an object of fields or operators, or an array of stages")
         }
@@ -36,9 +33,9 @@ extension UpdateFields {
         try program.budget.reserve(.program, Self.pipelineByteCount)
         do throws(DocumentError) {
             let compiled: any UpdatePipeline = try pipelineCompiler.compile(
-                stages, shape: program.isVerbatim ? .verbatim : usesIDField ? .addsID : [], now: pipelineTime,
+                stages, shape: program.isVerbatim ? .verbatim : .plain, now: pipelineTime,
                 collation: program.collation, context)
-            pipeline = LoadedPipeline(stages: compiled, key: key, usesIDField: usesIDField)
+            pipeline = LoadedPipeline(stages: compiled, key: key)
         } catch {
             throw failure(error)
         }
@@ -51,19 +48,14 @@ extension UpdateFields {
         -> UnsafeRawBufferPointer
     {
         let layout: StoredLayout? = seed.flatMap { StoredLayout($0.bytes) }
-        let addsID: Bool = !key.isEmpty && pipeline!.stages.computedFields.contains(.id) && seed?.flags.contains(.ownID) != true
         let row = OutputBytes(capacity: 256)
         pipeline!.row = row
-        row.writeMapHeader((key.isEmpty ? 0 : 1) + (layout.map { $0.fieldCount - 3 } ?? 0) + (addsID ? 1 : 0))
+        row.writeMapHeader((key.isEmpty ? 0 : 1) + (layout.map { $0.fieldCount - 3 } ?? 0))
         if !key.isEmpty {
             row.writeString("_id")
             row.writeID(key: key)
         }
         if let seed, let layout { row.append(UnsafeRawBufferPointer(rebasing: seed.bytes[layout.userFieldsStart...])) }
-        if addsID {
-            row.writeString("id")
-            row.writeID(key: key)
-        }
         try run(on: row.bytes)
         return pipeline!.result
     }
@@ -121,21 +113,20 @@ extension UpdateFields {
         fields.removeAll(keepingCapacity: true)
         slots.removeAll(keepingCapacity: true)
         program.flags = []
-        let computesID: Bool = pipeline!.usesIDField && old?.flags.contains(.ownID) != true
+        program.times = SuppliedTimes()
         while walk.next() {
             if walk.isNamed("_id") {
                 try Self.checkID(walk.value, key)
                 continue
             }
-            if try program.ignores(walk.name) { continue }
+            if try program.takesTime(walk.name, walk.value) { continue }
             if let old, walk.isNamed("_rev"), ComputedFields.isRevision(walk.entry, of: old) { continue }
-            if walk.isNamed("id") {
-                if computesID, DocumentKey.isKey(key, of: walk.value) { continue }
-                program.flags.insert(.ownID)
-            }
+            if walk.isNamed("id") { program.flags.insert(.ownID) }
             if walk.isNamed("vector") { program.flags.insert(.vector) }
             fields.append(Field(name: walk.name, entry: walk.entry))
         }
+        // A time that the stages have only passed on is not supplied.
+        if let old { program.times = program.times.subtracting(timesOf: old) }
     }
 
     /// Whether two entries differ at most in the width of headers: a stage writes wide ones for the

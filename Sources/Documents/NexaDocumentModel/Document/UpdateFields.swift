@@ -6,7 +6,8 @@ import NexaWire
 /// (`+Operators`). An array is a pipeline (`+Pipeline`).
 ///
 /// A stored field whose name is listed takes the new value in its old place; listed fields that the document lacks are appended
-/// in the order of the request. `_id` may be repeated but not changed; the timestamps are the server's and ignored.
+/// in the order of the request. `_id` may be repeated but not changed, and the server's times are `SuppliedTimes`.
+/// With a dotted name, the fields are compiled as `$set` (`+Paths`).
 /// Look-up is linear up to eight fields and hashed beyond, so that a merge costs O(stored + updates).
 package struct UpdateFields {
     struct Field {
@@ -15,8 +16,10 @@ package struct UpdateFields {
         /// What is added to the stored number; no bytes: the entry replaces the stored one.
         var increment = UnsafeRawBufferPointer.none
         var isUsed = false
-        /// A computed field that is written back: it replaces a stored one, but is not added.
-        var isEcho = false
+
+        var value: UnsafeRawBufferPointer {
+            UnsafeRawBufferPointer(rebasing: entry[(name.baseAddress! + name.count - entry.baseAddress!)...])
+        }
     }
 
     static let linearCountMax = 8
@@ -30,6 +33,8 @@ package struct UpdateFields {
     /// Which of the merged document's fields came from the update, for the log: see `ChangeNote`.
     package internal(set) var note = ContiguousArray<UInt8>()
     private var setsOwnID = false
+    /// The listed fields have `_id` and dotted names, which only the stored document can explain.
+    var hasPendingPaths = false
     /// The updates are in `program` or `pipeline`, which can be applied to any number of documents.
     /// Listed fields can be merged into only one.
     package internal(set) var usesOperators = false
@@ -58,26 +63,28 @@ package struct UpdateFields {
 
     /// Lists the fields of the map `updates` for the document of `key`, or compiles its operators. BAD_UPDATE for fields beside
     /// operators, for invalid operators, and for another `_id`. `filter` is the one that found the document, which `$` in a path
-    /// needs; its bytes are not kept.
+    /// needs; its bytes are not kept. Without `takesPaths`, a dotted name outside an operator is one field.
     package mutating func load(
-        _ updates: UnsafeRawBufferPointer, key: UnsafeRawBufferPointer, usesIDField: Bool, isVerbatim: Bool = false,
+        _ updates: UnsafeRawBufferPointer, key: UnsafeRawBufferPointer, isVerbatim: Bool = false, takesPaths: Bool = true,
         filter: UnsafeRawBufferPointer = .none, collation: Collation = .binary
     ) throws(DocumentError) {
         (program.collation, program.isVerbatim) = (collation, isVerbatim)
         fields.removeAll(keepingCapacity: true)
         if !slots.isEmpty { slots.removeAll(keepingCapacity: true) }
         vectorValue = .none
-        setsOwnID = false
+        (setsOwnID, hasPendingPaths) = (false, false)
+        (program.times, program.insertedTimes) = (SuppliedTimes(), SuppliedTimes())
         if usesOperators { pipeline = nil }
         usesOperators = false
         listedOperators = .none
-        guard var walk = FieldWalk(updates) else { return try loadPipeline(updates, key, usesIDField) }
+        guard var walk = FieldWalk(updates) else { return try loadPipeline(updates, key) }
         if walk.fieldCount > 256 {
             // Each field has up to four slots, and two runs in the splice.
             try program.budget.reserve(.program, walk.fieldCount * (MemoryLayout<Field>.stride + 48))
             try program.budget.spend(walk.fieldCount)
             fields.reserveCapacity(walk.fieldCount)
         }
+        var (hasID, hasDots) = (false, false)
         while walk.next() {
             switch walk.name.first {
             case UInt8(ascii: "$"):
@@ -86,41 +93,39 @@ package struct UpdateFields {
                     listedOperators = updates
                     return
                 }
-                return try loadOperators(updates, key, usesIDField, filter)
+                return try loadOperators(updates, key, filter)
             case UInt8(ascii: "_"):
                 if walk.isNamed("_id") {
                     try Self.checkID(walk.value, key)
+                    hasID = true
                     continue
                 }
-                if try program.ignores(walk.name) { continue }
+                if try program.takesTime(walk.name, walk.value) { continue }
             case UInt8(ascii: "v") where walk.isNamed("vector"): vectorValue = walk.value
-            case UInt8(ascii: "i") where walk.isNamed("id"):
-                // A document read in the plain dialect carries `id`; writing it back must not make it a field of its own.
-                if usesIDField && DocumentKey.isKey(key, of: walk.value) {
-                    fields.append(Field(name: walk.name, entry: walk.entry, isEcho: true))
-                    continue
-                }
-                setsOwnID = true
+            case UInt8(ascii: "i") where walk.isNamed("id"): setsOwnID = true
             default: break
             }
+            if Self.isDotted(walk.name) { hasDots = true }
             fields.append(Field(name: walk.name, entry: walk.entry))
         }
         guard walk.isWhole else { throw Self.malformed }
         if fields.count > Self.linearCountMax { buildSlots() }
+        guard hasDots, takesPaths else { return }
+        if hasID { hasPendingPaths = true } else { try compilePaths(storedIn: nil, filter: filter) }
     }
 
     @inline(never)
     private mutating func loadOperators(
-        _ updates: UnsafeRawBufferPointer, _ key: UnsafeRawBufferPointer, _ usesIDField: Bool, _ filter: UnsafeRawBufferPointer
+        _ updates: UnsafeRawBufferPointer, _ key: UnsafeRawBufferPointer, _ filter: UnsafeRawBufferPointer
     ) throws(DocumentError) {
-        if let stages = Self.stages(of: updates) { return try loadPipeline(stages, key, usesIDField) }
-        try program.compile(updates, key: key, usesIDField: usesIDField, filter: filter)
+        if let stages = Self.stages(of: updates) { return try loadPipeline(stages, key) }
+        try program.compile(updates, key: key, filter: filter)
         vectorValue = program.newVector
         usesOperators = true
     }
 
-    /// Compiles the operators whose fields were listed. `_id` and `id` are never listed, so the key does not matter.
-    private mutating func loadListed() throws(DocumentError) { try loadOperators(listedOperators, .none, false, .none) }
+    /// Compiles the operators whose fields were listed. `_id` is never listed, so the key does not matter.
+    private mutating func loadListed() throws(DocumentError) { try loadOperators(listedOperators, .none, .none) }
 
     /// Lists the runs of the merged document, changed at `microseconds`. `isNew`: an upsert creates the document, and `document`
     /// has the fields from its filter.
@@ -128,6 +133,7 @@ package struct UpdateFields {
         into document: DocumentView, isNew: Bool = false, at microseconds: Int64, splice: inout DocumentSplice
     ) throws(DocumentError) {
         if isNew, !listedOperators.isEmpty { try loadListed() }
+        if hasPendingPaths { try compilePaths(storedIn: document) }
         if usesOperators {
             if pipeline != nil { return try mergePipeline(into: document, splice: &splice) }
             return try program.apply(to: document, isNew: isNew, at: microseconds, splice: &splice, note: &note)
@@ -160,7 +166,7 @@ package struct UpdateFields {
         }
         guard walk.isWhole else { throw StoredLayout.damage(document) }
         appendKept(upTo: walk.position)
-        for index in fields.indices where !fields[index].isUsed && !fields[index].isEcho {
+        for index in fields.indices where !fields[index].isUsed {
             if fields[index].increment.isEmpty {
                 if ComputedFields.isRevision(fields[index].entry, of: document) { continue }
                 splice.append(fields[index].entry, fieldCount: 1)
@@ -175,13 +181,20 @@ package struct UpdateFields {
     /// Lists the runs of a new document (upsert).
     package mutating func collectRuns(at microseconds: Int64, into splice: inout DocumentSplice) throws(DocumentError) {
         if !listedOperators.isEmpty { try loadListed() }
+        if hasPendingPaths { try compilePaths(storedIn: nil) }
         if let key: UnsafeRawBufferPointer = pipeline?.key {
             _ = try runPipeline(onNew: nil, key: key)
             return try collectResult(key: key, into: &splice)
         }
         if usesOperators { return try program.apply(to: nil, isNew: true, at: microseconds, splice: &splice, note: &note) }
         splice.begin()
-        for field in fields where !field.isEcho { splice.append(field.entry, fieldCount: 1) }
+        for field in fields { splice.append(field.entry, fieldCount: 1) }
+    }
+
+    /// The times to store with the runs that were listed last.
+    @inline(__always)
+    package func times(replacing old: DocumentView?, _ rules: SuppliedTimes.Rules) -> SuppliedTimes {
+        old == nil ? program.times.completed(by: program.insertedTimes) : program.times.resolved(replacing: old, rules)
     }
 
     package func flags(merging flags: DocumentFlags) -> DocumentFlags {

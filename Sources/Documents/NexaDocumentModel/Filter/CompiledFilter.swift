@@ -23,8 +23,6 @@ package final class CompiledFilter: @unchecked Sendable {
     /// The computed fields that the conditions name, and those that the request can name.
     package let computedFields: ComputedFields
     package let availableFields: ComputedFields
-    /// Bounds on the keys of the matches whose `id` is computed.
-    package let computedIDRange: KeyRange
 
     /// The number of instructions of all regular expressions: how much work they may do for each byte of a document.
     package let patternSize: Int
@@ -48,7 +46,7 @@ package final class CompiledFilter: @unchecked Sendable {
         self.keyRange = keyRange
         self.availableFields = availableFields
         computedFields = parts.computedFields
-        (computedIDRange, keyAlternatives) = (parts.computedIDRange, parts.keyAlternatives)
+        keyAlternatives = parts.keyAlternatives
         matchesEverything = parts.nodes.count == 1 && parts.nodes[0].op == NEXA_FILTER_AND.rawValue
         regexes = parts.regexes
         text = parts.text
@@ -87,7 +85,7 @@ package final class CompiledFilter: @unchecked Sendable {
         (self.program, collation) = (program, filter.collation)
         // The root and the TEXT node.
         matchesEverything = program.node_count == 2 && program.nodes[1].op == NEXA_FILTER_TEXT.rawValue
-        (keyRange, computedIDRange, keyAlternatives) = (filter.keyRange, filter.computedIDRange, filter.keyAlternatives)
+        (keyRange, keyAlternatives) = (filter.keyRange, filter.keyAlternatives)
         (computedFields, availableFields) = (filter.computedFields, filter.availableFields)
         (patternSize, regexes, text, owner) = (filter.patternSize, filter.regexes, nil, filter)
         (expressions, hasExpressions) = (filter.expressions, filter.hasExpressions)
@@ -96,7 +94,7 @@ package final class CompiledFilter: @unchecked Sendable {
 
     /// `filter`, with narrower bounds on the keys of its matches.
     init(_ filter: CompiledFilter, keyRange: KeyRange, alternatives: [KeyRange]) {
-        (self.keyRange, keyAlternatives, computedIDRange) = (keyRange, alternatives, filter.computedIDRange)
+        (self.keyRange, keyAlternatives) = (keyRange, alternatives)
         (program, collation, matchesEverything) = (filter.program, filter.collation, filter.matchesEverything)
         (computedFields, availableFields) = (filter.computedFields, filter.availableFields)
         (patternSize, regexes, text, owner) = (filter.patternSize, filter.regexes, filter.text, filter)
@@ -134,6 +132,12 @@ package final class CompiledFilter: @unchecked Sendable {
         var compiler = FilterCompiler(limits: limits)
         compiler.subject = subject
         if let join = subject.join { try compiler.compile(filter, after: join) } else { try compiler.compile(filter) }
+        if compiler.program.expressions != nil { compiler.noteZonesOfExpressions() }
+        if compiler.program.assumesStoredTimes, compiler.program.computedFields.contains(.zones) {
+            var subject: FilterSubject = subject
+            subject.mayHaveZones = true
+            return try compile(filter, on: subject, limits: limits)
+        }
         return CompiledFilter(
             compiler.program, keyRange: compiler.keyRange, availableFields: subject.computedFields, collation: subject.collation)
     }
@@ -241,6 +245,7 @@ struct FilterProgram {
     var expressions: ExpressionCondition?
     var near: NearCondition?
     var computedFields: ComputedFields = []
-    var computedIDRange = KeyRange()
+    /// Some condition compares a server time in its stored spelling only.
+    var assumesStoredTimes: Bool = false
     var keyAlternatives: [KeyRange] = []
 }

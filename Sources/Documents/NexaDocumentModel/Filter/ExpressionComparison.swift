@@ -27,6 +27,7 @@ package struct ExpressionComparison {
         comparisons.removeAll { $0.operands.count != 1 }
         comparisons.removeLast(max(0, comparisons.count - 8))
         if let list { comparisons.append(list) }
+        if holdsServerTimes { comparisons = comparisons.map(\.withoutZones) }
         func all(_ intervals: (Self) -> [ValueInterval]) -> [ValueInterval] {
             comparisons.dropFirst().reduce(intervals(comparisons[0])) { $0.intersection(intervals($1), collation) }
         }
@@ -51,9 +52,23 @@ package struct ExpressionComparison {
     }
 
     private var amongServerTimes: [ValueInterval] {
-        guard let instant, !isServerTime else { return inValueOrder }
-        // The text is rounded down to microseconds.
-        return [ValueInterval(op, MessagePackValue.string(TimestampFormatter.text(of: instant)).encoded(), isInclusive: true)]
+        guard let instant else { return inValueOrder }
+        // The text is rounded down to microseconds. A copy of a time may have its zone or lack it.
+        let text: String = TimestampFormatter.text(of: instant)
+        let (stored, zoned) = (MessagePackValue.string(text).encoded(), MessagePackValue.string(text + "Z").encoded())
+        if op == NEXA_FILTER_EQ { return [ValueInterval(point: stored), ValueInterval(point: zoned)] }
+        let isExact: Bool = instant.nanoseconds % 1000 == 0
+        if op == NEXA_FILTER_GTE || (op == NEXA_FILTER_LT && isExact) { return [ValueInterval(op, stored)] }
+        return [ValueInterval(op, zoned, isInclusive: op != NEXA_FILTER_GT)]
+    }
+
+    /// `$in` compares the times as they are shown, and an index has them as they are stored.
+    private var withoutZones: Self {
+        guard instant == nil, op == NEXA_FILTER_EQ else { return self }
+        return Self(
+            oneOf: operands.map { operand in
+                operand.withUnsafeBytes { $0.storedTime.map { MessagePackValue.string($0.text).encoded() } } ?? operand
+            })
     }
 
     private var amongTimestamps: [ValueInterval] {

@@ -51,7 +51,9 @@ extension FilterCompiler {
         let node = begin(NEXA_FILTER_REGEX, path)
         program.nodes[node].operand = UInt32(program.regexes.count)
         end(node)
-        switch FilterRegex.compile(bare, options, limits) {
+        // An index has the times without their zone.
+        let prefixCountMax: Int = noteZones(at: path) ? TimestampFormatter.byteCount : .max
+        switch FilterRegex.compile(bare, options, limits, prefixCountMax: prefixCountMax) {
         case .success(let regex): program.regexes.append(regex)
         case .failure(let refusal):
             throw refuse("$regex", at: path, "has a bad pattern: \(printable(refusal.cause, characterCountMax: 200))")
@@ -77,15 +79,17 @@ package final class FilterRegex {
 
     struct Refusal: Error { let cause: String }
 
-    private init(_ expression: UnsafeMutableRawPointer, _ pattern: [UInt8], _ options: PatternOptions) {
+    private init(_ expression: UnsafeMutableRawPointer, _ pattern: [UInt8], _ options: PatternOptions, _ prefixCountMax: Int) {
         self.expression = expression
-        prefix = RegexPattern.anchoredPrefix(pattern, options)
+        prefix = RegexPattern.anchoredPrefix(pattern, options).map { Array($0.prefix(prefixCountMax)) }
         isPrefixOnly = prefix?.count == pattern.count - 1
     }
 
     deinit { nexa_regex_free(expression) }
 
-    static func compile(_ pattern: [UInt8], _ options: PatternOptions, _ limits: FilterLimits) -> Result<FilterRegex, Refusal> {
+    static func compile(_ pattern: [UInt8], _ options: PatternOptions, _ limits: FilterLimits, prefixCountMax: Int = .max)
+        -> Result<FilterRegex, Refusal>
+    {
         var error = [UInt8](repeating: 0, count: 300)
         let expression = pattern.withUnsafeBytes { pattern in
             error.withUnsafeMutableBytes { error in
@@ -96,7 +100,7 @@ package final class FilterRegex {
                     error.baseAddress!.assumingMemoryBound(to: CChar.self), error.count)
             }
         }
-        if let expression { return .success(FilterRegex(expression, pattern, options)) }
+        if let expression { return .success(FilterRegex(expression, pattern, options, prefixCountMax)) }
         return .failure(Refusal(cause: String(decoding: error.prefix { $0 != 0 }, as: UTF8.self)))
     }
 }

@@ -1,5 +1,6 @@
-// Conditions on the fields that the server keeps beside `_id`: the computed `id` and `_rev`,
-// and the times `_created_at` and `_updated_at`.
+// Conditions on the fields that the server keeps beside `_id`: the computed `_rev`, and the times
+// `_created_at` and `_updated_at`. A stored time lacks the zone with which it is shown. Comparisons
+// convert their operand; only patterns and expressions need a copy of the document with the zones.
 
 import CSupport
 import NexaWire
@@ -7,12 +8,30 @@ import NexaWire
 extension FilterCompiler {
     /// Notes that a condition on `path` needs a computed field. `_rev` needs a number as `operand`:
     /// other conditions are about a stored `_rev`, such as the strings of CouchDB.
-    mutating func noteComputedField(_ path: UnsafeRawBufferPointer, operand: UnsafeRawBufferPointer? = nil) {
+    mutating func noteComputedField(_ path: UnsafeRawBufferPointer, operand: UnsafeRawBufferPointer) {
         let field = ComputedFields(path: path).intersection(subject.computedFields)
-        guard searches.count == 0, field == .id || (field == .revision && operand.flatMap(UpdateNumber.init) != nil) else {
-            return
-        }
+        guard searches.count == 0, !field.isEmpty, UpdateNumber(operand) != nil else { return }
         program.computedFields.insert(field)
+    }
+
+    /// Notes that a pattern is matched with `path`, and returns whether that is a stored time.
+    mutating func noteZones(at path: FilterPath) -> Bool {
+        guard case .stored = subject.times, searches.count == 0, subject.holdsTime(at: path.name) else { return false }
+        program.computedFields.insert(.zones)
+        return true
+    }
+
+    mutating func noteZonesOfExpressions() {
+        guard case .stored = subject.times, !subject.hidesTimes, let evaluator = program.expressions?.evaluator else { return }
+        program.computedFields.formUnion(ComputedFields.zones.needed(for: evaluator.fields))
+    }
+
+    /// Whether a comparison with a time has to hold for both spellings. One alone gives the bounds
+    /// that a partial index may require.
+    private mutating func comparesZones() -> Bool {
+        guard case .stored = subject.times, !subject.mayHaveZones else { return true }
+        program.assumesStoredTimes = true
+        return false
     }
 
     /// The operand as a server time, if that is what `path` holds.
@@ -38,20 +57,27 @@ extension FilterCompiler {
         if case .named = subject.times { keepsOriginal = op == NEXA_FILTER_EQ || original.textBytes == nil }
         // An instant between two microseconds equals no server time: an empty OR matches nothing.
         let isPossible = time.isExact || op != NEXA_FILTER_EQ
-        let alternatives = keepsOriginal || !isPossible ? begin(NEXA_FILTER_OR) : nil
+        let hasZones: Bool = comparesZones()
+        let alternatives = keepsOriginal || !isPossible || (hasZones && op == NEXA_FILTER_EQ) ? begin(NEXA_FILTER_OR) : nil
         if keepsOriginal { appendComparison(op, path, original) }
         if isPossible {
-            let rounded = op == NEXA_FILTER_GTE ? NEXA_FILTER_GT : op == NEXA_FILTER_LT ? NEXA_FILTER_LTE : op
-            time.floor.withUnsafeBytes { appendComparison(time.isExact ? op : rounded, path, $0) }
+            let op = time.isExact ? op : op == NEXA_FILTER_GTE ? NEXA_FILTER_GT : op == NEXA_FILTER_LT ? NEXA_FILTER_LTE : op
+            let isAbove: Bool = hasZones && (op == NEXA_FILTER_GT || op == NEXA_FILTER_LTE)
+            (isAbove ? time.zoned : time.floor).withUnsafeBytes { appendComparison(op, path, $0) }
+            if hasZones, op == NEXA_FILTER_EQ { time.zoned.withUnsafeBytes { appendComparison(op, path, $0) } }
         }
         if let alternatives { end(alternatives) }
     }
 
     /// Adds to the members of `$in` the server times that equal them, and returns the owner of their bytes.
-    func addTimes(to members: inout [UnsafeRawBufferPointer], at path: FilterPath) -> OutputBytes? {
+    mutating func addTimes(to members: inout [UnsafeRawBufferPointer], at path: FilterPath) -> OutputBytes? {
         guard searches.count == 0, subject.holdsTime(at: path.name) else { return nil }
         let times = OutputBytes()
-        for time in members.compactMap(TimeOperand.init) where time.isExact { times.append(time.floor) }
+        let hasZones: Bool = comparesZones()
+        for time in members.compactMap(TimeOperand.init) where time.isExact {
+            times.append(time.floor)
+            if hasZones { times.append(time.zoned) }
+        }
         var reader = MessagePackReader(times.bytes)
         while let time = try? reader.readRawValue() { members.append(time) }
         return times

@@ -8,6 +8,8 @@ package struct FilterSubject {
     package var times = Times.none
     /// The documents have server times, but the request cannot see them.
     package private(set) var hidesTimes = false
+    /// The times of stored documents may have got their zone, as in the rows of a hash join.
+    package var mayHaveZones = false
     package var collation: Collation = .binary
     /// What `$text` searches; nil: it is refused.
     package var text: (any TextSchemaSource)?
@@ -66,6 +68,8 @@ extension FilterSubject {
 struct TimeOperand {
     /// The MessagePack string, rounded down to microseconds.
     let floor: [UInt8]
+    /// The same with its zone. No other server time lies between the two.
+    var zoned: [UInt8] { [floor[0] + 1] + floor[1...] + [UInt8(ascii: "Z")] }
     /// Nothing was lost in rounding.
     let isExact: Bool
 
@@ -79,7 +83,7 @@ struct TimeOperand {
     /// Whether a string has the format of a server time as far as it goes. Its last character is free,
     /// because programs append one such as "~" to get an upper bound.
     static func isPrefix(_ text: UnsafeRawBufferPointer) -> Bool {
-        let format = "0000-00-00T00:00:00.000000".utf8
+        let format = "0000-00-00T00:00:00.000000Z".utf8
         let body = text.text.unicodeScalars.dropLast()
         return body.count <= format.count
             && zip(body, format).allSatisfy { $1 == UInt8(ascii: "0") ? ("0"..."9").contains($0) : $0.value == $1 }

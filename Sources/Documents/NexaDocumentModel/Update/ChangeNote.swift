@@ -7,7 +7,8 @@
 ///                                           If fields were removed or arrays shortened, the bitmap has a bit for each field.
 ///                                           Behind it come a MessagePack list of the removed names and, for arrays that only
 ///                                           lost elements at their end, a MessagePack map of their paths to their new sizes
-///     put of a restored document            "restored", then the time of the write as below
+///     put whose `_updated_at` is not the    "restored", then the time of the write as below. If it replaced a document, these
+///     time of the write                     follow the note above, with a bit for each field, and the byte 0xC1
 ///     delete of a document                  u64 BE, microseconds since 1970
 ///     drop of a collection or database      MessagePack map {database, name?, dropped_at}
 ///     other change of the catalog           u64 BE, microseconds since 1970; absent in older logs
@@ -110,13 +111,34 @@ package enum ChangeNote {
         return Int64(bitPattern: ByteOrder.loadBE(base))
     }
 
-    /// The note of a document that keeps its timestamps, which therefore do not date the write.
+    /// The note of a new document whose `_updated_at` does not date the write.
     package static func restored(at microseconds: Int64) -> ContiguousArray<UInt8> {
-        withUnsafeBytes(of: time(microseconds)) { ContiguousArray("restored".utf8) + $0 }
+        withUnsafeBytes(of: restoredWords(at: microseconds)) { ContiguousArray($0) }
+    }
+
+    /// The bytes of `restored(at:)`, without an allocation.
+    package static func restoredWords(at microseconds: Int64) -> (UInt64, UInt64) {
+        (UInt64(0x7265_7374_6F72_6564).bigEndian, time(microseconds))
+    }
+
+    /// The same for a document that replaces one, with the note of that change. No MessagePack value
+    /// begins with 0xC1, so `removed(in:fieldCount:)` stops there, in every release.
+    package static func restored(at microseconds: Int64, behind note: ContiguousArray<UInt8>, fieldCount: Int)
+        -> ContiguousArray<UInt8>
+    {
+        var dated: ContiguousArray<UInt8> = note
+        while dated.count < (fieldCount + 7) / 8 { dated.append(0) }
+        dated.append(0xC1)
+        dated.append(contentsOf: restored(at: microseconds))
+        return dated
     }
 
     package static func restoreTime(in note: UnsafeRawBufferPointer) -> Int64? {
-        note.starts(with: "restored".utf8) ? time(in: UnsafeRawBufferPointer(rebasing: note[8...])) : nil
+        let start: Int = note.count - 16
+        guard start == 0 || (start > 0 && note[start - 1] == 0xC1), note[start...].starts(with: "restored".utf8) else {
+            return nil
+        }
+        return time(in: UnsafeRawBufferPointer(rebasing: note[(start + 8)...]))
     }
 
     /// The note of a drop: names and time.

@@ -275,7 +275,6 @@ extension UpdateProgram {
     func creatingLeaf(of node: Int) -> Int? {
         switch nodes[node].operation {
         case .setOnInsert?: return isInsert ? node : nil
-        case .set?: return nodes[node].isEcho ? nil : node
         case .moved?: return nodes[node].operand.isEmpty ? nil : node
         case let operation?: return operation.onlyRemoves ? nil : node
         case nil:

@@ -8,7 +8,7 @@ extension UpdateProgram {
 
     /// Compiles the map `updates`, whose keys are operators, for the document of `key`. See `UpdateFields.load` for the rest.
     mutating func compile(
-        _ updates: UnsafeRawBufferPointer, key: UnsafeRawBufferPointer, usesIDField: Bool, filter: UnsafeRawBufferPointer
+        _ updates: UnsafeRawBufferPointer, key: UnsafeRawBufferPointer, filter: UnsafeRawBufferPointer
     ) throws(DocumentError) {
         removeAll()
         sourceByteCount = updates.count
@@ -28,15 +28,34 @@ extension UpdateProgram {
                     details: [.init("operator", .string("\(operation.name)"))])
             }
             while fields.next() {
-                let isEcho = usesIDField && Self.isNamed(fields.name, "id") && DocumentKey.isKey(key, of: fields.value)
-                if isEcho, operation == .setOnInsert { continue }
                 if try isOwnField(operation, fields.name, fields.value, key) { continue }
-                try add(operation, at: fields.name, fields.value, isEcho: isEcho)
+                try add(operation, at: fields.name, fields.value)
             }
         }
         guard operators.isWhole else { throw UpdateFields.malformed }
         if let unused = elementFilters.first(where: { !$0.isUsed }) {
             throw Self.badArrayFilters("no path of the update has $[\(unused.name.text)]")
+        }
+    }
+
+    /// Compiles the fields of an update without operators as `$set`. A name is a path if `isPath`.
+    mutating func compile(
+        _ fields: ContiguousArray<UpdateFields.Field>, filter: UnsafeRawBufferPointer,
+        isPath: (UnsafeRawBufferPointer) -> Bool
+    ) throws(DocumentError) {
+        removeAll()
+        sourceByteCount = fields.reduce(0) { $0 + $1.entry.count }
+        requestFilter = filter
+        defer { requestFilter = .none }
+        for field in fields {
+            if isPath(field.name) {
+                try add(.set, at: field.name, field.value)
+                continue
+            }
+            try reserveProgram()
+            let node: Int = addChild(to: 0, field.name, .name)
+            if nodes[node].childCount > 0 { throw conflict(.set, field.name, with: node) }
+            (nodes[node].operation, nodes[node].path, nodes[node].operand) = (.set, field.name, field.value)
         }
     }
 
@@ -51,8 +70,7 @@ extension UpdateProgram {
             details: [.init("path", .string(text))])
     }
 
-    /// Whether `path` is one of the server's own fields, which a client sends back with a document that it has read: setting it
-    /// changes nothing.
+    /// Whether `path` is one of the server's own fields, which are not among the paths of the program.
     private mutating func isOwnField(
         _ operation: UpdateOperator, _ path: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer,
         _ key: UnsafeRawBufferPointer
@@ -63,14 +81,17 @@ extension UpdateProgram {
             if !DocumentKey.isKey(key, of: value) { insertsOtherID = true }
             return true
         }
-        return try ignores(path)
+        return try takesTime(path, value, ifNew: operation == .setOnInsert)
     }
 
-    /// Whether `name` is one of the server's times, which a write cannot set.
-    func ignores(_ name: UnsafeRawBufferPointer) throws(DocumentError) -> Bool {
+    /// Takes a top-level field if it is one of the server's times, and returns whether it is.
+    mutating func takesTime(_ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer, ifNew: Bool = false)
+        throws(DocumentError) -> Bool
+    {
         guard Self.isNamed(name, "_created_at") || Self.isNamed(name, "_updated_at") else { return false }
         if isVerbatim { throw StoredLayout.reservedName(name.text, .badUpdate) }
-        return true
+        if ifNew { return try insertedTimes.take(name, value, .badUpdate) }
+        return try times.take(name, value, .badUpdate)
     }
 
     private static func isNamed(_ text: UnsafeRawBufferPointer, _ name: StaticString) -> Bool {
@@ -80,10 +101,10 @@ extension UpdateProgram {
     // MARK: Operators
 
     private mutating func add(
-        _ operation: UpdateOperator, at path: UnsafeRawBufferPointer, _ operand: UnsafeRawBufferPointer, isEcho: Bool
+        _ operation: UpdateOperator, at path: UnsafeRawBufferPointer, _ operand: UnsafeRawBufferPointer
     ) throws(DocumentError) {
         let (node, depth) = try addPath(path, operation)
-        (nodes[node].operand, nodes[node].isEcho) = (operand, isEcho)
+        nodes[node].operand = operand
         switch operation {
         case .set, .setOnInsert, .min, .max:
             try checkDepth(operand, depth, operation, path)
@@ -196,7 +217,7 @@ extension UpdateProgram {
         guard name.first == UInt8(ascii: "_") else { return }
         if isNamed(name, "_id") { throw operation.refusal(path, "'_id' is immutable") }
         if isNamed(name, "_created_at") || isNamed(name, "_updated_at") {
-            throw operation.refusal(path, "this field is managed by the server")
+            throw operation.refusal(path, "only $set and $setOnInsert can write this field, as a whole")
         }
     }
 

@@ -29,8 +29,6 @@ struct UpdateProgram {
         var detail = 0
         /// The last map in which the field was found: see `visits`.
         var visit: UInt64 = 0
-        /// `$set` of the computed `id`: it replaces a stored one, but does not create the field.
-        var isEcho = false
     }
 
     /// What a segment means in an array.
@@ -79,6 +77,9 @@ struct UpdateProgram {
     /// Of the operators that compare values.
     var collation: Collation = .binary
     var isVerbatim = false
+    /// The times that the update sets, and those that it sets only in a new document.
+    var times = SuppliedTimes()
+    var insertedTimes = SuppliedTimes()
 
     // MARK: While it is applied
 

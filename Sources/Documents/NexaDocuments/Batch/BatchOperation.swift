@@ -24,7 +24,7 @@ struct BatchOperation {
     private(set) var ifMatch: LSN?
     /// The guard (see `BatchGuard`); no bytes: there is none.
     private(set) var filter = UnsafeRawBufferPointer.none
-    /// The `_created_at` of a restored document, as text; no bytes: the current time.
+    /// The value of `created_at`, which stands for the document's `_created_at`; no bytes: none.
     private(set) var createdAt: UnsafeRawBufferPointer = .none
 
     /// `data` is a document as it was stored, with its `_id` and timestamps.
@@ -74,10 +74,7 @@ struct BatchOperation {
             } else if reader.readNilIfPresent() || walk.isNamed("comment") {
                 continue
             } else if walk.isNamed("created_at") {
-                guard let text = try? reader.readStringBytes(), TimestampFormatter.isCanonical(text) else {
-                    throw Self.bad("created_at", "'created_at' must have the form of a document's _created_at")
-                }
-                createdAt = text
+                createdAt = walk.value
             } else if walk.isNamed("stored") {
                 guard let bytes = try? reader.readBinBytes(), Self.isStoredDocument(bytes) else {
                     throw Self.bad("stored", "'stored' must be the bytes of a stored document")

@@ -8,7 +8,7 @@ struct BatchItem {
     enum Operation {
         /// Both store a new document; `put` may also replace an old one.
         case create, put
-        /// A `create` that keeps both timestamps, and is exempt from the validator.
+        /// A `create` that is exempt from the validator.
         case restore
         case update, delete
         /// A marker document of existing clients: its collection is declared, nothing is stored.
@@ -22,7 +22,7 @@ struct BatchItem {
     var index: Int
     /// Place in `BatchPlan.collections`.
     var collection: Int
-    /// The updates; for a document, the `_created_at` to store if it is new.
+    /// The updates.
     var body = UnsafeRawBufferPointer.none
     /// The parts of the document that are stored.
     var kept = BatchPlan.KeptFields()
@@ -45,7 +45,8 @@ struct BatchPlan: ~Copyable {
         fileprivate var runs = 0..<0
         fileprivate var fieldCount = 0
         fileprivate var flags: DocumentFlags = []
-        fileprivate var echoed: EchoedFields = []
+        fileprivate var hasRevision = false
+        fileprivate var times = SuppliedTimes()
     }
 
     private(set) var items: ContiguousArray<BatchItem> = []
@@ -152,10 +153,6 @@ struct BatchPlan: ~Copyable {
         hasPlainDocumentsOnly = false
     }
 
-    mutating func setCreationTimeOfLastItem(_ text: UnsafeRawBufferPointer) {
-        items[items.count - 1].body = text
-    }
-
     /// Notes the parts of a document that are stored.
     @inline(__always)
     mutating func keep(_ incoming: IncomingDocument) -> KeptFields {
@@ -163,7 +160,7 @@ struct BatchPlan: ~Copyable {
         incoming.forEachRun { if $0.count > 0 { runs.append($0) } }
         return KeptFields(
             runs: start..<runs.count, fieldCount: incoming.keptFieldCount, flags: incoming.flags,
-            echoed: incoming.echoed)
+            hasRevision: incoming.hasRevision, times: incoming.times)
     }
 
     /// Lists the runs of what `keep` noted, and returns the flags of the document.
@@ -173,7 +170,14 @@ struct BatchPlan: ~Copyable {
         splice.begin()
         for index in kept.runs { splice.append(runs[index], fieldCount: 0) }
         splice.append(.none, fieldCount: kept.fieldCount)
-        return kept.echoed.removeComputed(from: &splice, flags: kept.flags, replacing: old, showsID: item.options.usesIDField)
+        if kept.hasRevision, let old { splice.removeRevision(of: old) }
+        return kept.flags
+    }
+
+    /// The times to store with those runs.
+    @inline(__always)
+    func times(of item: BatchItem, replacing old: DocumentView?) -> SuppliedTimes {
+        item.kept.times.resolved(replacing: old, item.options.timeRules)
     }
 
     /// Dimensions of the first vector that the batch stores in a collection.

@@ -104,9 +104,12 @@ extension BatchWriter {
                             of: old, replacedBy: value, in: collection, from: worker.changes.batch)
                     }
                 } else if !value.isEmpty {
+                    let map = UnsafeRawBufferPointer(rebasing: value[1...])
+                    let now = UnsafeRawBufferPointer(start: worker.now, count: TimestampFormatter.byteCount)
+                    let isOfNow: Bool = StoredLayout(map).map { map[$0.updatedAtOffset...].starts(with: now) } ?? true
                     try worker.changes.put(
                         engineKey, value: value, in: collection, replacing: old, isUpdate: versions.isUpdate(at: place),
-                        transaction: item.options.transaction)
+                        at: isOfNow ? nil : worker.nowMicroseconds, transaction: item.options.transaction)
                     try versions.set(place, to: .none, item: 0)
                 } else if let old {
                     try worker.changes.delete(

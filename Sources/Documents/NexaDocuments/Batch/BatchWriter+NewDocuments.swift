@@ -83,8 +83,8 @@ extension BatchWriter {
             try budget.spend(2)
             let flags = scratch.plan.collectRuns(of: item, replacing: nil, into: &worker.changes.splice)
             let place: Range<Int> = try worker.changes.put(
-                engineKey, in: collection, replacing: nil, flags: flags, at: worker.now, createdAt: item.body.baseAddress,
-                addsEntries: false, transaction: nil)
+                engineKey, in: collection, replacing: nil, flags: flags, at: worker.now,
+                times: scratch.plan.times(of: item, replacing: nil), addsEntries: false, transaction: nil)
             let key: UnsafeRawBufferPointer = DocumentWorker.documentKey(engineKey)
             if !indexes.isEmpty, try isGeospatial ? true : !entries.put(place, key, to: batch, budget) {
                 try worker.changes.indexes.put(

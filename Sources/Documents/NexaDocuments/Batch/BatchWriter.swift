@@ -181,17 +181,16 @@ package struct BatchWriter {
             guard request.takesStored, options.transaction == nil else {
                 throw BatchOperation.bad("stored", "'stored' needs the feature \"restore\", the role write and no transaction")
             }
-            (options.usesIDField, options.keepsCreationTime) = (false, true)
-            let incoming: IncomingDocument = try IncomingDocument(operation.data, usesIDField: false)
+            let incoming: IncomingDocument = try IncomingDocument(operation.data)
             try planDocument(incoming, .restore, operation.key, target, index, options)
         case .create, .put:
             if target == nil { throw Self.withoutCollection }
-            let incoming = try IncomingDocument(operation.data, options)
+            var incoming = try IncomingDocument(operation.data, options)
+            if !operation.createdAt.isEmpty { try incoming.times.takeCreation(operation.createdAt) }
             if incoming.isMarker, !operation.filter.isEmpty {
                 throw BatchOperation.bad("filters", "A marker document is not stored, so it takes no 'filters'")
             }
             try planDocument(incoming, operation.operation ?? .create, operation.key, target, index, options)
-            if !operation.createdAt.isEmpty { scratch.plan.setCreationTimeOfLastItem(operation.createdAt) }
         default:
             try planChange(operation, target, index, options)
         }
@@ -203,7 +202,7 @@ package struct BatchWriter {
         _ collection: Collection?, _ index: Int, _ options: WriteOptions
     ) throws(DocumentError) {
         guard let collection else { throw Self.withoutCollection }
-        let allowsNull = key?.isEmpty == false || (operation == .create && options.usesIDField)
+        let allowsNull = key?.isEmpty == false || (operation == .create && options.allowsNullID)
         var given = try incoming.givenKey(worker.idScratch, allowsNull: allowsNull)
         if operation == .put, given.count == 0, let key, key.count == 0, key.baseAddress != nil {
             throw BatchOperation.bad("key", "'key' is empty: a put names its document, or leaves 'key' out for a new one")
@@ -216,16 +215,11 @@ package struct BatchWriter {
         }
         var item = BatchItem(operation: operation, index: index, collection: scratch.plan.place(of: collection), options: options)
         item.kept = scratch.plan.keep(incoming)
-        if options.keepsCreationTime, let time = incoming.creationTimeValue.textBytes, TimestampFormatter.isCanonical(time) {
-            item.body = time
-        }
-        // An update can give a stored document the field of a marker.
-        let isMarker: Bool = incoming.isMarker && operation != .restore
-        if isMarker, collection === scratch.plan.newCollection {
+        if incoming.isMarker, collection === scratch.plan.newCollection {
             item.operation = .marker
             try Catalog.check(dimensions: incoming.markerDimensions)
             item.undeclaredDimensions = incoming.markerDimensions
-        } else if isMarker {
+        } else if incoming.isMarker {
             item.operation = .marker
             if !options.mayBlock { throw .mustOffload }
             _ = try worker.store.catalog.createCollection(
@@ -352,24 +346,20 @@ package struct BatchWriter {
     ) throws(DocumentError) {
         let flags = scratch.plan.collectRuns(of: item, replacing: earlier, into: &worker.changes.splice)
         let place = try worker.changes.put(
-            engineKey, in: collection, replacing: earlier, flags: flags, at: worker.now, createdAt: item.body.baseAddress,
-            transaction: item.options.transaction)
+            engineKey, in: collection, replacing: earlier, flags: flags, at: worker.now,
+            times: scratch.plan.times(of: item, replacing: earlier), transaction: item.options.transaction)
         if scratch.plan.itemsMayMeet { scratch.states.set(item, place, in: scratch.plan) }
     }
 
-    /// `item.body` is the `_created_at` of a document in the stored layout, which `_updated_at`
-    /// follows.
     @inline(never)
     private func restore(_ item: BatchItem, _ engineKey: UnsafeRawBufferPointer, in collection: Collection) throws(DocumentError)
     {
         let key = DocumentWorker.documentKey(engineKey)
         if DocumentKey.isTyped(key) { try worker.store.catalog.keyFormat.admit(key) }
         let flags: DocumentFlags = scratch.plan.collectRuns(of: item, replacing: nil, into: &worker.changes.splice)
-        let createdAt: UnsafeRawPointer = item.body.baseAddress!
         let place: Range<Int> = try worker.changes.put(
-            engineKey, in: collection, replacing: nil, flags: flags, at: createdAt + StoredLayout.timestampFieldByteCount,
-            createdAt: createdAt, note: ChangeNote.restored(at: worker.nowMicroseconds), validates: false,
-            transaction: item.options.transaction)
+            engineKey, in: collection, replacing: nil, flags: flags, at: worker.now,
+            times: scratch.plan.times(of: item, replacing: nil), validates: false, transaction: item.options.transaction)
         if scratch.plan.itemsMayMeet { scratch.states.set(item, place, in: scratch.plan) }
     }
 

@@ -120,7 +120,7 @@ final class ChannelCommit {
         var id: DocumentIDGenerator.Run = worker.store.ids.reserve(1, asObjectIDs: options.isVerbatim)
         do throws(DocumentError) {
             let flags: DocumentFlags = try IncomingDocument(letter.bytes, options).collectRuns(
-                replacing: nil, showsID: options.usesIDField, into: &worker.changes.splice)
+                replacing: nil, into: &worker.changes.splice)
             _ = try worker.changes.put(
                 worker.engineKey(deadLetters, &id), in: deadLetters, replacing: nil, flags: flags, at: worker.now,
                 transaction: nil)

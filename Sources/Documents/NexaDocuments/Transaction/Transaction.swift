@@ -30,6 +30,8 @@ package final class Transaction: @unchecked Sendable {
     private(set) var skippedIndexIDs: Set<UInt32> = []
     /// The `UpsertLatches` of its upserts that have inserted.
     package var upsertStripes: Set<Int> = []
+    /// Some document's `_updated_at` is not the time of its write, so the commit has to date them.
+    var hasOtherTimes: Bool = false
 
     /// `readByteCountMax` is nil for a read-only transaction. The snapshot is at `lsn` or later.
     /// Returns nil if an earlier write or a catalog change is still in progress.

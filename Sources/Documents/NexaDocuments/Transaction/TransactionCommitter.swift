@@ -149,7 +149,7 @@ package struct TransactionCommitter {
                     try checkNewIndexes(writes, options)
                     try checkNewValidators(writes)
                 }
-                let writtenCount: Int = try buildRecord(writes, options)
+                let writtenCount: Int = try buildRecord(writes, isDated: transaction.hasOtherTimes, options)
                 if let note {
                     withUnsafeBytes(of: UInt32(writtenCount).bigEndian) {
                         IdempotentWriter(worker).record(note, outcome: $0, options)
@@ -213,7 +213,7 @@ package struct TransactionCommitter {
 
     /// Returns the number of documents written. The later operation on an index entry wins, so the
     /// removals from unique indexes come first.
-    private func buildRecord(_ writes: [FinalWrite], _ options: WriteOptions) throws(DocumentError) -> Int {
+    private func buildRecord(_ writes: [FinalWrite], isDated: Bool, _ options: WriteOptions) throws(DocumentError) -> Int {
         worker.changes.indexes.pass = .removeUnique
         for write in writes where write.collection.hasUniqueIndex {
             guard let old = try worker.stored(write.entry.key, at: .max, mayBlock: options.mayBlock, transaction: nil) else {
@@ -231,7 +231,8 @@ package struct TransactionCommitter {
             if !entry.isDelete {
                 try worker.changes.put(
                     entry.key, value: entry.value, in: write.collection, replacing: old, note: entry.note,
-                    isUpdate: entry.isRewrite && !entry.note.isEmpty, transaction: nil)
+                    isUpdate: entry.isRewrite && !entry.note.isEmpty, at: isDated ? worker.nowMicroseconds : nil,
+                    transaction: nil)
             } else if let old {
                 try worker.changes.delete(entry.key, in: write.collection, old, at: worker.nowMicroseconds, transaction: nil)
             } else {

@@ -27,6 +27,7 @@ package struct ChangeSet: ~Copyable {
 
     private let budget: WriteBudget
     private let keyFormat: KeyFormat
+    private let timeTexts = TimeTexts()
 
     init(_ store: DocumentStore, _ budget: WriteBudget = WriteBudget()) {
         self.budget = budget
@@ -45,13 +46,13 @@ package struct ChangeSet: ~Copyable {
     }
 
     /// Stores the spliced document and answers its place. `old` is the document that is stored under the key when the batch
-    /// commits, nil if there is none: its time of creation is kept. `now` is the current time as text. Without `addsEntries` the
-    /// caller adds the index entries. `validates` is false for a document that will not be
+    /// commits, nil if there is none: its time of creation is kept. `now` is the current time as text, and `times`,
+    /// which are resolved, take the place of the usual ones. Without `addsEntries` the caller adds the index entries. `validates` is false for a document that will not be
     /// committed, or is restored.
     @inline(__always)
     package func put(
         _ engineKey: UnsafeRawBufferPointer, in collection: Collection, replacing old: DocumentView?, flags: DocumentFlags,
-        at now: UnsafeRawPointer, createdAt given: UnsafeRawPointer? = nil, note: ContiguousArray<UInt8> = [],
+        at now: UnsafeRawPointer, times: SuppliedTimes = SuppliedTimes(), note: ContiguousArray<UInt8> = [],
         addsEntries: Bool = true, validates: Bool = true, transaction: Transaction?
     ) throws(DocumentError) -> Range<Int> {
         assert(collection.owns(engineKey))
@@ -65,8 +66,6 @@ package struct ChangeSet: ~Copyable {
         var flags = flags
         var createdAt = now
         var updatedAt = now
-        // A time in the future would become the `_updated_at` of later writes, which dates them in the log.
-        if let given, memcmp(given, now, TimestampFormatter.byteCount) < 0 { createdAt = given }
         if let old {
             guard let layout = StoredLayout(old.bytes) else { throw StoredLayout.damage(old) }
             flags.insert(.replaced)
@@ -74,13 +73,19 @@ package struct ChangeSet: ~Copyable {
             // If the clock was set back, `_updated_at` is still not before `_created_at`. The texts sort by time.
             if memcmp(now, createdAt, TimestampFormatter.byteCount) < 0 { updatedAt = createdAt }
         }
+        if !times.isEmpty { (createdAt, updatedAt) = timeTexts.texts(of: times, created: old == nil ? nil : createdAt, now: now) }
         try budget.reserveRecord(batch.byteCount + note.count + engineKey.count + byteCount)
         try budget.spend(byteCount >> 10)
         let before = batch.mark
         if let old, collection.hasBeforeImages {
             try addImage(old, beside: note.count + engineKey.count + byteCount, transaction)
         }
-        if !note.isEmpty { note.withUnsafeBytes { batch.note($0) } }
+        if updatedAt != now, transaction == nil {
+            try addDatedNote(note, key, replacing: old, at: now)
+        } else if !note.isEmpty {
+            note.withUnsafeBytes { batch.note($0) }
+        }
+        if updatedAt != now { transaction?.hasOtherTimes = true }
         batch.put(key: engineKey, valueByteCount: byteCount) { target in
             splice.write(to: target, flags: flags, key: key, createdAt: createdAt, updatedAt: updatedAt)
         }
@@ -95,6 +100,38 @@ package struct ChangeSet: ~Copyable {
             }
         }
         return place
+    }
+
+    /// Readers of the log date a write by its `_updated_at`, unless its note has a time. A transaction
+    /// adds these notes when it commits.
+    @inline(never)
+    private func addDatedNote(
+        _ note: ContiguousArray<UInt8>, _ key: UnsafeRawBufferPointer, replacing old: DocumentView?, at now: UnsafeRawPointer
+    ) throws(DocumentError) {
+        let microseconds: Int64 = timeTexts.microseconds(of: now)
+        guard let old else { return withUnsafeBytes(of: ChangeNote.restoredWords(at: microseconds)) { batch.note($0) } }
+        let byteCount: Int = splice.valueByteCount(key: key)
+        // The copy, and the note of its difference.
+        try budget.reserve(.record, batch.byteCount + 2 * byteCount + old.bytes.count)
+        withUnsafeTemporaryAllocation(byteCount: byteCount, alignment: 1) { room in
+            let value = UnsafeMutableRawBufferPointer(rebasing: room[..<byteCount])
+            splice.write(to: value, flags: [], key: key, createdAt: now, updatedAt: now)
+            Self.datedNote(note, from: old, to: UnsafeRawBufferPointer(value), at: microseconds).withUnsafeBytes {
+                batch.note($0)
+            }
+        }
+    }
+
+    /// The note of the change from `old` to the stored `value`, with the time of the write. Without
+    /// `note`, the documents are compared.
+    private static func datedNote(
+        _ note: ContiguousArray<UInt8>, from old: DocumentView?, to value: UnsafeRawBufferPointer, at microseconds: Int64
+    ) -> ContiguousArray<UInt8> {
+        guard let old else { return ChangeNote.restored(at: microseconds) }
+        let new = UnsafeRawBufferPointer(rebasing: value[1...])
+        return ChangeNote.restored(
+            at: microseconds, behind: note.isEmpty ? ChangeNote.difference(from: old.bytes, to: new) : note,
+            fieldCount: (FieldWalk(new)?.fieldCount ?? 3) - 3)
     }
 
     /// The statements of a transaction add none: its commit writes the documents again.
@@ -116,11 +153,19 @@ package struct ChangeSet: ~Copyable {
     }
 
     /// Stores the final version of a coalesced batch or a transaction. Without a note, readers of the log see a replacement.
-    /// `isUpdate`: the note is the difference from `old`.
+    /// `isUpdate`: the note is the difference from `old`. `microseconds`: the time of the write, if
+    /// `_updated_at` may be another.
     func put(
         _ engineKey: UnsafeRawBufferPointer, value: UnsafeRawBufferPointer, in collection: Collection,
-        replacing old: DocumentView?, note: UnsafeRawBufferPointer = .none, isUpdate: Bool = false, transaction: Transaction?
+        replacing old: DocumentView?, note: UnsafeRawBufferPointer = .none, isUpdate: Bool = false, at microseconds: Int64? = nil,
+        transaction: Transaction?
     ) throws(DocumentError) {
+        if let microseconds, transaction == nil {
+            let note: ContiguousArray<UInt8> = Self.datedNote([], from: old, to: value, at: microseconds)
+            return try note.span.withUnsafeBytes { note throws(DocumentError) in
+                try put(engineKey, value: value, in: collection, replacing: old, note: note, transaction: nil)
+            }
+        }
         if isUpdate, let old {
             let note = ChangeNote.difference(from: old.bytes, to: UnsafeRawBufferPointer(rebasing: value[1...]))
             return try note.span.withUnsafeBytes { note throws(DocumentError) in

@@ -8,7 +8,7 @@ import NexaWire
 extension DocumentWorker {
     /// Stores a new document (the map `document`). DUPLICATE with `id` in its details if the key exists.
     ///
-    /// The key is the document's `_id`, else, with `options.usesIDField`, its `id`, else a new id. Marker documents of existing
+    /// The key is the document's `_id`, or else a new id. Marker documents of existing
     /// clients declare their collection and are not stored. With `operation` the document is stored once, however often the
     /// request is sent.
     package func create(
@@ -28,7 +28,7 @@ extension DocumentWorker {
         _ collection: Collection, _ document: UnsafeRawBufferPointer, _ options: WriteOptions, _ note: OperationNote?
     ) throws(DocumentError) -> WriteResult {
         let incoming = try IncomingDocument(document, options)
-        let given = try incoming.givenKey(idScratch, allowsNull: options.usesIDField)
+        let given = try incoming.givenKey(idScratch, allowsNull: options.allowsNullID)
         let engineKey: UnsafeRawBufferPointer
         if given.count > 0 {
             engineKey = self.engineKey(collection, given)
@@ -55,10 +55,10 @@ extension DocumentWorker {
         let indexVersion = store.catalog.indexVersion
         changes.removeAll()
         if let note { IdempotentWriter(self).record(note, outcome: Self.documentKey(engineKey), options) }
-        let flags = incoming.collectRuns(replacing: nil, showsID: options.usesIDField, into: &changes.splice)
+        let flags = incoming.collectRuns(replacing: nil, into: &changes.splice)
         let place = try changes.put(
-            engineKey, in: collection, replacing: nil, flags: flags, at: now, validates: !incoming.isMarker,
-            transaction: options.transaction)
+            engineKey, in: collection, replacing: nil, flags: flags, at: now, times: incoming.times,
+            validates: !incoming.isMarker, transaction: options.transaction)
         if incoming.isMarker {
             return try declareByMarker(collection, incoming, changes.document(at: place, engineKey), options)
         }
@@ -146,9 +146,10 @@ extension DocumentWorker {
         let incoming = try IncomingDocument(document, options)
         stamp(remembered.microseconds)
         changes.removeAll()
-        let flags = incoming.collectRuns(replacing: nil, showsID: options.usesIDField, into: &changes.splice)
+        let flags = incoming.collectRuns(replacing: nil, into: &changes.splice)
         let place = try changes.put(
-            engineKey, in: collection, replacing: nil, flags: flags, at: now, validates: false, transaction: options.transaction)
+            engineKey, in: collection, replacing: nil, flags: flags, at: now, times: incoming.times, validates: false,
+            transaction: options.transaction)
         return WriteResult(
             lsn: remembered.lsn, document: changes.document(at: place, engineKey, lsn: remembered.lsn), isNew: true)
     }

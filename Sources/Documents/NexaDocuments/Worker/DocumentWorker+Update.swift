@@ -6,7 +6,8 @@ import NexaWire
 extension DocumentWorker {
     /// Merges the map `updates` into the document of `key`; nil if there is none and the options do not upsert.
     ///
-    /// `_id` and `_created_at` stay, `_updated_at` becomes the current time. CONFLICT if `options.ifMatch` is not the document's
+    /// `_id` stays. Unless they are supplied, `_created_at` stays and `_updated_at` becomes the current
+    /// time. CONFLICT if `options.ifMatch` is not the document's
     /// `_rev`. With `operation` the update is executed once, however often the request is sent.
     package func update(
         _ collection: Collection, key: UnsafeRawBufferPointer, updates: UnsafeRawBufferPointer, options: WriteOptions,
@@ -79,7 +80,7 @@ extension DocumentWorker {
             try updateFields.collectRuns(at: nowMicroseconds, into: &changes.splice)
             return try changes.put(
                 engineKey, in: collection, replacing: nil, flags: updateFields.flags(merging: []), at: now,
-                transaction: options.transaction)
+                times: updateFields.times(replacing: nil, options.timeRules), transaction: options.transaction)
         }
         if let expected = options.ifMatch, stored.lsn != expected {
             throw Self.conflict(stored.key, expected: expected, actual: stored.lsn)
@@ -87,6 +88,7 @@ extension DocumentWorker {
         try updateFields.merge(into: stored, at: nowMicroseconds, splice: &changes.splice)
         return try changes.put(
             engineKey, in: collection, replacing: stored, flags: updateFields.flags(merging: stored.flags), at: now,
-            note: updateFields.note, transaction: options.transaction)
+            times: updateFields.times(replacing: stored, options.timeRules), note: updateFields.note,
+            transaction: options.transaction)
     }
 }

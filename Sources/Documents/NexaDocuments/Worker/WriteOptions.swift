@@ -6,15 +6,17 @@ import NexaSystem
 package struct WriteOptions: Sendable {
     /// When the write counts as acknowledged.
     package var durability = Durability.disk
-    /// Take `id` as the key of a new document that has no `_id` (plain dialect).
-    package var usesIDField = false
-    /// The feature `verbatim`: the server's times are refused instead of dropped, there are no
-    /// marker documents, and generated keys are ObjectIds.
+    /// An insert takes `_id: null` for absent, which object mappers send (plain dialect).
+    package var allowsNullID = false
+    /// A marker document only creates its collection, as upstream's published clients expect.
+    package var takesMarkers = false
+    /// A dotted name in an update without operators is a path.
+    package var takesPaths = true
+    /// The feature `verbatim`: the server's times are refused, and generated keys are ObjectIds.
     package var isVerbatim = false
     /// UPDATE of a key that does not exist creates the document.
     package var upserts = false
-    /// A new document of a batch keeps the `_created_at` that it brings, if that is a past server time.
-    package var keepsCreationTime = false
+    package var timeRules: SuppliedTimes.Rules = []
     /// Refuse with CONFLICT unless the document's `_rev` is this.
     package var ifMatch: LSN?
     /// Whether the call may wait for the disk; without, it throws `DocumentError.mustOffload` before it has changed anything.
@@ -26,14 +28,14 @@ package struct WriteOptions: Sendable {
     package init() {}
 
     /// How filters see documents.
-    var shape: DocumentShape { isVerbatim ? .verbatim : usesIDField ? .plain : .envelope }
+    var shape: DocumentShape { isVerbatim ? .verbatim : .plain }
 }
 
 extension IncomingDocument {
     @inline(__always)
     package init(_ document: UnsafeRawBufferPointer, _ options: WriteOptions, isAlone: Bool = true) throws(DocumentError) {
-        try self.init(document, usesIDField: options.usesIDField, isAlone: isAlone)
-        if options.isVerbatim { try takeVerbatim(keepsCreationTime: options.keepsCreationTime) }
+        let reserved: ReservedTimes = !options.isVerbatim ? .none : options.timeRules.contains(.exact) ? .updatedAt : .both
+        try self.init(document, takesMarkers: options.takesMarkers, reserved: reserved, isAlone: isAlone)
     }
 }
 
@@ -44,7 +46,7 @@ extension UpdateFields {
         filter: UnsafeRawBufferPointer = .none, collation: Collation = .binary
     ) throws(DocumentError) {
         try load(
-            updates, key: key, usesIDField: options.usesIDField, isVerbatim: options.isVerbatim, filter: filter,
+            updates, key: key, isVerbatim: options.isVerbatim, takesPaths: options.takesPaths, filter: filter,
             collation: collation)
     }
 }

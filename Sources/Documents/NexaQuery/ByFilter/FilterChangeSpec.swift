@@ -38,6 +38,8 @@ package struct FilterChangeSpec {
     package var answer = Answer.none
     /// Only documents behind this key; no bytes: all.
     package var startAfter = UnsafeRawBufferPointer.none
+    /// The key of an upserted document if the request names none; nil: a generated one.
+    package var defaultKey: [UInt8]?
     /// `upserts`: a document is created if none matches.
     package var options = WriteOptions()
     /// In `MonotonicClock`.

@@ -36,7 +36,8 @@ extension FilterWriter {
         let spec = request.spec
         worker.stampNow()
         let engineKey: UnsafeRawBufferPointer
-        if let key = spec.isPipeline ? try runPipeline(spec, seed) : try seed.newKey(spec) {
+        let named: [UInt8]? = spec.isPipeline ? try runPipeline(spec, seed) : try seed.newKey(spec)
+        if let key: [UInt8] = named ?? spec.defaultKey {
             engineKey = try key.span.withUnsafeBytes { key throws(DocumentError) in
                 try IncomingDocument.checkKey(key)
                 return worker.engineKey(request.collection, key)
@@ -102,10 +103,12 @@ extension FilterWriter {
         if spec.action == .replace {
             let incoming = try IncomingDocument(spec.body, spec.options)
             if incoming.idValue.count > 0 { try UpdateFields.checkID(incoming.idValue, DocumentWorker.documentKey(engineKey)) }
-            let flags = incoming.collectRuns(replacing: nil, showsID: spec.options.usesIDField, into: &worker.changes.splice)
+            let flags = incoming.collectRuns(replacing: nil, into: &worker.changes.splice)
             return try worker.changes.put(
-                engineKey, in: request.collection, replacing: nil, flags: flags, at: worker.now, transaction: request.transaction)
+                engineKey, in: request.collection, replacing: nil, flags: flags, at: worker.now, times: incoming.times,
+                transaction: request.transaction)
         }
+        let filtered: SuppliedTimes = try seed.times()
         if spec.isPipeline {
             try seed.update.span.withUnsafeBytes { update throws(DocumentError) in
                 let vector: UnsafeRawBufferPointer? = findValue("$set", in: update).flatMap { findValue("vector", in: $0) }
@@ -114,7 +117,7 @@ extension FilterWriter {
             }
             return try worker.changes.put(
                 engineKey, in: request.collection, replacing: nil, flags: worker.updateFields.flags(merging: []), at: worker.now,
-                transaction: request.transaction)
+                times: worker.updateFields.times(replacing: nil, []).completed(by: filtered), transaction: request.transaction)
         }
         let base = try document(of: seed, DocumentWorker.documentKey(engineKey))
         try worker.updateFields.load(
@@ -122,7 +125,8 @@ extension FilterWriter {
         try worker.updateFields.merge(into: base, isNew: true, at: worker.nowMicroseconds, splice: &worker.changes.splice)
         return try worker.changes.put(
             engineKey, in: request.collection, replacing: nil, flags: worker.updateFields.flags(merging: base.flags),
-            at: worker.now, transaction: request.transaction)
+            at: worker.now, times: worker.updateFields.times(replacing: nil, []).completed(by: filtered),
+            transaction: request.transaction)
     }
 
     /// Runs a pipeline on the fields from the filter, for `putNew`. Returns the key of the new document:
@@ -144,7 +148,7 @@ extension FilterWriter {
     private func document(of seed: UpsertSeed, _ key: UnsafeRawBufferPointer) throws(DocumentError) -> DocumentView {
         worker.pendingValue.removeAll()
         let byteCount = try seed.update.span.withUnsafeBytes { update throws(DocumentError) -> Int in
-            try worker.updateFields.load(update, key: key, usesIDField: false)
+            try worker.updateFields.load(update, key: key)
             try worker.updateFields.collectRuns(at: worker.nowMicroseconds, into: &worker.changes.splice)
             let count = worker.changes.splice.valueByteCount(key: key)
             _ = worker.pendingValue.append(count: count) { target in
@@ -159,5 +163,17 @@ extension FilterWriter {
             preconditionFailure("a spliced document is not empty")
         }
         return view
+    }
+}
+
+extension UpsertSeed {
+    /// The times that the filter gives to the new document.
+    fileprivate func times() throws(DocumentError) -> SuppliedTimes {
+        try update.span.withUnsafeBytes { update throws(DocumentError) -> SuppliedTimes in
+            var times = SuppliedTimes()
+            guard var walk: FieldWalk = findValue("$set", in: update).flatMap({ FieldWalk($0) }) else { return times }
+            while walk.next() { _ = try times.take(walk.name, walk.value, .badFilter) }
+            return times
+        }
     }
 }

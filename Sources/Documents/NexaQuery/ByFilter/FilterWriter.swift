@@ -29,7 +29,7 @@ package struct FilterWriter {
         case .delete: return
         case .update:
             // No document is known yet: an `_id` in the update is taken as the document's own.
-            let id: UnsafeRawBufferPointer = UpsertSeed.id(ofUpdate: spec.body, usesIDField: false) ?? .none
+            let id: UnsafeRawBufferPointer = UpsertSeed.id(ofUpdate: spec.body) ?? .none
             let other: StaticString = "-"
             let key =
                 DocumentKey.key(of: id, scratch: worker.idScratch)
@@ -119,7 +119,7 @@ package struct FilterWriter {
             let vector = try request.withUpdates(of: key, worker) { (updates) throws(DocumentError) in updates.vectorValue }
             return try worker.checkVector(vector, in: request.collection, spec.options)
         case .replace:
-            let incoming = try IncomingDocument(spec.body, usesIDField: false)
+            let incoming = try IncomingDocument(spec.body)
             return try worker.checkVector(incoming.vectorValue, in: request.collection, spec.options)
         }
     }
@@ -169,7 +169,7 @@ package struct FilterWriter {
         let spec = request.spec
         try worker.budget.spend(stored.bytes.count >> 10)
         if spec.answer == .before { try keep(stored, for: request, in: &progress) }
-        let flags: DocumentFlags
+        let (flags, times): (DocumentFlags, SuppliedTimes)
         var note = ContiguousArray<UInt8>()
         switch spec.action {
         case .delete:
@@ -177,21 +177,23 @@ package struct FilterWriter {
                 engineKey, in: request.collection, stored, at: worker.nowMicroseconds, transaction: request.transaction)
             return true
         case .update:
-            (flags, note) = try request.withUpdates(of: stored.key, worker) { (updates) throws(DocumentError) in
+            (flags, times, note) = try request.withUpdates(of: stored.key, worker) { (updates) throws(DocumentError) in
                 try updates.merge(into: stored, at: worker.nowMicroseconds, splice: &worker.changes.splice)
-                return (updates.flags(merging: stored.flags), updates.note)
+                let supplied: SuppliedTimes = updates.times(replacing: stored, spec.options.timeRules)
+                return (updates.flags(merging: stored.flags), supplied, updates.note)
             }
         case .replace:
-            let incoming = try IncomingDocument(spec.body, usesIDField: false)
+            let incoming = try IncomingDocument(spec.body)
             if incoming.idValue.count > 0 { try UpdateFields.checkID(incoming.idValue, stored.key) }
-            flags = incoming.collectRuns(replacing: stored, showsID: spec.options.usesIDField, into: &worker.changes.splice)
+            flags = incoming.collectRuns(replacing: stored, into: &worker.changes.splice)
+            times = incoming.times.resolved(replacing: stored, spec.options.timeRules)
         }
-        if worker.changes.splice.isBody(of: stored) {
+        if worker.changes.splice.isBody(of: stored), times.subtracting(timesOf: stored).isEmpty {
             if spec.answer == .after { try keep(stored, for: request, in: &progress) }
             return false
         }
         let place = try worker.changes.put(
-            engineKey, in: request.collection, replacing: stored, flags: flags, at: worker.now, note: note,
+            engineKey, in: request.collection, replacing: stored, flags: flags, at: worker.now, times: times, note: note,
             transaction: request.transaction)
         if spec.answer == .after {
             try worker.budget.reserve(.versions, place.count)

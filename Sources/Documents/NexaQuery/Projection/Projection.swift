@@ -19,8 +19,6 @@ package final class Projection: EventProjection {
 
     private let root: ProjectionTree
     private let isIncluding: Bool
-    /// Whether the plain dialect's `id` may be put before a document that has none.
-    private let allowsID: Bool
     /// The computed fields that are included by name.
     private let named: ComputedFields
     private let operators: ProjectionOperators?
@@ -121,10 +119,6 @@ package final class Projection: EventProjection {
         (self.root, self.isIncluding, self.operators) = (root, isIncluding, operators)
         let included: ComputedFields = Self.computedFields(paths).union(Self.computedFields(operatorPaths))
         named = isIncluding ? included.intersection(ComputedFields(availableIn: shape)) : []
-        allowsID =
-            named.contains(.id)
-            || (keepsID && !Self.namesPartOfID(paths)
-                && !root.nodes.contains { $0.action == .drop && $0.name.elementsEqual("id".utf8) })
     }
 
     /// Such a path takes the place of the whole `_id`, which a projection otherwise keeps.
@@ -173,16 +167,11 @@ package final class Projection: EventProjection {
 
     private func appendMap(_ document: DocumentView, to output: OutputBytes, shape: DocumentShape) {
         guard let walk = FieldWalk(document.bytes) else { return output.append(document.bytes) }
-        let addsID = allowsID && shape.contains(.addsID) && !document.flags.contains(.ownID)
         let addsRevision =
             shape.contains(.addsRevision) || (named.contains(.revision) && named.missing(from: document).contains(.revision))
-        let extra = (addsID ? 1 : 0) + (addsRevision ? 1 : 0)
+        let extra = addsRevision ? 1 : 0
         let mark = MapHeaderMark(output, countMax: bound(walk, root) + extra)
-        if addsID {
-            output.writeString("id")
-            output.writeID(key: document.key)
-        }
-        let count = appendFields(walk, root, to: output)
+        let count = appendFields(walk, root, isTop: true, to: output)
         if addsRevision {
             output.writeString("_rev")
             output.writeUInt(document.lsn)
@@ -194,25 +183,26 @@ package final class Projection: EventProjection {
         isIncluding ? min(walk.fieldCount, level.nodes.count) : walk.fieldCount
     }
 
-    private func appendFields(_ start: FieldWalk, _ level: ProjectionTree, to output: OutputBytes) -> Int {
+    private func appendFields(_ start: FieldWalk, _ level: ProjectionTree, isTop: Bool = false, to output: OutputBytes) -> Int {
         var walk = start
         var count = 0
         let countMax = isIncluding ? level.nodes.count : .max
         while count < countMax, walk.next() {
             guard let node = level.find(walk.name) else {
                 if !isIncluding {
-                    output.append(walk.entry)
+                    if isTop { output.appendZoned(entry: walk.entry) } else { output.append(walk.entry) }
                     count += 1
                 }
                 continue
             }
-            if level.nodes[node].action != .enter {
-                guard isIncluding else { continue }
-                output.append(walk.entry)
-            } else {
-                guard walk.value.isMap || walk.value.isArray || !isIncluding else { continue }
+            let isEntered: Bool = level.nodes[node].action == .enter
+            if isEntered, walk.value.isMap || walk.value.isArray {
                 output.writeString(bytes: walk.name)
                 appendPart(of: walk.value, level.nodes[node].children, to: output)
+            } else {
+                // A path into a scalar neither includes nor excludes it.
+                guard isEntered != isIncluding else { continue }
+                if isTop { output.appendZoned(entry: walk.entry) } else { output.append(walk.entry) }
             }
             count += 1
         }

@@ -58,7 +58,8 @@ package final class DistinctQuery: TriedRead {
         var memory = MemoryReservation(context, for: "The filter")
         let filter = try CompiledFilter.compile(
             spec.filter, shape: spec.shape, text: collection, collation: spec.collation, reserving: &memory)
-        computed = ComputedFields(path: path.text).intersection(filter.availableFields)
+        let isTime: Bool = FilterSubject(times: .stored).holdsTime(at: spec.field)
+        computed = isTime ? .zones : ComputedFields(path: path.text).intersection(filter.availableFields)
         values = DistinctValues(limit: spec.limit ?? .max, byteCountMax: spec.resultByteCountMax, spec.collation, context)
         deadline = spec.deadline
         var request = MatchRequest()

@@ -68,7 +68,7 @@ package final class ValueFinder {
         defer { if self.snapshot == nil { release() } }
         do throws(DocumentError) {
             guard let index = try index(of: field, spec, in: collection, at: snapshot.lsn),
-                try isStored(field, value, spec, in: collection, at: snapshot.lsn),
+                Self.isStored(field, value, spec),
                 try readEntries(of: value, in: index, limit: spec.limit ?? .max, at: snapshot.lsn),
                 min(entries.count, spec.limit ?? .max) <= min(countMax, Self.countMax)
             else { return false }
@@ -175,19 +175,11 @@ package final class ValueFinder {
     }
 
     /// Whether the matches are exactly the documents that store this value in the field.
-    private func isStored(
-        _ field: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer, _ spec: QuerySpec, in collection: Collection,
-        at lsn: LSN
-    ) throws(DocumentError) -> Bool {
+    private static func isStored(_ field: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer, _ spec: QuerySpec) -> Bool {
         let subject = FilterSubject(documents: spec.shape)
         let computed = ComputedFields(path: field).intersection(subject.computedFields)
         if computed.isEmpty { return !subject.holdsTime(at: field) }
-        guard spec.collation.isBinary else { return false }
-        guard computed == .id else { return value.kind == .string }
-        return try DocumentKey.withKey(of: value) { key throws(DocumentError) in
-            guard let key, NameRules.isValidKey(key) else { return true }
-            return try read(key, in: collection, at: lsn)?.flags.contains(.ownID) ?? true
-        }
+        return spec.collation.isBinary && value.kind == .string
     }
 
     /// An index that begins with this field and has an entry for every value that is not null.

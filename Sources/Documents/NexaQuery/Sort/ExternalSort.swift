@@ -147,9 +147,6 @@ package final class ExternalSort {
             if field == .revision {
                 SortRecord.writeRevision(document.lsn, to: revision)
                 values[index] = .value(UnsafeRawBufferPointer(start: revision, count: SortRecord.revisionByteCount))
-            } else if field == .id, var walk = FieldWalk(document.bytes), walk.next() {
-                // `_id` is the first field.
-                values[index] = .value(walk.value)
             }
         }
     }

@@ -48,9 +48,10 @@ package struct ChangeSelector {
             equality.path.removeFirst(prefix.utf8.count)
             return equality
         }
-        // A computed field is not in the stored bytes, which are what the router sees.
+        // A computed field and the zone of a time are not in the stored bytes, which the router sees.
         let equalities = ((filter?.requiredEqualities ?? []) + ofEvents).filter { equality in
             ComputedFields(path: equality.path.prefix { $0 != UInt8(ascii: ".") }).isEmpty
+                && !equality.path.withUnsafeBytes(FilterSubject(times: .stored).holdsTime)
         }
         return ChangeInterest(scope: scope, equalities: equalities, needingImages: needingImages)
     }

@@ -44,7 +44,9 @@ extension RequestHandler {
         var options = WriteOptions()
         options.durability = call.durability(try fields.durability(default: node.durability))
         options.isVerbatim = session.features.contains(.verbatim)
-        options.usesIDField = session.writer.usesIDField && !options.isVerbatim
+        options.allowsNullID = session.dialect == .plain && !options.isVerbatim
+        options.takesMarkers = session.takesMarkers
+        if session.features.contains(.import) { (options.timeRules, options.takesPaths) = (.exact, false) }
         options.mayBlock = mayBlock
         options.transaction = call.transaction
         if fields.has(.upsert) { options.upserts = try fields.flag(.upsert) ?? false }

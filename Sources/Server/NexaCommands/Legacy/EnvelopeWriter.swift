@@ -8,7 +8,6 @@ enum EnvelopeWriter {
     static var shape: DocumentShape { .envelope }
     static var needsCollection: Bool { true }
     static var limitsDocumentSize: Bool { false }
-    static var usesIDField: Bool { false }
     static var sendsDuplicateFrames: Bool { false }
 
     static func beginMap(fieldCount: Int, _ names: CollectionNames, _ output: OutputBytes) {

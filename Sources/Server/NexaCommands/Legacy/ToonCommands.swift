@@ -64,8 +64,7 @@ struct ToonCommands: RequestHandler {
 
     func queryToon(_ call: inout Call, _ session: Session, _ output: OutputBytes) throws(DocumentError) -> Outcome {
         let isExport = call.type == .exportToon
-        var spec = try QueryCommand(executor: executor).querySpec(&call, session)
-        spec.shape.remove(.addsID)
+        let spec = try QueryCommand(executor: executor).querySpec(&call, session)
         guard let collection = try collection(call, session, create: false, missing: "Missing 'collection' field") else {
             try CompiledFilter.validate(spec.filter, worker.context)
             let names = fields.requestedNames(session)

@@ -7,7 +7,6 @@ enum PlainWriter {
     static var shape: DocumentShape { .plain }
     static var needsCollection: Bool { false }
     static var limitsDocumentSize: Bool { true }
-    static var usesIDField: Bool { true }
     static var sendsDuplicateFrames: Bool { true }
 
     static func beginMap(fieldCount: Int, _ output: OutputBytes) {
@@ -52,12 +51,12 @@ enum PlainWriter {
     }
 
     /// Stands in for a document that exceeds the frame limit.
-    static func writeID(_ key: Bytes, shape: DocumentShape, _ output: OutputBytes) {
-        let names: [StaticString] = shape.contains(.verbatim) ? ["_id"] : ["id", "_id"]
+    static func writeID(of document: DocumentView, shape: DocumentShape, _ output: OutputBytes) {
+        let names: [StaticString] = shape.contains(.addsID) && !document.flags.contains(.ownID) ? ["id", "_id"] : ["_id"]
         output.writeMapHeader(names.count)
         for name in names {
             output.writeString(name)
-            output.writeID(key: key)
+            output.writeID(key: document.key)
         }
     }
 }

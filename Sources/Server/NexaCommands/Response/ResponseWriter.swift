@@ -21,9 +21,6 @@ struct ResponseWriter {
     /// accept any length.
     var limitsDocumentSize: Bool { dialect == .plain ? PlainWriter.limitsDocumentSize : EnvelopeWriter.limitsDocumentSize }
 
-    /// Whether a write takes its key from the field `id`.
-    var usesIDField: Bool { dialect == .plain ? PlainWriter.usesIDField : EnvelopeWriter.usesIDField }
-
     /// Whether DUPLICATE frames are sent without having been negotiated.
     var sendsDuplicateFrames: Bool { dialect == .plain ? PlainWriter.sendsDuplicateFrames : EnvelopeWriter.sendsDuplicateFrames }
 

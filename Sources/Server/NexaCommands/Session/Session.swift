@@ -40,12 +40,16 @@ package struct Features: OptionSet, Sendable {
     package static let restore = Features(rawValue: 2048)
     /// In the plain dialect: documents have only `_id` and the program's own fields.
     package static let verbatim = Features(rawValue: 4096)
+    /// Writes store what a file has: supplied times are never taken for a write-back, and the names
+    /// in an update without operators are not paths.
+    package static let `import` = Features(rawValue: 8192)
 
     /// All that this node knows, by the names of the protocol.
     package static let names: [(name: StaticString, feature: Features)] = [
         ("request_id", .requestID), ("token", .token), ("lz4", .lz4), ("stream", .stream), ("compact", .compact),
         ("duplicate", .duplicate), ("op_id", .opID), ("guard", .batchGuard), ("traceparent", .traceparent),
         ("transactions", .transactions), ("collation", .collation), ("restore", .restore), ("verbatim", .verbatim),
+        ("import", .import),
     ]
 }
 
@@ -58,6 +62,8 @@ package struct BoundCollection: Sendable {
 package struct Session: Sendable {
     package var dialect = Dialect.plain
     package var features: Features = []
+    /// CONNECT named no dialect, as upstream's published clients do: see `WriteOptions.takesMarkers`.
+    package var takesMarkers = false
     /// The database of requests that name none; empty: `default`.
     package var database: [UInt8] = []
     package var username = ""

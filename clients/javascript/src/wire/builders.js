@@ -64,6 +64,7 @@ class UpdateByFilterBuilder extends Builder {
   filters(value) { this.writer.filter(value); return this; }
   sort(value) { this.writer.value('sort', value); return this; }
   upsert(value) { this.writer.value('upsert', value); return this; }
+  defaultKey(value) { this.writer.key('default_key', value); return this; }
   hint(value) { this.writer.value('hint', value); return this; }
   updates(value) { this.writer.value('updates', value); return this; }
   data(value) { this.writer.value('data', value); return this; }

@@ -36,9 +36,9 @@ request_types! {
     ];
     /// Updates the first or all documents that match a filter.
     UpdateByFilter = 0x32, Write, [
-        "collection" "filters" "sort" "upsert" "hint" "updates" "data" "return" "projection" "many"
-        "start_after" "rev" "include_vector" "collation" "any_order" "op_id" "database" "durability"
-        "w" "wtimeout_ms" "timeout_ms"
+        "collection" "filters" "sort" "upsert" "default_key" "hint" "updates" "data" "return"
+        "projection" "many" "start_after" "rev" "include_vector" "collation" "any_order" "op_id"
+        "database" "durability" "w" "wtimeout_ms" "timeout_ms"
     ];
     /// Deletes the first or all documents that match a filter.
     DeleteByFilter = 0x33, Write, [

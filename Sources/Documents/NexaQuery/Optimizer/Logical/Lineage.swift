@@ -51,11 +51,7 @@ struct Lineage {
     /// copy. Through an array, a dotted path in an expression collects its values into a new array.
     mutating func write(_ path: PathText, copying expression: Bytes, siblings: Fidelity) {
         var source = expression.fieldReference.map { Source(path: PathText($0)) }
-        if let copied = source?.path, copied.contains(.dot) {
-            source?.fidelity = .subset
-            // An expression enters the computed `id`, and the filter of a scan does not.
-            if !ComputedFields(path: copied.topLevel).isEmpty { source = nil }
-        }
+        if source?.path.contains(.dot) == true { source?.fidelity = .subset }
         if siblings != .same, path.contains(.dot) { source?.fidelity = .subset }
         write(path, from: source, siblings: siblings)
     }

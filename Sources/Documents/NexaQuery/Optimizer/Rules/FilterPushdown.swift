@@ -71,11 +71,7 @@ enum FilterPushdown {
     }
 
     private static func move(_ conjunct: Conjunct, into scan: Scan?) -> Conjunct? {
-        guard let scan, conjunct.holdsForDocuments else { return nil }
-        guard conjunct.paths.contains(where: { ComputedFields(path: $0) == .id }) else { return conjunct }
-        // A computed `id` would appear in the `$$ROOT` of the written filter.
-        return Conjunct.all(in: scan.filter, stage: 1, timeNames: []) { _ in false }.contains(where: \.readsWholeRow)
-            ? nil : conjunct
+        scan != nil && conjunct.holdsForDocuments ? conjunct : nil
     }
 }
 

@@ -98,6 +98,13 @@ struct WriteByFilterCommands: RequestHandler {
         spec.hint = try fields.text(.hint).map { String(decoding: $0, as: UTF8.self) }
         if let projection = fields.raw(.projection) { spec.projection = projection }
         if let key = try fields.key(.startAfter) { spec.startAfter = key }
+        if let id: Bytes = fields.other("default_key", in: payload, of: call.type) {
+            guard let key = DocumentKey(id: id), try fields.flag(.upsert) == true else {
+                throw DocumentError(
+                    .badRequest, "'default_key' must be an id, and needs 'upsert'", details: [.init("field", "default_key")])
+            }
+            spec.defaultKey = key.bytes
+        }
         spec.shape = try fields.shape(session)
         spec.deadline = try fields.deadline(of: call, node)
         spec.operation = try fields.idempotencyKey()

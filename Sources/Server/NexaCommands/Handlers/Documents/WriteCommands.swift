@@ -16,7 +16,8 @@ struct WriteCommands: RequestHandler {
             if !mayBlock { throw .mustOffload }
             return try CatalogCommands(executor: executor).createDatabase(&call, session, output)
         }
-        let shape: DocumentShape? = try fields.returnedShape(session)
+        var shape: DocumentShape? = try fields.returnedShape(session)
+        if !session.features.contains(.verbatim) { shape?.insert(.addsID) }
         try checkPressure()
         guard let data = try fields.mapBytes(.data) else {
             throw DocumentError(.badRequest, "Missing 'collection' or 'data' field", details: [.init("field", "data")])
@@ -103,7 +104,7 @@ struct WriteCommands: RequestHandler {
                 guard call.type == .create else { return withholdDocument(mark, call, session, output) }
                 // The caller has sent the rest.
                 output.truncate(to: mark.payloadOffset)
-                PlainWriter.writeID(result.document.key, shape: shape, output)
+                PlainWriter.writeID(of: result.document, shape: shape, output)
             }
         } else {
             output.writeID(key: result.document.key)

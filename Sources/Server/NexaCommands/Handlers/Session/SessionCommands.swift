@@ -20,8 +20,10 @@ struct SessionCommands: RequestHandler {
     ) throws(DocumentError) -> Outcome {
         var agreed = Session()
         agreed.dialect = try dialect()
+        agreed.takesMarkers = try fields.text(.dialect) == nil
         agreed.features = try features()
         if agreed.dialect != .plain { agreed.features.remove(.verbatim) }
+        if agreed.features.contains(.verbatim) { agreed.features.remove(.import) }
         if let database = try fields.text(.database), !database.isEmpty {
             guard NameRules.isValidName(database) else { throw DocumentError.badName("database") }
             agreed.database = Array(database)

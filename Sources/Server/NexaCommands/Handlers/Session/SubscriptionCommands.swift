@@ -57,7 +57,8 @@ struct SubscriptionCommands {
             throw DocumentError(.badRequest, "'event_filters' must be a map", details: [.init("field", "event_filters")])
         }
         let filter: CompiledFilter? = try Self.compile(filterBytes, on: FilterSubject(documents: shape))
-        let eventFilter: CompiledFilter? = try Self.compile(eventBytes, on: FilterSubject())
+        let eventFilter: CompiledFilter? = try Self.compile(
+            eventBytes, on: FilterSubject(times: .named(FilterSubject.storedTimeNames)))
         let selector = ChangeSelector(scope, filter: filter, eventFilter: eventFilter, isLive: isLive)
         try check(
             selector, hasEventFilter: eventBytes != nil, isPlaced: trust != .ahead,

@@ -25,8 +25,8 @@ public enum RequestType {
             "rev include_vector database wait_ms"),
     /** Updates the first or all documents that match a filter. */
     UPDATE_BY_FILTER(0x32, Access.RETRYABLE_WRITE, "collection filters",
-            "sort upsert hint updates data return projection many start_after rev include_vector"
-                + " collation any_order database"),
+            "sort upsert default_key hint updates data return projection many start_after rev"
+                + " include_vector collation any_order database"),
     /** Deletes the first or all documents that match a filter. */
     DELETE_BY_FILTER(0x33, Access.RETRYABLE_WRITE, "collection filters",
             "sort hint return projection many start_after rev include_vector collation any_order"

@@ -22,6 +22,12 @@ public final class UpdateByFilterOptions extends Options {
         return this;
     }
 
+    /** The key of an upserted document if the request names none, instead of a generated one. */
+    public UpdateByFilterOptions defaultKey(Object value) {
+        set("default_key", value);
+        return this;
+    }
+
     /**
      * As in QUERY. A filter for one {@code _id} needs no index, so the hint is then only checked to
      * name one.
