@@ -90,7 +90,7 @@ struct VectorSearchPlan {
 }
 
 extension VectorIndex {
-    fileprivate func serves(_ reader: VectorReader, _ metric: VectorMetric) -> Bool {
+    func serves(_ reader: VectorReader, _ metric: VectorMetric) -> Bool {
         definition.dimensions == reader.dimensions && definition.metric == metric && definition.path == reader.path
     }
 }

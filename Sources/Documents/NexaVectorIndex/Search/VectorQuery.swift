@@ -12,7 +12,8 @@ import NexaWire
 /// is always finite.
 final class VectorQuery {
     let dimensions: Int
-    private let metric: VectorMetric
+    /// Set once, before the first score: the default of a search depends on `dimensions`.
+    var metric = VectorMetric.cosine
     private let vector: VectorBuffer
     private let kernel: nexa_kernel
     private let norm: Float
@@ -25,7 +26,7 @@ final class VectorQuery {
     private static let ordinarySquares: ClosedRange<Float> = 1e-30...Float.greatestFiniteMagnitude
 
     /// BAD_REQUEST if the value is no vector.
-    init(_ value: UnsafeRawBufferPointer, metric: VectorMetric) throws(DocumentError) {
+    init(_ value: UnsafeRawBufferPointer) throws(DocumentError) {
         vector = VectorBuffer()
         switch VectorField.judge(value, vector) {
         case .vector(let count): dimensions = count
@@ -36,7 +37,6 @@ final class VectorQuery {
                 .badRequest, "'vector' must be a non-empty array of numbers or bin of little-endian float32",
                 details: [.init("field", "vector")])
         }
-        self.metric = metric
         kernel = nexa_vector_best_kernel()
         let squared = nexa_vector_dot(vector.floats, vector.floats, dimensions, kernel)
         norm = squared.squareRoot()

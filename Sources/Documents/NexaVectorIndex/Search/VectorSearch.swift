@@ -79,10 +79,9 @@ package final class VectorSearch {
         if let byteCount: Int = projection?.byteCount, byteCount > 0 { try memory.grow(to: memory.byteCount + byteCount) }
         filterMemory = memory
         let field = try VectorFieldName(spec.field)
-        let metric: VectorMetric = if let named = spec.metric { named } else { try Self.metric(of: field, in: collection) }
         let snapshot = snapshot ?? store.engine.makeSnapshot(atLeast: spec.atLeast)
         let ttlFilter = TTLFilter(of: collection, store.clock, snapshot)
-        targets = try VectorTarget.targets(of: spec, field, metric, store, collection, snapshot, ttlFilter, context)
+        targets = try VectorTarget.targets(of: spec, field, store, collection, snapshot, ttlFilter, context)
         let reduction = ResultReduction(projection, spec.shape)
         for target in targets { target.reduction = reduction }
         let reader = VectorReader(field, dimensions: targets[0].query.dimensions)
@@ -91,6 +90,8 @@ package final class VectorSearch {
         } else {
             try collection.checkIndexed(.vector(dimensions: reader.dimensions), at: field.path)
         }
+        let metric: VectorMetric = if let named = spec.metric { named } else { try Self.metric(for: reader, in: collection) }
+        for target in targets { target.query.metric = metric }
         source = VectorSource(store, collection, spec, metric, filter, ttlFilter, snapshot, reader, context)
         if case .vectors = spec.wanted { hasVectorList = true } else { hasVectorList = false }
         shape = spec.shape
@@ -104,12 +105,11 @@ package final class VectorSearch {
         if reason == .index, spec.mayBlock || isShort { plan.found?.index.header.noteUse(at: WallClock.system.microseconds()) }
     }
 
-    /// The metric of a search that names none: that of the field's indexes, or cosine if it has none
-    /// or one of several is for cosine. Their state is ignored, so that a build changes no ranking.
-    private static func metric(of field: VectorFieldName, in collection: Collection) throws(DocumentError) -> VectorMetric {
-        func index(_ metric: VectorMetric) -> VectorIndex? {
-            collection.vectorIndex { $0.definition.metric == metric && $0.definition.path == field.path }
-        }
+    /// The metric of a search that names none: that of the indexes with its field and dimensions, or
+    /// cosine if there is none or one of several is for cosine. Their state is ignored, so that a
+    /// build changes no ranking.
+    private static func metric(for reader: VectorReader, in collection: Collection) throws(DocumentError) -> VectorMetric {
+        func index(_ metric: VectorMetric) -> VectorIndex? { collection.vectorIndex { $0.serves(reader, metric) } }
         guard collection.hasDelegatedIndexes, index(.cosine) == nil else { return .cosine }
         switch (index(.l2), index(.dot)) {
         case (nil, nil): return .cosine

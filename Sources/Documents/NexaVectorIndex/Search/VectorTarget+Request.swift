@@ -9,8 +9,8 @@ extension VectorTarget {
     ///
     /// `snapshot` and `ttlFilter` determine whether the document of `like` exists.
     static func targets(
-        of spec: VectorSearchSpec, _ field: VectorFieldName, _ metric: VectorMetric, _ store: DocumentStore,
-        _ collection: Collection, _ snapshot: Snapshot, _ ttlFilter: TTLFilter?, _ context: WorkContext
+        of spec: VectorSearchSpec, _ field: VectorFieldName, _ store: DocumentStore, _ collection: Collection,
+        _ snapshot: Snapshot, _ ttlFilter: TTLFilter?, _ context: WorkContext
     ) throws(DocumentError) -> [VectorTarget] {
         let memory = ResultMemory(byteCountMax: spec.resultByteCountMax, context)
         func target(_ query: VectorQuery, ownKey: [UInt8]? = nil) -> VectorTarget {
@@ -19,12 +19,12 @@ extension VectorTarget {
         }
         switch spec.wanted {
         case .vector(let value):
-            do throws(DocumentError) { return [target(try VectorQuery(value, metric: metric))] } catch {
+            do throws(DocumentError) { return [target(try VectorQuery(value))] } catch {
                 // The error of an index names its field and dimensions.
                 if !field.isDefault { try collection.checkIndexed(VectorField.judge(value, VectorBuffer()), at: field.path) }
                 throw error
             }
-        case .vectors(let list): return try queries(in: list, metric, memory).map { target($0) }
+        case .vectors(let list): return try queries(in: list, memory).map { target($0) }
         case .like(let key):
             let reader = store.engine.makeReader(mayBlock: spec.mayBlock)
             let engineKey = Array(collection.keySpace.lower) + key.bytes
@@ -39,7 +39,7 @@ extension VectorTarget {
                         "There is no vector in '\(printable(String(decoding: field.path.text, as: UTF8.self), characterCountMax: 100))' of"
                     )
                 }
-                return try VectorQuery(value, metric: metric)
+                return try VectorQuery(value)
             }
             return [target(query, ownKey: key.bytes)]
         }
@@ -51,9 +51,7 @@ extension VectorTarget {
             details: [.init("field", "like")])
     }
 
-    private static func queries(in list: UnsafeRawBufferPointer, _ metric: VectorMetric, _ memory: ResultMemory)
-        throws(DocumentError) -> [VectorQuery]
-    {
+    private static func queries(in list: UnsafeRawBufferPointer, _ memory: ResultMemory) throws(DocumentError) -> [VectorQuery] {
         func refusal(_ what: String) -> DocumentError {
             DocumentError(.badRequest, what, details: [.init("field", "vectors")])
         }
@@ -64,7 +62,7 @@ extension VectorTarget {
         var queries: [VectorQuery] = []
         for place in 0..<count {
             guard let value = try? reader.readRawValue() else { throw refusal("'vectors' is malformed") }
-            do throws(DocumentError) { queries.append(try VectorQuery(value, metric: metric)) } catch {
+            do throws(DocumentError) { queries.append(try VectorQuery(value)) } catch {
                 throw refusal("Element \(place) of 'vectors': \(error.message)")
             }
             if place == 0 { try memory.reserve(targetCount: count, dimensions: queries[0].dimensions) }

@@ -20,7 +20,7 @@ struct ExplainCommand: RequestHandler {
         let vectorOptions = try VectorOptions(fields, payload)
         if fields.has(.vector) || vectorOptions.hasTarget {
             try fields.refuseCollation(in: "a vector search")
-            try checkFields(payload, as: .vectorSearch)
+            try checkSearchFields(payload)
             return try VectorSearchCommand(executor: executor).explainSearch(&call, vectorOptions, session)
         }
         try checkFields(payload, as: .query)
@@ -32,6 +32,16 @@ struct ExplainCommand: RequestHandler {
         let advice: IndexAdvice? = collection.unlessIndexed(NormalizedQuery(executor.queryParts)?.advice)
         return .continuing(
             Explaining(cursor: cursor, collection: collection, begin: MonotonicClock.nanoseconds(), advice: advice))
+    }
+
+    /// Refuses what a VECTOR_SEARCH would, except for `check`, which belongs to the EXPLAIN.
+    private func checkSearchFields(_ payload: Bytes) throws(DocumentError) {
+        // It is a Boolean by now, and a field that is null counts as absent.
+        var search: [UInt8] = Array(payload)
+        fields.eachOther(in: payload) { name, value in
+            if name.isEqual(to: "check") { search[value.baseAddress! - payload.baseAddress!] = 0xC0 }
+        }
+        try search.span.withUnsafeBytes { search throws(DocumentError) in try checkFields(search, as: .vectorSearch) }
     }
 
     private func explainPipeline(_ call: inout Call, _ payload: Bytes, _ session: Session) throws(DocumentError) -> Outcome {
