@@ -31,7 +31,7 @@ describe('requests', () => {
     });
     const db = client(node);
     const results = await Promise.all(Array.from({ length: 50 }, (_, i) => db.get('c', `k${i}`)));
-    assert.deepEqual(results.map(({ id }) => id), Array.from({ length: 50 }, (_, i) => `k${i}`));
+    assert.deepEqual(results.map(({ _id }) => _id), Array.from({ length: 50 }, (_, i) => `k${i}`));
     assert.equal(node.accepted, 1);
     assert.ok(node.reads <= 3, `${node.reads} reads`);
   });
