@@ -34,7 +34,7 @@ choose_libraries() {
     origin=debian libraries=""
     for pair in msgpack-core:libmsgpack-java lz4-java:liblz4-java junit4:junit4 hamcrest:libhamcrest-java \
         jackson-core:libjackson2-core-java jackson-databind:libjackson2-databind-java \
-        jackson-annotations:libjackson2-annotations-java; do
+        jackson-annotations:libjackson2-annotations-java mongo-java-driver:libmongodb-java; do
         libraries+="${libraries:+:}/usr/share/java/${pair%:*}.jar"
         [ -e "${libraries##*:}" ] || missing+=("${pair#*:}")
     done

@@ -51,6 +51,19 @@
       <version>${jackson.version}</version>
       <scope>test</scope>
     </dependency>
+    <!-- The version that Debian has. The client recognizes its classes by name. -->
+    <dependency>
+      <groupId>org.mongodb</groupId>
+      <artifactId>mongo-java-driver</artifactId>
+      <version>3.6.3</version>
+      <scope>test</scope>
+      <exclusions>
+        <exclusion>
+          <groupId>*</groupId>
+          <artifactId>*</artifactId>
+        </exclusion>
+      </exclusions>
+    </dependency>
   </dependencies>
 
   <build>

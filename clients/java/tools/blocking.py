@@ -12,6 +12,8 @@ SOURCES = Path(__file__).resolve().parents[1] / "src/main/java/io/nexadb"
 MARKER = "by clients/java/tools/blocking.py. Do not edit.\n"
 METHOD = re.compile(r"^(    /\*\*(?:(?!\*/).)*\*/\n)    public (<\w> )?([^(\n]+) (\w+)\(\s*([^)]*)\) \{", re.M | re.S)
 HAND_WRITTEN = {"sync", "transaction", "readOnlyTransaction"}
+# Any other method counts as a write, whose failure aborts a transaction.
+READ = re.compile(r"get\w*|find|findOne|query|page|count|distinct|aggregate|explain|\w+Search(Like)?|list\w+|describe|ping|status|watch")
 PRIMITIVES = {"Void": "void", "Long": "long", "Boolean": "boolean"}
 WIDTH = 120
 
@@ -20,7 +22,8 @@ def blocking(comment: str, generic: str, result: str, name: str, parameters: str
     arguments = ", ".join(re.findall(r"(\w+)(?:,|$)", re.sub(r"<[^<>]*(?:<[^<>]*>)?>", "", parameters)))
     body = f"async.{name}({arguments})"
     if future := re.fullmatch(r"CompletableFuture<(.*)>", result):
-        result, body = PRIMITIVES.get(future[1], future[1]), f"Futures.await(() -> {body})"
+        is_write = "type != null && type.isWrite()" if name == "command" else "false" if READ.fullmatch(name) else "true"
+        result, body = PRIMITIVES.get(future[1], future[1]), f"async.scope.await({is_write}, () -> {body})"
     if re.match("Async(Database|Collection)", result):
         result, body = result.replace("Async", "Nexa"), f"{body}.sync()"
     elif result.startswith("Async"):

@@ -45,7 +45,7 @@ final class Arguments {
         if (key == null || key instanceof String || Keys.isInteger(key) || !Keys.isObject(key)) {
             return plainKey(key);
         }
-        Map<?, ?> fields = key instanceof Record object ? Mapper.components(object) : (Map<?, ?>) key;
+        Map<?, ?> fields = Keys.fields(key);
         Object wrapped = fields.size() == 1 ? Keys.field(fields, "_id") : null;
         if (wrapped == null) {
             throw new ValidationException("an object is a key only as Map.of(\"_id\", object); "
@@ -58,7 +58,7 @@ final class Arguments {
     private static Object plainKey(Object key) {
         if (key == null || key instanceof String) {
             keyBytes((String) key);
-        } else if (!Keys.isKey(key)) {
+        } else if (!Keys.isKey(key) && !Keys.isKey(BsonValues.toNative(key))) {
             throw new ValidationException("a key must be a string, a number but NaN, an object, a byte[], a Boolean, "
                     + "a time, a UUID or an ObjectId, not this " + key.getClass().getSimpleName());
         }

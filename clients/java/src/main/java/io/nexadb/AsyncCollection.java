@@ -41,7 +41,7 @@ import java.util.function.Supplier;
 public final class AsyncCollection<T> {
     private static final int PIPELINE_KEYS_MAX = 10_000;
 
-    private final Scope scope;
+    final Scope scope;
     private final String name;
     private final Class<T> type;
     /** Whether {@link #withRevisions} was called; {@link #wantsRevision} also covers the type. */
@@ -87,15 +87,15 @@ public final class AsyncCollection<T> {
      */
     public CompletableFuture<String> insert(T document) {
         return scope.run(RequestType.CREATE,
-                () -> fields().append("data", Mapper.toNewDocument(document)).append("return", "id"),
+                () -> fields().append("data", newDocument(document)).append("return", "id"),
                 frame -> Keys.text(Keys.expect(frame.value())));
     }
 
     /** Inserts a document and returns it as stored, with its key and times. */
     public CompletableFuture<T> create(T document) {
         return scope.run(RequestType.CREATE,
-                () -> (alwaysWantsRevision ? reading() : fields()).append("data", Mapper.toNewDocument(document)),
-                frame -> convert(frame.value()));
+                () -> (alwaysWantsRevision ? reading() : fields()).append("data", newDocument(document)),
+                frame -> convert(frame.created()));
     }
 
     /** Inserts or replaces the document with this key. */
@@ -175,7 +175,7 @@ public final class AsyncCollection<T> {
      * {@link io.nexadb.errors.BatchWriteException}, and the other inserts remain.
      */
     public CompletableFuture<BatchResult> insertMany(List<? extends T> documents, BatchWriteOptions options) {
-        return batch(() -> fields(options).append("documents", each("documents", documents, Mapper::toNewDocument)));
+        return batch(() -> fields(options).append("documents", each("documents", documents, this::newDocument)));
     }
 
     /** Applies all writes or none. */
@@ -188,7 +188,8 @@ public final class AsyncCollection<T> {
      * {@link io.nexadb.errors.BatchWriteException}, and the other writes remain.
      */
     public CompletableFuture<BatchResult> write(List<Write> writes, BatchWriteOptions options) {
-        return batch(() -> fields(options).append("operations", each("writes", writes, Write::toFields)));
+        return batch(() -> fields(options)
+                .append("operations", each("writes", writes, write -> write.toFields(scope.session().isVerbatim))));
     }
 
     /** Runs inserts and writes by filter in order, up to the first that fails. */
@@ -202,7 +203,7 @@ public final class AsyncCollection<T> {
      * writes remain. In a transaction, a failure aborts it. The timeout applies to each request.
      */
     public CompletableFuture<BulkWriteResult> bulkWrite(List<WriteModel> models, boolean ordered) {
-        return BulkWrite.run(scope, name, models, ordered);
+        return BulkWrite.run(scope, name, type, models, ordered);
     }
 
     /** Updates the first document that matches, in key order. */
@@ -241,7 +242,7 @@ public final class AsyncCollection<T> {
     public CompletableFuture<UpdateResult> replaceOne(
             Map<String, ?> filter, T document, UpdateByFilterOptions options) {
         return scope.run(RequestType.UPDATE_BY_FILTER,
-                () -> matching(filter, options).append("data", Mapper.toDocument(document)),
+                () -> replacing(filter, document, options),
                 frame -> UpdateResult.of(frame.document()));
     }
 
@@ -278,7 +279,7 @@ public final class AsyncCollection<T> {
     public CompletableFuture<Optional<T>> findOneAndReplace(
             Map<String, ?> filter, T document, ReturnDocument version, UpdateByFilterOptions options) {
         return findAndModify(RequestType.UPDATE_BY_FILTER, version,
-                () -> matching(filter, options).append("data", Mapper.toDocument(document)));
+                () -> replacing(filter, document, options));
     }
 
     /** Atomically deletes the first document that matches, and returns it. */
@@ -479,7 +480,8 @@ public final class AsyncCollection<T> {
     /** Opens a change stream, for example with a filter or at the token of an earlier one. */
     public CompletableFuture<AsyncChangeStream<T>> watch(SubscribeChangesOptions options) {
         if (alwaysWantsRevision) {
-            scope.session().ignoredOptions.warn(RequestType.SUBSCRIBE_CHANGES, "rev", "events have no revisions");
+            return Futures.failed(
+                    IgnoredOptions.error(RequestType.SUBSCRIBE_CHANGES, "withRevisions", "events have no revisions"));
         }
         return AsyncChangeStream.open(scope, () -> fields(options), this::convert);
     }
@@ -499,7 +501,7 @@ public final class AsyncCollection<T> {
     ChannelWriter<T> channel(String channel, ChannelOptions options) {
         scope.requireNoTransaction("a channel", true);
         Arguments.present("options", options);
-        return new ChannelWriter<>(new ChannelWindow(scope, name, channel), options);
+        return new ChannelWriter<>(new ChannelWindow(scope, name, channel), options, scope.session().isVerbatim);
     }
 
     BulkWriter<T> bulkWriter() {
@@ -566,7 +568,19 @@ public final class AsyncCollection<T> {
     }
 
     private Document updating(Map<String, ?> filter, Map<String, ?> updates, Options options) {
-        return matching(filter, options).append("updates", Arguments.present("updates", updates));
+        return withDefaultKey(matching(filter, options).append("updates", Arguments.present("updates", updates)));
+    }
+
+    private Document replacing(Map<String, ?> filter, T document, Options options) {
+        return withDefaultKey(matching(filter, options).append("data", Mapper.toDocument(document)));
+    }
+
+    private Document withDefaultKey(Document fields) {
+        return NewKeys.forUpsert(fields, type, scope.session().isVerbatim);
+    }
+
+    private Map<?, ?> newDocument(Object document) {
+        return Mapper.toNewDocument(document, scope.session().isVerbatim);
     }
 
     private static <V> List<Object> each(String what, List<V> values, Function<V, Object> check) {

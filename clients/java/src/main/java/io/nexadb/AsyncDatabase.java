@@ -153,7 +153,7 @@ public final class AsyncDatabase {
     }
 
     private Object response(RequestType type, Frame frame) {
-        Object value = frame.isFound() ? frame.value() : null;
+        Object value = !frame.isFound() ? null : type == RequestType.CREATE ? frame.created() : frame.value();
         if (type == RequestType.BATCH_WRITE) {
             BatchResult.of(Frame.expect(value, Document.class), scope.transaction() != null);
         } else if (type == RequestType.UPDATE_BY_FILTER || type == RequestType.DELETE_BY_FILTER) {

@@ -50,12 +50,14 @@ final class BulkWrite {
 
     /** Encodes all operations first, so that an invalid one stops the list before any write. */
     static CompletableFuture<BulkWriteResult> run(
-            Scope scope, String collection, List<WriteModel> models, boolean isOrdered) {
-        BulkWrite bulk = new BulkWrite(scope, collection, isOrdered);
+            Scope scope, String collection, Class<?> documentType, List<WriteModel> models, boolean isOrdered) {
+        // In a transaction the first failure ends the list in any case.
+        BulkWrite bulk = new BulkWrite(scope, collection, isOrdered || scope.transaction() != null);
         return scope.hold(() -> {
             for (WriteModel model : Arguments.present("models", models)) {
                 boolean isInsert = Arguments.present("an element of models", model).type == RequestType.BATCH_WRITE;
-                bulk.operations.add(new Encoded(model.type, model.isMany, model.encoded(isInsert ? 2 : 1)));
+                Document fields = model.encoded(isInsert ? 2 : 1, documentType, scope.session().isVerbatim);
+                bulk.operations.add(new Encoded(model.type, model.isMany, fields));
             }
             return Futures.repeat(bulk::step);
         });

@@ -42,7 +42,7 @@ public final class BulkWriter<T> implements AutoCloseable {
     /** Adds a write. It is encoded at once, so an invalid one throws here and harms no other. */
     public void add(Write write) {
         requireOpen();
-        Document fields = Arguments.present("write", write).toFields();
+        Document fields = Arguments.present("write", write).toFields(collection.scope.session().isVerbatim);
         long bytes = 0;
         for (Map.Entry<String, Object> field : fields.entrySet()) {
             byte[] encoded = Encoder.encode(field.getValue(), DEPTH);

@@ -44,6 +44,7 @@ public final class ChannelWriter<T> implements AutoCloseable {
 
     private final ChannelWindow window;
     private final ChannelOptions options;
+    private final boolean isVerbatim;
     private final int bytesMax;
     private final List<Item> record = new ArrayList<>();
     private final List<Item> batch = new ArrayList<>();
@@ -57,7 +58,8 @@ public final class ChannelWriter<T> implements AutoCloseable {
     private String batchOffset;
     private boolean isClosed;
 
-    ChannelWriter(ChannelWindow window, ChannelOptions options) {
+    ChannelWriter(ChannelWindow window, ChannelOptions options, boolean isVerbatim) {
+        this.isVerbatim = isVerbatim;
         this.window = window;
         this.options = options;
         this.bytesMax = Math.max(window.frameBytes() - ENVELOPE_BYTES, window.frameBytes() / 2);
@@ -85,7 +87,7 @@ public final class ChannelWriter<T> implements AutoCloseable {
 
     /** Adds a write to the current record. */
     public void add(Write write) {
-        Document fields = Arguments.present("write", write).toFields();
+        Document fields = Arguments.present("write", write).toFields(isVerbatim);
         if (fields.size() == 2 && fields.get("op").equals("create")) {
             append(Kind.DOCUMENT, Encoder.encode(fields.get("data"), DEPTH + 1));
         } else {

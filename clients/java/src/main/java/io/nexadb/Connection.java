@@ -87,7 +87,7 @@ final class Connection {
         if (response.type() != ResponseType.SUCCESS) {
             throw response.error();
         }
-        info = ServerInfo.of(response.document(), lz4);
+        info = ServerInfo.of(response.document(), lz4, options.flag(Setting.VERBATIM));
         new Scheduler.ClientThread("nexadb-writer-" + node.address, () -> run(() -> write(out))).start();
         ready.complete(this);
         while (!closed.isDone()) {
@@ -125,7 +125,8 @@ final class Connection {
 
     /** Omits the feature {@code stream}, so that only a request that asks for a stream gets one. */
     private static byte[] greeting(ClientOptions options, boolean compresses) {
-        String features = "request_id token compact duplicate op_id guard traceparent transactions collation";
+        String features = "request_id token compact duplicate op_id guard traceparent transactions collation"
+                + (options.flag(Setting.VERBATIM) ? " verbatim" : "");
         Document fields = Document.of("client", Objects.toString(options.get(Setting.APP_NAME), "nexadb-java"))
                 .append("dialect", "plain").append("features", (features + (compresses ? " lz4" : "")).split(" "))
                 .append("database", options.database).append("api_key", options.apiKey)

@@ -9,7 +9,8 @@ import java.util.Map;
  *
  * <p>Decoded values are null, {@code Boolean}, {@code Long} ({@code BigInteger} from 2<sup>63</sup>
  * on), {@code Float}, {@code Double}, {@code String}, {@code byte[]}, {@code Instant},
- * {@code BigDecimal}, {@code UUID}, {@link ObjectId}, {@link Extension}, {@code List} and {@code Document}.
+ * {@code BigDecimal}, {@code UUID}, {@link ObjectId}, {@code Pattern}, {@link Extension}, {@code List}
+ * and {@code Document}.
  */
 public final class Document extends LinkedHashMap<String, Object> {
     private static final long serialVersionUID = 1L;

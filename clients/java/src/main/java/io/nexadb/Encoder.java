@@ -98,8 +98,12 @@ final class Encoder {
             packer.packExtensionTypeHeader(extension.type(), extension.data().length).writePayload(extension.data());
         } else if (Times.isTime(value.getClass())) {
             packer.packTimestamp(Times.toInstant(value));
-        } else {
+        } else if (value instanceof Map<?, ?> || value instanceof Record || value instanceof Collection<?>
+                || value.getClass().isArray()) {
             writeContainer(value, depth + 1);
+        } else if (!writeBsonValue(value)) {
+            throw new PathException(
+                    "a " + value.getClass().getName() + " cannot be stored" + BsonValues.advice(value.getClass()));
         }
     }
 
@@ -114,9 +118,18 @@ final class Encoder {
             packer.packBigInteger(big);
         } else if (number instanceof BigDecimal decimal) {
             write(TypedValues.of(decimal), 0);
-        } else {
+        } else if (!writeBsonValue(number)) {
             throw new PathException("this " + number.getClass().getName() + " cannot be stored exactly");
         }
+    }
+
+    /** Returns false, with nothing written, unless {@link BsonValues} knows the value. */
+    private boolean writeBsonValue(Object value) throws IOException {
+        Object converted = BsonValues.toNative(value);
+        if (converted != value) {
+            write(converted, 0);
+        }
+        return converted != value;
     }
 
     private void writeContainer(Object value, int depth) throws IOException {
@@ -132,7 +145,7 @@ final class Encoder {
             }
         } else if (value instanceof Record object) {
             writeContainer(Mapper.components(object), depth);
-        } else if (value instanceof Collection<?> || value.getClass().isArray()) {
+        } else {
             Object array = value instanceof Collection<?> collection ? collection.toArray() : value;
             int length = Array.getLength(array);
             packer.packArrayHeader(length);
@@ -143,8 +156,6 @@ final class Encoder {
                     throw e.under(i);
                 }
             }
-        } else {
-            throw new PathException("a " + value.getClass().getName() + " cannot be stored");
         }
     }
 

@@ -58,6 +58,19 @@ record Frame(int type, int flags, long id, Position position, byte[] bytes, int 
         return Decoder.decode(bytes, offset, length);
     }
 
+    /**
+     * Returns the response to CREATE without the {@code id} that it may have in front of {@code _id}.
+     * That is never a field of the document, which begins with {@code _id}.
+     */
+    Object created() {
+        Object value = value();
+        if (value instanceof Document document && document.containsKey("_id")
+                && document.keySet().iterator().next().equals("id")) {
+            document.remove("id");
+        }
+        return value;
+    }
+
     Document document() {
         return expect(value(), Document.class);
     }

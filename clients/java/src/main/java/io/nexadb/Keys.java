@@ -45,6 +45,11 @@ final class Keys {
                 || value instanceof Record && !(value instanceof ObjectId || value instanceof Extension);
     }
 
+    /** Returns the fields of a value that {@link #isObject}. */
+    static Map<?, ?> fields(Object object) {
+        return object instanceof Record components ? Mapper.components(components) : (Map<?, ?>) object;
+    }
+
     /** Checks a key of a response. */
     static Object expect(Object value) {
         if (!isKey(value)) {
@@ -84,8 +89,9 @@ final class Keys {
     private static boolean requireOrder(Object value, int levels) {
         Collection<?> parts = List.of();
         if (isObject(value)) {
-            Map<?, ?> map = value instanceof Record object ? Mapper.components(object) : (Map<?, ?>) value;
-            boolean isOrdered = map.size() < 2 || map instanceof LinkedHashMap<?, ?> || map instanceof SortedMap<?, ?>;
+            Map<?, ?> map = fields(value);
+            boolean isOrdered = map.size() < 2 || map instanceof LinkedHashMap<?, ?> || map instanceof SortedMap<?, ?>
+                    || BsonValues.isOrdered(map);
             if (!isOrdered && !map.keySet().stream().allMatch(Keys::isOperator)) {
                 throw new ValidationException("the order of its fields is a part of a key, and a "
                         + map.getClass().getName() + " has none: use a Document or a record");
@@ -99,7 +105,7 @@ final class Keys {
         return levels > 0 && parts.stream().allMatch(part -> requireOrder(part, levels - 1));
     }
 
-    private static boolean isOperator(Object name) {
+    static boolean isOperator(Object name) {
         return name instanceof String text && text.startsWith("$") && !text.equals("$ref");
     }
 

@@ -4,6 +4,7 @@ import io.nexadb.errors.MappingException;
 import io.nexadb.errors.ValidationException;
 import java.lang.reflect.Array;
 import java.lang.reflect.Constructor;
+import java.lang.reflect.InaccessibleObjectException;
 import java.lang.reflect.Method;
 import java.lang.reflect.ParameterizedType;
 import java.lang.reflect.RecordComponent;
@@ -21,6 +22,7 @@ import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
 import java.util.UUID;
@@ -52,33 +54,42 @@ final class Mapper {
     private static final List<Class<?>> VALUE_CLASSES = List.of(
             Boolean.class, Byte.class, Short.class, Integer.class, Long.class, BigInteger.class, Float.class,
             Double.class, String.class, Instant.class, Extension.class, ArrayList.class, Document.class,
-            BigDecimal.class, UUID.class);
+            BigDecimal.class, UUID.class, Pattern.class);
 
-    /** The reflective view of a record class. The lists are in the order of its components. */
-    private record Shape(Constructor<?> constructor, List<String> names, List<Type> types, List<Method> accessors) {
+    /**
+     * The reflective view of a record class. The lists describe its stored components, in order.
+     *
+     * @param positions their places among the arguments of the constructor
+     * @param zeros a null or zero for each argument, which a component that is not stored gets
+     */
+    private record Shape(Constructor<?> constructor, List<String> names, List<Type> types, List<Method> accessors,
+            int[] positions, Object[] zeros) {
         static Shape of(Class<?> type) {
-            List<RecordComponent> components = List.of(type.getRecordComponents());
-            List<String> names = components.stream().map(Shape::name).toList();
-            if (Set.copyOf(names).size() < names.size()) {
-                throw new ValidationException(type.getName() + " maps two components to one field: " + names);
-            }
+            FieldNames.checkClass(type);
+            List<RecordComponent> all = List.of(type.getRecordComponents());
+            List<RecordComponent> stored = new ArrayList<>();
+            List<String> names = new ArrayList<>();
             try {
+                for (RecordComponent component : all) {
+                    String name = FieldNames.of(component);
+                    if (names.contains(name)) {
+                        throw new ValidationException(type.getName() + " maps two components to one field: " + name);
+                    } else if (name != null) {
+                        stored.add(component);
+                        names.add(name);
+                    }
+                }
                 Constructor<?> constructor = type.getDeclaredConstructor(
-                        components.stream().map(RecordComponent::getType).toArray(Class<?>[]::new));
-                List<Method> accessors = components.stream().map(RecordComponent::getAccessor).toList();
+                        all.stream().map(RecordComponent::getType).toArray(Class<?>[]::new));
+                List<Method> accessors = stored.stream().map(RecordComponent::getAccessor).toList();
                 constructor.setAccessible(true);
                 accessors.forEach(accessor -> accessor.setAccessible(true));
-                return new Shape(
-                        constructor, names, components.stream().map(RecordComponent::getGenericType).toList(),
-                        accessors);
-            } catch (NoSuchMethodException | RuntimeException e) {
+                return new Shape(constructor, names, stored.stream().map(RecordComponent::getGenericType).toList(),
+                        accessors, stored.stream().mapToInt(all::indexOf).toArray(),
+                        all.stream().map(each -> Array.get(Array.newInstance(each.getType(), 1), 0)).toArray());
+            } catch (ReflectiveOperationException | InaccessibleObjectException | SecurityException e) {
                 throw new ValidationException(type.getName() + " is not accessible: " + e.getMessage(), e);
             }
-        }
-
-        private static String name(RecordComponent component) {
-            Field field = component.getAnnotation(Field.class);
-            return field == null ? component.getName() : field.value();
         }
     }
 
@@ -86,7 +97,7 @@ final class Mapper {
     }
 
     static <T> Class<T> checkDocumentType(Class<T> type) {
-        if (type != Document.class && (type == null || !type.isRecord())) {
+        if (type != Document.class && (type == null || !type.isRecord() && !BsonValues.isDocument(type))) {
             throw new ValidationException("the type of documents must be Document or a record, not " + type);
         } else if (type.isRecord()) {
             DOCUMENT_SHAPES.get(type);
@@ -117,7 +128,7 @@ final class Mapper {
                 }
             }
         } else if (!(type instanceof Class<?> plain && (plain.isEnum() || plain.isPrimitive() && plain != char.class
-                || Times.isTime(plain) || plain == Pattern.class
+                || Times.isTime(plain) || BsonValues.isReadable(plain)
                 || VALUE_CLASSES.stream().anyMatch(plain::isAssignableFrom)))) {
             throw new PathException("the type " + type.getTypeName() + " is not supported");
         }
@@ -125,6 +136,12 @@ final class Mapper {
 
     static boolean hasRevision(Class<?> type) {
         return type.isRecord() && SHAPES.get(type).names().contains("_rev");
+    }
+
+    /** Returns the declared type of {@code _id}, or null if there is none. */
+    static Type keyType(Class<?> type) {
+        int index = type.isRecord() ? SHAPES.get(type).names().indexOf("_id") : -1;
+        return index < 0 ? null : SHAPES.get(type).types().get(index);
     }
 
     static Document components(Record object) {
@@ -141,7 +158,7 @@ final class Mapper {
         return fields;
     }
 
-    /** Returns the fields to store, without a record's null key. */
+    /** Returns the fields to store, without a record's key and times if they are null. */
     static Map<?, ?> toDocument(Object value) {
         Map<?, ?> fields = storedFields(value);
         Keys.requireOrder(Keys.field(fields, "_id"));
@@ -157,38 +174,23 @@ final class Mapper {
         }
         Document fields = components((Record) value);
         fields.remove("_id", null);
-        fields.remove("id", null);
+        fields.remove("_created_at", null);
+        fields.remove("_updated_at", null);
         // A stored _rev would hide the real revision from later reads.
         fields.remove("_rev");
         return fields;
     }
 
     /** Like {@link #toDocument}, for an insert: a record's null key is generated in its declared type. */
-    static Map<?, ?> toNewDocument(Object value) {
-        Map<?, ?> stored = storedFields(value);
-        Object key = Keys.field(stored, "_id");
-        Keys.requireOrder(key == null ? Keys.field(stored, "id") : key);
-        if (!(value instanceof Record) || !(stored instanceof Document fields)) {
-            return stored;
+    static Map<?, ?> toNewDocument(Object value, boolean isVerbatim) {
+        Map<?, ?> stored = toDocument(value);
+        if (value instanceof Record && stored instanceof Document fields && !fields.containsKey("_id")) {
+            Object key = NewKeys.generate(value.getClass(), isVerbatim, "set _id, which is null");
+            if (key != null) {
+                fields.put("_id", key);
+            }
         }
-        Shape shape = SHAPES.get(value.getClass());
-        String name = shape.names().contains("_id") ? "_id" : "id";
-        if (!shape.names().contains(name) || fields.containsKey(name)) {
-            return fields;
-        }
-        Type type = shape.types().get(shape.names().indexOf(name));
-        if (type instanceof ParameterizedType generic && generic.getRawType() == Optional.class) {
-            type = generic.getActualTypeArguments()[0];
-        }
-        // The node takes id as the key, or else generates a string.
-        Object chosen = fields.getOrDefault("id", "");
-        if (!(type instanceof Class<?> target) || target.isInstance(chosen) || convertPlain(chosen, target) != null) {
-            return fields;
-        } else if (target == ObjectId.class || target == UUID.class) {
-            return fields.append(name, target == UUID.class ? UUID.randomUUID() : ObjectId.generate());
-        }
-        throw new ValidationException(
-                name + " is null, and a key of type " + target.getSimpleName() + " cannot be generated: set it");
+        return stored;
     }
 
     static <T> T fromDocument(Document document, Class<T> type) {
@@ -261,7 +263,9 @@ final class Mapper {
     }
 
     private static Object convertPlain(Object value, Class<?> target) {
-        if (value instanceof Number number) {
+        if (BsonValues.isReadable(target)) {
+            return BsonValues.fromNative(value, target);
+        } else if (value instanceof Number number) {
             return convertNumber(number, target);
         } else if (value instanceof Boolean && target == boolean.class) {
             return value;
@@ -274,6 +278,8 @@ final class Mapper {
             return Times.convert(value, target);
         } else if (value instanceof Extension extension && target == Pattern.class) {
             return TypedValues.pattern(extension);
+        } else if (value instanceof Pattern pattern && target == Extension.class) {
+            return TypedValues.of(pattern);
         } else if (value instanceof byte[] bytes && target == float[].class && bytes.length % Float.BYTES == 0) {
             float[] vector = new float[bytes.length / Float.BYTES];
             ByteBuffer.wrap(bytes).order(ByteOrder.LITTLE_ENDIAN).asFloatBuffer().get(vector);
@@ -334,25 +340,21 @@ final class Mapper {
 
     private static Object construct(Map<?, ?> fields, Class<?> type) {
         Shape shape = SHAPES.get(type);
-        Object[] arguments = new Object[shape.names().size()];
-        for (int i = 0; i < arguments.length; i++) {
+        Object[] arguments = shape.zeros().clone();
+        for (int i = 0; i < shape.positions().length; i++) {
             String name = shape.names().get(i);
             // Some responses, such as those of CREATE and change events, have no revision.
             Object value = name.equals("_rev") && fields.get(name) == null ? (Object) 0L : fields.get(name);
-            if ((value instanceof Double || value instanceof Document) && isKey(name, fields)) {
+            if ((value instanceof Double || value instanceof Document) && name.equals("_id")) {
                 value = withExactDecimals(value, shape.types().get(i));
             }
-            arguments[i] = convertUnder(name, value, shape.types().get(i));
+            arguments[shape.positions()[i]] = convertUnder(name, value, shape.types().get(i));
         }
         try {
             return shape.constructor().newInstance(arguments);
         } catch (ReflectiveOperationException e) {
             throw new PathException("the constructor of " + type.getName() + " failed: " + e.getCause(), e.getCause());
         }
-    }
-
-    private static boolean isKey(String name, Map<?, ?> fields) {
-        return name.equals("_id") || name.equals("id") && fields.get(name).equals(fields.get("_id"));
     }
 
     /**
@@ -362,8 +364,8 @@ final class Mapper {
     private static Object withExactDecimals(Object value, Type type) {
         if (type instanceof ParameterizedType generic && generic.getRawType() == Optional.class) {
             return withExactDecimals(value, generic.getActualTypeArguments()[0]);
-        } else if (type == BigDecimal.class && value instanceof Double number && Double.isFinite(number)) {
-            return exact(number).stripTrailingZeros().precision() <= TypedValues.DIGITS_MAX ? exact(number) : value;
+        } else if (type == BigDecimal.class && value instanceof Double number) {
+            return Objects.requireNonNullElse(TypedValues.exactDecimal(number), value);
         } else if (type instanceof Class<?> target && target.isRecord() && value instanceof Document fields) {
             Shape shape = SHAPES.get(target);
             Document copy = new Document(fields);

@@ -85,17 +85,17 @@ public final class NexaCollection<T> {
      * it in its own type. An existing key is a {@link DuplicateKeyException}.
      */
     public String insert(T document) {
-        return Futures.await(() -> async.insert(document));
+        return async.scope.await(true, () -> async.insert(document));
     }
 
     /** Inserts a document and returns it as stored, with its key and times. */
     public T create(T document) {
-        return Futures.await(() -> async.create(document));
+        return async.scope.await(true, () -> async.create(document));
     }
 
     /** Inserts or replaces the document with this key. */
     public void put(Object key, T document) {
-        Futures.await(() -> async.put(key, document));
+        async.scope.await(true, () -> async.put(key, document));
     }
 
     /**
@@ -103,12 +103,12 @@ public final class NexaCollection<T> {
      * {@code Map.of("_id", object)}, so that a filter in place of a key is an error.
      */
     public Optional<T> get(Object key) {
-        return Futures.await(() -> async.get(key));
+        return async.scope.await(false, () -> async.get(key));
     }
 
     /** Returns the documents with these keys, in order, from one snapshot. */
     public List<Optional<T>> getMany(List<?> keys) {
-        return Futures.await(() -> async.getMany(keys));
+        return async.scope.await(false, () -> async.getMany(keys));
     }
 
     /**
@@ -116,32 +116,32 @@ public final class NexaCollection<T> {
      * reads share no snapshot and no size limit, and their documents are decoded on access.
      */
     public PipelinedReads<T> getPipelined(List<?> keys) {
-        return Futures.await(() -> async.getPipelined(keys));
+        return async.scope.await(false, () -> async.getPipelined(keys));
     }
 
     /** Sets fields or applies update operators. Returns the result, or nothing if it is missing. */
     public Optional<T> update(Object key, Map<String, ?> updates) {
-        return Futures.await(() -> async.update(key, updates));
+        return async.scope.await(true, () -> async.update(key, updates));
     }
 
     /** Sets fields or applies update operators. Returns the result, or nothing if it is missing. */
     public Optional<T> update(Object key, Map<String, ?> updates, UpdateOptions options) {
-        return Futures.await(() -> async.update(key, updates, options));
+        return async.scope.await(true, () -> async.update(key, updates, options));
     }
 
     /** Deletes a document. Returns whether it existed. */
     public boolean delete(Object key) {
-        return Futures.await(() -> async.delete(key));
+        return async.scope.await(true, () -> async.delete(key));
     }
 
     /** Deletes a document. Returns whether it existed. */
     public boolean delete(Object key, DeleteOptions options) {
-        return Futures.await(() -> async.delete(key, options));
+        return async.scope.await(true, () -> async.delete(key, options));
     }
 
     /** Inserts all documents or none. */
     public BatchResult insertMany(List<? extends T> documents) {
-        return Futures.await(() -> async.insertMany(documents));
+        return async.scope.await(true, () -> async.insertMany(documents));
     }
 
     /**
@@ -149,12 +149,12 @@ public final class NexaCollection<T> {
      * {@link io.nexadb.errors.BatchWriteException}, and the other inserts remain.
      */
     public BatchResult insertMany(List<? extends T> documents, BatchWriteOptions options) {
-        return Futures.await(() -> async.insertMany(documents, options));
+        return async.scope.await(true, () -> async.insertMany(documents, options));
     }
 
     /** Applies all writes or none. */
     public BatchResult write(List<Write> writes) {
-        return Futures.await(() -> async.write(writes));
+        return async.scope.await(true, () -> async.write(writes));
     }
 
     /**
@@ -162,12 +162,12 @@ public final class NexaCollection<T> {
      * {@link io.nexadb.errors.BatchWriteException}, and the other writes remain.
      */
     public BatchResult write(List<Write> writes, BatchWriteOptions options) {
-        return Futures.await(() -> async.write(writes, options));
+        return async.scope.await(true, () -> async.write(writes, options));
     }
 
     /** Runs inserts and writes by filter in order, up to the first that fails. */
     public BulkWriteResult bulkWrite(List<WriteModel> models) {
-        return Futures.await(() -> async.bulkWrite(models));
+        return async.scope.await(true, () -> async.bulkWrite(models));
     }
 
     /**
@@ -176,103 +176,103 @@ public final class NexaCollection<T> {
      * writes remain. In a transaction, a failure aborts it. The timeout applies to each request.
      */
     public BulkWriteResult bulkWrite(List<WriteModel> models, boolean ordered) {
-        return Futures.await(() -> async.bulkWrite(models, ordered));
+        return async.scope.await(true, () -> async.bulkWrite(models, ordered));
     }
 
     /** Updates the first document that matches, in key order. */
     public UpdateResult updateOne(Map<String, ?> filter, Map<String, ?> updates) {
-        return Futures.await(() -> async.updateOne(filter, updates));
+        return async.scope.await(true, () -> async.updateOne(filter, updates));
     }
 
     /** Updates the first document that matches. */
     public UpdateResult updateOne(Map<String, ?> filter, Map<String, ?> updates, UpdateByFilterOptions options) {
-        return Futures.await(() -> async.updateOne(filter, updates, options));
+        return async.scope.await(true, () -> async.updateOne(filter, updates, options));
     }
 
     /**
      * Updates all documents that match. See {@link IncompleteWriteException} for partial failure.
      */
     public UpdateResult updateMany(Map<String, ?> filter, Map<String, ?> updates) {
-        return Futures.await(() -> async.updateMany(filter, updates));
+        return async.scope.await(true, () -> async.updateMany(filter, updates));
     }
 
     /**
      * Updates all documents that match. See {@link IncompleteWriteException} for partial failure.
      */
     public UpdateResult updateMany(Map<String, ?> filter, Map<String, ?> updates, UpdateByFilterOptions options) {
-        return Futures.await(() -> async.updateMany(filter, updates, options));
+        return async.scope.await(true, () -> async.updateMany(filter, updates, options));
     }
 
     /** Replaces the first document that matches, in key order. */
     public UpdateResult replaceOne(Map<String, ?> filter, T document) {
-        return Futures.await(() -> async.replaceOne(filter, document));
+        return async.scope.await(true, () -> async.replaceOne(filter, document));
     }
 
     /** Replaces the first document that matches. */
     public UpdateResult replaceOne(Map<String, ?> filter, T document, UpdateByFilterOptions options) {
-        return Futures.await(() -> async.replaceOne(filter, document, options));
+        return async.scope.await(true, () -> async.replaceOne(filter, document, options));
     }
 
     /** Deletes the first document that matches, in key order. Returns whether there was one. */
     public boolean deleteOne(Map<String, ?> filter) {
-        return Futures.await(() -> async.deleteOne(filter));
+        return async.scope.await(true, () -> async.deleteOne(filter));
     }
 
     /** Deletes the first document that matches. Returns whether there was one. */
     public boolean deleteOne(Map<String, ?> filter, DeleteByFilterOptions options) {
-        return Futures.await(() -> async.deleteOne(filter, options));
+        return async.scope.await(true, () -> async.deleteOne(filter, options));
     }
 
     /** Deletes all documents that match, and returns their number. */
     public long deleteMany(Map<String, ?> filter) {
-        return Futures.await(() -> async.deleteMany(filter));
+        return async.scope.await(true, () -> async.deleteMany(filter));
     }
 
     /** Deletes all documents that match, and returns their number. */
     public long deleteMany(Map<String, ?> filter, DeleteByFilterOptions options) {
-        return Futures.await(() -> async.deleteMany(filter, options));
+        return async.scope.await(true, () -> async.deleteMany(filter, options));
     }
 
     /** Atomically updates the first document that matches, and returns it. */
     public Optional<T> findOneAndUpdate(
             Map<String, ?> filter, Map<String, ?> updates, ReturnDocument version, UpdateByFilterOptions options) {
-        return Futures.await(() -> async.findOneAndUpdate(filter, updates, version, options));
+        return async.scope.await(true, () -> async.findOneAndUpdate(filter, updates, version, options));
     }
 
     /** Atomically replaces the first document that matches, and returns it. */
     public Optional<T> findOneAndReplace(
             Map<String, ?> filter, T document, ReturnDocument version, UpdateByFilterOptions options) {
-        return Futures.await(() -> async.findOneAndReplace(filter, document, version, options));
+        return async.scope.await(true, () -> async.findOneAndReplace(filter, document, version, options));
     }
 
     /** Atomically deletes the first document that matches, and returns it. */
     public Optional<T> findOneAndDelete(Map<String, ?> filter, DeleteByFilterOptions options) {
-        return Futures.await(() -> async.findOneAndDelete(filter, options));
+        return async.scope.await(true, () -> async.findOneAndDelete(filter, options));
     }
 
     /** Opens a cursor over the documents that match. */
     public Cursor<T> find(Map<String, ?> filter) {
-        return new Cursor<>(Futures.await(() -> async.find(filter)));
+        return new Cursor<>(async.scope.await(false, () -> async.find(filter)));
     }
 
     /** Opens a cursor over the documents that match. */
     public Cursor<T> find(Map<String, ?> filter, QueryOptions options) {
-        return new Cursor<>(Futures.await(() -> async.find(filter, options)));
+        return new Cursor<>(async.scope.await(false, () -> async.find(filter, options)));
     }
 
     /** Returns the documents that match. A result larger than a frame needs {@link #find}. */
     public List<T> query(Map<String, ?> filter) {
-        return Futures.await(() -> async.query(filter));
+        return async.scope.await(false, () -> async.query(filter));
     }
 
     /** Returns the documents that match. A result larger than a frame needs {@link #find}. */
     public List<T> query(Map<String, ?> filter, QueryOptions options) {
-        return Futures.await(() -> async.query(filter, options));
+        return async.scope.await(false, () -> async.query(filter, options));
     }
 
     /** Returns the first document that matches. */
     public Optional<T> findOne(Map<String, ?> filter) {
-        return Futures.await(() -> async.findOne(filter));
+        return async.scope.await(false, () -> async.findOne(filter));
     }
 
     /**
@@ -280,78 +280,78 @@ public final class NexaCollection<T> {
      * the previous page's {@link Page#next}.
      */
     public Page<T> page(Map<String, ?> filter, QueryOptions options, byte[] token) {
-        return Futures.await(() -> async.page(filter, options, token));
+        return async.scope.await(false, () -> async.page(filter, options, token));
     }
 
     /** Counts the documents that match. */
     public long count(Map<String, ?> filter) {
-        return Futures.await(() -> async.count(filter));
+        return async.scope.await(false, () -> async.count(filter));
     }
 
     /** Counts the documents that match, with options. */
     public long count(Map<String, ?> filter, CountOptions options) {
-        return Futures.await(() -> async.count(filter, options));
+        return async.scope.await(false, () -> async.count(filter, options));
     }
 
     /** Returns the distinct values of a field in the documents that match, in sort order. */
     public List<Object> distinct(String path, Map<String, ?> filter) {
-        return Futures.await(() -> async.distinct(path, filter));
+        return async.scope.await(false, () -> async.distinct(path, filter));
     }
 
     /** Returns the distinct values of a field in the documents that match, with options. */
     public List<Object> distinct(String path, Map<String, ?> filter, DistinctOptions options) {
-        return Futures.await(() -> async.distinct(path, filter, options));
+        return async.scope.await(false, () -> async.distinct(path, filter, options));
     }
 
     /** Runs an aggregation pipeline. Build stages whose order of fields matters from documents. */
     public Cursor<Document> aggregate(List<? extends Map<String, ?>> pipeline) {
-        return new Cursor<>(Futures.await(() -> async.aggregate(pipeline)));
+        return new Cursor<>(async.scope.await(false, () -> async.aggregate(pipeline)));
     }
 
     /** Runs an aggregation pipeline, and converts its rows to {@link Document} or a record. */
     public <R> Cursor<R> aggregate(
             List<? extends Map<String, ?>> pipeline, Class<R> rowType, AggregateOptions options) {
-        return new Cursor<>(Futures.await(() -> async.aggregate(pipeline, rowType, options)));
+        return new Cursor<>(async.scope.await(false, () -> async.aggregate(pipeline, rowType, options)));
     }
 
     /** Runs a pipeline that ends in {@code $out} or {@code $merge}, and returns the number of documents written. */
     public long materialize(List<? extends Map<String, ?>> pipeline) {
-        return Futures.await(() -> async.materialize(pipeline));
+        return async.scope.await(true, () -> async.materialize(pipeline));
     }
 
     /** Runs a pipeline that ends in {@code $out} or {@code $merge}, with options. */
     public long materialize(List<? extends Map<String, ?>> pipeline, MaterializeOptions options) {
-        return Futures.await(() -> async.materialize(pipeline, options));
+        return async.scope.await(true, () -> async.materialize(pipeline, options));
     }
 
     /** Runs a query, and returns its plan and statistics instead of its documents. */
     public Document explain(Map<String, ?> filter, QueryOptions options) {
-        return Futures.await(() -> async.explain(filter, options));
+        return async.scope.await(false, () -> async.explain(filter, options));
     }
 
     /** Returns the nearest neighbors of a vector, best first. */
     public List<Hit<T>> vectorSearch(float[] vector, VectorSearchOptions options) {
-        return Futures.await(() -> async.vectorSearch(vector, options));
+        return async.scope.await(false, () -> async.vectorSearch(vector, options));
     }
 
     /** Returns the nearest neighbors of a document's vector, without that document. */
     public List<Hit<T>> vectorSearchLike(Object key, VectorSearchOptions options) {
-        return Futures.await(() -> async.vectorSearchLike(key, options));
+        return async.scope.await(false, () -> async.vectorSearchLike(key, options));
     }
 
     /** Returns the best matches of a text query. It needs a text index. */
     public List<Hit<T>> textSearch(String text, TextSearchOptions options) {
-        return Futures.await(() -> async.textSearch(text, options));
+        return async.scope.await(false, () -> async.textSearch(text, options));
     }
 
     /** Fuses the rankings of a text search and a vector search. */
     public List<Hit<T>> hybridSearch(String text, float[] vector, HybridSearchOptions options) {
-        return Futures.await(() -> async.hybridSearch(text, vector, options));
+        return async.scope.await(false, () -> async.hybridSearch(text, vector, options));
     }
 
     /** Creates an index, waits for its build, and returns its description. */
     public Document createIndex(Sort keys) {
-        return Futures.await(() -> async.createIndex(keys));
+        return async.scope.await(true, () -> async.createIndex(keys));
     }
 
     /**
@@ -359,71 +359,71 @@ public final class NexaCollection<T> {
      * timeout as long as the node responds; cancelling ends the wait, not the build.
      */
     public Document createIndex(Sort keys, CreateIndexOptions options) {
-        return Futures.await(() -> async.createIndex(keys, options));
+        return async.scope.await(true, () -> async.createIndex(keys, options));
     }
 
     /** Sets the TTL of an index on one field, in seconds, without rebuilding it. */
     public void alterIndex(String indexName, long expireAfter) {
-        Futures.await(() -> async.alterIndex(indexName, expireAfter));
+        async.scope.await(true, () -> async.alterIndex(indexName, expireAfter));
     }
 
     /** Drops an index. */
     public void dropIndex(String indexName) {
-        Futures.await(() -> async.dropIndex(indexName));
+        async.scope.await(true, () -> async.dropIndex(indexName));
     }
 
     /** Returns the indexes with their options, state and statistics. */
     public List<Document> listIndexes() {
-        return Futures.await(() -> async.listIndexes());
+        return async.scope.await(false, () -> async.listIndexes());
     }
 
     /** Creates the collection, which the first write does too. */
     public void declare(AlterCollectionOptions options) {
-        Futures.await(() -> async.declare(options));
+        async.scope.await(true, () -> async.declare(options));
     }
 
     /** Returns the options of the collection, such as {@code validator}. */
     public Document describe() {
-        return Futures.await(() -> async.describe());
+        return async.scope.await(false, () -> async.describe());
     }
 
     /** Changes the validator or the before-images. Stored documents are not checked. */
     public void alter(AlterCollectionOptions options) {
-        Futures.await(() -> async.alter(options));
+        async.scope.await(true, () -> async.alter(options));
     }
 
     /** Renames the collection atomically. This object keeps the old name. */
     public void rename(String to) {
-        Futures.await(() -> async.rename(to));
+        async.scope.await(true, () -> async.rename(to));
     }
 
     /** Renames the collection atomically, for example in place of another one. */
     public void rename(String to, RenameCollectionOptions options) {
-        Futures.await(() -> async.rename(to, options));
+        async.scope.await(true, () -> async.rename(to, options));
     }
 
     /** Drops the collection with its documents and indexes. */
     public void drop() {
-        Futures.await(() -> async.drop());
+        async.scope.await(true, () -> async.drop());
     }
 
     /** Opens a change stream, which includes every change committed after this call completes. */
     public ChangeStream<T> watch() {
-        return new ChangeStream<>(Futures.await(() -> async.watch()));
+        return new ChangeStream<>(async.scope.await(false, () -> async.watch()));
     }
 
     /** Opens a change stream, for example with a filter or at the token of an earlier one. */
     public ChangeStream<T> watch(SubscribeChangesOptions options) {
-        return new ChangeStream<>(Futures.await(() -> async.watch(options)));
+        return new ChangeStream<>(async.scope.await(false, () -> async.watch(options)));
     }
 
     /** Returns the ingest channels with their offsets, and fences none. */
     public List<Document> listChannels() {
-        return Futures.await(() -> async.listChannels());
+        return async.scope.await(false, () -> async.listChannels());
     }
 
     /** Drops an ingest channel with its offset, and fences its writer. Returns whether it existed. */
     public boolean dropChannel(String channel) {
-        return Futures.await(() -> async.dropChannel(channel));
+        return async.scope.await(true, () -> async.dropChannel(channel));
     }
 }

@@ -94,47 +94,47 @@ public final class NexaDatabase {
 
     /** Checks that a node responds. */
     public void ping() {
-        Futures.await(() -> async.ping());
+        async.scope.await(false, () -> async.ping());
     }
 
     /** Returns the state and statistics of a node. */
     public Document status() {
-        return Futures.await(() -> async.status());
+        return async.scope.await(false, () -> async.status());
     }
 
     /** Returns the names of the collections. */
     public List<String> listCollections() {
-        return Futures.await(() -> async.listCollections());
+        return async.scope.await(false, () -> async.listCollections());
     }
 
     /** Drops the database with its collections. */
     public void drop() {
-        Futures.await(() -> async.drop());
+        async.scope.await(true, () -> async.drop());
     }
 
     /** Opens a change stream over all collections. */
     public ChangeStream<Document> watch(SubscribeChangesOptions options) {
-        return new ChangeStream<>(Futures.await(() -> async.watch(options)));
+        return new ChangeStream<>(async.scope.await(false, () -> async.watch(options)));
     }
 
     /** Creates a named consumer that starts now, unless it exists. Returns its resume token. */
     public byte[] createConsumer(String name) {
-        return Futures.await(() -> async.createConsumer(name));
+        return async.scope.await(true, () -> async.createConsumer(name));
     }
 
     /** Creates a named consumer unless it exists. Returns its resume token. */
     public byte[] createConsumer(String name, CreateConsumerOptions options) {
-        return Futures.await(() -> async.createConsumer(name, options));
+        return async.scope.await(true, () -> async.createConsumer(name, options));
     }
 
     /** Returns the named consumers with their positions and lag. */
     public List<Document> listConsumers() {
-        return Futures.await(() -> async.listConsumers());
+        return async.scope.await(false, () -> async.listConsumers());
     }
 
     /** Drops a named consumer and releases the log that it retains. Returns whether it existed. */
     public boolean dropConsumer(String name) {
-        return Futures.await(() -> async.dropConsumer(name));
+        return async.scope.await(true, () -> async.dropConsumer(name));
     }
 
     /**
@@ -144,6 +144,6 @@ public final class NexaDatabase {
      * write, and a write by filter that stopped early, fail as they do in a collection's methods.
      */
     public Object command(RequestType type, Map<String, ?> fields) {
-        return Futures.await(() -> async.command(type, fields));
+        return async.scope.await(type != null && type.isWrite(), () -> async.command(type, fields));
     }
 }

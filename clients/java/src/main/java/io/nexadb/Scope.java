@@ -1,5 +1,6 @@
 package io.nexadb;
 
+import io.nexadb.errors.CancelledException;
 import io.nexadb.errors.NexaException;
 import io.nexadb.errors.ServerException;
 import io.nexadb.errors.ValidationException;
@@ -59,6 +60,21 @@ record Scope(Session session, String database, Settings settings, Transaction.At
         return transaction == null ? Futures.call(write) : transaction.hold(write);
     }
 
+    /**
+     * Blocks for an operation. A write that the calling thread may not start, for example because it
+     * is interrupted, never reaches its transaction, which is told here that it has failed.
+     */
+    <R> R await(boolean isWrite, Supplier<CompletableFuture<R>> operation) {
+        try {
+            return Futures.await(operation);
+        } catch (CancelledException | IllegalStateException e) {
+            if (transaction != null) {
+                transaction.report(e, isWrite);
+            }
+            throw e;
+        }
+    }
+
     <R> CompletableFuture<R> run(RequestType type, Supplier<Document> fields, Function<Frame, R> decode) {
         return Futures.map(start(type, fields, Call.Sender.SINGLE), decode);
     }
@@ -73,7 +89,7 @@ record Scope(Session session, String database, Settings settings, Transaction.At
             RequestType type, Supplier<Document> fields, Call.Sender<R> sender, AtomicReference<Connection> affinity) {
         Supplier<Call<R>> call = () -> {
             Document all = fields.get();
-            session.ignoredOptions.check(type, all);
+            IgnoredOptions.check(type, all);
             // Where the field is required, or absent means all databases, it has no default.
             boolean isScoped = type.access != RequestType.Access.NONE || all.containsKey("collection");
             if (isScoped && !database.equals(session.database) && !type.required.contains("database")) {

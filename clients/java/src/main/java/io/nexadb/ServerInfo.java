@@ -16,10 +16,12 @@ record ServerInfo(String nodeId, String role, String clusterId, Address leader, 
         int maxFrame, long opIdWindowMillis, boolean hasDirectory, Lz4 lz4) {
     private static final int FRAME_BYTES_MAX = 1 << 30;
 
-    static ServerInfo of(Document fields, Lz4 lz4) {
+    static ServerInfo of(Document fields, Lz4 lz4, boolean needsVerbatim) {
         Set<String> features = Set.copyOf(Frame.list(fields.get("features"), String::valueOf));
         if (!features.containsAll(Set.of("request_id", "token", "compact"))) {
             throw new ProtocolException("the node is too old: it lacks the feature request_id, token or compact");
+        } else if (needsVerbatim && !features.contains("verbatim")) {
+            throw new ProtocolException("the node is too old for the option verbatim");
         }
         return new ServerInfo(
                 Objects.toString(fields.get("node_id"), ""),

@@ -20,7 +20,7 @@ final class Session {
     final Settings defaults;
     final String database;
     final int maxQueue;
-    final IgnoredOptions ignoredOptions;
+    final boolean isVerbatim;
     final AtomicInteger inFlight;
     /** The source of transaction numbers and operation ids. */
     final AtomicLong counter;
@@ -42,7 +42,7 @@ final class Session {
         this.defaults = Settings.of(options);
         this.database = Objects.toString(options.database, "default");
         this.maxQueue = options.number(Setting.MAX_QUEUE);
-        this.ignoredOptions = new IgnoredOptions();
+        this.isVerbatim = options.flag(Setting.VERBATIM);
         this.inFlight = new AtomicInteger();
         this.counter = new AtomicLong();
         this.clientId = new byte[16];
@@ -57,7 +57,7 @@ final class Session {
         this.defaults = home.defaults;
         this.database = home.database;
         this.maxQueue = home.maxQueue;
-        this.ignoredOptions = home.ignoredOptions;
+        this.isVerbatim = home.isVerbatim;
         this.inFlight = home.inFlight;
         this.counter = home.counter;
         this.clientId = home.clientId;

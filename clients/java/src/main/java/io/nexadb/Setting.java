@@ -20,6 +20,7 @@ enum Setting {
     W("w", null, "majority", 1, Integer.MAX_VALUE),
     WTIMEOUT_MS("wtimeoutMS", 0, 0, Integer.MAX_VALUE),
     READ_CONCERN("readConcern", null, "local|committed|linearizable"),
+    VERBATIM("verbatim", false, "true|false"),
     COMPRESS("compress", "none", "lz4|none"),
     APP_NAME("appName", null, ".+"),
     TLS("tls", false, "true|false"),

@@ -49,8 +49,8 @@ final class Times {
     }
 
     /**
-     * Converts a timestamp, or a string such as the node's own times, which are in UTC without a
-     * zone. Returns null unless the result stands for exactly that instant.
+     * Converts a timestamp, or an ISO 8601 string, which is in UTC unless it has a zone.
+     * Returns null unless the result stands for exactly that instant.
      */
     static Object convert(Object value, Class<?> target) {
         try {

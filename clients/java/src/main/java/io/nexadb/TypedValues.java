@@ -8,6 +8,7 @@ import java.math.BigInteger;
 import java.math.MathContext;
 import java.math.RoundingMode;
 import java.nio.ByteBuffer;
+import java.nio.ByteOrder;
 import java.util.Arrays;
 import java.util.HexFormat;
 import java.util.UUID;
@@ -16,12 +17,16 @@ import java.util.regex.PatternSyntaxException;
 
 /** Decimals, UUIDs, ObjectIds and regular expressions as MessagePack extensions. */
 final class TypedValues {
-    private static final byte UUID_TYPE = 96;
+    static final byte UUID_TYPE = 96;
     private static final byte OBJECT_ID_TYPE = 97;
     private static final byte DECIMAL_TYPE = 98;
     private static final byte REGEX_TYPE = 99;
+    /** Binary data with a BSON subtype, such as a legacy UUID: the subtype, then the data. */
+    static final byte SUBTYPED_TYPE = 100;
+    /** Compiling can take quadratic time, so decoding leaves a longer regular expression an extension. */
+    private static final int REGEX_BYTES_MAX = 4096;
     private static final byte[] DECIMAL_MARKER = "d128".getBytes(US_ASCII);
-    static final int DIGITS_MAX = 34;
+    private static final int DIGITS_MAX = 34;
     private static final int SCALE_MIN = -6111;
     private static final int SCALE_MAX = 6176;
     private static final int COEFFICIENT_BITS = 113;
@@ -43,9 +48,8 @@ final class TypedValues {
     private TypedValues() {
     }
 
-    /** Whether it may be a key. Type 100 is binary data with a BSON subtype, such as a legacy UUID. */
     static boolean isKey(Extension extension) {
-        return extension.type() == -1 || extension.type() == DECIMAL_TYPE || extension.type() == 100;
+        return extension.type() == -1 || extension.type() == DECIMAL_TYPE || extension.type() == SUBTYPED_TYPE;
     }
 
     static Extension of(UUID id) {
@@ -66,7 +70,13 @@ final class TypedValues {
         String options = ((flags & Pattern.CASE_INSENSITIVE) != 0 ? "i" : "")
                 + ((flags & Pattern.MULTILINE) != 0 ? "m" : "") + ((flags & Pattern.DOTALL) != 0 ? "s" : "")
                 + ((flags & Pattern.COMMENTS) != 0 ? "x" : "");
-        return new Extension(REGEX_TYPE, Encoder.utf8(pattern.pattern() + "\0" + options));
+        return regex(pattern.pattern(), options);
+    }
+
+    static Extension regex(String pattern, String options) {
+        char[] letters = options.toCharArray();
+        Arrays.sort(letters);
+        return new Extension(REGEX_TYPE, Encoder.utf8(pattern + "\0" + new String(letters)));
     }
 
     /** Returns null unless the extension is a regular expression that a Pattern would write back. */
@@ -86,7 +96,7 @@ final class TypedValues {
         try {
             Pattern pattern = Pattern.compile(text.substring(0, Math.max(end, 0)), flags);
             return of(pattern).equals(extension) ? pattern : null;
-        } catch (PatternSyntaxException e) {
+        } catch (PatternSyntaxException | PathException e) {
             return null;
         }
     }
@@ -111,7 +121,7 @@ final class TypedValues {
         return new Extension(DECIMAL_TYPE, data);
     }
 
-    /** What Java's types cannot hold exactly, such as NaN or a regular expression, stays an extension. */
+    /** What Java's types cannot hold exactly, such as NaN, stays an extension. */
     static Object decode(byte type, byte[] data) {
         Object value = null;
         if (type == UUID_TYPE && data.length == 16) {
@@ -119,10 +129,37 @@ final class TypedValues {
             value = new UUID(bytes.getLong(), bytes.getLong());
         } else if (type == OBJECT_ID_TYPE && data.length == 12) {
             value = new ObjectId(HexFormat.of().formatHex(data));
-        } else if (type == DECIMAL_TYPE && data.length == 20 && Arrays.equals(data, 0, 4, DECIMAL_MARKER, 0, 4)) {
+        } else if (isDecimal(type, data)) {
             value = decimal(data);
+        } else if (type == REGEX_TYPE && data.length <= REGEX_BYTES_MAX) {
+            value = pattern(new Extension(type, data));
         }
         return value == null ? new Extension(type, data) : value;
+    }
+
+    private static boolean isDecimal(byte type, byte[] data) {
+        return type == DECIMAL_TYPE && data.length == 20 && Arrays.equals(data, 0, 4, DECIMAL_MARKER, 0, 4);
+    }
+
+    /** Returns the high and the low bits of a decimal, or null for another extension. */
+    static long[] bits(Extension extension) {
+        ByteBuffer body = ByteBuffer.wrap(extension.data()).order(ByteOrder.LITTLE_ENDIAN);
+        return isDecimal(extension.type(), extension.data()) ? new long[] {body.getLong(12), body.getLong(4)} : null;
+    }
+
+    /** Returns the decimal that equals an integer or a float, or null if there is none. */
+    static BigDecimal exactDecimal(Number number) {
+        if (!Double.isFinite(number.doubleValue())) {
+            return null;
+        }
+        BigDecimal exact = Keys.isInteger(number)
+                ? new BigDecimal(number.toString()) : new BigDecimal(number.doubleValue());
+        return exact.stripTrailingZeros().precision() <= DIGITS_MAX ? exact : null;
+    }
+
+    static Extension decimal(long high, long low) {
+        ByteBuffer body = ByteBuffer.allocate(20).order(ByteOrder.LITTLE_ENDIAN);
+        return new Extension(DECIMAL_TYPE, body.put(DECIMAL_MARKER).putLong(low).putLong(high).array());
     }
 
     private static BigDecimal decimal(byte[] data) {

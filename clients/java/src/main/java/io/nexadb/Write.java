@@ -54,12 +54,13 @@ public final class Write {
         return new Write(new Document(fields).append(name, value));
     }
 
-    Document toFields() {
+    Document toFields(boolean isVerbatim) {
         Document checked = new Document(fields);
         checked.replaceAll((name, value) -> switch (name) {
             case "key" -> Arguments.key(value);
             case "collection" -> Arguments.name(name, (String) value);
-            case "data" -> fields.containsKey("key") ? Mapper.toDocument(value) : Mapper.toNewDocument(value);
+            case "data" -> fields.containsKey("key")
+                    ? Mapper.toDocument(value) : Mapper.toNewDocument(value, isVerbatim);
             default -> Arguments.present(name, value);
         });
         return checked;

@@ -78,15 +78,17 @@ public final class WriteModel {
     }
 
     /** Checks and encodes the fields, which are {@code depth} levels within a payload. */
-    Document encoded(int depth) {
+    Document encoded(int depth, Class<?> documentType, boolean isVerbatim) {
         Document checked = new Document(fields);
         Keys.requireOrderInFilter(checked);
-        checked.replaceAll((name, value) -> new Encoder.Raw(Encoder.encode(
-                name.equals("data") ? document(value) : Arguments.present(name, value), depth)));
+        IgnoredOptions.check(type, checked);
+        if (checked.containsKey("data")) {
+            Object data = checked.get("data");
+            checked.put("data",
+                    type == RequestType.BATCH_WRITE ? Mapper.toNewDocument(data, isVerbatim) : Mapper.toDocument(data));
+        }
+        NewKeys.forUpsert(checked, documentType, isVerbatim)
+                .replaceAll((name, value) -> new Encoder.Raw(Encoder.encode(Arguments.present(name, value), depth)));
         return checked;
-    }
-
-    private Map<?, ?> document(Object value) {
-        return type == RequestType.BATCH_WRITE ? Mapper.toNewDocument(value) : Mapper.toDocument(value);
     }
 }

@@ -10,6 +10,7 @@ import io.nexadb.errors.NexaException;
 import io.nexadb.options.AlterCollectionOptions;
 import io.nexadb.options.BatchWriteOptions;
 import io.nexadb.options.ChangeType;
+import io.nexadb.options.CreateIndexOptions;
 import io.nexadb.options.DeleteByFilterOptions;
 import io.nexadb.options.Metric;
 import io.nexadb.options.Options;
@@ -18,6 +19,7 @@ import io.nexadb.options.Sort;
 import io.nexadb.options.SubscribeChangesOptions;
 import io.nexadb.options.UpdateByFilterOptions;
 import io.nexadb.options.UpdateOptions;
+import io.nexadb.options.VectorIndex;
 import io.nexadb.options.VectorSearchOptions;
 import java.io.IOException;
 import java.lang.reflect.Method;
@@ -208,6 +210,8 @@ public class ConformanceTest {
             case "bulk" -> bulk(c, step);
             case "bulkWrite" -> counts(bulkWrite(c, step));
             case "vectorSearch" -> search(c, step).stream().map(Mapper::components).toList();
+            case "createVectorIndex" ->
+                c.createIndex(Sort.asc("vector"), new CreateIndexOptions().vector(fill(new VectorIndex(), step)));
             case "createCollection" -> {
                 c.declare(fill(new AlterCollectionOptions(), step));
                 yield null;

@@ -8,6 +8,7 @@ import static org.junit.Assume.assumeNoException;
 
 import io.nexadb.errors.CancelledException;
 import io.nexadb.errors.NexaTimeoutException;
+import io.nexadb.errors.TransactionAbortedException;
 import io.nexadb.errors.ValidationException;
 import io.nexadb.options.QueryOptions;
 import java.io.IOException;
@@ -20,6 +21,7 @@ import java.util.Map;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.BiConsumer;
+import java.util.function.Consumer;
 import org.junit.Rule;
 import org.junit.Test;
 import org.junit.rules.TemporaryFolder;
@@ -64,6 +66,32 @@ public class IsolationTest {
             }
             assertEquals(3, c.count(Filters.all()));
         }
+    }
+
+    @Test
+    public void aWriteThatAnInterruptRefusesAbortsItsTransaction() {
+        try (NexaClient client = NexaClient.create(TestNode.shared().uri())) {
+            NexaDatabase db = client.database();
+            List<Consumer<NexaDatabase>> writes = List.of(
+                    tx -> tx.collection(name).insert(new Document()), tx -> tx.collection(name).deleteMany(Map.of()),
+                    tx -> tx.command(RequestType.DELETE, Map.of("collection", name, "key", "first")));
+            for (Consumer<NexaDatabase> write : writes) {
+                fails(TransactionAbortedException.class, "interrupted", () -> commitAfterInterrupted(db, write));
+                assertEquals(0, db.collection(name).count(Filters.all()));
+            }
+            commitAfterInterrupted(db, tx -> tx.collection(name).get("first"));
+            assertEquals(1, db.collection(name).count(Filters.all()));
+        }
+    }
+
+    private void commitAfterInterrupted(NexaDatabase db, Consumer<NexaDatabase> statement) {
+        db.transaction(tx -> {
+            tx.collection(name).insert(Document.of("_id", "first"));
+            Thread.currentThread().interrupt();
+            assertThrows(CancelledException.class, () -> statement.accept(tx));
+            assertTrue(Thread.interrupted());
+            return null;
+        });
     }
 
     @Test

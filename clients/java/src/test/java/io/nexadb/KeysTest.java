@@ -49,7 +49,7 @@ public class KeysTest {
     record Order(@Field("_id") ObjectId key, Object id) {
     }
 
-    record Device(Optional<UUID> id) {
+    record Device(@Field("_id") Optional<UUID> id) {
     }
 
     record Counter(@Field("_id") Long id) {
@@ -91,6 +91,85 @@ public class KeysTest {
 
         UUID id = c.as(Device.class).create(new Device(Optional.empty())).id().orElseThrow();
         assertEquals(id, c.get(id).orElseThrow().get("_id"));
+    }
+
+    @Test
+    public void anUpsertGeneratesAKeyOfTheDeclaredType() {
+        NexaCollection<Order> orders = c.as(Order.class);
+        UpdateByFilterOptions upsert = new UpdateByFilterOptions().upsert(true);
+        Map<String, ?> updates = Map.of("a", 1);
+        ObjectId named = new ObjectId(OID);
+        for (int round = 0; round < 2; round++) {
+            orders.updateOne(Map.of("id", 1), updates, upsert);
+            orders.updateMany(Map.of("id", 2, "_id", Map.of("$ne", named)), updates, upsert);
+            orders.replaceOne(Map.of("id", 3), new Order(null, 3), upsert);
+            orders.findOneAndUpdate(Map.of("id", 4), updates, ReturnDocument.AFTER, upsert);
+            orders.bulkWrite(List.of(WriteModel.replaceOne(Map.of("id", 5), new Order(null, 5), upsert)));
+            assertEquals(5, orders.query(Map.of()).size());
+        }
+        assertEquals(named, orders.updateOne(Filters.in("_id", List.of(named)), updates, upsert).upsertedIdValue());
+
+        c.drop();
+        NexaCollection<Counter> counters = c.as(Counter.class);
+        Support.fails(ValidationException.class, "cannot be generated",
+                () -> counters.updateOne(Map.of("a", Map.of("_id", 1)), Map.of("n", 1), upsert));
+        counters.updateOne(Filters.and(Filters.eq("_id", 1)), updates, upsert);
+        counters.updateOne(Map.of("n", 2), Map.of("$setOnInsert", Map.of("_id", 2)), upsert);
+        counters.replaceOne(Map.of("n", 3), new Counter(3L), upsert);
+        counters.updateOne(Map.of("n", 4), updates, upsert.defaultKey(4));
+        assertEquals(List.of(1L, 2L, 3L, 4L), counters.query(Map.of()).stream().map(Counter::id).toList());
+    }
+
+    @Test
+    public void aComponentNamedIdIsNoKey() {
+        record External(UUID id) {
+        }
+        NexaCollection<External> externals = c.as(External.class);
+        External same = new External(new UUID(0, 1));
+        assertEquals(new External(null), externals.create(new External(null)));
+        externals.insertMany(List.of(same, same));
+        assertEquals(3, c.count(Map.of("id", Map.of("$exists", true), "_id", Map.of("$type", "string"))));
+        Document created = (Document) client.database()
+                .command(RequestType.CREATE, Map.of("collection", c.name(), "data", Map.of("_id", "k")));
+        assertEquals(c.get("k").orElseThrow(), created);
+    }
+
+    @Test
+    public void theTimesOfARecordAreStoredUnlessTheyAreNull() {
+        record Note(@Field("_created_at") Instant created, @Field("_updated_at") Optional<Instant> updated, int n) {
+        }
+        NexaCollection<Note> notes = c.as(Note.class);
+        Instant then = Instant.parse("2019-03-01T08:00:00.000001Z");
+        assertTrue(notes.create(new Note(null, Optional.empty(), 0)).created().isAfter(then));
+        String key = notes.insert(new Note(then, Optional.of(then), 1));
+        assertEquals(Optional.of(new Note(then, Optional.of(then), 1)), notes.get(key));
+        assertEquals("2019-03-01T08:00:00.000001Z", c.get(key).orElseThrow().get("_created_at"));
+        notes.put(key, new Note(then, Optional.of(then), 2));
+        assertTrue(notes.get(key).orElseThrow().updated().orElseThrow().isAfter(then));
+    }
+
+    @Test
+    public void aVerbatimClientReadsWhatItWroteAndGetsKeysOfTheDeclaredType() {
+        record Note(@Field("_id") String key, @Field("_created_at") Instant created) {
+        }
+        try (NexaClient verbatim = NexaClient.create(TestNode.shared().uri() + "?verbatim=true")) {
+            Document created = verbatim.database().collection(Support.uniqueName()).create(Document.of("n", 1L));
+            assertEquals(Document.of("_id", created.get("_id", ObjectId.class)).append("n", 1L), created);
+
+            NexaCollection<Note> notes = verbatim.database().collection(c.name(), Note.class);
+            Note unset = new Note(null, null);
+            notes.create(unset);
+            notes.insertMany(List.of(unset));
+            notes.write(List.of(Write.insert(unset)));
+            notes.bulkWrite(List.of(WriteModel.insertOne(unset)));
+            notes.updateOne(Map.of("n", 1), Map.of("a", 1), new UpdateByFilterOptions().upsert(true));
+            try (BulkWriter<Note> writer = notes.bulkWriter(); ChannelWriter<Note> channel = notes.channel("source")) {
+                writer.insert(unset);
+                channel.insert(unset);
+                channel.advance("1");
+            }
+            assertEquals(7, notes.query(Map.of()).size());
+        }
     }
 
     @Test
@@ -143,7 +222,7 @@ public class KeysTest {
         Map<String, ?> unordered = Map.of("a", 1, "b", 2);
         for (Object key : List.of(unordered, Document.of("list", List.of(unordered)))) {
             Document named = Document.of("_id", key);
-            Stream.<Runnable>of(() -> c.get(named), () -> c.insert(named), () -> c.insert(Document.of("id", key)),
+            Stream.<Runnable>of(() -> c.get(named), () -> c.insert(named),
                     () -> c.insertMany(List.of(named)), () -> c.replaceOne(Map.of(), named), () -> c.findOne(named),
                     () -> c.count(Map.of("_id", Map.of("$in", List.of(key)))),
                     () -> c.bulkWrite(List.of(WriteModel.deleteOne(named))),

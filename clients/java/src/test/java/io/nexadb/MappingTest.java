@@ -124,6 +124,18 @@ public class MappingTest {
     }
 
     @Test
+    public void aDocumentHasAPatternUnlessThatWouldChangeOrBeSlow() {
+        Extension stored = new Extension((byte) 99, new byte[] {'a', 0, 'm'});
+        Pattern read = (Pattern) roundTrip(stored);
+        assertEquals(List.of("a", Pattern.MULTILINE), List.of(read.pattern(), read.flags()));
+        assertEquals(stored, Document.of("v", read).get("v", Extension.class));
+        for (String source : List.of("(?P<name>a)", "(?U)a", "a".repeat(4096))) {
+            Extension other = new Extension((byte) 99, Encoder.utf8(source + "\0"));
+            assertEquals(other, roundTrip(other));
+        }
+    }
+
+    @Test
     public void numbersAreConvertedOnlyIfTheyKeepTheirValue() {
         assertEquals(3, (int) Document.of("n", 3.0).get("n", int.class));
         assertEquals(0x1p53, Document.of("n", 1L << 53).get("n", double.class), 0);
@@ -154,8 +166,8 @@ public class MappingTest {
                     assertEquals(value, roundTrip(value));
                 });
         assertEquals(new BigDecimal("1.0E+6112"), roundTrip(new BigDecimal("1E+6112")));
-        assertEquals(new Extension((byte) 99, new byte[] {'a', 0, 'i'}),
-                roundTrip(Pattern.compile("a", Pattern.CASE_INSENSITIVE)));
+        assertArrayEquals(HexFormat.of().parseHex("c70363610069"),
+                Encoder.encode(Pattern.compile("a", Pattern.CASE_INSENSITIVE), 0));
         assertEquals(Long.valueOf(2), Document.of("n", new BigDecimal("2.00")).get("n", Long.class));
         assertEquals(new BigDecimal("19.9"), Document.of("n", 19.9).get("n", BigDecimal.class));
         assertEquals(new BigDecimal("0.1"), Document.of("n", 0.1f).get("n", BigDecimal.class));

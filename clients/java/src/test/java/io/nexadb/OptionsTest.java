@@ -5,6 +5,7 @@ import static org.junit.Assert.assertNotEquals;
 import static org.junit.Assert.assertTrue;
 
 import io.nexadb.errors.NexaException;
+import io.nexadb.errors.ValidationException;
 import io.nexadb.options.BatchWriteOptions;
 import io.nexadb.options.Options;
 import io.nexadb.options.QueryOptions;
@@ -19,8 +20,6 @@ import java.util.EnumMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
-import java.util.concurrent.CopyOnWriteArrayList;
-import java.util.logging.Logger;
 import java.util.stream.Stream;
 import org.junit.Test;
 
@@ -126,27 +125,23 @@ public class OptionsTest {
     }
 
     @Test(timeout = 180_000)
-    public void anOptionThatTheNodeIgnoresIsLoggedOnce() {
-        List<String> warnings = new CopyOnWriteArrayList<>();
-        Logger logger = Logger.getLogger("io.nexadb");
-        logger.setFilter(entry -> !entry.getMessage().contains("no effect") || !warnings.add(entry.getMessage()));
+    public void anOptionWithoutEffectIsRefused() {
         try (NexaClient client = NexaClient.create(TestNode.shared().uri())) {
             NexaCollection<Document> c = client.database().collection(Support.uniqueName());
             UpdateByFilterOptions projection = new UpdateByFilterOptions().projection(List.of("n"));
             c.insertMany(List.of(new Document()), new BatchWriteOptions().ordered(false).atomic(false));
             c.findOneAndUpdate(Map.of(), Support.INCREMENT, ReturnDocument.AFTER, projection);
             c.find(Map.of(), new QueryOptions().batchSize(1)).close();
-            assertEquals(List.of(), warnings);
-            for (int i = 0; i < 2; i++) {
-                c.insertMany(List.of(new Document()), new BatchWriteOptions().ordered(false));
-                c.updateMany(Map.of(), Support.INCREMENT, projection);
-                c.query(Map.of(), new QueryOptions().batchSize(1));
-                c.withRevisions().watch().close();
-            }
-            assertEquals(List.of("ordered", "projection", "batch_size", "rev"),
-                    warnings.stream().map(warning -> warning.split(" ")[2]).toList());
-        } finally {
-            logger.setFilter(null);
+            List<WriteModel> models =
+                    List.of(WriteModel.insertOne(Map.of()), WriteModel.updateOne(Map.of(), Map.of(), projection));
+            Map.<String, Runnable>of(
+                    "ordered", () -> c.insertMany(List.of(new Document()), new BatchWriteOptions().ordered(false)),
+                    "projection", () -> c.updateMany(Map.of(), Support.INCREMENT, projection),
+                    "findOneAnd", () -> c.bulkWrite(models),
+                    "batch_size", () -> c.query(Map.of(), new QueryOptions().batchSize(1)),
+                    "withRevisions", () -> c.withRevisions().watch())
+                    .forEach((mention, call) -> Support.fails(ValidationException.class, mention, call));
+            assertEquals(List.of(1L), c.query(Map.of()).stream().map(each -> each.get("n")).toList());
         }
     }
 }

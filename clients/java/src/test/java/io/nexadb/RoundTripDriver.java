@@ -39,8 +39,8 @@ final class RoundTripDriver {
         Document result = Document.of("_id", name).append("read", show(read.get(field)));
         result.put("built", outcome(() -> show(build(sample.get("value")))));
         result.put("write", outcome(() -> {
-            database.collection("written")
-                    .insert(Document.of("_id", key).append("name", name).append("value", build(sample.get("value"))));
+            database.collection("written").insert(Document.of("_id", key).append("name", name)
+                    .append(field.equals("id") ? field : "value", build(sample.get("value"))));
             return "";
         }));
         for (String operator : List.of("eq", "ne")) {
@@ -105,6 +105,8 @@ final class RoundTripDriver {
             return map.entrySet().stream().map(each -> each.getKey() + "=" + show(each.getValue())).toList().toString();
         } else if (value instanceof Extension extension) {
             return "Extension " + extension.type() + " " + show(extension.data());
+        } else if (value instanceof Pattern pattern) {
+            return "Pattern " + pattern + " " + pattern.flags();
         } else if (value instanceof byte[] bytes) {
             return "byte[] " + HexFormat.of().formatHex(bytes);
         }
