@@ -195,7 +195,7 @@ def test_options_of_the_client_take_effect_or_are_reported():
         ("nexadb://a?durability=x", "durab"),
         ("nexadb://a?tls=yes", "tls"),
         ("nexadb://a?readPreference=Secondary", "Secondary"),
-        ("nexadb://a?wtimeoutSM=5", "Unknown option.*wtimeoutsm"),
+        ("nexadb://a?wtimeoutSM=5", "wtimeoutSM.*Unknown option"),
         ("nexadb://a?verbatim=false", "always verbatim"),
         ("nexadb://a?tlsCAFiel=ca.pem", "Unknown option.*tlscafile"),
         ("nexadb://a?tls=false&tlsCertFile=c.pem&tlsKeyFile=k.pem", "contradict"),

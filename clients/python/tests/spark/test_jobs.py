@@ -331,7 +331,7 @@ def test_the_types_of_spark_round_trip(spark, target, items):
     frame.write.format("nexadb").options(**target).mode("append").save()
     assert spark.read.format("nexadb").options(**target).schema(frame.schema).load().collect() == frame.collect()
     stored = items.find_one()
-    assert (stored["at"], Decimal(str(stored["price"]))) == (dt.datetime(2026, 3, 1, 0, 0, 0, 1, dt.timezone.utc), Decimal("1.1"))
+    assert (stored["at"], stored["price"]) == (dt.datetime(2026, 3, 1, 0, 0, 0, 1, dt.timezone.utc), Decimal("1.10"))
 
 
 @soak_only

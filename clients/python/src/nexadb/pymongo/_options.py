@@ -79,8 +79,8 @@ def _check_options(pairs: list[str]) -> None:
     for pair in pairs:
         try:
             split_options(pair)
-        except ValueError as error:
-            raise ConfigurationError(str(error)) from None
+        except (ValueError, ConfigurationError) as error:
+            raise ConfigurationError(f"invalid option {pair.partition('=')[0]!r} in the address: {error}") from None
 
 
 def client_options(client: Any, native: dict[str, Any]) -> ClientOptions:
