@@ -12,7 +12,8 @@ from rig.ids import REFUSAL
 WRITE, READ, CONDITION, WRITE_BACK = STEPS = ("write", "read", "condition", "write back")
 #: From best to worst, with the sign of each in the matrix.
 SIGNS = {"exact": ".", "warns": "w", "refused": "r", "listed": "t", "wrong": "X"}
-OPTIONS = r"keep[-_]types|--extended-json|--types|--infer-types|NDJSON"
+#: The one warning that excuses a change: the console's CSV has no types, and names the format that has.
+WARNING = "NDJSON keeps it"
 TYPE_NAMES = {"timestamp": r"timestamp|date|nanosecond", "decimal": "decimal", "uuid": "uuid", "objectId": r"objectid|\$oid",
               "regex": r"regex|regular ?expression", "double": r"double|NaN|Infinity"}
 SECTION = "## What a language cannot represent"
@@ -29,17 +30,16 @@ class Cell(NamedTuple):
 
 def names_cause(sample: Sample, message: str) -> bool:
     """JSON has no constructors, so the shell's syntax is a cause too. The list of all types of ids is none."""
-    return bool(re.search(f"{OPTIONS}|shell|{TYPE_NAMES.get(sample.type, sample.type)}", message.replace(REFUSAL, ""), re.IGNORECASE))
+    return bool(re.search(f"{WARNING}|shell|{TYPE_NAMES.get(sample.type, sample.type)}", message.replace(REFUSAL, ""), re.IGNORECASE))
 
 
 def judge_write(sample: Sample, found: list[dict], message: str) -> str:
-    """`found` are the documents with the sample's name. A warning must name the option that keeps
-    the value, and does not excuse a second document."""
+    """`found` are the documents with the sample's name. No warning excuses a second document."""
     if pack(found) == pack([sample.document]):
         return "exact"
     if found in ([], [placeholder(sample)]):
         return "refused" if names_cause(sample, message) else "wrong"
-    return "warns" if len(found) == 1 and re.search(OPTIONS, message) else "wrong"
+    return "warns" if len(found) == 1 and WARNING in message else "wrong"
 
 
 def judge_condition(sample: Sample, operator: str, count: int | None, message: str) -> str:

@@ -1,7 +1,6 @@
 """The file formats. Exports are imported over placeholders; other programs' files are made here."""
 import io
 import json
-import re
 import struct
 import zipfile
 from collections import defaultdict
@@ -15,10 +14,9 @@ from store import Store
 from texts import check_writes
 from tools import load, run
 
-FIELDS = ("--fields", "_id,name,value")
 #: The argument of `--types` for each type that has its own.
 COLUMN_TYPES = {"boolean": "bool", "integer": "int", "double": "double", "float32": "double", "string": "string", "binary": "binary",
-                "timestamp": "date", "decimal": "decimal", "uuid": "uuid", "objectId": "objectId"}
+                "timestamp": "date", "decimal": "decimal", "uuid": "uuid", "objectId": "objectId", "regex": "regex"}
 
 
 def exported(store: Store, interface: str, file_format: str, export_options: Sequence[str] = (),
@@ -28,30 +26,29 @@ def exported(store: Store, interface: str, file_format: str, export_options: Seq
         export = run(store, "export", "originals", "-", "--format", file_format, "--quiet", "--filter", names, *export_options)
         if export.returncode:
             return export.stderr
-        message = export.stderr + load(store, collection, file_format, export.stdout, "--mode", "replace", *import_options)
-        # Naming an option that was given excuses nothing.
-        return re.sub(r"--[\w-]+", lambda option: "" if option[0] in (*export_options, *import_options) else option[0], message)
+        return export.stderr + load(store, collection, file_format, export.stdout, "--mode", "replace", *import_options)
 
     return check_writes(store, interface, WRITE_BACK, samples or store.samples, transfer)
 
 
 def tables(store: Store) -> Iterator[Cell]:
-    """A column has one type, so each type has a file. TSV differs only in what it quotes."""
+    """A column has one type, which only `--types` can state, so each type has a file. TSV differs only in what it quotes."""
     groups: dict[str, list[Sample]] = defaultdict(list)
     for each in store.samples:
         column = COLUMN_TYPES.get(type_of(each.value), "json")
-        groups[f"_id={column},value={column}" if each.field == "_id" else f"value={column}"].append(each)
+        groups[f"_id={column},value={column}" if each.field == "_id" else f"{each.field}={column}"].append(each)
     for types, samples in groups.items():
-        yield from exported(store, "CSV --types", "csv", FIELDS, ["--types", types], samples)
-        yield from exported(store, "CSV", "csv", FIELDS, [], samples[-1:])
+        fields = ["--fields", ",".join(samples[0].document)]
+        options = [] if types.endswith("=string") else ["--types", types]
+        yield from exported(store, "CSV", "csv", fields, options, samples)
         if types in ("value=string", "value=json"):
-            yield from exported(store, "TSV --types", "tsv", FIELDS, ["--types", types], samples)
+            yield from exported(store, "TSV", "tsv", fields, options, samples)
 
 
 def geojson(store: Store, interface: str) -> list[Cell]:
     def transfer(collection: str, some: Sequence[Sample]) -> str:
         features = [{**each.document, "type": "Feature"} for each in some]
-        return load(store, collection, "geojson", spell({"type": "FeatureCollection", "features": features}).encode(), "--keep-types")
+        return load(store, collection, "geojson", spell({"type": "FeatureCollection", "features": features}).encode())
 
     return check_writes(store, interface, WRITE, store.samples, transfer, ignored="type")
 
@@ -113,7 +110,7 @@ def bson(samples: Sequence[Sample]) -> bytes:
 
 
 def xlsx(samples: Sequence[Sample]) -> bytes:
-    rows = [("_id", "name", "value"), *(each.document.values() for each in samples)]
+    rows = [samples[0].document.keys(), *(each.document.values() for each in samples)]
     base = "http://schemas.openxmlformats.org"
     main, links = f'xmlns="{base}/spreadsheetml/2006/main"', f"{base}/officeDocument/2006/relationships"
 
@@ -137,12 +134,13 @@ def xlsx(samples: Sequence[Sample]) -> bytes:
 
 
 def foreign(store: Store, interface: str, make: Callable[[Sequence[Sample]], bytes], *options: str) -> list[Cell]:
-    """Imports the samples that the format of `make` can hold."""
+    """Imports the samples that the format of `make` can hold, in a file for each set of fields."""
     def fits(sample: Sample) -> bool:
         try:
             return bool(make([sample]))
         except OverflowError:
             return False
 
-    return check_writes(store, interface, WRITE, list(filter(fits, store.samples)),
-                 lambda collection, some: load(store, collection, make.__name__, make(some), *options))
+    groups = [[each for each in store.samples if fits(each) and name in each.document] for name in ("value", "id")]
+    return [cell for samples in groups for cell in check_writes(
+        store, interface, WRITE, samples, lambda collection, some: load(store, collection, make.__name__, make(some), *options))]

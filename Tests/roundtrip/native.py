@@ -3,7 +3,7 @@
 A driver connects to the database in NEXA_ROUND_TRIP. For each document of `samples` it builds
 native values from the descriptions in `key` and `value`, and adds a document to `results`:
 
-    write        inserts {_id: key, name, value} into `written`
+    write        inserts {_id: key, name, value} into `written`; `value` is named `id` if `field` is
     built, read  the language's own text for the built value, and for `field` of the document
                  that it reads from `stored` by its key, or by {_id: key} for an object
     eq, ne       counts the documents of that name in `stored`, with the value read as the operand

@@ -36,7 +36,7 @@ class Sample(NamedTuple):
     kind: str
     #: The type under test, which `value` has or contains.
     type: str
-    #: The field that conditions compare: `_id` or `value`.
+    #: The field that conditions compare: `_id`, `id` or `value`.
     field: str
     value: Any
 
@@ -46,7 +46,7 @@ class Sample(NamedTuple):
 
     @property
     def document(self) -> dict:
-        return {"_id": self.key, "name": self.name, "value": self.value}
+        return {"_id": self.key, "name": self.name, "id" if self.field == "id" else "value": self.value}
 
 
 def type_of(value: Any) -> str:
@@ -121,13 +121,17 @@ def nested(rng: random.Random, value: Any) -> Any:
 
 def generate(seed: int) -> list[Sample]:
     rng = random.Random(seed)
-    rows = [(kind, type_of(values[0]), "value", value) for kind, values in value_kinds(rng).items()
+    kinds = value_kinds(rng)
+    rows = [(kind, type_of(values[0]), "value", value) for kind, values in kinds.items()
             for value in [*values, nested(rng, rng.choice(values))]]
     ids = id_kinds(rng)
     rows += [(kind, type_of(value), "_id", value) for kind, values in ids.items() for value in values]
     rows += [(f"{kind} in an object", type_of(ids[kind][1]), "_id", {"z": "last", "m": ids[kind][1]})
              for kind in ("UUID id", "ObjectId id", "binary id", "timestamp id")]
     rows += [("decimal id in an object", "decimal", "_id", {"z": "last", "m": ids["decimal id"][0]})]
+    # A field `id` with each type, and with the document's own key.
+    rows += [(kind, type_of(values[-1]), "id", values[-1]) for kind, values in kinds.items()]
+    rows += [("string", "string", "id", f"s{len(rows):03}")]
     return [Sample(f"s{number:03}", *row) for number, row in enumerate(rows)]
 
 

@@ -19,7 +19,6 @@ class Store:
         self.node, self.database, self.samples = node, database, samples
         self.numbers = itertools.count()
         self.wire = wire.Wire(node.port, timeout=60)
-        # The envelope dialect adds no `id` to what is stored.
         self.wire.connect()
         others = [{"_id": f"{each.name}{suffix}", "name": each.name, "value": "other"} for each in samples for suffix in "ab"]
         self.insert("stored", [*(each.document for each in samples), *others])

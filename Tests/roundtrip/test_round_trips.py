@@ -43,24 +43,13 @@ def test_client(store, verify, language):
 
 
 def test_frames(make_store, verify):
-    typed = ("decimal", "uuid", "objectId")
-    stores = {"pandas": make_store("pandas"), "pandas, keep_types": make_store("typed pandas", *typed),
-              "Parquet": make_store("Parquet"), "Parquet --keep-types": make_store("typed Parquet", *typed)}
+    stores = {language: make_store(language) for language in ("pandas", "Parquet")}
     native.drive(native.FRAMES, *stores.values())
-    verify({language: [cell for name, store in stores.items() if name.startswith(language) for cell in native.judge(store, name)]
-            for language in ("pandas", "Parquet")})
+    verify({language: native.judge(store, language) for language, store in stores.items()})
 
 
 def test_json(store, console, verify):
-    readers = {
-        "HTTP": Http(store),
-        "HTTP, keep_types": Http(store, "?keep_types=true"),
-        "shell": Shell(store),
-        "shell --keep-types": Shell(store, "--keep-types"),
-        "console": console,
-        "JSON lines": JsonLines(store, keeps_types=False),
-        "JSON lines, with types": JsonLines(store, keeps_types=True),
-    }
+    readers = {"HTTP": Http(store), "shell": Shell(store), "console": console, "JSON lines": JsonLines(store)}
     outputs = {name: reader.print() for name, reader in readers.items()}
     outputs |= {f"{name} on a terminal": reader.print_on_terminal() for name, reader in readers.items() if isinstance(reader, Shell)}
     outputs["console export"] = console.call("exportText", "NDJSON")
@@ -69,11 +58,10 @@ def test_json(store, console, verify):
     for name, reader in readers.items():
         sources = [MANUAL_JSON] if isinstance(reader, Http | JsonLines) else [MANUAL_JSON, MANUAL_SHELL]
         cells += feed(store, name, reader, manual_texts(store.samples, *sources) | printed)
-    cells += [cell for name in ("JSON lines", "JSON lines, with types", "console export") for cell in console.import_texts(name, printed[name])]
+    cells += [cell for name in ("JSON lines", "console export") for cell in console.import_texts(name, printed[name])]
     cells += console.reimport("console, JSON array", "JSON", store.samples)
     cells += files.exported(store, "JSON array", "json")
-    cells += files.exported(store, "JSON array, with types", "json", ["--extended-json"], ["--keep-types"])
-    verify({"JSON": cells + files.geojson(store, "GeoJSON --keep-types")})
+    verify({"JSON": cells + files.geojson(store, "GeoJSON")})
 
 
 def test_csv(store, console, verify):
@@ -84,9 +72,8 @@ def test_csv(store, console, verify):
 
 
 def test_binary_files(store, verify):
-    dump = [files.bson, "--no-index-restore"]
     verify({"MessagePack": files.exported(store, "MessagePack", "msgpack"),
-            "BSON": files.foreign(store, "BSON", *dump) + files.foreign(store, "BSON --keep-types", *dump, "--keep-types"),
+            "BSON": files.foreign(store, "BSON", files.bson, "--no-index-restore"),
             "Excel": files.foreign(store, "Excel", files.xlsx)})
 
 

@@ -36,13 +36,13 @@ def tally(conditions: dict[str, str], output: str) -> dict[str, int]:
 
 
 class Http:
-    def __init__(self, store: Store, query: str = "") -> None:
-        self.store, self.query = store, query
+    def __init__(self, store: Store) -> None:
+        self.store = store
         self.connection = http.client.HTTPConnection("127.0.0.1", store.node.http_port, timeout=60)
 
     def post(self, path: str, body: str, **headers: str) -> tuple[str | None, str]:
         """The body of a success, and the warning or the error."""
-        self.connection.request("POST", f"/databases/{self.store.database}/collections/{path}{self.query}", body.encode(),
+        self.connection.request("POST", f"/databases/{self.store.database}/collections/{path}", body.encode(),
                                 {"Content-Type": "application/json", **headers})
         response = self.connection.getresponse()
         text = response.read().decode()
@@ -65,18 +65,18 @@ class Http:
 
 
 class Shell:
-    def __init__(self, store: Store, *options: str) -> None:
-        self.store, self.options = store, options
+    def __init__(self, store: Store) -> None:
+        self.store = store
 
     def script(self, statements: Sequence[str]) -> tuple[str, str]:
-        result = run(self.store, "shell", *self.options, stdin="\n".join([*statements, ""]).encode())
+        result = run(self.store, "shell", stdin="\n".join([*statements, ""]).encode())
         return result.stdout.decode(), result.stderr
 
     def print(self) -> str:
         return self.script(["db.originals.find()"])[0]
 
     def print_on_terminal(self) -> str:
-        terminal = Terminal(self.store.node.port, "--database", self.store.database, *self.options, term="dumb")
+        terminal = Terminal(self.store.node.port, "--database", self.store.database, term="dumb")
         prompt = f"{self.store.database}> "
         try:
             terminal.read_until(prompt, 60)
@@ -99,20 +99,19 @@ class Shell:
 class JsonLines:
     """`import` takes the documents, and `export --filter` the conditions."""
 
-    def __init__(self, store: Store, keeps_types: bool) -> None:
+    def __init__(self, store: Store) -> None:
         self.store = store
-        self.import_options, self.export_options = (["--keep-types"], ["--extended-json"]) if keeps_types else ([], [])
 
     def print(self) -> str:
-        return run(self.store, "export", "originals", "-", *self.export_options).stdout.decode()
+        return run(self.store, "export", "originals", "-").stdout.decode()
 
     def count(self, conditions: dict[str, str]) -> tuple[dict[str, int], str]:
-        result = run(self.store, "export", "stored", "-", "--filter", any_of(conditions), *self.export_options)
+        result = run(self.store, "export", "stored", "-", "--filter", any_of(conditions))
         return ({}, result.stderr) if result.returncode else (tally(conditions, result.stdout.decode()), "")
 
     def insert(self, collection: str, texts: Sequence[Text], *options: str) -> str:
         lines = "".join(f"{each.document}\n" for each in texts).encode()
-        return load(self.store, collection, "jsonl", lines, *self.import_options, *options)
+        return load(self.store, collection, "jsonl", lines, *options)
 
     def upsert(self, collection: str, texts: Sequence[Text]) -> str:
         return self.insert(collection, texts, "--mode", "replace")

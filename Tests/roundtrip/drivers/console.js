@@ -1,6 +1,6 @@
 // The console's own modules, called as its dialogs call them. Tests/console operates the dialogs.
 async (database) => {
-  const { collectionPath, fetchExact, request, TYPED } = await import("./core/api.js");
+  const { collectionPath, fetchExact, request } = await import("./core/api.js");
   const { parse, stringify } = await import("./core/json.js");
   const { streamLines } = await import("./core/lines.js");
   const { findId, readDocument } = await import("./data/document.js");
@@ -17,7 +17,7 @@ async (database) => {
   ));
 
   async function exportFile(format, filter) {
-    const writer = WRITERS[format](), options = { body: { filter }, query: TYPED, signal };
+    const writer = WRITERS[format](), options = { body: { filter }, signal };
     for await (const lines of streamLines("POST", path("originals", "query"), options)) writer.add(lines);
     return { file: new File(writer.finish(), `a.${format.toLowerCase()}`), losses: [...writer.losses?.keys() ?? []] };
   }
@@ -45,7 +45,7 @@ async (database) => {
     save: each(async (collection, [key, text]) => {
       const page = { database, collection }, id = await findId(page, key);
       await readDocument(page, id);
-      await request("PUT", "/document", { body: parse(text, true), query: { ...page, ...idParameters(id), ...TYPED } });
+      await request("PUT", "/document", { body: parse(text, true), query: { ...page, ...idParameters(id) } });
       return "";
     }),
     exportText: async (format) => (await exportFile(format, {})).file.text(),
