@@ -39,7 +39,7 @@ class Writers:
         with NexaClient(ADDRESS) as db:
             while not self.is_over:
                 try:
-                    key = db.create("failover", {"at": time.time()})["id"]
+                    key = db.create("failover", {"at": time.time()})["_id"]
                 except NexaError:
                     self.failed += 1
                     continue
@@ -77,7 +77,7 @@ def main() -> None:
     for thread in writers.threads:
         thread.join(30)
     with NexaClient(ADDRESS) as db:
-        found = {document["id"] for document in db.find("failover")}
+        found = {document["_id"] for document in db.find("failover")}
     lost = [key for key in writers.keys if key not in found]
     print(f"{len(writers.keys)} writes were acknowledged, {len(lost)} of them are lost, {writers.failed} failed; "
           f"the longest time without one was {writers.longest_gap:.1f} s. The nodes go on: cluster/local stop ends them")

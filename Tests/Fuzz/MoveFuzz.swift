@@ -98,7 +98,6 @@ private final class Target {
         while let entry = try? cursor.next() {
             removal.delete(key: entry.key)
             guard KeySpace.id(of: entry.key) == 1 else { continue }
-            // The plain shape trusts the flag for an own `id`, which only the source can vouch for.
             for shape in [DocumentShape.envelope, .verbatim] {
                 output.removeAll()
                 DocumentView(key: DocumentWorker.documentKey(entry.key), value: entry.value, lsn: 1)!.append(

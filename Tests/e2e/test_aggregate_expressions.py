@@ -131,7 +131,9 @@ def test_operators_see_the_fields_of_the_server(node, name):
             assert link.ask(wire.BATCH_WRITE, {"collection": name, "documents": [{"_id": key}]}).type == wire.SUCCESS
     newest = {"$topN": {"output": "$_id", "sortBy": {"_rev": -1}, "n": 3}}
     assert ask(node, name, {"$group": {"_id": None, "keys": newest}}).value == [{"_id": None, "keys": ["a", "c", "b"]}]
-    assert ask(node, name, {"$project": {"_id": 0, "key": {"$getField": "id"}}}).value == [{"key": key} for key in "abc"]
+    assert ask(node, name, {"$project": {"_id": 0, "key": {"$getField": "id"}}}).value == [{}] * 3
+    revisions = {"$project": {"_id": 0, "is": {"$isNumber": {"$getField": "_rev"}}}}
+    assert ask(node, name, revisions).value == [{"is": True}] * 3
     created = {"$group": {"_id": None, "at": {"$top": {"output": "$_created_at", "sortBy": {"_id": 1}}}}}
     assert ask(node, name, created, {"$match": {"at": {"$gt": Timestamp(0)}}}, {"$count": "n"}).value == [{"n": 1}]
 

@@ -150,7 +150,7 @@ def test_an_expression_filters_reads(link, collection):
     expected = [each["n"] for each in DOCUMENTS if each["k"] < 100 and (each["g"] == 0 or each["v"] > each["k"])]
     assert [each["n"] for each in link.ok(wire.QUERY, collection=collection, filters=filters, sort="n", limit=COUNT)] == expected
     assert link.ok(wire.COUNT, collection=collection, filters=filters)["count"] == len(expected)
-    assert link.ok(wire.COUNT, collection=collection, filters={"$expr": {"$eq": ["$id", "00007"]}})["count"] == 1
+    assert link.ok(wire.COUNT, collection=collection, filters={"$expr": {"$eq": ["$_id", "00007"]}})["count"] == 1
 
 
 @pytest.mark.parametrize("kind, fields", [

@@ -167,8 +167,8 @@ def test_the_key_of_an_upsert(link, name):
     assert upsert(filters={"_id": "a"}, updates={"$inc": {"n": 1}}) == {"matched": 1, "modified": 1, "done": True}
     assert upsert(filters={"n": 9}, updates={"$setOnInsert": {"_id": "b"}})["upserted_id"] == "b"
     assert upsert(filters={"n": 8}, data={"_id": "c", "n": 8})["upserted_id"] == "c"
-    assert upsert(filters={"id": "d"}, data={"n": 4})["upserted_id"] == "d"
-    assert upsert(filters={"id": {"$in": ["e"]}}, updates={"n": 5})["upserted_id"] == "e"
+    assert upsert(filters={"_id": "d"}, data={"n": 4})["upserted_id"] == "d"
+    assert upsert(filters={"_id": {"$in": ["e"]}}, updates={"n": 5})["upserted_id"] == "e"
     assert upsert(filters={"_id": "a", "n": 77}, updates={"m": 1})["error"]
     assert upsert(filters={"_id": [7]}, updates={"m": 1})["code"] == "BAD_REQUEST"
     assert upsert(filters={"x": 1, "$and": [{"x": 2}]}, updates={"m": 1})["code"] == "BAD_FILTER"

@@ -89,7 +89,7 @@ def test_a_projection_hides_fields_in_every_part(node, link, name):
     with Watcher(node, collection=name, projection={"a.x": 1, "b": 1}) as watcher:
         link.ok(wire.UPDATE, collection=name, key="k", updates={"$set": {"a.x": 2}, "$unset": {"b": 1, "secret": 1}, "$pop": {"list": 1}})
         event, = watcher.count(1)
-    assert event["fullDocument"].keys() - {"id"} == {"_id", "a"} and event["fullDocumentBeforeChange"]["a"] == {"x": 1}
+    assert event["fullDocument"].keys() == {"_id", "a"} and event["fullDocumentBeforeChange"]["a"] == {"x": 1}
     assert event["updateDescription"] == {"updatedFields": {"a": {"x": 2}}, "removedFields": ["b"]}
 
 

@@ -371,10 +371,11 @@ def test_an_import_restores_the_validator_of_a_dump_after_its_documents(node, li
         described = link.ok(wire.DESCRIBE_COLLECTION, collection=collection)
         assert (described["validator"], described["validation_level"], link.documents(collection)) == (ADULTS, "moderate", documents)
     for collection, options, words in [("warning", {"validator": dumped, "validationAction": "warn"}, "warn"),
-                                       ("query", {"validator": {"age": {"$gt": 1}}}, "'age'"),
-                                       ("ids", {"validator": {"$jsonSchema": {"properties": {"a": {"bsonType": "objectId"}}}}}, "objectId")]:
+                                       ("query", {"validator": {"age": {"$gt": 1}}}, "'age'")]:
         (omission,) = restore(collection, options, [{"_id": "k"}], code=1)
         assert words in omission and "validator" not in link.ok(wire.DESCRIBE_COLLECTION, collection=collection)
+    ids = {"$jsonSchema": {"properties": {"a": {"bsonType": "objectId"}}}}
+    assert restore("ids", {"validator": ids}, [{"_id": "k"}]) == [] and link.ok(wire.DESCRIBE_COLLECTION, collection="ids")["validator"] == ids
 
 
 # TTL

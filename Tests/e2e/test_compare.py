@@ -36,7 +36,7 @@ def test_documents_have_the_size_that_was_asked_for(node, size):
     with node.wire() as link:
         found = link.ask(wire.QUERY, {"collection": name, "limit": 3}).value
     for document in found:
-        written = {key: value for key, value in document.items() if not key.startswith("_") and key != "id"}
+        written = {key: value for key, value in document.items() if not key.startswith("_")}
         assert len(msgpack.packb(written)) == size, document
     assert len({str(document) for document in found}) == 3
     other = tool("bench", "--port", str(node.port), "--collection", name, "--records", "10", "--document-bytes", "200")

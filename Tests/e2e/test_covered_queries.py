@@ -98,12 +98,12 @@ def test_entries_restore_the_types_and_the_order_of_the_fields(tmp_path, rng, is
     tool_ok("check", str(tmp_path / "data"))
 
 
-def test_id_is_added_unless_the_document_has_its_own(db, name):
+def test_a_covered_query_adds_no_id(db, name):
     db.call(wire.CREATE_INDEX, {"collection": name, "keys": "a"})
     db.batch(name, documents=[{"_id": 1, "a": 1}, {"_id": 2, "a": 2, "id": "own"}, {"_id": 3, "a": 3}])
     db.update(name, 3, {"$set": {"id": "later"}})
     request = {"collection": name, "filters": {"a": {"$gt": 0}}, "hint": "a_1", "projection": ["a"]}
-    assert db.call(wire.QUERY, request) == [{"id": 1, "_id": 1, "a": 1}, {"_id": 2, "a": 2}, {"_id": 3, "a": 3}]
+    assert db.call(wire.QUERY, request) == [{"_id": 1, "a": 1}, {"_id": 2, "a": 2}, {"_id": 3, "a": 3}]
     assert db.call(wire.EXPLAIN, request)["documents_examined"] == 0
 
 

@@ -55,6 +55,45 @@ def test_the_change_stream_example_resumes(node):
     assert example("javascript/examples/watch.mjs", node) == "insert new\nupdate paid\n"
 
 
+#: The usage that the project's original plan promises, unchanged but for the port. A last line shows its variables.
+PLANNED_PYTHON = """
+from nexadb import NexaClient
+
+with NexaClient(host='localhost', port=6970) as db:
+    user = db.create('users', {'name': 'John', 'email': 'john@example.com'})
+    found = db.get('users', user['id'])
+    db.update('users', user['id'], {'age': 30})
+    db.delete('users', user['id'])
+    results = db.query('users', {'age': {'$gte': 25}})
+print(found['name'], found['_id'] == user['id'], len(results))
+"""
+PLANNED_JAVASCRIPT = """
+const NexaClient = require('nexaclient');
+
+const db = new NexaClient({ host: 'localhost', port: 6970 });
+await db.connect();
+const user = await db.create('users', { name: 'John', email: 'john@example.com' });
+const found = await db.get('users', user.id);
+await db.update('users', user.id, { age: 30 });
+await db.delete('users', user.id);
+const results = await db.query('users', { age: { $gte: 25 } });
+await db.disconnect();
+console.log(found.name, found._id === user.id, results.length);
+"""
+
+
+def test_the_python_program_of_the_original_plan(node, tmp_path):
+    assert run(Block("python", PLANNED_PYTHON, None), node, tmp_path) == "John True 0\n"
+
+
+def test_the_javascript_program_of_the_original_plan(node, tmp_path):
+    (tmp_path / "node_modules").mkdir()
+    (tmp_path / "node_modules/nexaclient").symlink_to(ROOT / "clients/javascript")
+    source = f"(async () => {{{PLANNED_JAVASCRIPT.replace('6970', str(node.port))}}})()"
+    ran = subprocess.run(["node", "-e", source], capture_output=True, text=True, timeout=60, cwd=tmp_path, env=environment({}))
+    assert (ran.stdout, ran.returncode) == ("John true 0\n", 0), ran.stderr
+
+
 def test_the_example_of_an_older_client(node, tmp_path):
     older, = blocks(CLIENTS)
     assert run(older, node, tmp_path).count("Lisbon") == 2

@@ -6,9 +6,11 @@ from collections import Counter
 import pytest
 
 from rig import wire
+from rig.gateway import Http
 from rig.plain import ask, connect
 from rig.text_model import INDEX, Corpus, ids
 
+NODE_OPTIONS = ("--http-port", "0")
 TEXT, VECTOR = "bap ben bor", [1, 0.5, 0, -1]
 
 
@@ -114,7 +116,7 @@ def test_a_pipeline_gets_the_results_of_the_request(link, stage, kind, fields):
         (hit["id"], hit["document"]["body"], hit["score"], hit.get("highlights")) for hit in hits]
     if kind == wire.HYBRID_SEARCH:
         assert [row["_rankings"] for row in rows] == [{"text": hit["text"], "vector": hit["vector"]} for hit in hits]
-    later = [{"$match": {"n": {"$gt": 4}}}, {"$limit": 3}, {"$project": {"_id": 0, "key": "$id", "score": "$_score"}}]
+    later = [{"$match": {"n": {"$gt": 4}}}, {"$limit": 3}, {"$project": {"_id": 0, "key": "$_id", "score": "$_score"}}]
     assert ask(link, wire.AGGREGATE, "c", pipeline=[{stage: fields}, *later]) == [
         {"key": hit["id"], "score": hit["score"]} for hit in hits if hit["document"]["n"] > 4][:3]
 
@@ -136,3 +138,33 @@ def test_a_stored_score_is_replaced(link, name):
 def test_a_bad_stage_is_named(link, pipeline, words):
     refusal = link.ask(wire.AGGREGATE, {"collection": "c", "pipeline": pipeline}).value
     assert refusal["code"] == "BAD_REQUEST" and words in refusal["error"] and "stage" in refusal, refusal
+
+
+@pytest.mark.parametrize(("metrics", "best"), [
+    ([], "parallel"), (["l2"], "near"), (["dot"], "long"), (["l2", "cosine"], "parallel"), (["l2", "dot"], None)], ids=str)
+def test_a_search_without_a_metric_ranks_by_that_of_the_index(node, link, name, metrics, best):
+    vectors = {"near": [1.0, 1.2], "parallel": [5.0, 5.0], "long": [100.0, 0.0]}
+    ask(link, wire.BATCH_WRITE, name, documents=[{"_id": key, "body": "mug", "vector": vector} for key, vector in vectors.items()])
+    ask(link, wire.CREATE_INDEX, name, **INDEX)
+    ask(link, wire.CREATE_INDEX, name, keys="other", vector={"metric": "dot", "dimensions": 2})
+    for metric in metrics:
+        ask(link, wire.CREATE_INDEX, name, keys="vector", name=metric, vector={"metric": metric})
+    search = {"vector": [1.0, 1.0], "limit": 1}
+    fused = search | {"text": "mug", "weights": {"text": 0, "vector": 1}}
+    for kind, fields in [(wire.VECTOR_SEARCH, search), (wire.VECTOR_SEARCH, search | {"exact": True}), (wire.HYBRID_SEARCH, fused),
+                         (wire.AGGREGATE, {"pipeline": [{"$vectorSearch": search}]}), (wire.AGGREGATE, {"pipeline": [{"$hybridSearch": fused}]})]:
+        response = link.ask(kind, {"collection": name, **fields})
+        if best is None:
+            assert response.code == "BAD_REQUEST" and "'metric' is missing" in response.value["error"], fields
+        else:
+            assert [hit.get("document", hit)["_id"] for hit in response.value] == [best], fields
+    status, body = Http(node)("POST", f"/collections/{name}/vector_search", search)
+    assert (status, [hit["document"]["_id"] for hit in body.get("results", [])]) == ((200, [best]) if best else (400, []))
+    assert ids(ask(link, wire.VECTOR_SEARCH, name, **search, metric="cosine")) == ["parallel"]
+
+
+def test_only_explain_takes_check(link):
+    search = {"collection": "c", "vector": VECTOR, "check": True}
+    assert link.ask(wire.EXPLAIN, search).value["recall"] == 1
+    assert link.ask(wire.EXPLAIN, search | {"sort": "n"}).value["field"] == "sort"
+    assert link.ask(wire.VECTOR_SEARCH, search).value["field"] == "check"

@@ -56,13 +56,13 @@ def test_requests_take_and_return_the_id_in_its_type(node, db, name, key):
     with Watcher(node, collection=name) as watcher:
         assert same == db.create(name, {"_id": key}, **{"return": "id"})
         with pytest.raises(Refused) as refusal:
-            db.create(name, {"id": key})
+            db.create(name, {"_id": key})
         assert same == refusal.value.answer.value["id"]
         document = db.get(name, key)
-        assert (same, same, None) == (document["_id"], document["id"], db.get(name, str(key)))
+        assert (same, False, None) == (document["_id"], "id" in document, db.get(name, str(key)))
         db.update(name, key, {**document, "n": 1})
         assert db.call(wire.MULTI_READ, {"collection": name, "keys": ["none", key]})[1]["n"] == 1
-        assert found(db, name, {"id": key}) == found(db, name, {"_id": {"$in": [key, "none"]}}) == [key]
+        assert found(db, name, {"_id": key}) == found(db, name, {"_id": {"$in": [key, "none"]}}) == [key]
         assert [same] == db.call(wire.DISTINCT, {"collection": name, "field": "_id"})["values"]
         with node.wire() as link:
             link.connect()
@@ -152,7 +152,7 @@ def test_a_numeric_id_field_stays_a_field_in_an_upsert(db, name):
     response = db.call(wire.UPDATE_BY_FILTER, {"collection": name, "filters": {"id": 7}, "updates": {"n": 1}, "upsert": True})
     db.create(name, {"_id": 7})
     db.call(wire.CREATE_INDEX, {"collection": name, "keys": "id"})
-    assert found(db, name, {"id": 7}) == found(db, name, {"id": {"$gt": 6}}, sort="_id") == [7, response["upserted_id"]]
+    assert found(db, name, {"id": 7}) == found(db, name, {"id": {"$gt": 6}}, sort="_id") == [response["upserted_id"]]
 
 
 def test_order_holds_in_tables_and_indexes_across_a_restart(tmp_path, rng):

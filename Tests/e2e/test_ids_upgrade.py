@@ -3,21 +3,15 @@ import os
 
 import pytest
 
-from rig import proxy, wire
+from rig import wire
 from rig.ids import LEGACY_UUID, VALUE_IDS, fill, found
 from rig.node import StartFailed
 from rig.plain import PlainClient, Refused
+from rig.proxy import hide
 from rig.transaction_link import Link
 from rig.transfer import run
 
 RELEASED = os.environ.get("NEXA_RELEASED_BIN")
-
-
-def hide(monkeypatch, feature: bytes):
-    """In the handshake. Also turns off the checksums of frames, which would notice."""
-    add = proxy.Line.add
-    monkeypatch.setattr(proxy.Line, "add", lambda line, data: add(
-        line, data.replace(feature, feature.upper()).replace(b"\xa5seals\xc3", b"\xa5seals\xc2")))
 
 
 @pytest.mark.parametrize(("feature", "known", "keys"), [(b"typed-ids", "a", [7]), (b"value-ids", 7, [*VALUE_IDS.values(), LEGACY_UUID])],

@@ -4,8 +4,9 @@ import threading
 import time
 
 import pytest
+from msgpack import ExtType
 
-from rig import wire
+from rig import typed, wire
 from rig.gateway import Http
 from rig.node import tool, tool_ok
 from rig.waiting import wait_until
@@ -38,6 +39,44 @@ def test_a_misspelt_option_is_refused_over_http(node, name):
     assert status == 400 and answer["field"] == "uniqe" and "'unique'" in answer["error"], answer
     status, answer = http("POST", f"/collections/{name}/indexes", {"keys": {"mail": 1}, "unique": True})
     assert (status, answer["name"], answer["unique"]) == (201, "mail_1", True), answer
+
+
+TYPED = {"small": 7, "negative": -2**31, "large": 2**31, "unsigned": 2**64 - 1, "double": 7.5, "bytes": b"a", "uuid": typed.uuid(typed.UID),
+         "subtype": ExtType(typed.SUBTYPED, b"\x80a"), "object id": typed.object_id(typed.OID), "opaque": ExtType(13, b"a")}
+
+
+@pytest.mark.parametrize(("kind", "number", "expected"), [
+    ("int", 16, {"small", "negative"}), ("long", 18, {"small", "negative", "large", "unsigned"}), ("binData", 5, {"bytes", "uuid", "subtype"})])
+def test_a_type_means_the_same_in_filters_partial_indexes_and_validators(db, name, kind, number, expected):
+    def accepted(collection, suffix=""):
+        return {key for key, value in TYPED.items()
+                if db.wire.ask(wire.CREATE, {"collection": collection, "data": {"_id": key + suffix, "v": value}}).type == wire.SUCCESS}
+
+    assert accepted(name) == TYPED.keys()
+    db.call(wire.CREATE_INDEX, {"collection": name, "keys": "v", "name": "all"})
+    for spelling in (kind, number):
+        for hint in ("none", "all"):
+            assert {each["_id"] for each in db.query(name, {"v": {"$type": spelling}}, hint=hint)} == expected
+    if kind == "binData":
+        assert {each["_id"] for each in db.query(name, {"$expr": {"$eq": [{"$type": "$v"}, kind]}})} == expected
+    db.call(wire.CREATE_INDEX, {"collection": name, "keys": "v", "unique": True, "filters": {"v": {"$type": kind}}})
+    assert accepted(name, " again") == TYPED.keys() - expected
+    db.call(wire.CREATE_COLLECTION, {"collection": f"{name}_valid", "validator": {"$jsonSchema": {"properties": {"v": {"bsonType": kind}}}}})
+    assert accepted(f"{name}_valid") == expected
+
+
+def test_a_partial_index_takes_a_time_as_reads_show_it(people):
+    time_of_anna = people(wire.READ, key="anna")["_created_at"]
+    for _ in range(2):
+        assert people(wire.CREATE_INDEX, keys="age", filters={"_id": "anna", "_created_at": {"$in": [time_of_anna]}})["entries"] == 1
+
+
+@pytest.mark.parametrize("filters", [{}, {"age": {"$gt": 0}}])
+def test_a_count_applies_skip_and_limit(people, filters):
+    for _ in range(2):
+        windows = [{"limit": 3}, {"skip": 1}, {"skip": 3, "limit": 2}, {"skip": 9}, {"limit": 9}, {"limit": 0}]
+        assert [people(wire.COUNT, filters=filters, **each)["count"] for each in windows] == [3, 3, 1, 0, 4, 0]
+        people(wire.CREATE_INDEX, keys="age")
 
 
 def test_each_kind_has_the_entries_that_it_should(people):

@@ -46,7 +46,8 @@ def texts(node, name):
 @pytest.mark.parametrize("vector", INVALID, ids=range(len(INVALID)))
 def test_every_write_and_search_rejects_an_invalid_vector(texts, vector):
     texts.index()
-    stored = texts.call(wire.CREATE, data={"_id": "k", "embedding": [1, 0, 0]})
+    texts.call(wire.CREATE, data={"_id": "k", "embedding": [1, 0, 0]})
+    stored = texts.call(wire.READ, key="k")
     data = {"embedding": vector}
     error = texts.rejects(wire.CREATE, data=data)
     assert (error["path"], error["dimensions"]) == ("embedding", 3)
@@ -66,7 +67,8 @@ def test_every_write_and_search_rejects_an_invalid_vector(texts, vector):
 
 def test_operators_imports_and_nested_fields_are_checked(texts):
     texts.index("a.v")
-    stored = texts.call(wire.CREATE, data={"_id": "k", "a": {"v": [1, 0, 0]}, "short": [1]})
+    texts.call(wire.CREATE, data={"_id": "k", "a": {"v": [1, 0, 0]}, "short": [1]})
+    stored = texts.call(wire.READ, key="k")
     for updates in {"$push": {"a.v": 1}}, {"$pop": {"a.v": 1}}, {"$set": {"a.v.0": math.nan}}, {"$rename": {"short": "a.v"}}, {"a": {"v": [1]}}:
         texts.rejects(wire.UPDATE, "a.v", key="k", updates=updates)
     texts.rejects(wire.IMPORT_TOON, "a.v", toon_data="a:\n  v[2]: 1,0", replace=True)
@@ -89,10 +91,10 @@ def test_the_first_vector_cannot_contradict_the_index(texts):
 
 def test_a_field_accepts_the_dimensions_of_each_of_its_indexes(texts):
     texts.index()
-    texts.index(name="new_model", dimensions=4)
-    for vector in [1, 0, 0], [1, 0, 0, 0]:
+    texts.index(name="new_model", dimensions=4, metric="dot")
+    for vector, score in ([2, 0, 0], 1), ([2, 0, 0, 0], 4):
         texts.call(wire.CREATE, data={"embedding": vector})
-        assert len(texts.call(wire.VECTOR_SEARCH, field="embedding", vector=vector)) == 1
+        assert [hit["score"] for hit in texts.call(wire.VECTOR_SEARCH, field="embedding", vector=vector)] == [score], "by its own metric"
     texts.rejects(wire.CREATE, data={"embedding": [1, 0]})
 
 
@@ -131,15 +133,15 @@ def test_a_search_with_another_metric_is_reported(node, texts):
     def warnings():
         return [line for line in node.output().splitlines() if "cannot use the index" in line and texts.name in line]
 
-    plan = texts.call(wire.EXPLAIN, **search)["plan"]
+    plan = texts.call(wire.EXPLAIN, **search, metric="cosine")["plan"]
     assert plan["reason"] == "the vector index on this field has another metric"
     assert plan["unusable_index"] == {"name": "embedding_vector", "metric": "l2", "dimensions": 3}
-    for options in {"metric": "l2"}, {"exact": True}:
+    for options in {}, {"metric": "l2"}, {"metric": "cosine", "exact": True}:
         assert "unusable_index" not in texts.call(wire.EXPLAIN, **search, **options)["plan"]
         texts.call(wire.VECTOR_SEARCH, **search, **options)
     assert warnings() == []
     for _ in range(5):
-        assert len(texts.call(wire.VECTOR_SEARCH, **search)) == 1
+        assert len(texts.call(wire.VECTOR_SEARCH, **search, metric="cosine")) == 1
     (line,) = warnings()
     assert "index_metric=l2" in line and "search_metric=cosine" in line
 

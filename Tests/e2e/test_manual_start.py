@@ -30,7 +30,7 @@ def test_the_example_of_the_native_client(node, tmp_path):
 def test_the_scripts_of_the_shell(node, tmp_path):
     for text in (".output", "begin"):
         run(Block("sh", commands("docs/using/tools.md", text), None), node, tmp_path)
-    assert (tmp_path / "large.csv").read_text().split() == ["id,_id,total", "2,2,30"]
+    assert (tmp_path / "large.csv").read_text().split() == ["_id,total", "2,30"]
     totals = 'use store; db.orders.distinct("total"); db.refunds.distinct("amount")'
     assert re.findall(r"\d+", run(Block("js", totals, None), node, tmp_path)) == ["10", "30", "2"]
 

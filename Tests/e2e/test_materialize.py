@@ -97,8 +97,8 @@ def test_a_join_beside_out_sees_a_whole_collection(node, link, stages):
 
 
 def test_computed_fields_can_be_read_but_are_not_stored(link):
-    rows = [{"$limit": 1}, {"$set": {"key": "$id", "seen": "$_rev"}}]
-    for last in ({"$out": "target"}, {"$merge": {"into": "target", "whenMatched": [{"$set": {"key": "$id", "seen": "$_rev"}}]}}):
+    rows = [{"$limit": 1}, {"$set": {"key": "$_id", "seen": "$_rev"}}]
+    for last in ({"$out": "target"}, {"$merge": {"into": "target", "whenMatched": [{"$set": {"key": "$_id", "seen": "$_rev"}}]}}):
         assert materialize(link, *rows, last).type == wire.SUCCESS
         link.ok(wire.UPDATE, collection="target", key="00000", updates={"$inc": {"n": 1}})
         assert link.ok(wire.COUNT, collection="target", filters={"key": "00000", "seen": {"$gt": 0}, "$expr": {"$gt": ["$_rev", "$seen"]}})["count"] == 1

@@ -27,23 +27,23 @@ def test_first_session_of_the_original_plan(db):
     user = db.create("users", {"name": "John", "email": "john@example.com"})
     assert user["name"] == "John" and user["id"] == user["_id"]
     found = db.get("users", user["id"])
-    assert found == user
+    assert {"id": user["_id"]} | found == user and "id" not in found
     changed = db.update("users", user["id"], {"age": 30})
-    assert changed["age"] == 30 and changed["name"] == "John" and changed["id"] == user["id"]
-    assert [d["id"] for d in db.query("users", {"age": {"$gte": 18}})] == [user["id"]]
+    assert changed["age"] == 30 and changed["name"] == "John" and changed["_id"] == user["id"]
+    assert [d["_id"] for d in db.query("users", {"age": {"$gte": 18}})] == [user["id"]]
     assert db.delete("users", user["id"]) == {"id": user["id"], "deleted": True}
     assert db.get("users", user["id"]) is None
 
 
-def test_id_or_underscore_id_is_the_key(db, name):
-    assert db.create(name, {"id": "first", "n": 1})["_id"] == "first"
+def test_only_underscore_id_is_the_key(db, name):
+    made = [db.create(name, {"id": "first", "n": n}) for n in range(2)]
+    assert [each["id"] for each in made] == ["first"] * 2 and len({"first", *(each["_id"] for each in made)}) == 3
     assert db.create(name, {"_id": "second", "n": 2})["id"] == "second"
-    assert db.get(name, "first")["n"] == 1 and db.get(name, "second")["n"] == 2
-    for same in ({"id": "first"}, {"_id": "second"}):
-        with pytest.raises(Refused) as refused:
-            db.create(name, same)
-        answer = refused.value.answer
-        assert answer.type == wire.DUPLICATE and answer.value["id"] in ("first", "second") and answer.value["error"]
+    assert db.get(name, "first") is None and db.get(name, "second")["n"] == 2
+    with pytest.raises(Refused) as refused:
+        db.create(name, {"_id": "second"})
+    answer = refused.value.answer
+    assert answer.type == wire.DUPLICATE and answer.value["id"] == "second" and answer.value["error"]
 
 
 def test_missing_is_not_found_for_every_verb(db, name):
@@ -65,7 +65,7 @@ def test_query_sorts_skips_limits_and_projects(db, name):
     db.batch(name, documents=[{"_id": f"k{n:02}", "n": (n * 7) % 30, "text": "t" * n} for n in range(30)])
     ordered = db.query(name, {}, sort={"n": -1}, skip=3, limit=4, projection={"n": 1})
     assert [d["n"] for d in ordered] == [26, 25, 24, 23]
-    assert all(set(d) <= {"_id", "id", "n"} for d in ordered)
+    assert all(set(d) == {"_id", "n"} for d in ordered)
     assert [d["n"] for d in db.query(name, {"n": {"$gte": 28}}, sort={"n": 1})] == [28, 29]
     assert len(db.query(name)) == 30, "no silent limit"
 
@@ -73,7 +73,7 @@ def test_query_sorts_skips_limits_and_projects(db, name):
 def test_no_silent_limit(db, name):
     for start in range(0, 3000, 1000):
         db.batch(name, documents=[{"_id": f"{n:05}"} for n in range(start, start + 1000)])
-    assert [d["id"] for d in db.query(name)] == [f"{n:05}" for n in range(3000)]
+    assert [d["_id"] for d in db.query(name)] == [f"{n:05}" for n in range(3000)]
 
 
 def test_result_above_the_frame_limit_names_the_ways_out(db, name):
@@ -138,21 +138,21 @@ def test_mixed_batch_is_applied_in_order(db, name):
         {"op": "create", "data": {"_id": "a", "n": 1}}, {"op": "update", "key": "a", "updates": {"n": 2}},
         {"op": "delete", "key": "old"}, {"op": "put", "data": {"_id": "b", "n": 3}}, {"op": "put", "data": {"_id": "b", "n": 4}}])
     assert answer["count"] == 5 and "errors" not in answer
-    assert {d["id"]: d["n"] for d in db.query(name)} == {"a": 2, "b": 4}
+    assert {d["_id"]: d["n"] for d in db.query(name)} == {"a": 2, "b": 4}
 
 
 def test_atomic_batch_is_all_or_nothing(db, name):
     db.create(name, {"_id": "there"})
     with pytest.raises(Refused):
         db.batch(name, operations=[{"op": "create", "data": {"_id": "x"}}, {"op": "create", "data": {"_id": "there"}}])
-    assert [d["id"] for d in db.query(name)] == ["there"]
+    assert [d["_id"] for d in db.query(name)] == ["there"]
 
 
 @pytest.mark.parametrize("ordered, kept", [(True, ["a", "there"]), (False, ["a", "b", "there"])])
 def test_loose_batch_reports_each_failure(db, name, ordered, kept):
     db.create(name, {"_id": "there"})
     answer = db.batch(name, atomic=False, ordered=ordered, documents=[{"_id": "a"}, {"_id": "there"}, {"_id": "b"}])
-    assert [d["id"] for d in db.query(name)] == kept
+    assert [d["_id"] for d in db.query(name)] == kept
     assert answer["count"] == len(kept) - 1
     assert answer["errors"][0]["index"] == 1 and answer["errors"][0]["code"] == "DUPLICATE"
 
@@ -256,7 +256,7 @@ def test_compact_form_means_the_same(full, name):
     assert own(full.call(wire.READ, [handle, "k"])) == {"n": 1}
     assert own(full.call(wire.READ, [name, "k"])) == {"n": 1}, "a name in place of the handle"
     assert own(full.call(wire.UPDATE, [handle, "k", {"n": 2}])) == {"n": 2}
-    assert [d["id"] for d in full.call(wire.QUERY, [handle, {"n": 2}])] == ["k"]
+    assert [d["_id"] for d in full.call(wire.QUERY, [handle, {"n": 2}])] == ["k"]
     assert full.call(wire.BATCH_WRITE, [handle, [{"_id": "b1"}, {"_id": "b2"}]])["count"] == 2
     full.call(wire.CREATE, [handle, {"_id": "v", "vector": [1.0, 0.0]}])
     assert full.call(wire.VECTOR_SEARCH, [handle, [1.0, 0.0], 1])[0]["id"] == "v"

@@ -252,7 +252,7 @@ def test_created_at_is_only_for_creates_and_never_in_the_future(node, name):
         for response in (create("a", past, "put"), create("a", "2001-02-03"), create("a", 7), create("a", past.replace(".0", ".Z"))):
             assert response.code == "BAD_REQUEST" and "created_at" in response.value["error"]
         future, old = link.ok(wire.QUERY, collection=name)
-        assert future["_created_at"] == future["_updated_at"] and old["_created_at"] == past < old["_updated_at"]
+        assert future["_created_at"] == future["_updated_at"] and old["_created_at"] == past + "Z" < old["_updated_at"]
 
 
 def test_what_a_restore_leaves_out_or_undoes_is_reported(source, repository):

@@ -98,8 +98,9 @@ def test_an_upsert_by_key_starts_from_the_key(ask):
 
 def test_server_fields_are_read_but_not_written(ask):
     before = ask(wire.READ, key="a", rev=True)
-    ask(wire.UPDATE, key="a", updates=[{"$set": {"was": ["$id", "$_rev", "$_created_at"], "_created_at": "never"}}])
-    ask(wire.UPDATE, key="a", updates=[{"$replaceWith": {"$mergeObjects": ["$$ROOT", {"key": "$id"}]}}])
+    assert "_created_at" in ask(wire.UPDATE, key="a", updates=[{"$set": {"_created_at": "never"}}])["error"]
+    ask(wire.UPDATE, key="a", updates=[{"$set": {"was": ["$_id", "$_rev", "$_created_at"]}}])
+    ask(wire.UPDATE, key="a", updates=[{"$replaceWith": {"$mergeObjects": ["$$ROOT", {"key": "$_id"}]}}])
     after = ask(wire.READ, key="a")
     assert own(after) == own(ORDER) | {"was": ["a", before["_rev"], before["_created_at"]], "key": "a"}
     assert after["_created_at"] == before["_created_at"]

@@ -80,7 +80,7 @@ def test_syntax_and_options(link, fields, expected):
 
 def test_highlights_cover_fields_that_the_projection_omits(link):
     hit, = ask(link, wire.TEXT_SEARCH, "wares", text="mugs warm", limit=1, highlight=True, projection=["stock"])
-    assert hit["document"] == {"id": "mug", "_id": "mug", "stock": 3}
+    assert hit["document"] == {"_id": "mug", "stock": 3}
     assert [(each["field"], each["text"][start:end]) for each in hit["highlights"] for start, end in each["ranges"]] == [
         ("title", "mug"), ("body", "warm")]
     hit, = ask(link, wire.TEXT_SEARCH, "wares", text="six", highlight={"length": 20})

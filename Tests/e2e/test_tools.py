@@ -109,7 +109,7 @@ def test_shell_session(at, node):
     assert ran.returncode == 0, ran
     assert '"Ann"' in ran.stdout and ran.stdout.strip().splitlines()[-1] == "2", ran
     with PlainClient(node.port) as c:
-        assert {d["id"]: d["age"] for d in c.query("shell")} == {"a": 30, "b": 42}
+        assert {d["_id"]: d["age"] for d in c.query("shell")} == {"a": 30, "b": 42}
 
 
 @pytest.mark.parametrize("command, code", [

@@ -101,7 +101,8 @@ def check(report: Report, binary: str, repository: Path, moments: list[dict]) ->
         backup("restore", data, *target)
         with Node(binary, data) as running, wire.Wire(running.port, client="check_data") as link:
             found = link.documents(collection="ledger", sort="_id")
-        report.check(contains(found, documents), f"{repository.name} archive at {target}: {found}")
+        expected = [{name: value + "Z" if name in wire.TIMES else value for name, value in each.items()} for each in documents]
+        report.check(contains(found, expected), f"{repository.name} archive at {target}: {found}")
         return data
 
     backup("verify")

@@ -15,7 +15,7 @@ from .server import DocumentServer, Exchange, Greeting, Link, Request, Route, re
 
 PLAIN: Greeting = (1, wire.request(wire.CONNECT, {"dialect": "plain"}))
 #: The fields that a node adds to each document.
-ADDED = ("id", "_created_at", "_updated_at")
+ADDED = ("_created_at", "_updated_at")
 KINDS = {"get": wire.READ, "update": wire.UPDATE, "find": wire.QUERY, "count": wire.COUNT, "aggregate": wire.AGGREGATE,
          "insert": wire.BATCH_WRITE}
 

@@ -41,7 +41,7 @@ def content(node, collection) -> dict[str, bytes]:
         else:
             assert answer.type == wire.SUCCESS, answer
             documents = answer.value
-    return {d["id"]: msgpack.packb(d) for d in documents}
+    return {d["_id"]: msgpack.packb(d) for d in documents}
 
 
 def fill(node, count, collection="docs", start=0, filler=200):

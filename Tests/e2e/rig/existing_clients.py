@@ -39,8 +39,8 @@ def stored(document: dict) -> dict:
 
 def moment(text: str) -> datetime.datetime:
     assert isinstance(text, str) and "." in text, f"not a time with microseconds: {text!r}"
-    time = datetime.datetime.fromisoformat(text)
-    return time if time.tzinfo else time.replace(tzinfo=datetime.UTC)
+    assert text.endswith("Z"), f"a time without its zone: {text!r}"
+    return datetime.datetime.fromisoformat(text)
 
 
 PEOPLE = [{"_id": f"p{n:02}", "n": n, "half": n / 2, "even": n % 2 == 0, "name": f"name-{n % 5}", "deep": {"mod": n % 3},

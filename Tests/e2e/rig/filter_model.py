@@ -82,7 +82,7 @@ def holds(document, path, operator, operand):
     if operator == "$elemMatch":
         return any(isinstance(leaf, list) and any(element_holds(e, operand) for e in leaf) for leaf, _ in leaves(document, parts_of(path)))
     if operator == "$type":
-        return any(operand == type_name(v) or operand == kind(v) == "number" for v in offered(document, path))
+        return any(operand in type_names(v) for v in offered(document, path))
     if operator == "$mod":
         return any(kind(v) == "number" and math.fmod(math.trunc(v), operand[0]) == operand[1] for v in offered(document, path))
     if operator == "$regex":
@@ -101,13 +101,15 @@ def element_holds(element, condition):
     return isinstance(element, dict) and matches(element, condition)
 
 
-def type_name(value):
+def type_names(value) -> set[str]:
     names = {"null": "null", "bool": "bool", "str": "string", "list": "array", "dict": "object"}
     if value is MISSING:
-        return None
+        return set()
+    if isinstance(value, float):
+        return {"number", "double"}
     if kind(value) == "number":
-        return "double" if isinstance(value, float) else "int" if -2**31 <= value < 2**31 else "long"
-    return names[kind(value)]
+        return {"number", "long", "int"} if -2**31 <= value < 2**31 else {"number", "long"}
+    return {names[kind(value)]}
 
 
 def matches(document, filters) -> bool:

@@ -108,7 +108,7 @@ class Loop:
             for n, writer in enumerate(crew):
                 answer = c.ask(wire.QUERY, {"collection": f"w{n}"})
                 assert answer.type == wire.SUCCESS, answer
-                found = {d["_id"]: {k: v for k, v in d.items() if k not in ("_id", "id", "_created_at", "_updated_at")}
+                found = {d["_id"]: {k: v for k, v in d.items() if k not in ("_id", "_created_at", "_updated_at")}
                          for d in answer.value}
                 count = oracle.surviving_prefix(self.states[n], writer.sent, writer.acknowledged, found)
                 self.states[n] = found

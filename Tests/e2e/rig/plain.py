@@ -5,7 +5,7 @@ from . import wire
 from .node import Node
 
 #: The fields that the node adds to a document.
-OWN = ("_id", "id", "_created_at", "_updated_at")
+OWN = ("_id", "_created_at", "_updated_at")
 
 
 class Refused(Exception):
@@ -68,5 +68,6 @@ def ask(link: wire.Wire, kind: int, collection: str = "c", **fields: Any) -> Any
 
 
 def own(document: dict) -> dict:
-    """A document without the fields that the node adds."""
-    return {name: value for name, value in document.items() if name not in OWN}
+    """A document without the fields that the node adds, and without the `id` that leads the response to a CREATE."""
+    added = (*OWN, "id") if [*document][:2] == ["id", "_id"] else OWN
+    return {name: value for name, value in document.items() if name not in added}

@@ -331,3 +331,10 @@ def reset(writer):
         except OSError:
             pass
     writer.transport.abort()
+
+
+def hide(monkeypatch, feature: bytes):
+    """Hides a feature in the handshake. Also turns off the checksums of frames, which would notice."""
+    add = Line.add
+    monkeypatch.setattr(Line, "add", lambda line, data: add(
+        line, data.replace(feature, feature.upper()).replace(b"\xa5seals\xc3", b"\xa5seals\xc2")))

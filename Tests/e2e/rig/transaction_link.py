@@ -5,7 +5,7 @@ import os
 from . import wire
 
 FEATURES = ["transactions", "request_id", "op_id", "duplicate", "guard", "token"]
-SERVER_FIELDS = ("id", "_created_at", "_updated_at")
+SERVER_FIELDS = ("_created_at", "_updated_at")
 
 
 def new_op_id() -> bytes:
@@ -15,7 +15,8 @@ def new_op_id() -> bytes:
 def bare(value):
     """`value` without the fields that the node adds to documents."""
     if isinstance(value, dict):
-        return {name: bare(member) for name, member in value.items() if not ("_id" in value and name in SERVER_FIELDS)}
+        added = (*SERVER_FIELDS, "id") if [*value][:2] == ["id", "_id"] else SERVER_FIELDS
+        return {name: bare(member) for name, member in value.items() if not ("_id" in value and name in added)}
     return [bare(item) for item in value] if isinstance(value, list) else value
 
 

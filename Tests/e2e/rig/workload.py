@@ -90,7 +90,7 @@ def main(address: str):
                 return
             label = f"{client}-{number}"
             document = {"label": label, "padding": os.urandom(100)}
-            record("write", client, label, lambda: written.append((db.create(COLLECTION, document)["id"], label)))
+            record("write", client, label, lambda: written.append((db.create(COLLECTION, document)["_id"], label)))
 
     def read(db: NexaClient, client: int, written: list[tuple[str, str]]):
         def check(key: str, label: str):

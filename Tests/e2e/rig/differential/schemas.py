@@ -124,7 +124,7 @@ def leaves_id_out(case: Case, mongodb: dict, nexadb: dict) -> bool:
 
 
 EXEMPTIONS = [
-    Exemption('`bsonType: "long"`', demands_long),
+    Exemption("`int` and `long` in a condition", demands_long),
     Exemption("`_id` and `additionalProperties`", leaves_id_out),
     Exemption("a name with a dot in a schema", lambda _, __, nexadb: "does not support the name" in nexadb.get("error", "")),
     Exemption("an invalid `pattern` for the whole document", lambda case, _, nexadb: "has a bad pattern" in nexadb.get("error", "") and any(

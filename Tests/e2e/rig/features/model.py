@@ -62,9 +62,8 @@ class Collection:
 
 
 def stored(document: dict) -> dict:
-    """Without the server's fields. A document's own `id` stays."""
-    omitted = ("_created_at", "_updated_at", "id" if document.get("id") == document.get("_id") else "")
-    return {name: value for name, value in document.items() if name not in omitted}
+    """Without the server's fields."""
+    return {name: value for name, value in document.items() if name not in ("_created_at", "_updated_at")}
 
 
 def differences(found: Iterable[dict], expected: dict[Key, dict]) -> list[tuple[dict | None, dict | None]]:

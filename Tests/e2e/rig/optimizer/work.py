@@ -71,13 +71,13 @@ def digest(case: Query, result: object) -> int:
 
 def canonical(row: dict) -> list:
     """MongoDB's covered queries return the fields in the order of the index, and null for a missing
-    one. `id` is computed by the node."""
+    one."""
     def nested(value: object) -> object:
         if type(value) is list:
             return [dict(sorted(each.items())) if type(each) is dict else each for each in value]
         return canonical(value) if type(value) is dict else value
 
-    return sorted((name, nested(value)) for name, value in row.items() if value is not None and name != "id")
+    return sorted((name, nested(value)) for name, value in row.items() if value is not None)
 
 
 # MongoDB

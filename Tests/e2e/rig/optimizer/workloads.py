@@ -51,7 +51,7 @@ def by_value(operation: dict, outcome: dict) -> dict:
 
 
 class Rewritable:
-    """Pipelines whose stages read, rename, overwrite and remove the same few fields, among them the computed `id` and `_rev`."""
+    """Pipelines whose stages read, rename, overwrite and remove the same few fields, among them `id` and the computed `_rev`."""
 
     def __init__(self, rng: random.Random, documents: list[dict], indexes: list[dict]):
         self.rng, self.documents, self.indexes, self.paths = rng, documents, indexes, generate.indexed_paths(indexes)
@@ -154,8 +154,7 @@ class Rewritable:
 
 def rewritable(rng: random.Random, query_count: int) -> Workload:
     make, share = rng.choice([generate.document, flat_document]), rng.choice([0, 0.2, 1])
-    # A put would omit an `id` that equals its own key.
-    documents = [{**make(rng, rng.choice([n, f"k{n:02}"])), **({"id": rng.choice([n + 1, f"k{n + 1:02}", -1, None])} if rng.random() < share else {})}
+    documents = [{**make(rng, rng.choice([n, f"k{n:02}"])), **({"id": rng.choice([n, f"k{n + 1:02}", -1, None])} if rng.random() < share else {})}
                  for n in range(rng.choice([6, 25, 60]))]
     if len(documents) > 32 and rng.random() < 0.7:
         # A scan reduces such documents to the fields that the request reads.

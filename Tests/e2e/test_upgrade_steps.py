@@ -1,0 +1,129 @@
+"""The steps of docs/operating/upgrading.md for programs and indexes of release 1.1.0."""
+import tarfile
+from pathlib import Path
+
+import pytest
+
+from rig import wire
+from rig.manual import blocks, run
+from rig.node import ROOT, Node, tool
+from rig.plain import PlainClient, Refused
+from rig.proxy import hide
+
+NODE_OPTIONS = ("--http-port", "0")
+SEARCH, GUARD, STRICT_GUARD = blocks("docs/operating/upgrading.md")
+LONG = {"collection": "seats", "keys": "number", "unique": True, "filters": {"number": {"$type": "long"}}}
+
+
+def keys(db: PlainClient, collection: str, filters: dict | None = None) -> list:
+    return [document["_id"] for document in db.query(collection, filters)]
+
+
+def refusal(db: PlainClient, collection: str, document: dict) -> str | None:
+    try:
+        db.create(collection, document)
+    except Refused as refused:
+        return refused.code
+    return None
+
+
+# Programs that use `id` as the key
+
+def test_the_search_finds_the_uses_of_id(node: Node, tmp_path: Path) -> None:
+    uses = ["users.delete_many({'id': {'$ne': key}})", "users.deleteMany({id: {$nin: keys}})", 'sort="id"', '{"$group": {"_id": "$id"}}',
+            "await db.get('users', user.id)", "dict(id=key)", 'Key string `json:"id"`']
+    others = ["users.find({_id: 7})", 'user["_id"]', "user._id", "valid = True", "user_id: int"]
+    (tmp_path / "src").mkdir()
+    (tmp_path / "src/program").write_text("\n".join(uses + others))
+    assert [line.split(":", 2)[2] for line in run(SEARCH, node, tmp_path).splitlines()] == uses
+
+
+def test_the_guard_keeps_filters_and_duplicates_as_they_were(make_node, tmp_path: Path) -> None:
+    with make_node("node", "--http-port", "0") as node, PlainClient(node.port) as db:
+        # As 1.1.0 stored a document that came with `id`, with `_id`, and with both.
+        db.batch("users", documents=[{"_id": "ann", "id": "ann"}, {"_id": "bob"}, {"_id": "cy"}, {"_id": "dee", "id": 7}])
+        assert keys(db, "users", {"id": {"$nin": ["ann", "bob", 7]}}) == ["bob", "cy"], "the danger"
+
+        run(GUARD, node, tmp_path)
+        stale = {"collection": "users", "filters": {"id": {"$nin": ["ann", "bob", 7]}}, "many": True}
+        db.call(wire.DELETE_BY_FILTER, stale)
+        assert keys(db, "users") == ["ann", "bob", "dee"]
+        assert keys(db, "users", {"id": {"$ne": "bob"}}) == ["ann", "dee"] and keys(db, "users", {"id": "bob"}) == ["bob"]
+        assert [refusal(db, "users", {"id": key}) for key in ("ann", "bob", "eve", "eve")] == ["DUPLICATE", "DUPLICATE", None, "DUPLICATE"]
+        # No write may leave a document that `$ne` would match by mistake.
+        assert refusal(db, "users", {"_id": "fay"}) == "BAD_REQUEST"
+        with pytest.raises(Refused, match="'id'"):
+            db.batch("users", operations=[{"op": "put", "key": "bob", "data": {"n": 1}}])
+
+        assert db.get("users", "eve") is None, "the reason for the second step"
+        run(STRICT_GUARD, node, tmp_path)
+        assert [refusal(db, "users", each) for each in ({"id": "gus"}, {"_id": "gus"}, {"_id": "gus", "id": "gus"})] == ["BAD_REQUEST", "BAD_REQUEST", None]
+        assert db.get("users", "gus")["id"] == "gus"
+
+
+# Partial indexes on `long` and `binData`
+
+@pytest.fixture
+def released(make_node) -> Node:
+    """A store of 1.1.0 with the index `LONG` and the numbers {a: 7, b: 7, c: 2**40} in `seats`, and
+    in `visits` a TTL index on `at` with the same filter and the document {old: 7} of 1970."""
+    node = make_node()
+    with tarfile.open(ROOT / "Tests/Released/96abe11c/partial.tar.gz") as archive:
+        archive.extractall(node.data, filter="data")
+    return node
+
+
+def outdated(db: PlainClient) -> dict[str, bool]:
+    return {index["name"]: index.get("outdated", False) for index in db.call(wire.LIST_INDEXES, {"collection": "seats"})["indexes"]}
+
+
+def test_an_outdated_index_is_named_and_keeps_its_meaning(released: Node) -> None:
+    assert tool("check", str(released.data)).returncode == 0
+    with released, PlainClient(released.port) as db:
+        released.wait_until(lambda: released.output().count("partial index of an earlier release") == 2, "the warnings")
+        assert outdated(db) == {"number_1": True}
+        assert keys(db, "seats", {"number": {"$type": "long"}}) == ["a", "b", "c"]
+        assert keys(db, "seats", {"number": {"$type": "long", "$eq": 7}}) == ["a", "b"]
+        assert keys(db, "visits") == ["old"], "an upgrade expires nothing"
+        assert refusal(db, "seats", {"number": 2**40}) == "DUPLICATE"
+        db.update("seats", "a", {"number": 2**41})
+        db.update("seats", "c", {"number": 8})
+        db.delete("seats", "b")
+        assert [refusal(db, "seats", {"number": number}) for number in (2**40, 2**41)] == [None, "DUPLICATE"]
+    assert tool("check", str(released.data)).returncode == 0
+
+
+@pytest.mark.parametrize("name", ["number_1", "beside"])
+def test_creating_an_outdated_index_again_enforces_it(released: Node, name: str) -> None:
+    with released, PlainClient(released.port) as db:
+        with pytest.raises(Refused, match="'a' and 'b'"):
+            db.call(wire.CREATE_INDEX, LONG | {"name": name})
+        if name == "beside":
+            assert refusal(db, "seats", {"number": 2**40}) == "DUPLICATE"
+        db.delete("seats", "b")
+        db.call(wire.CREATE_INDEX, LONG | {"name": name})
+    with released, PlainClient(released.port) as db:
+        assert outdated(db) == {"number_1": True} | {name: False}
+        assert refusal(db, "seats", {"number": 7}) == "DUPLICATE"
+    assert tool("check", str(released.data)).returncode == 0
+
+
+def test_a_new_index_needs_every_member_and_then_keeps_older_ones_out(proxied, monkeypatch) -> None:
+    hide(monkeypatch, b"wide-types")
+    nodes = proxied(2)
+    with PlainClient(nodes[0].port) as db:
+        with pytest.raises(Refused, match="newer version on the node 'n2'"):
+            db.call(wire.CREATE_INDEX, LONG)
+        # Both releases agree on this filter, and on the ids that 1.1.0 added.
+        db.call(wire.CREATE_INDEX, LONG | {"collection": "both", "filters": {"number": {"$type": ["int", "long"]}}})
+        db.create("both", {"_id": {"a": 1}})
+        nodes[1].stop()
+        monkeypatch.undo()
+        nodes[1].start()
+        nodes.wait_followers(nodes[1])
+        db.call(wire.CREATE_INDEX, LONG)
+    nodes.wait_caught_up(nodes[1])
+    nodes[1].stop()
+    hide(monkeypatch, b"wide-types")
+    nodes[1].start()
+    nodes.wait(lambda: "upgrade this node" in nodes[1].output(), "the refusal")
