@@ -125,14 +125,14 @@ def test_a_dropped_file_is_imported_and_its_rejected_records_are_listed(console,
 
 def test_a_cancelled_import_reports_exactly_what_it_wrote(console, api, name):
     page, held = open_collection(console, api, name), []
-    page.route("**/bulk?*", lambda route: held.append(route))
+    page.route("**/bulk", lambda route: held.append(route))
     drop(console, "a.ndjson", '{"a": 1}\n' * 3000).click()
     # Playwright runs its handlers only during a call.
     wait_until(lambda: page.evaluate("true") and held, "the first batch", 60)
     console.button("Cancel").click()
     held[0].continue_()
     expect(page.get_by_text("Cancelled before line 1,001. 1,000 documents imported.")).to_be_visible()
-    page.unroute("**/bulk?*")
+    page.unroute("**/bulk")
     assert api("POST", f"/collections/{name}/count", {})["count"] == 1000
 
 
@@ -146,8 +146,8 @@ def export(console, kind):
 
 
 def test_exports_are_exact_and_hold_no_formula(console, api, name):
-    api("POST", f"/collections/{name}/bulk", [{"_id": "a", "n": 2**64 - 1, "text": "=1+1"},
-                                              {"_id": "b", "n": -5, "text": 'x,"y"\n', "@late": {"$oid": "mine"}}])
+    given = [{"_id": "a", "n": 2**64 - 1, "text": "=1+1"}, {"_id": "b", "n": -5, "text": 'x,"y"\n', "@late": {"$oid": "mine"}}]
+    api("POST", f"/collections/{name}/bulk", json.dumps(given).replace("$", r"\u0024"))
     documents = api("GET", f"/collections/{name}")["documents"]
     open_collection(console, api, name)
     assert json.loads(export(console, "JSON")) == documents
@@ -169,7 +169,7 @@ def test_an_export_that_fails_in_mid_stream_saves_no_file(console, api, name, fa
     console.button("Run").click()
     expect(console.button("0000")).to_be_visible()
     if failure == "cut":
-        page.route("**/aggregate?*", lambda route: route.fulfill(body='{"n": 1}\n{"n"'), times=1)
+        page.route("**/aggregate", lambda route: route.fulfill(body='{"n": 1}\n{"n"'), times=1)
     console.button("Export").click()
     console.dialog.get_by_role("button", name="Export").click()
     cause = "cannot divide by 0" if failure == "error" else "ended in the middle"

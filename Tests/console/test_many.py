@@ -79,9 +79,9 @@ def test_a_delete_reports_a_difference_from_the_count_and_refreshes_the_results(
 def test_the_change_has_the_filter_that_was_counted(console, api, name):
     """Parsing this text again would give another id."""
     load(api, name, 2)
-    with console.page.expect_request("**/count?*") as counted:
+    with console.page.expect_request("**/count") as counted:
         submit = begin(console, name, "{n: {$in: [1, 9007199254740993, ObjectId()]}}")
-    with console.page.expect_request("**/delete?*") as deleted:
+    with console.page.expect_request("**/delete") as deleted:
         submit.click()
     condition = counted.value.post_data_json["filter"]
     assert deleted.value.post_data_json == {"filter": condition, "many": True}
@@ -215,7 +215,7 @@ def test_a_count_that_times_out_changes_nothing(console, api, name):
     load(api, name, 50_000)
     console.allow(504)
     page = console.open(f"#/d/default/c/{name}/query?" + urlencode({"filter": "{n: {$mod: [2, 1]}}"})).page
-    page.route("**/count?*", lambda route: route.continue_(headers={**route.request.headers, "x-nexa-timeout-ms": "1"}), times=1)
+    page.route("**/count", lambda route: route.continue_(headers={**route.request.headers, "x-nexa-timeout-ms": "1"}), times=1)
     console.button("Delete matches").click()
     expect(console.dialog.get_by_role("alert")).to_contain_text(re.compile("could not be counted.*time"))
     expect(console.dialog.locator("button.danger")).to_be_disabled()

@@ -74,7 +74,7 @@ def test_each_request_is_checked_with_its_own_credentials_and_host(node, root, n
 
 
 @MODES
-def test_options_and_warnings_end_with_their_request(node, name, mode):
+def test_options_end_with_their_request(node, name, mode):
     path = f"/collections/{name}"
     created, named, plain = exchange(node, [
         request("POST", path, ROOT, "X-Request-Id: mine", body='{"_id": "a"}'),
