@@ -156,7 +156,7 @@ def test_no_page_scans_a_large_collection_unasked(console, api, name):
     expect(row.get_by_role("cell").nth(1)).to_have_text(f"{count:,}")
     page.remove_listener("request", record)
     assert examined() <= 200
-    assert [url for url in requests if "/count?" in url or "/databases/default/stats" in url and "scan=false" not in url] == []
+    assert [url for url in requests if url.endswith("/count") or "/databases/default/stats" in url and "scan=false" not in url] == []
     row.get_by_role("button", name="Measure").click()
     expect(row.get_by_role("button").first).to_have_text(re.compile(r"[\d.]+ MiB"))
 

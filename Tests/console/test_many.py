@@ -13,7 +13,7 @@ from rig.ports import free_ports
 from rig.scale import scaled
 
 INCREMENT = "{$inc: {hits: 1}}"
-UPDATE_ROUTE = re.compile(r"/update\?")
+UPDATE_ROUTE = re.compile(r"/update$")
 
 
 def load(api, collection, count):
