@@ -20,7 +20,7 @@ class Store:
         self.numbers = itertools.count()
         self.wire = wire.Wire(node.port, timeout=60)
         self.wire.connect()
-        others = [{"_id": f"{each.name}{suffix}", "name": each.name, "value": "other"} for each in samples for suffix in "ab"]
+        others = [{"_id": f"{each.name}{suffix}", "name": each.name, "id": "other", "value": "other"} for each in samples for suffix in "ab"]
         self.insert("stored", [*(each.document for each in samples), *others])
         self.insert("originals", [each.document for each in samples])
 
