@@ -2,9 +2,11 @@
 
 Three members, the default write concern, TLS and users, 2 ms added to each sync, a round trip of
 0.5 ms between members, and a mixed open-loop load. One cluster runs at a time. The report goes to
-.bench/deployed.md and the chart to .bench/deployed.svg.
+.bench/deployed.md and the chart to .bench/deployed.svg. With --baseline, the two builds then run
+side by side and take turns at each rate.
 """
 
+import functools
 import io
 import json
 import math
@@ -13,6 +15,7 @@ import secrets
 import shutil
 import subprocess
 from collections.abc import Callable
+from pathlib import Path
 from typing import Any, NamedTuple
 
 import deployed_report
@@ -21,7 +24,7 @@ import shop
 from deployed_report import TARGET_MS, Step
 from generators import prepare
 from options import Option
-from runner import Bench, execute
+from runner import Bench, execute, in_turn
 from systems import Mongo, Nexa, Request, Server, programs
 from systems.server import Tls, settle, slow_syncs
 
@@ -32,6 +35,8 @@ ADMIN, USER = "admin", "app"
 #: Percent of the requests.
 MIX = {"get": 70, "find": 10, "update": 15, "insert": 5}
 FIRST_RATE, LOWEST_RATE, BISECTIONS = 250, 60, 3
+#: The rates of a paired run, as fractions of the highest rate in the baseline's sweep.
+PAIRED_LOADS = (0.35, 0.5, 0.65, 0.8, 1.5)
 
 
 class Plan(NamedTuple):
@@ -40,9 +45,11 @@ class Plan(NamedTuple):
     connections: int = 100
     warm_up: float = 0.5
     seconds: float = 4
+    #: Paired rounds beside a baseline.
+    rounds: int = 11
 
 
-QUICK = Plan(documents=1000, connections=8, warm_up=0, seconds=0.3)
+QUICK = Plan(documents=1000, connections=8, warm_up=0, seconds=0.3, rounds=2)
 OPTIONS = [
     options.seconds(Plan().seconds, QUICK.seconds),
     Option("--connections", Plan().connections, "of the pool, at most 1000", QUICK.connections),
@@ -88,17 +95,25 @@ class Relay(Server):
         return public
 
 
-def start(bench: Bench, kind: type[Nexa | Mongo], program: str, relay: Relay) -> list[Nexa | Mongo]:
-    """The members, the leader first, with TLS, users and slow syncs."""
-    tls, password, password_file = Tls(bench), secrets.token_hex(16), bench.scratch / "password"
+@functools.cache
+def credentials(bench: Bench) -> tuple[Tls, Path]:
+    """The certificates and the password file of all clusters in a run."""
+    password_file = bench.scratch / "password"
     password_file.touch(0o600)
-    password_file.write_text(password)
+    password_file.write_text(secrets.token_hex(16))
+    return Tls(bench), password_file
+
+
+def start(bench: Bench, prefix: str, kind: type[Nexa | Mongo], program: str, relay: Relay) -> list[Nexa | Mongo]:
+    """The members, the leader first, with TLS, users and slow syncs."""
+    tls, password_file = credentials(bench)
+    password = password_file.read_text()
     settings = {"program": program, "mebibytes": MEBIBYTES, "route": relay.route, "tls": tls, "launcher": slow_syncs(bench, SYNC_DELAY_US)}
     if kind is Nexa:
         for name, role in ((ADMIN, "admin"), ("node", "replication"), (USER, "write")):
-            execute(program, "user", "add", name, "--role", role, "--new-password-file", password_file, "--data-dir", bench.scratch / "n1")
+            execute(program, "user", "add", name, "--role", role, "--new-password-file", password_file, "--data-dir", bench.scratch / f"{prefix}n1")
         return Nexa.cluster(bench, MEMBERS, "--replication-tls", "--replication-tls-ca", tls.ca, "--auth", "on", "--replication-user", "node",
-                            "--replication-password-file", password_file, credentials=(USER, password), **settings)
+                            "--replication-password-file", password_file, credentials=(USER, password), prefix=prefix, **settings)
     # The localhost exception permits the setup and the creation of the first user.
     members = Mongo.cluster(bench, MEMBERS, "--keyFile", password_file, is_chained=False, **settings)
     members[0].admin(createUser=ADMIN, pwd=password, roles=["root"])
@@ -111,8 +126,8 @@ class Load:
     """Starts and fills a cluster, and runs open_loop.c against its leader."""
 
     def __init__(self, bench: Bench, name: str, kind: type[Nexa | Mongo], program: str, plan: Plan) -> None:
-        self.bench, self.name, self.plan, self.writes, self.relay = bench, name, plan, 0, Relay(bench)
-        self.members = start(bench, kind, program, self.relay)
+        self.bench, self.name, self.plan, self.writes, self.relay = bench, name, plan, 0, Relay(bench, name=f"{name} relay")
+        self.members = start(bench, f"{name.lower()}-", kind, program, self.relay)
         self.leader = leader = self.members[0]
         self.write_concern = leader.default_write_concern()
         leader.credentials = USER, leader.credentials[1]
@@ -195,8 +210,7 @@ def sweep(measure: Callable[[float], Step]) -> list[Step]:
 def compare(bench: Bench, plan: Plan) -> list[str]:
     """Writes the chart and returns the lines of the report."""
     mongod, curves, concerns = Mongo.find(bench), {}, []
-    for name, kind, program in (("NexaDB", Nexa, bench.options.nexadb), (mongod and programs.version(mongod), Mongo, mongod),
-                                ("baseline", Nexa, bench.options.baseline)):
+    for name, kind, program in (("NexaDB", Nexa, bench.options.nexadb), (mongod and programs.version(mongod), Mongo, mongod)):
         if not program:
             continue
         with bench.scope():
@@ -209,7 +223,28 @@ def compare(bench: Bench, plan: Plan) -> list[str]:
     method = (f"Three members with TLS and users, {SYNC_DELAY_US / 1000:g} ms added to each sync and {ROUND_TRIP_US / 1000:g} ms to each round trip "
               f"between them. {plan.documents:,} orders, {plan.connections} connections, {plan.seconds:g} s at each rate. "
               f"Default write concerns: {', '.join(concerns)}.")
-    return ["### The deployed case", "", method, "", "![Latency against throughput](deployed.svg)", "", *deployed_report.tables(curves)]
+    with bench.scope():
+        paired = compare_builds(bench, plan) if bench.options.baseline else []
+    return ["### The deployed case", "", method, "", "![Latency against throughput](deployed.svg)", "", *deployed_report.tables(curves), *paired]
+
+
+def compare_builds(bench: Bench, plan: Plan) -> list[str]:
+    """Two sweeps in a row differ by more than two builds do, so the builds alternate at each rate."""
+    loads = [Load(bench, name, Nexa, program, plan) for name, program in (("build", bench.options.nexadb), ("baseline", bench.options.baseline))]
+    settle([member for load in loads for member in load.members], 5)
+    highest = 4 * FIRST_RATE if bench.quick else max(step.achieved for step in sweep(loads[1].step))
+    # Both clusters enter the rounds with about the same data.
+    if not bench.quick:
+        sweep(loads[0].step)
+    rounds: dict[str, list[list[Step]]] = {load.name: [[] for _ in PAIRED_LOADS] for load in loads}
+    for number in range(plan.rounds):
+        for index, fraction in enumerate(PAIRED_LOADS):
+            for load in in_turn(loads, number):
+                rounds[load.name][index].append(load.step(fraction * highest))
+    for load in loads:
+        load.verify()
+    return ["### The deployed case beside the baseline", "", f"Medians of {plan.rounds} paired rounds of {plan.seconds:g} s at each rate.", "",
+            *deployed_report.paired_tables(rounds["build"], rounds["baseline"])]
 
 
 def run(bench: Bench) -> None:

@@ -1,6 +1,8 @@
 """The tables and the chart of deployed.py, as functions of its measurements."""
 
+import itertools
 import math
+import statistics
 from typing import NamedTuple
 
 from chart import GRID, LINE, MEAN, TEXT, WIDTH, polyline, svg, text
@@ -58,6 +60,32 @@ def tables(curves: Curves) -> list[str]:
     return [*table(["server", f"requests/s at a p99 of {TARGET_MS} ms", "NexaDB's ratio", "highest requests/s", "NexaDB's ratio"], summary),
             *table(["server", "offered/s", "achieved/s", "p50, ms", "p99, ms", "read p50", "read p99", "write p50", "write p99",
                     "members' CPU, µs/request", "relay's CPU, µs/request", "generator, cores"], rows)]
+
+
+def rate_at_target(points: list[tuple[float, float]]) -> float | None:
+    """Where a curve of (rate, p99) crosses the target, interpolated on logarithmic axes."""
+    for (rate, p99), (next_rate, next_p99) in itertools.pairwise(points):
+        if p99 <= TARGET_MS < next_p99:
+            return rate * (next_rate / rate) ** math.log(TARGET_MS / p99, next_p99 / p99)
+    return None
+
+
+def paired_tables(ours: list[list[Step]], baseline: list[list[Step]]) -> list[str]:
+    """Each argument has, for ascending rates, the steps of all rounds."""
+    def median(steps: list[Step], field: str) -> float:
+        return statistics.median(getattr(step, field) for step in steps)
+
+    def cell(left: list[Step], right: list[Step], field: str) -> str:
+        low, middle, high = statistics.quantiles((getattr(a, field) / getattr(b, field) for a, b in zip(left, right, strict=True)), method="inclusive")
+        return f"{median(left, field):,.1f} / {median(right, field):,.1f}: {middle:.2f} ({low:.2f} to {high:.2f})"
+
+    new, old = (rate_at_target([(median(steps, "achieved"), median(steps, "p99")) for steps in each]) for each in (ours, baseline))
+    summary = [f"{new:,.0f}", f"{old:,.0f}", f"{new / old:.2f}"] if new and old else ["-"] * 3
+    rows = [[f"{left[0].rate:,.0f}", *(cell(left, right, field) for field in ("achieved", "p50", "p99", "member_microseconds"))]
+            for left, right in zip(ours, baseline, strict=True)]
+    return [*table([f"requests/s at a p99 of {TARGET_MS} ms", "baseline", "ratio"], [summary]),
+            "Each cell has this build, the baseline, and the median of the rounds' ratios with its quartiles.", "",
+            *table(["offered/s", "achieved/s", "p50, ms", "p99, ms", "members' CPU, µs/request"], rows)]
 
 
 HEIGHT, LEFT, RIGHT, TOP, BOTTOM = 460, 64, 30, 64, 48

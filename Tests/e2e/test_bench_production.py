@@ -45,6 +45,11 @@ def test_the_sweep_finds_the_highest_rate_within_the_latency_target(limit, stall
     assert (best and round(best.rate)) == found
 
 
+def test_the_rate_at_the_latency_target_is_interpolated():
+    assert deployed_report.rate_at_target([(100, 5), (1000, 10), (4000, 40)]) == pytest.approx(2000)
+    assert deployed_report.rate_at_target([(100, 5), (1000, 10)]) is None
+
+
 def test_quick_mixed_loads_all_make_progress(tmp_path):
     rows = [line.split("|") for line in quick("mixed", tmp_path)[1].splitlines() if "| NexaDB |" in line]
     assert len(rows) == 12 and all(row[5].strip() != "0" and row[7].strip() != "0" for row in rows)
