@@ -58,7 +58,8 @@ import Testing
                 try await client.transaction { _ = try await $0.collection("things").bulkWrite([], ordered: false) }
             }
             #expect(unordered?.message.contains("ordered: false") == true)
-            #expect(try await things.count() == 0)
+            let count = try await things.count()
+            #expect(count == 0)
         }
     }
 

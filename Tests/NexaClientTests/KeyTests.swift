@@ -144,7 +144,8 @@ import Testing
         try await ClientNode.run { client, _ in
             let notes = client.collection("notes", of: Note.self)
             let time = Date(timeIntervalSince1970: 1_000_000_000.123456)
-            #expect(try await notes.create(Note(key: "a", created: time)).created == time)
+            let created = try await notes.create(Note(key: "a", created: time)).created
+            #expect(created == time)
             #expect(try await client.get("notes", "a")?["_created_at"] == "2001-09-09T01:46:40.123456Z")
         }
     }

@@ -59,13 +59,15 @@ def test_the_guard_keeps_filters_and_duplicates_as_they_were(make_node, tmp_path
         run(STRICT_GUARD, node, tmp_path)
         assert [refusal(db, "users", each) for each in ({"id": "gus"}, {"_id": "gus"}, {"_id": "gus", "id": "gus"})] == ["BAD_REQUEST", "BAD_REQUEST", None]
         assert db.get("users", "gus")["id"] == "gus"
+        db.call(wire.UPDATE_BY_FILTER, {"collection": "users", "filters": {"id": "eve"}, "updates": {"$set": {"n": 1}}})
+        assert [each["id"] for each in db.query("users", {"n": 1})] == ["eve"]
 
 
 # Partial indexes on `long` and `binData`
 
 @pytest.fixture
 def released(make_node) -> Node:
-    """A store of 1.1.0 with the index `LONG` and the numbers {a: 7, b: 7, c: 2**40} in `seats`, and
+    """A store with the old index `LONG` and the numbers {a: 7, b: 7, c: 2**40} in `seats`, and
     in `visits` a TTL index on `at` with the same filter and the document {old: 7} of 1970."""
     node = make_node()
     with tarfile.open(ROOT / "Tests/Released/96abe11c/partial.tar.gz") as archive:
