@@ -93,42 +93,44 @@ def test_a_model_keeps_nanoseconds():
 
 @dataclass
 class City:
+    _id: str
     name: str
-    id: str | None = None
+
+    @property
+    def key(self):
+        return self._id
 
 
 class Town(pydantic.BaseModel):
+    key: str = pydantic.Field(alias="_id")
     name: str
-    id: str | None = None
 
 
 def put_in_bulk(db, places, place):
     with places.bulk_writer() as writer:
-        writer.put(place.id, place)
+        writer.put(place.key, place)
 
 
 REPLACEMENTS = {
-    "put": lambda db, places, place: places.put(place.id, place),
+    "put": lambda db, places, place: places.put(place.key, place),
     "bulk_writer": put_in_bulk,
-    "transaction": lambda db, places, place: db.transaction(lambda tx: tx.collection(places.name).put(place.id, place)),
-    "replace_one": lambda db, places, place: places.replace_one({"_id": place.id}, place, upsert=True),
-    "find_one_and_replace": lambda db, places, place: places.find_one_and_replace({"_id": place.id}, place, upsert=True),
-    "bulk_write": lambda db, places, place: places.bulk_write([ReplaceOne({"_id": place.id}, place, upsert=True)]),
+    "transaction": lambda db, places, place: db.transaction(lambda tx: tx.collection(places.name, type(place)).put(place.key, place)),
+    "replace_one": lambda db, places, place: places.replace_one({"_id": place.key}, place, upsert=True),
+    "find_one_and_replace": lambda db, places, place: places.find_one_and_replace({"_id": place.key}, place, upsert=True),
+    "bulk_write": lambda db, places, place: places.bulk_write([ReplaceOne({"_id": place.key}, place, upsert=True)]),
 }
 
 
 @pytest.mark.parametrize("method", REPLACEMENTS)
 @pytest.mark.parametrize("shape", [City, Town])
-def test_writing_back_stores_no_computed_id(node, name, shape, method):
+def test_writing_back_adds_no_field(node, name, shape, method):
     with NexaClient(host="127.0.0.1", port=node.port) as db:
         places = db.collection(name, shape)
-        db.collection(name).insert_many([{"_id": "computed", "name": "a"}, {"name": "b", "id": "stored"}])
-        for place in [*places.find(), shape(name="c", id="new")]:
+        db.create(name, {"_id": "stored", "name": "a"})
+        for place in [*places.find(), shape(name="c", _id="new")]:
             REPLACEMENTS[method](db, places, place)
-        # A response has a computed `id` first, and a stored one in its place.
-        server = ["_id", "_created_at", "_updated_at"]
-        expected = {"computed": ["id", *server, "name"], "stored": [*server, "name", "id"], "new": [*server, "name", "id"]}
-        assert {each["_id"]: list(each) for each in db.find(name)} == expected
+        fields = ["_id", "_created_at", "_updated_at", "name"]
+        assert {each["_id"]: list(each) for each in db.find(name)} == {"stored": fields, "new": fields}
 
 
 @dataclass
@@ -137,11 +139,11 @@ class Invoice:
 
 
 class Device(pydantic.BaseModel):
-    id: UUID | None = None
+    id: UUID | None = pydantic.Field(None, alias="_id")
 
 
 class Counter(pydantic.BaseModel):
-    id: int | None = None
+    id: int | None = pydantic.Field(None, alias="_id")
 
 
 @pytest.mark.parametrize(("shape", "kind"), [(Invoice, ObjectId), (Device, UUID)])
