@@ -121,7 +121,7 @@ def test_words_around_full_stops(link, name):
     }.items():
         assert sorted(ids(ask(link, wire.TEXT_SEARCH, name, text=query))) == expected, query
         scan = {"$or": [{"$text": {"$search": query}}, {"absent": 1}]}
-        assert ids(ask(link, wire.QUERY, name, filters=scan)) == expected, query
+        assert [each["_id"] for each in ask(link, wire.QUERY, name, filters=scan)] == expected, query
 
 
 def test_an_index_keeps_the_analyzer_that_all_members_had(proxied, monkeypatch):

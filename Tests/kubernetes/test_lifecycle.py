@@ -213,7 +213,7 @@ def test_a_new_cluster_with_the_users_secrets_is_restored_to_a_moment_and_surviv
     for values in ([f"restore.repository={REPOSITORY}", f"restore.to={moment}", "backup.repository=s3://backups/copy", *BACKUP_SECRETS], []):
         copy.install(*own, *values)
         with NexaClient(copy.uri()) as db:
-            assert [mark["id"] for mark in db.query("marks")] == ["before"] and low <= db.count("numbers") <= high
+            assert [mark["_id"] for mark in db.query("marks")] == ["before"] and low <= db.count("numbers") <= high
             db.create("later", {"a": 1})
         assert copy.voter_count() == 3
         copy.helm("uninstall", "--wait", "--cascade=foreground")
