@@ -35,7 +35,7 @@ extension ReplicaNode {
         if isIndispensableFounder && !founderYields(to: request) { return false }
         if request.members < configuration.stamp { return false }
         // Leader stickiness (Raft dissertation, section 4.2.3).
-        if request.isAutomatic && hasActiveLeader(against: request.candidate) { return false }
+        if request.isAutomatic && hasActiveLeader && !isEarlyRequestOfRelay(request) { return false }
         // The election restriction (section 3.6.1). A forced candidate sends no position.
         return !(request.last.map(isBehind) ?? false)
     }
@@ -64,6 +64,7 @@ extension ReplicaNode {
 
     private func respond(to request: VoteRequest, isGranted: Bool, into effects: inout [NodeEffect]) {
         var response = voteResponse(to: request.candidate, epoch: request.epoch)
+        if isEarlyRequestOfRelay(request) { (response.leader, response.leaderEpoch) = (nil, 0) }
         response.isGranted = isGranted
         response.isPreVote = request.isPreVote
         response.incarnation = request.incarnation
@@ -72,7 +73,7 @@ extension ReplicaNode {
 
     /// A response that grants nothing.
     func voteResponse(to peer: NodeID, epoch: Epoch) -> VoteResponse {
-        let active = activeLeader(independentOf: peer)
+        let active = activeLeader
         var response = VoteResponse(
             node: setup.id, epoch: epoch, isGranted: false, votedEpoch: vote.epoch,
             last: log.durablePosition, committed: log.committed, leader: active?.node, leaderEpoch: active?.epoch ?? 0,
@@ -119,18 +120,17 @@ extension ReplicaNode {
         return announced.leader
     }
 
-    /// `activeLeader`, unless `peer` relays the stream: what this node has heard through it is older
-    /// than what the peer knows itself.
-    private func activeLeader(independentOf peer: NodeID) -> LeaderHint? {
-        let isRelay: Bool = role == .follower && following.phase == .streaming && following.via.dropLast().contains(peer)
-        return isRelay ? nil : activeLeader
+    /// A node that relays this one's stream asks for votes long before its timeout, so it knows that
+    /// the leader is down. What this node has heard through it is older than that.
+    private func isEarlyRequestOfRelay(_ request: VoteRequest) -> Bool {
+        request.isAutomatic && role == .follower && following.phase == .streaming
+            && following.via.dropLast().contains(request.candidate)
+            && now - following.leaderSeenAt < setup.options.electionTimeout / 2
     }
 
     /// A leader counts itself as long as it passes check quorum.
-    private func hasActiveLeader(against candidate: NodeID) -> Bool {
-        guard case .leader(let leading) = state, setup.rules.contains(.sticksToLeader) else {
-            return activeLeader(independentOf: candidate) != nil
-        }
+    private var hasActiveLeader: Bool {
+        guard case .leader(let leading) = state, setup.rules.contains(.sticksToLeader) else { return activeLeader != nil }
         return !hasLostQuorum(leading)
     }
 
