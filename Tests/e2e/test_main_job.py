@@ -87,7 +87,7 @@ def test_a_spreadsheet_goes_in_is_found_by_everybody_and_outlives_the_node(make_
     node = make_node("node", "--http-port", "0").start()
     (tmp_path / "Städte.csv").write_bytes(SAVED)
     tool_ok("import", "--port", str(node.port), "cities", str(tmp_path / "Städte.csv"), "--id-field", "Stadt",
-            "--types", "Einwohner=int,Fläche=double")
+            "--types", "Einwohner=int,Fläche=double", "--encoding", "windows-1252")
     for _ in range(2):
         for who, (documents, rhine) in answers(node, clients).items():
             assert {key: {name: one[name] for name in CITIES[key]} for key, one in documents.items()} == CITIES, who

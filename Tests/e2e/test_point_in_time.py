@@ -243,16 +243,17 @@ def test_a_database_or_a_collection_is_restored_with_its_indexes(source, reposit
         assert "1 document, 2,498 were present" in output and "a unique index rejected 1" in output
 
 
-def test_created_at_is_only_for_creates_and_never_in_the_future(node, name):
+def test_created_at_is_only_for_creates_and_is_stored_as_supplied(node, name):
     with Link(node) as link:
         def create(key, created_at, op="create"):
             return link.ask(wire.BATCH_WRITE, collection=name, operations=[{"op": op, "data": {"_id": key}, "created_at": created_at}])
         past = "2001-02-03T04:05:06.000007"
         assert create("past", past).type == create("future", "2999-01-01T00:00:00.000000").type == wire.SUCCESS
-        for response in (create("a", past, "put"), create("a", "2001-02-03"), create("a", 7), create("a", past.replace(".0", ".Z"))):
+        for response in (create("a", past, "put"), create("a", "2001-02-30"), create("a", 7), create("a", past.replace(".0", ".Z"))):
             assert response.code == "BAD_REQUEST" and "created_at" in response.value["error"]
         future, old = link.ok(wire.QUERY, collection=name)
-        assert future["_created_at"] == future["_updated_at"] and old["_created_at"] == past + "Z" < old["_updated_at"]
+        assert future["_created_at"] == future["_updated_at"] == "2999-01-01T00:00:00.000000Z"
+        assert old["_created_at"] == past + "Z" < old["_updated_at"]
 
 
 def test_what_a_restore_leaves_out_or_undoes_is_reported(source, repository):
