@@ -58,7 +58,7 @@ def apply(target: Collection[Document], channel: ChannelWriter[Document], messag
             channel.put(key, row | key)
         else:
             # If the document is missing, as after a change of the primary key, this is a dead letter.
-            channel.update(key, known)
+            channel.update(key, known | key)  # With `_id`, a stored name with a dot is no path.
     else:
         raise ValueError(f"the event is no change of a row: its op is {operation!r}")
 
