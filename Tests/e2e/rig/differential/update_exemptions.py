@@ -7,6 +7,7 @@ import re
 
 from . import Case, Exemption, compare
 from .compare import entries, walk
+from .query_exemptions import short_long
 
 # The operators that create nothing in an existing document.
 REMOVING = {"$unset", "$pull", "$pullAll", "$pop", "$setOnInsert"}
@@ -251,6 +252,7 @@ def conditions_on_elements(case: Case, mongodb: dict, nexadb: dict) -> bool:
 
 EXEMPTIONS = [
     Exemption("order of new fields", order_of_new_fields),
+    Exemption("`int` and `long` in a condition", lambda case, *_: any(short_long(case.operation, each) for each in case.documents)),
     Exemption("`$mul` of a missing field", product_with_nothing),
     Exemption("the sign of zero", sign_of_zero),
     Exemption("the number of modified documents", modified_count),

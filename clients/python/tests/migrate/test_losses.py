@@ -70,7 +70,9 @@ def test_documents_end_as_their_import_does(migrate, source, target, node, tmp_p
     assert output.count("left out: ") == 2 * len(LEFT_OUT)
     assert f"{2 * len(EXACT + CHANGED)} documents in 2 collections, {2 * len(LEFT_OUT)} left out" in output
 
-    (tmp_path / "odd.bson").write_bytes(b"".join(map(bson.encode, EXACT + [each for each, _ in CHANGED])))
+    # An import refuses the `_updated_at` that is no time, which the migration leaves out.
+    dumped = [{"_id": 7, "id": 2} if "_updated_at" in said else each for each, said in CHANGED]
+    (tmp_path / "odd.bson").write_bytes(b"".join(map(bson.encode, EXACT + dumped)))
     flags = ["--keep-types", "--keep-subtypes", "--database", source.name, "--port", str(node.port)]
     imported = tool("import", "imported", str(tmp_path / "odd.bson"), *flags)
     assert imported.returncode == 0, imported.stderr
