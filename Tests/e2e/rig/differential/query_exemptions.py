@@ -11,7 +11,7 @@ from msgpack import Timestamp
 from .. import filter_model
 from . import Case, Exemption, compare
 from .compare import entries, walk
-from .update_exemptions import conjuncts
+from .update_exemptions import conjuncts, short_long
 
 RANGES = ("$gt", "$gte", "$lt", "$lte")
 
@@ -57,12 +57,6 @@ def final_newline(operation, document: dict) -> bool:
 
 def large_dividend(operation, document: dict) -> bool:
     return "$mod" in compare.operators(operation) and any(type(each) is float and 2**63 <= each < 2**64 for each in walk(document))
-
-
-def short_long(operation, document: dict) -> bool:
-    lists = [[*walk(types)] for name, types in entries(operation) if name == "$type"]
-    return (any(("long" in each or 18 in each) and not ("int" in each or 16 in each or "number" in each) for each in lists)
-            and any(type(each) is int and -2**31 <= each < 2**31 for each in walk(document)))
 
 
 FILTER_RULES = {"order of binary values": binary_order, "`$` in a pattern": final_newline, "`$mod` of a number from 2^63 on": large_dividend,

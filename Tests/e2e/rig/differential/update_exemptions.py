@@ -7,7 +7,6 @@ import re
 
 from . import Case, Exemption, compare
 from .compare import entries, walk
-from .query_exemptions import short_long
 
 # The operators that create nothing in an existing document.
 REMOVING = {"$unset", "$pull", "$pullAll", "$pop", "$setOnInsert"}
@@ -248,6 +247,12 @@ def conditions_on_elements(case: Case, mongodb: dict, nexadb: dict) -> bool:
         return matches_nothing(case.operation["arrayFilters"])
     return bool(only_refusal(mongodb, nexadb, r"unknown top level operator: \$not")) and any(
         isinstance(each, dict) and next(iter(each), "") == "$not" for each in walk(case.operation["update"].get("$pull")))
+
+
+def short_long(operation, document: dict) -> bool:
+    lists = [[*walk(types)] for name, types in entries(operation) if name == "$type"]
+    return (any(("long" in each or 18 in each) and not ("int" in each or 16 in each or "number" in each) for each in lists)
+            and any(type(each) is int and -2**31 <= each < 2**31 for each in walk(document)))
 
 
 EXEMPTIONS = [
