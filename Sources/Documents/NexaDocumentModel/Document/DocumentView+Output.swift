@@ -6,8 +6,38 @@ import NexaWire
 extension DocumentView {
     /// Appends the document as one MessagePack map.
     package func append(to output: OutputBytes, shape: DocumentShape) {
+        let addsID: Bool = shape.rawValue & DocumentShape.addsID.rawValue != 0 && !flags.contains(.ownID)
+        guard shape.rawValue & ~DocumentShape.addsID.rawValue == 0, let idByteCount: Int = StoredLayout.shortIDByteCount(bytes)
+        else { return appendReshaped(to: output, shape: shape, addsID: addsID) }
+        appendSmall(to: output, idByteCount: idByteCount, addsID: addsID)
+    }
+
+    /// The usual case, with one check for room and one call. The id is copied as 32 bytes: the times
+    /// behind it make the excess readable, and then overwrite it.
+    @inline(__always)
+    private func appendSmall(to output: OutputBytes, idByteCount: Int, addsID: Bool) {
+        let source: UnsafeRawPointer = bytes.baseAddress.unsafelyUnwrapped
+        let times: UnsafeRawPointer = source + 5 + idByteCount
+        let restCount: Int = bytes.count &- 5 &- idByteCount &- 2 * StoredLayout.timestampFieldByteCount
+        output.append(atMost: bytes.count &+ 5 &+ idByteCount) { start in
+            start.storeBytes(of: source.load(as: UInt8.self) &+ (addsID ? 1 : 0), as: UInt8.self)
+            var target: UnsafeMutableRawPointer = start + 1
+            if addsID {
+                target += StoredLayout.writeName("id", to: target)
+                target.copyMemory(from: source + 5, byteCount: 32)
+                target += idByteCount
+            }
+            target.copyMemory(from: source + 1, byteCount: 4 + 32)
+            target = StoredLayout.writeZoned(times, to: target + 4 + idByteCount)
+            target = StoredLayout.writeZoned(times + StoredLayout.timestampFieldByteCount, to: target)
+            target.copyMemory(from: times + 2 * StoredLayout.timestampFieldByteCount, byteCount: restCount)
+            return target + restCount
+        }
+    }
+
+    @inline(never)
+    private func appendReshaped(to output: OutputBytes, shape: DocumentShape, addsID: Bool) {
         if shape.contains(.dropsTimes) { return appendWithoutTimes(to: output, addsRevision: shape.contains(.addsRevision)) }
-        let addsID = shape.contains(.addsID) && !flags.contains(.ownID)
         let dropsVector = shape.contains(.dropsVector) && flags.contains(.vector)
         let addsRevision = shape.contains(.addsRevision)
         guard addsID || dropsVector || addsRevision, let walk = FieldWalk(bytes) else { return output.appendZoned(bytes) }

@@ -35,12 +35,29 @@ package struct StoredLayout {
         guard var walk = FieldWalk(document), walk.fieldCount >= 3, walk.next(), walk.isNamed("_id"),
             document.count - walk.position >= 2 * Self.timestampFieldByteCount
         else { return nil }
-        let timestamps = document.baseAddress! + walk.position
-        guard Self.isTimestamp(named: "_created_at", at: timestamps),
-            Self.isTimestamp(named: "_updated_at", at: timestamps + Self.timestampFieldByteCount)
-        else { return nil }
+        guard Self.areTimes(at: document.baseAddress! + walk.position) else { return nil }
         walk.skip(2, byteCount: 2 * Self.timestampFieldByteCount)
         userFields = walk
+    }
+
+    /// The encoded size of `_id`, found without a walk, if it is a fixstr and the document a fixmap
+    /// that can take one more field. Nil for any other layout.
+    @inline(__always)
+    static func shortIDByteCount(_ document: UnsafeRawBufferPointer) -> Int? {
+        guard document.count >= 6, let start: UnsafeRawPointer = document.baseAddress else { return nil }
+        let idTag: UInt8 = start.load(fromByteOffset: 5, as: UInt8.self)
+        let byteCount: Int = 1 &+ Int(idTag & 0x1F)
+        // A3 5F 69 64 is the name `_id`.
+        guard start.load(as: UInt8.self) &- 0x80 < 0x0F, idTag & 0xE0 == 0xA0,
+            start.loadUnaligned(fromByteOffset: 1, as: UInt32.self) == UInt32(0xA35F_6964).bigEndian,
+            document.count >= 5 &+ byteCount &+ 2 * timestampFieldByteCount, areTimes(at: start + 5 + byteCount)
+        else { return nil }
+        return byteCount
+    }
+
+    @inline(__always)
+    private static func areTimes(at entries: UnsafeRawPointer) -> Bool {
+        isTimestamp(named: "_created_at", at: entries) && isTimestamp(named: "_updated_at", at: entries + timestampFieldByteCount)
     }
 
     /// Whether the entry is one that `writeName` and `writeTimestamp` have written.
