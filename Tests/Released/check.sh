@@ -1,13 +1,14 @@
 #!/usr/bin/env bash
-# check.sh [data | manual [SUITE...] | upgrade [RELEASE...]]: checks the binary of this checkout (or
-# NEXADB_BIN) against the releases in releases.txt. Without an argument it runs the first two parts.
-# The last line is the total, `N passed, M failed`.
+# check.sh [data | manual [SUITE...] | removals | upgrade [RELEASE...]]: checks the binary of this
+# checkout (or NEXADB_BIN) against the releases in releases.txt. Without an argument it runs the first
+# two parts. The last line is the total, `N passed, M failed`.
 #
 #   data       What any release stored opens whole, and a cluster restarts node by node under load.
 #              If NEXA_RELEASED_BIN is set, a cluster also upgrades from that binary. Needs only
 #              Python with msgpack.
-#   manual     The examples and names of the last release's manual still work, and that check catches
-#              removals. Needs the git history and `Tests/scripts/setup.sh released-manual`.
+#   manual     The examples and names of the last release's manual still work. Needs the git history
+#              and `Tests/scripts/setup.sh released-manual`.
+#   removals   The check of the manual catches a removed name. Needs the same.
 #   upgrade    A rolling upgrade from each release, which is built unless it is cached.
 set -uo pipefail
 shopt -s lastpipe
@@ -42,12 +43,15 @@ data() {
     [ -z "${NEXA_RELEASED_BIN:-}" ] || upgrade_from "$NEXA_RELEASED_BIN"
 }
 
-manual() {
+# with_clients NAME SCRIPT [ARGUMENT...]: a step that takes the binary and the installed clients.
+with_clients() {
     clients=$(mktemp -d) && trap 'rm -rf "$clients"' EXIT &&
         "$here/install_clients.sh" "$root" "$clients" || { fail "installing the clients"; return; }
-    step "${releases[-1]}: manual" "$PYTHON" "$here/check_manual.py" "$binary" "$clients" "$@"
-    [ $# -gt 0 ] || step removals "$PYTHON" "$here/check_removals.py" "$binary" "$clients"
+    step "$1" "$PYTHON" "$here/$2" "$binary" "$clients" "${@:3}"
 }
+
+manual() { with_clients "${releases[-1]}: manual" check_manual.py "$@"; }
+removals() { with_clients removals check_removals.py; }
 
 upgrade_from() { step "rolling upgrade from $1" "$PYTHON" "$here/check_upgrade.py" "$1" "$binary"; }
 
@@ -60,9 +64,9 @@ upgrade() {
 }
 
 case "$*" in
-    data | manual | "manual "* | upgrade | "upgrade "*) "$@" ;;
+    data | manual | "manual "* | removals | upgrade | "upgrade "*) "$@" ;;
     "") data; manual ;;
-    *) echo "use: check.sh [data | manual [SUITE...] | upgrade [RELEASE...]]" >&2; exit 2 ;;
+    *) echo "use: check.sh [data | manual [SUITE...] | removals | upgrade [RELEASE...]]" >&2; exit 2 ;;
 esac
 echo "$passed passed, $failed failed"
 [ "$failed" = 0 ] && [ "$passed" -gt 0 ]

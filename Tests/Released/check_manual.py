@@ -8,6 +8,7 @@ import os
 import sys
 import tempfile
 from collections.abc import Iterable
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from manual import ROOT, Build, Results, breaks, examples, names, tours, tree
@@ -19,18 +20,20 @@ RELEASE = (HERE / "releases.txt").read_text().split()[-1]
 #: A suite takes the cases that are asked for, none for all, and may report more.
 SUITES = {"names": names.run, "examples": examples.end_to_end, "python": examples.python,
           "javascript": examples.javascript, "tours": tours.run}
+#: `examples` takes about as long as the others together.
+CONCURRENT_SUITES = 2
 
 
 def run(build: Build, applied: Iterable[Break], selected: list[str]) -> Results:
     """Runs whole suites, or cases written as `suite: case`, after the upgrade steps of `applied`."""
-    results = {}
-    with tempfile.TemporaryDirectory(prefix="released-manual-") as folder:
+    with tempfile.TemporaryDirectory(prefix="released-manual-") as folder, ThreadPoolExecutor(CONCURRENT_SUITES) as pool:
         copy = tree.extract(RELEASE, build, (edit for each in applied for edit in each.edits), Path(folder, "tree"))
+        runs = {}
         for suite in dict.fromkeys(name.partition(": ")[0] for name in selected):
             cases = [name.partition(": ")[2] for name in selected if name.startswith(f"{suite}: ")]
-            found = SUITES[suite](copy, build, cases) or {"all": "it has no cases"}
-            results |= {f"{suite}: {case}": failure for case, failure in found.items()}
-    return results
+            runs[suite] = pool.submit(SUITES[suite], copy, build, cases)
+        return {f"{suite}: {case}": failure for suite, started in runs.items()
+                for case, failure in (started.result() or {"all": "it has no cases"}).items()}
 
 
 def check(build: Build, exceptions: list[Break], changelog: str, selected: list[str]) -> Results:

@@ -107,6 +107,14 @@ def test_the_deadline_stops_stages_and_reports_them(tmp_path, monkeypatch):
     assert [(each.name, each.failed, each.skipped) for each in done] == [("endless", 0, 1), ("next", 0, 1)]
 
 
+def test_a_mandatory_stage_runs_after_the_deadline(tmp_path, monkeypatch):
+    monkeypatch.setattr(stage_runner, "LOGS", tmp_path)
+    plan = [stages.Stage("build", ("true",), (), has_tests=False), stages.Stage("optional", ("sleep", "infinity")),
+            stages.Stage("check", ("echo", "1 passed, 1 failed"))]
+    done = stage_runner.run(plan, is_verbose=False, deadline=time.monotonic(), mandatory=["check"])
+    assert {each.name: (each.failed, each.skipped) for each in done} == {"build": (0, 0), "optional": (0, 1), "check": (1, 0)}
+
+
 @pytest.mark.parametrize(("log", "failed"), [("..s..", 0), ("..F.. [ 12%]\n...", 1), ("...E", 1), ("FAIL ruff\n", 1),
                                              ("✘ Test a() recorded an issue at A.swift:1:1\n", 1)])
 def test_a_failure_before_the_deadline_counts(log, failed):

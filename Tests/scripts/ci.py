@@ -90,7 +90,7 @@ def slowdown(costs: Mapping[str, float]) -> float:
 
 
 def to_stages(jobs: Collection[str]) -> list[Stage]:
-    """The stages that always run start first, so the deadline does not cut them short. `exclusive`
+    """The stages that always run start first, so that they end within the budget. `exclusive`
     follows, or it would be the one to lose its turn every time."""
     files = " ".join(job for job in jobs if job in FILES)
     chosen = [replace(stage, command=("env", f"NEXA_E2E_FILES={files}", *stage.command)) if stage.name in END_TO_END else stage
@@ -141,7 +141,7 @@ def main() -> int:
         chosen = fitting(chosen)  # Installing may have taken minutes.
     for reason in dict.fromkeys(reasons.values()):
         show(f"Runs: {reason}", [job for job in chosen if reasons[job] == reason])
-    done = [] if arguments.plan else stage_runner.run(to_stages(chosen), is_verbose=False, deadline=deadline)
+    done = [] if arguments.plan else stage_runner.run(to_stages(chosen), is_verbose=False, deadline=deadline, mandatory=ci_plan.ALWAYS)
     for result in done:
         result.failed = max(result.failed, result.skipped * (result.name in ci_plan.ALWAYS))
     left = [job for job in reasons if job not in chosen]

@@ -16,7 +16,7 @@ ALWAYS = ("lint", "released-manual", "freed-arrays")
 #: cover all of them even if every second run repeats its predecessor's.
 SHARES = (
     ("checked-swift", "langchain", "odms", "spark"),
-    ("client-swift", "client-go", "client-java", "client-rust", "round-trips"),
+    ("client-swift", "client-go", "client-java", "client-rust", "round-trips", "released-removals"),
     ("client-javascript", "fuzz-smoke", "swift-vectors", "console", "packages"),
 )
 #: End-to-end files go to these by hash; the checked build fills most of the first share.

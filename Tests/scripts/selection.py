@@ -23,7 +23,7 @@ COMMANDS = {
 #: Names for several stages.
 GROUPS = {
     "e2e": ("end-to-end-core", "end-to-end", "exclusive"),
-    "released": ("released-data", "released-manual"),
+    "released": ("released-data", "released-manual", "released-removals"),
     "swift-debug": ("checked-swift",),
 }
 

@@ -7,7 +7,7 @@ import signal
 import subprocess
 import sys
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from pathlib import Path
 
 import results
@@ -69,14 +69,16 @@ def not_run(stage: Stage, reason: str) -> Result:
     return Result(stage.name, skipped=1, skips=[reason])
 
 
-def run(plan: list[Stage], is_verbose: bool, deadline: float = math.inf) -> list[Result]:
-    """At `deadline`, in `time.monotonic`, stages are stopped and reported as skipped."""
+def run(plan: list[Stage], is_verbose: bool, deadline: float = math.inf, mandatory: Collection[str] = ()) -> list[Result]:
+    """At `deadline`, in `time.monotonic`, stages are stopped and reported as skipped, except for
+    the `mandatory` ones and those that they need."""
     LOGS.mkdir(parents=True, exist_ok=True)
     print(f"The output of each stage is in {LOGS}.", flush=True)
     done: list[Result] = []
     pending: list[Stage] = []
     running: list[Run] = []
     passed: set[str] = set()
+    kept = {*mandatory, *(name for stage in plan if stage.name in mandatory for name in stage.needs)}
     for stage in plan:
         if missing := [name for name in stage.programs if not shutil.which(name)]:
             done.append(not_run(stage, f"not installed: {', '.join(missing)}"))
@@ -85,8 +87,14 @@ def run(plan: list[Stage], is_verbose: bool, deadline: float = math.inf) -> list
     try:
         while True:
             if time.monotonic() >= deadline:
-                return done + [results.cut_short(each.stage.name, each.log.read_text(errors="replace")) for each in running] + [
-                    Result(stage.name, skipped=1, skips=["not started: the time budget is spent"]) for stage in pending]
+                for each in [each for each in running if each.stage.name not in kept]:
+                    done.append(results.cut_short(each.stage.name, each.log.read_text(errors="replace")))
+                    each.stop()
+                    running.remove(each)
+                    each.show_log()
+                done += [Result(stage.name, skipped=1, skips=["not started: the time budget is spent"])
+                         for stage in pending if stage.name not in kept]
+                pending = [stage for stage in pending if stage.name in kept]
             free_slots = stages.SLOTS - sum(each.stage.slots for each in running)
             if ready := stages.next_stage(pending, passed, free_slots):
                 pending.remove(ready)
