@@ -34,20 +34,36 @@ static inline int nexa_ssl_trusts_itself(SSL_CTX *context) {
     return trusts;
 }
 
-/// Stores the earliest expiry of the client's chain in a new ticket. A resumed session has no chain,
-/// and passes the value of its own ticket on.
-static inline int nexa_ssl_stamp_ticket(SSL *session, void *unused) {
-    (void)unused;
+/// What `nexa_ssl_stamp_ticket` has stored.
+static inline int64_t nexa_ssl_ticket_expiry(SSL_SESSION *resumed) {
+    void *data = NULL;
+    size_t length = 0;
+    int64_t end = INT64_MAX;
+    if (SSL_SESSION_get0_ticket_appdata(resumed, &data, &length) == 1 && length == sizeof end) memcpy(&end, data, sizeof end);
+    return end;
+}
+
+/// The earliest expiry of the client's chain, in seconds since 1970; 0 if a time is malformed. A
+/// resumed session has no chain, and takes the value from its ticket.
+static inline int64_t nexa_ssl_peer_expiry(const SSL *session) {
     STACK_OF(X509) *chain = SSL_get0_verified_chain(session);
-    if (chain == NULL) return 1;
-    const time_t now = time(NULL);
+    if (chain == NULL) return nexa_ssl_ticket_expiry(SSL_get_session(session));
+    const struct tm epoch = {.tm_year = 70, .tm_mday = 1};
     int64_t end = INT64_MAX;
     for (int index = 0; index < sk_X509_num(chain); index++) {
+        struct tm last;
         int days = 0, seconds = 0;
-        if (ASN1_TIME_diff(&days, &seconds, NULL, X509_get0_notAfter(sk_X509_value(chain, index))) != 1) return 0;
-        const int64_t own = (int64_t)now + (int64_t)days * 86400 + seconds;
+        if (ASN1_TIME_to_tm(X509_get0_notAfter(sk_X509_value(chain, index)), &last) != 1) return 0;
+        if (OPENSSL_gmtime_diff(&days, &seconds, &epoch, &last) != 1) return 0;
+        const int64_t own = (int64_t)days * 86400 + seconds;
         if (own < end) end = own;
     }
+    return end;
+}
+
+static inline int nexa_ssl_stamp_ticket(SSL *session, void *unused) {
+    (void)unused;
+    const int64_t end = nexa_ssl_peer_expiry(session);
     return SSL_SESSION_set1_ticket_appdata(SSL_get_session(session), &end, sizeof end);
 }
 
@@ -55,11 +71,7 @@ static inline SSL_TICKET_RETURN nexa_ssl_judge_ticket(
     SSL *session, SSL_SESSION *resumed, const unsigned char *key, size_t key_length, SSL_TICKET_STATUS status, void *unused) {
     (void)session, (void)key, (void)key_length, (void)unused;
     if (status != SSL_TICKET_SUCCESS && status != SSL_TICKET_SUCCESS_RENEW) return SSL_TICKET_RETURN_IGNORE_RENEW;
-    void *data = NULL;
-    size_t length = 0;
-    int64_t end = INT64_MAX;
-    if (SSL_SESSION_get0_ticket_appdata(resumed, &data, &length) == 1 && length == sizeof end) memcpy(&end, data, sizeof end);
-    if (time(NULL) >= end) return SSL_TICKET_RETURN_IGNORE_RENEW;
+    if (time(NULL) >= nexa_ssl_ticket_expiry(resumed)) return SSL_TICKET_RETURN_IGNORE_RENEW;
     return status == SSL_TICKET_SUCCESS ? SSL_TICKET_RETURN_USE : SSL_TICKET_RETURN_USE_RENEW;
 }
 

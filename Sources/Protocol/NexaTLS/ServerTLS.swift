@@ -82,7 +82,7 @@ package final class ServerTLS: Sendable {
     }
 
     /// `TLSSession.certifiedUser` of a channel that `addHandlers` has set up.
-    package static func certifiedUser(of channel: any Channel) -> EventLoopFuture<String?> {
+    package static func certifiedUser(of channel: any Channel) -> EventLoopFuture<CertifiedUser?> {
         channel.eventLoop.submit { (try? channel.pipeline.syncOperations.handler(type: TLSHandler.self))?.session.certifiedUser }
     }
 

@@ -1,16 +1,18 @@
 /// The user that a connection has logged in as: the account as it was then, and its proof.
 ///
-/// Sessions are compared with the present accounts whenever these have changed. The log-in ends with the account, or when its
-/// password or key is changed or expires; a new role holds from the next request on.
+/// Sessions are compared with the present accounts whenever these have changed. The login ends with
+/// the account, when its password or key is changed, or when its key or certificate expires. A new
+/// role holds from the next request on.
 
 import NexaDocuments
+import NexaTLS
 import NexaWire
 
 package final class Principal: Sendable {
     package enum Proof: Sendable {
         case password
         case key(hash: [UInt8])
-        case certificate
+        case certificate(CertifiedUser)
     }
 
     package let user: User
@@ -22,12 +24,13 @@ package final class Principal: Sendable {
 
     /// A member that presented this node's own replication credentials, for which there is no
     /// account. Its empty hash matches no account, so the log-in ends when one is created.
-    package static func member(_ name: String) -> Principal {
-        Principal(User(name: name, role: .replication, passwordHash: "", createdAt: 0), by: .password)
+    package static func member(_ name: String, by proof: Proof) -> Principal {
+        Principal(User(name: name, role: .replication, passwordHash: "", createdAt: 0), by: proof)
     }
 
     /// The same log-in with the account as it is now; nil when it does not hold any more.
     package func renewed(in users: UserTable, at time: Int64) -> Principal? {
+        if case .certificate(let certified) = proof, certified.hasExpired(at: time) { return nil }
         if user.passwordHash.isEmpty { return users[user.name] == nil ? self : nil }
         guard let now = users[user.name], now.createdAt == user.createdAt else { return nil }
         let holds: Bool =
@@ -60,8 +63,7 @@ package final class Principal: Sendable {
 package enum Credentials: Sendable {
     case password(user: String, [UInt8])
     case apiKey(String)
-    /// The user that the connection's verified certificate names.
-    case certificate(user: String)
+    case certificate(CertifiedUser)
 
     package var method: String {
         switch self {
@@ -75,7 +77,8 @@ package enum Credentials: Sendable {
     /// for a text that cannot be a key: it may be a password, and the log names what this answers.
     package var claimedUser: String {
         switch self {
-        case .password(let user, _), .certificate(let user): user
+        case .password(let user, _): user
+        case .certificate(let certified): certified.name
         case .apiKey(let text): APIKey(parsing: text)?.prefix ?? ""
         }
     }

@@ -94,9 +94,9 @@ package final class TLSSession: @unchecked Sendable {
 
     var peerCertificate: Certificate? { Certificate(SSL_get0_peer_certificate(pointer)) }
 
-    /// The user that the peer's verified certificate names.
-    package var certifiedUser: String? {
-        isEstablished && SSL_get_verify_result(pointer) == X509_V_OK ? peerCertificate?.user : nil
+    package var certifiedUser: CertifiedUser? {
+        guard isEstablished, SSL_get_verify_result(pointer) == X509_V_OK, let name = peerCertificate?.user else { return nil }
+        return CertifiedUser(name: name, notAfter: nexa_ssl_peer_expiry(pointer))
     }
 
     /// Throws unless a call has only run out of input.

@@ -13,6 +13,7 @@ import NexaDocuments
 import NexaResources
 import NexaSettings
 import NexaSystem
+import NexaTLS
 import NexaWire
 import Synchronization
 
@@ -121,6 +122,9 @@ package final class Authenticator: Sendable {
         return (principal, isOpen || principal?.user.role == .admin, isAnonymous ? 0 : version)
     }
 
+    /// Makes every session and stream check its login again.
+    func noteExpiry() { catalog.noteKeyExpiry() }
+
     func countAnonymousRequest() { counts.anonymous.wrappingAdd(1, ordering: .relaxed) }
 
     /// Whether a replication connection may go on. `principal` is the user that it logged in as; nil: no log-in was required.
@@ -180,7 +184,9 @@ package final class Authenticator: Sendable {
     /// Says more only to a client that has proved who it is.
     private func refusal(of credentials: Credentials) -> String {
         switch credentials {
-        case .certificate(let user): "The client certificate names '\(user.prefix(120))', who is not a user"
+        case .certificate(let user) where user.hasExpired(at: WallClock.system.microseconds()):
+            "The client certificate has expired"
+        case .certificate(let user): "The client certificate names '\(user.name.prefix(120))', who is not a user"
         case .apiKey(let text) where APIKey(parsing: text).flatMap({ catalog.view.users.user(withKeyHash: $0.hash) }) != nil:
             "The API key has expired"
         case .apiKey, .password: "Invalid username or password"
@@ -193,10 +199,9 @@ package final class Authenticator: Sendable {
         let byteCountMax: Int = PasswordHash.passwordByteCounts.upperBound + 1
         switch credentials {
         case .apiKey(let text): return memoryKey.token("", Array(text.utf8.prefix(byteCountMax))).digest
-        case .certificate(let name):
-            return memoryKey.token(
-                "certificate \(catalog.view.users[name]?.createdAt ?? 0)", Array(name.utf8.prefix(byteCountMax))
-            ).digest
+        case .certificate(let user):
+            let account: String = "certificate \(catalog.view.users[user.name]?.createdAt ?? 0) \(user.notAfter)"
+            return memoryKey.token(account, Array(user.name.utf8.prefix(byteCountMax))).digest
         case .password(let name, let password):
             let account: String = "\(catalog.view.users[name]?.passwordHash ?? "") \(name.prefix(byteCountMax))"
             return memoryKey.token(account, Array(password.prefix(byteCountMax))).digest
@@ -211,13 +216,14 @@ package final class Authenticator: Sendable {
                 user.hasKey(hash: hash, at: WallClock.system.microseconds())
             else { return nil }
             return Principal(user, by: .key(hash: hash))
-        case .certificate(let name):
-            return users[name].map { Principal($0, by: .certificate) }
-                ?? (members.shares(certifiedUser: name) ? .member(name) : nil)
+        case .certificate(let certified):
+            if certified.hasExpired(at: WallClock.system.microseconds()) { return nil }
+            if let user = users[certified.name] { return Principal(user, by: .certificate(certified)) }
+            return members.shares(certifiedUser: certified.name) ? .member(certified.name, by: .certificate(certified)) : nil
         case .password(let name, let password):
             guard PasswordHash.passwordByteCounts.contains(password.count) else { return nil }
             let token = memoryKey.token(name, password)
-            if users[name] == nil, members.shares(user: name, password: password) { return .member(name) }
+            if users[name] == nil, members.shares(user: name, password: password) { return .member(name, by: .password) }
             guard let user = users[name], let hash = PasswordHash(parsing: user.passwordHash) else {
                 // Takes as long as for a user that exists, so that the time does not show whether there is one.
                 PasswordHash.spend(on: password)

@@ -2,6 +2,7 @@ import NexaAccess
 import NexaDocumentModel
 import NexaDocuments
 import NexaSettings
+import NexaTLS
 import NexaWire
 
 /// Authenticates a request by its type before the payload is parsed, and authorizes it by the
@@ -144,17 +145,18 @@ struct AccessCheck {
     // MARK: Credentials
 
     /// The credentials in a CONNECT, or else those of the connection's certificate; nil if there are none.
-    func credentials(certifiedUser: String?) throws(DocumentError) -> Credentials? {
+    func credentials(certifiedUser: CertifiedUser?) throws(DocumentError) -> Credentials? {
         if let key = try fields.text(.apiKey) { return .apiKey(String(decoding: key, as: UTF8.self)) }
         let user: String? = try fields.text(.username).map { String(decoding: $0, as: UTF8.self) }
         if let user, let password = try fields.text(.password) { return .password(user: user, Array(password)) }
         guard let certifiedUser else { return nil }
-        guard user ?? certifiedUser == certifiedUser else {
+        guard user ?? certifiedUser.name == certifiedUser.name else {
             if !node.authenticator.isRequired { return nil }
             throw DocumentError(
-                .unauthenticated, "The client certificate names '\(certifiedUser.prefix(120))': another user needs a password")
+                .unauthenticated,
+                "The client certificate names '\(certifiedUser.name.prefix(120))': another user needs a password")
         }
-        return .certificate(user: certifiedUser)
+        return .certificate(certifiedUser)
     }
 
     /// The texts that legacy clients know.

@@ -4,6 +4,7 @@
 import NexaAccess
 import NexaDocumentModel
 import NexaDocuments
+import NexaTLS
 import NexaTransactions
 import NexaWire
 
@@ -72,7 +73,7 @@ package struct Session: Sendable {
     /// A change of the account, or an expiry, has ended its login.
     private(set) var hasLostLogIn: Bool = false
     /// With `tls-login`: the user that the client's verified certificate names.
-    package var certifiedUser: String?
+    package var certifiedUser: CertifiedUser?
     /// The state of the accounts (`Catalog.usersVersion`) that the two fields here were last compared with; 0: never.
     package var usersVersion: UInt64 = 0
     /// Everything is allowed: an admin, or a node that asks for no log-in.
@@ -98,6 +99,15 @@ package struct Session: Sendable {
         (principal, isUnlimited, usersVersion) = authenticator.renew(principal)
         hasLimits = authenticator.hasDatabaseLimits || principal?.user.limits.isEmpty == false
         if hadAccess, principal == nil, !isUnlimited { hasLostLogIn = true }
+    }
+
+    /// Ends the login of a certificate that has expired, also for the copies of this session that
+    /// streams hold. Returns true once, when that happens.
+    package mutating func expireCertificate(_ authenticator: Authenticator) -> Bool {
+        guard certifiedUser?.hasExpired(at: WallClock.system.microseconds()) == true else { return false }
+        certifiedUser = nil
+        authenticator.noteExpiry()
+        return true
     }
 
     package var visibility: DatabaseVisibility {

@@ -1,21 +1,22 @@
 /// The credentials in a request's headers. The node checks them when a connection logs in with them.
 
+import NexaTLS
 import NexaWire
 
 enum Identity: Hashable, Sendable {
     case anonymous
     case password(user: String, password: String)
     case key(String)
-    case certificate(user: String)
+    case certificate(CertifiedUser)
 
     /// Headers win over the `certifiedUser` of the connection.
-    init(_ fields: RequestHeaders, certifiedUser: String? = nil) throws(Problem) {
+    init(_ fields: RequestHeaders, certifiedUser: CertifiedUser? = nil) throws(Problem) {
         if let key = fields[.apiKey] {
             self = .key(key)
             return
         }
         guard let text = fields[.authorization] else {
-            self = certifiedUser.map { .certificate(user: $0) } ?? .anonymous
+            self = certifiedUser.map { .certificate($0) } ?? .anonymous
             return
         }
         let parts = text.split(separator: " ", maxSplits: 1)
@@ -34,13 +35,14 @@ enum Identity: Hashable, Sendable {
         }
     }
 
-    var certifiedUser: String? { if case .certificate(let user) = self { user } else { nil } }
+    var certifiedUser: CertifiedUser? { if case .certificate(let user) = self { user } else { nil } }
 
     /// A text that differs between identities.
     var name: String {
         switch self {
         case .anonymous: ""
-        case .password(let user, _), .certificate(let user): "user " + user
+        case .password(let user, _): "user " + user
+        case .certificate(let user): "user " + user.name
         case .key(let key): "key " + key
         }
     }

@@ -3,6 +3,7 @@
 
 import NIOCore
 import NexaServer
+import NexaTLS
 import NexaWire
 
 /// One for each HTTP connection. `@unchecked Sendable`: confined to its event loop.
@@ -11,7 +12,7 @@ final class NodeAccess: @unchecked Sendable {
     private let pool: ConnectionPool
     private let address: SocketAddress?
     /// The user that the client's certificate names, if the node accepts that as a login.
-    var certifiedUser: String?
+    var certifiedUser: CertifiedUser?
     private var shelf = ConnectionPool.Shelf(.anonymous)
     /// The `accessVersion` of the headers that `shelf` is for.
     private var version: Int?

@@ -6,6 +6,7 @@ import HTTPTypes
 import Logging
 import NIOCore
 import NexaCommands
+import NexaDocumentModel
 import NexaServer
 import NexaSettings
 import NexaTLS
@@ -107,7 +108,11 @@ struct GatewayChannel: Sendable {
     private func answer(_ request: Request, _ session: HTTPSession, _ writer: AnswerWriter) async throws -> Bool {
         defer { session.state.reset() }
         var admission = gateway.admit(request)
-        let answer = try await gateway.respond(to: request, &admission, session, writer)
+        var answer = try await gateway.respond(to: request, &admission, session, writer)
+        // Only a new connection can present the client's next certificate.
+        if session.access.certifiedUser?.hasExpired(at: WallClock.system.microseconds()) == true {
+            answer.closesConnection = true
+        }
         let stamp = gateway.record(request, admission, status: answer.status)
         session.state.hold(body: nil)
         return try await writer.write(answer, stamp, omitsBody: request.method == .head)

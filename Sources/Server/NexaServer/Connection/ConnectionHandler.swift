@@ -319,6 +319,8 @@ final class ConnectionHandler {
             machine.clock.taken(Int64(machine.responses.sentByteCount) - Int64(outlet.unsentByteCount), at: now)
         }
         if outlet.isRemote, evictIfStalled(now, outlet) || expireInputWait(now) || yieldDescriptor() { return }
+        // Only a new connection can present the client's next certificate.
+        if session.expireCertificate(loop.node.authenticator), outlet.isRemote { return stop(isForced: false) }
         hasNotedDatabase = false
         expireStreams(now)
         session.transactions?.expire(at: MonotonicClock.nanoseconds())

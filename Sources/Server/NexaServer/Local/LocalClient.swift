@@ -2,6 +2,7 @@
 /// and a read that is answered from memory does not suspend.
 
 import NIOCore
+import NexaTLS
 import NexaWire
 
 /// The connection has ended: the node stops, or the task was cancelled. What became of the request is unknown.
@@ -92,7 +93,7 @@ package struct LocalPort: Sendable {
     }
 
     /// On the loop only.
-    package func open(address: SocketAddress?, certifiedUser: String? = nil) -> LocalClient {
+    package func open(address: SocketAddress?, certifiedUser: CertifiedUser? = nil) -> LocalClient {
         LocalClient(LocalConnection(loop: loop.value, on: eventLoop, address: address, certifiedUser: certifiedUser))
     }
 }

@@ -12,6 +12,7 @@ import NexaAccess
 import NexaCommands
 import NexaDocuments
 import NexaResources
+import NexaTLS
 import NexaWire
 
 /// One frame of a response.
@@ -52,7 +53,7 @@ final class LocalConnection {
     private var spare = ByteBuffer()
     private var waiter: (@Sendable (LocalFrame?) -> Void)?
 
-    init(loop: LoopContext, on eventLoop: any EventLoop, address: SocketAddress?, certifiedUser: String?) {
+    init(loop: LoopContext, on eventLoop: any EventLoop, address: SocketAddress?, certifiedUser: CertifiedUser?) {
         self.eventLoop = eventLoop
         self.address = address
         handler = ConnectionHandler(loop: loop)
