@@ -3,6 +3,7 @@ import http.client
 import itertools
 import json
 import shlex
+import socket
 import subprocess
 import time
 
@@ -13,7 +14,7 @@ from rig.audit import AuditLog
 from rig.background import Background
 from rig.certificates import Authority
 from rig.cluster import PATIENT, SMALL, ClusterNode, ids
-from rig.gateway import Http, basic
+from rig.gateway import Http, basic, until_end
 from rig.mutual_tls import Files, reach, reload, secured_cluster, served_name
 from rig.node import BINARY, Node, StartFailed, environment, tool, tool_ok
 from rig.ports import free_ports
@@ -278,6 +279,29 @@ def test_a_login_by_certificate_ends_with_the_account(site, authority):
         admin.ok(wire.DELETE_USER, username="app")
         assert (link.ask(wire.LIST_COLLECTIONS, {}).code, api("GET", "/collections")[0]) == ("UNAUTHENTICATED", 401)
     site.log.wait("LOGIN", method="certificate", claimed="app", result="UNAUTHENTICATED")
+
+
+def test_a_login_by_certificate_ends_when_the_certificate_expires(site, authority):
+    renewed, start = authority.context(authority.sign("ann")), int(time.time())
+    brief, end = authority.context(authority.sign_from("ann", start, seconds=6)), start + 6
+    api, events = https(site, brief), https(site, brief).connection
+    with wire.Wire(site.port, tls=brief) as link, wire.Wire(site.port, tls=renewed) as other:
+        link.connect()
+        other.connect()
+        with brief.wrap_socket(socket.create_connection(("127.0.0.1", site.port), timeout=20), server_hostname="127.0.0.1",
+                               session=link.socket.session) as resumed:
+            resumed.sendall(wire.request(wire.CONNECT, {}))
+            assert resumed.session_reused and api("GET", "/collections")[0] == 200
+            events.request("GET", "/changes?collection=c")
+            stream = events.getresponse()
+            assert stream.status == 200
+            assert b"connected" in until_end(resumed) and link.at_end() and time.time() >= end
+        with pytest.raises(http.client.IncompleteRead) as cut:
+            stream.read()
+        assert b"SUBSCRIPTION_LOST" in cut.value.partial
+        assert api("GET", "/collections")[0] == 401 and api.connection.sock is None
+        other.ok(wire.LIST_COLLECTIONS)
+    assert https(site, renewed)("GET", "/collections")[0] == 200
 
 
 def test_a_login_by_certificate_cannot_set_its_password(site, authority):
