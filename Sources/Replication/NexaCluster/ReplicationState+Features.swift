@@ -22,6 +22,9 @@ extension ReplicationState {
         try refuse("A partial index on the type 'long' or 'binData'", becauseOf: nodeWithoutWideTypes)
     }
 
+    /// Whether this node leads, and `requireWideTypes` would not throw.
+    package var allowsWideTypes: Bool { leads && nodeWithoutWideTypes == nil }
+
     private func refuse(_ action: String, becauseOf older: OlderNode?) throws(DocumentError) {
         guard leads, let older else { return }
         let node = MessagePackValue.Entry("node", .string(older.name))

@@ -191,7 +191,7 @@ package struct CollectionCopy {
             }
             outcome.indexCount += 1
         }
-        for index in collection.indexes where !index.isKept {
+        for index in collection.listedIndexes where !index.isKept {
             outcome.notes.append("the index \(name).\(index.name) is left out: its build had failed")
         }
         if case let settings = collection.settings.entries, !settings.isEmpty {
@@ -240,7 +240,7 @@ package struct CollectionCopy {
 
     /// The fields of CREATE_INDEX for each index whose build has not failed.
     private static func indexes(of collection: Collection) -> [[MessagePackValue.Entry]] {
-        collection.indexes.filter { $0.isKept }.map { $0.definitionFields }
+        collection.listedIndexes.filter { $0.isKept }.map { $0.definitionFields }
     }
 
     private mutating func copyDocuments(

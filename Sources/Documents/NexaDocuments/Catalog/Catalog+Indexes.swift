@@ -23,8 +23,17 @@ extension Catalog {
         let collection = try existing(CollectionName(database: database, collection: name))
         if let (known, relation) = try Self.find(definition, among: collection.indexes) {
             if relation == .equivalent, known.isKept { return (known, false, view.lsn) }
-            _ = try drop(known, of: collection, durability, nil)
+            // An outdated index stays in force until its rebuild is ready.
+            if (known as? Index)?.isOutdated != true { _ = try drop(known, of: collection, durability, nil) }
         }
+        let (index, lsn) = try addIndex(definition, to: collection, durability, note)
+        return (index, true, lsn)
+    }
+
+    /// Under `changes`.
+    func addIndex(
+        _ definition: some CatalogIndexDefinition, to collection: Collection, _ durability: Durability, _ note: OperationNote?
+    ) throws(DocumentError) -> (index: any CatalogIndex, lsn: LSN) {
         guard collection.indexes.count < Self.indexCountMax else {
             throw DocumentError(.tooLarge, "A collection has at most \(Self.indexCountMax) indexes")
         }
@@ -35,11 +44,13 @@ extension Catalog {
         let header = IndexHeader(
             id: try change.takeID() | (definition.isUnique ? KeySpace.uniqueBit : 0), collectionID: collection.id,
             createdAt: clock.microseconds(), tag: tag, methodPosition: position)
+        // Only the end of a build drops the original, so a rebuild runs even without documents.
+        let isRebuild: Bool = collection.index(named: definition.name) != nil
         let (index, lsn) = try withAllLatches { () throws(DocumentError) in
             let fields = try definition.initialize(
                 NewIndex(
-                    header: header, collection: collection, isEmpty: try isEmpty(collection), methods: accessMethods,
-                    batch: change.batch))
+                    header: header, collection: collection, isEmpty: try isEmpty(collection) && !isRebuild,
+                    methods: accessMethods, batch: change.batch))
             // An entry that cannot be read would keep the store from opening.
             _ = try decode(header, fields, at: 0)
             put(header.catalogKey, header.catalogValue(fields), to: change.batch)
@@ -50,7 +61,7 @@ extension Catalog {
             return (index, lsn)
         }
         publish(view.putting(collection, nextCollectionID: change.nextID, at: lsn))
-        return (index, true, lsn)
+        return (index, lsn)
     }
 
     /// Drops an index with its entries. NO_SUCH_INDEX if there is none of that name.
@@ -62,6 +73,7 @@ extension Catalog {
         defer { changes.unlock() }
         let collection = try existing(CollectionName(database: database, collection: collectionName))
         guard let index = collection.index(named: name) else { throw Self.noSuchIndex(name, collection) }
+        if let rebuild: Index = collection.rebuild(of: index) { _ = try drop(rebuild, of: collection, durability, nil) }
         return try drop(index, of: collection, durability, note)
     }
 
@@ -82,9 +94,10 @@ extension Catalog {
         let lsn = try pausingWrites { () throws(DocumentError) in
             let lsn = try commit(change.batch, durability, note)
             apply(collection, lsn)
+            if let id: UInt32 = change.droppedID { collection.setIndexes(collection.indexes.filter { $0.id != id }) }
             return lsn
         }
-        publish(view.putting(collection, nextCollectionID: change.nextID, at: lsn))
+        publish(view.putting(collection, droppedIndexID: change.droppedID, nextCollectionID: change.nextID, at: lsn))
         return lsn
     }
 
@@ -171,12 +184,21 @@ package struct IndexAlteration {
     package let collection: Collection
     package let batch = WriteBatch(reserve: 512)
     fileprivate private(set) var nextID: UInt32
+    fileprivate private(set) var droppedID: UInt32?
     private let catalog: Catalog
 
     fileprivate init(_ catalog: Catalog, _ collection: Collection) {
         self.catalog = catalog
         self.collection = collection
         nextID = catalog.view.nextCollectionID
+    }
+
+    /// Drops another index of the collection with the same record.
+    mutating func drop(_ index: any CatalogIndex) {
+        precondition(droppedID == nil)
+        catalog.noteTime(in: batch)
+        Catalog.addDrop(of: index, to: batch)
+        droppedID = index.id
     }
 
     /// Returns the first of `count` consecutive new ids for key spaces of indexes.

@@ -10,7 +10,7 @@ import NexaWire
 extension Index: CatalogIndex {
     package var name: String { definition.name }
     package var definitionFields: [MessagePackValue.Entry] { currentDefinition.entries }
-    package var needsJob: Bool { state == .building || (state == .ready && expireAfter != nil) }
+    package var needsJob: Bool { state == .building || (state == .ready && expireAfter != nil) || isOutdated }
 
     package var traits: IndexTraits {
         // Two documents have the same value, one has no valid point, or one has too many entries.
@@ -54,9 +54,7 @@ extension IndexDefinition: CatalogIndexDefinition {
 
     package func relation(to index: any CatalogIndex) -> IndexRelation {
         guard let index = index as? Index, index.definitionFields.dropFirst() == entries.dropFirst() else { return .unrelated }
-        if index.definition.typeNames == typeNames { return .equivalent }
-        // Under another name it is built beside the outdated one, which stays in force meanwhile.
-        return index.name == name ? .supersedes : .unrelated
+        return index.name == name && index.definition.typeNames != typeNames ? .supersedes : .equivalent
     }
 
     package func initialize(_ index: NewIndex) -> [MessagePackValue.Entry] {
@@ -66,12 +64,14 @@ extension IndexDefinition: CatalogIndexDefinition {
 }
 
 extension Catalog {
-    /// Ends the build of an index: it is ready, or it has failed and its entries are removed.
+    /// Ends the build of an index: it is ready, or it has failed and its entries are removed. The
+    /// record that makes a rebuild ready also drops the outdated index.
     package func finishIndex(_ index: Index, _ state: IndexState) throws(DocumentError) {
         precondition(state != .building)
         try alter(index) { change in
             guard index.state == .building else { return nil }
             if state != .ready { index.removeKeys(from: change.batch) }
+            if state == .ready, let outdated: Index = change.collection.original(of: index) { change.drop(outdated) }
             return state.fields + index.definition.storedEntries
         } apply: { collection, lsn in
             index.setState(state, at: lsn)

@@ -8,8 +8,8 @@ package struct IndexDefinition: Sendable {
     package enum TypeNames: Sendable {
         /// The filter matches the same documents either way.
         case irrelevant
-        /// Release 1.1 or an earlier one has created the index. It keeps that meaning, because its
-        /// entries depend on it.
+        /// Release 1.1 or an earlier one has created the index. It keeps that meaning until it is
+        /// rebuilt, because its entries depend on it.
         case narrow
         /// As in queries. Only nodes with `ReplicationFeature.wideTypes` can maintain the index.
         case wide
@@ -120,6 +120,13 @@ package struct IndexDefinition: Sendable {
             collation: collation, hasTypes: hasTypes)
         definition.background = background
         definition.typeNames = typeNames
+        return definition
+    }
+
+    /// The definition that replaces a narrow one. It keeps the format of the entries.
+    var widened: IndexDefinition {
+        var definition: IndexDefinition = self
+        definition.typeNames = .wide
         return definition
     }
 
@@ -245,7 +252,9 @@ package struct IndexDefinition: Sendable {
             filter: map["filters"]?.encoded(), expireAfter: map["expire_after"]?.intValue, collation: collation,
             hasTypes: keyName.hasSuffix("typed_keys"))
         background = map["background"]?.boolValue
-        if (try? dependsOnTypeNames()) == true { typeNames = keyName.hasPrefix("wide_") ? .wide : .narrow }
+        // An entry whose filter does not compile is malformed, and is reported as damage.
+        guard let dependsOnNames: Bool = try? dependsOnTypeNames() else { return nil }
+        if dependsOnNames { typeNames = keyName.hasPrefix("wide_") ? .wide : .narrow }
     }
 }
 

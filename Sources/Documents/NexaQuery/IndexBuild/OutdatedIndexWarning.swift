@@ -2,9 +2,8 @@ import Logging
 import NexaDocumentModel
 import NexaDocuments
 
-/// Logs, once at the start, each index with `IndexDefinition.TypeNames.narrow`. The node does not
-/// rebuild one unasked: a unique one could fail and lose the entries that it has, and one with a
-/// TTL would delete more documents.
+/// Logs, once at the start, each index with `IndexDefinition.TypeNames.narrow`. `IndexRebuildJob`
+/// replaces them, except for those with a TTL, which would then delete more documents.
 final class OutdatedIndexWarning: Job {
     let priority = JobPriority.system
     private let host: JobHost
@@ -19,7 +18,8 @@ final class OutdatedIndexWarning: Job {
                     host.logger.warning(
                         """
                         a partial index of an earlier release omits small integers from 'long' and subtypes from 'binData', \
-                        also for its uniqueness and TTL; create it again when all nodes are upgraded
+                        also for its uniqueness and TTL; when all nodes are upgraded it is rebuilt, \
+                        but create it again if it has a TTL or its rebuild has failed
                         """,
                         metadata: ["database": "\(database)", "collection": "\(collection.name)", "index": "\(index.name)"])
                 }

@@ -59,6 +59,7 @@ package final class SecondaryAccessMethod: IndexAccessMethod {
     package func makeJob(for index: any CatalogIndex, of collection: Collection, _ host: JobHost) -> (any Job)? {
         guard let index = index as? Index else { return nil }
         if index.state == .building { return IndexBuildJob(index, of: collection, host, longBuilds) }
+        if index.isOutdated, index.expireAfter == nil { return IndexRebuildJob(index, of: collection, host) }
         let budget: TTLBudget = ttlBudget.withLock { shared in
             let budget: TTLBudget = shared.value ?? TTLBudget()
             shared.value = budget
@@ -71,15 +72,17 @@ package final class SecondaryAccessMethod: IndexAccessMethod {
 
     package func writeMetrics(of indexes: [CollectionIndex], _ store: DocumentStore, to text: inout PrometheusText) {
         text.states("nexadb_indexes", "Indexes by state.", of: indexes)
+        // A rebuild would repeat the labels of its original.
+        let listed: [CollectionIndex] = indexes.filter { $0.collection.original(of: $0.index) == nil }
         text.family(
             "nexadb_index_entries", "gauge", "Entries of an index (the first \(PrometheusText.indexCountMax) by name).",
-            of: indexes
+            of: listed
         ) { (index: Index) in store.engine.entryCount(under: index.id, at: store.engine.visibleLSN)?.count }
-        text.family("nexadb_index_uses_total", "counter", "Queries that used an index.", of: indexes) { (index: Index) in
+        text.family("nexadb_index_uses_total", "counter", "Queries that used an index.", of: listed) { (index: Index) in
             index.header.uses.count
         }
         text.family(
-            "nexadb_index_last_use_seconds", "gauge", "Last use of an index as Unix time; 0: unused since startup.", of: indexes
+            "nexadb_index_last_use_seconds", "gauge", "Last use of an index as Unix time; 0: unused since startup.", of: listed
         ) { (index: Index) in Double(index.header.uses.last ?? 0) / 1e6 }
     }
 }

@@ -31,6 +31,8 @@ struct CatalogSizes: Sendable {
                 for index in collection.indexes {
                     guard let byteCount = try? index.byteCount(in: sizes, mayBlock: mayBlock) else { continue }
                     total += byteCount
+                    // A rebuild would repeat the labels of its original.
+                    guard collection.original(of: index) == nil else { continue }
                     indexes.add(
                         "database=\"\(database)\",collection=\"\(collection.name)\",index=\"\(index.name)\"",
                         byteCount: byteCount)

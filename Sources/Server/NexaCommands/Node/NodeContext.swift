@@ -133,7 +133,10 @@ package final class NodeContext: Sendable {
         compactor = Compactor(store, space, running: running, logger: logger)
         jobs = JobScheduler(store.memory, running: running, logger: logger)
         let parallelism = HelperPool.parallelism(workerCount: configuration.workerCount)
-        indexes = IndexLauncher(JobHost(store, logger: logger, parallelism: parallelism) { replicationState.leads }, jobs)
+        let host = JobHost(
+            store, logger: logger, parallelism: parallelism, isLeader: { replicationState.leads },
+            allowsWideTypes: { replicationState.allowsWideTypes })
+        indexes = IndexLauncher(host, jobs)
         storage = StorageMeters(store, jobs)
         indexAdvisor = IndexAdvisor(logger: logger)
         transactions = TransactionManager(configuration)

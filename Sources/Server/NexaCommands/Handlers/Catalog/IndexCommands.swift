@@ -49,9 +49,11 @@ struct IndexCommands: RequestHandler {
                 durability: durability, note: note
             ).lsn
         }
-        guard !collection.isDropped, let index = collection.index(named: definition.name) else {
+        guard !collection.isDropped, let named = collection.index(named: definition.name) else {
             throw Catalog.noSuchIndex(definition.name, collection)
         }
+        var index: any CatalogIndex = named
+        if let rebuild = collection.rebuild(of: named) { index = rebuild }
         node.indexes.launch(index, of: collection, wakes: true)
         let awaited = AwaitedIndex(index: index, collection: collection, deadline: deadline)
         let status = index.status(in: collection, node.indexes.host)
@@ -87,7 +89,8 @@ struct IndexCommands: RequestHandler {
         let collection = try collection(call, session, create: false, missing: "Missing 'collection' field")
         let names = fields.requestedNames(session)
         lsn = max(lsn, catalog.view.lsn)
-        let indexes = (collection?.indexes ?? []).map { MessagePackValue.map($0.description(in: collection!, node, at: &lsn)) }
+        let listed: [any CatalogIndex] = collection?.listedIndexes ?? []
+        let indexes = listed.map { MessagePackValue.map($0.description(in: collection!, node, at: &lsn)) }
         let response: MessagePackValue = [
             "database": .string(names.database), "collection": .string(names.collection), "indexes": .array(indexes),
             "count": .int(Int64(indexes.count)),
@@ -135,6 +138,7 @@ extension CatalogIndex {
         var fields = definitionFields + state.fields
         if state == .building { fields.append(.init("documents_done", .int(Int64(header.builtCount.load(ordering: .relaxed))))) }
         fields += statistics(node.engine, at: &lsn)
+        if let rebuild = collection.rebuild(of: self) { fields.append(.init("rebuild", .map(rebuild.state.fields))) }
         if let byteCount = try? byteCount(in: node.engine.tableSizes) { fields.append(.init("disk_bytes", .uint(byteCount))) }
         fields.append(.init("uses", .int(Int64(uses.count))))
         return fields + (uses.last.map { [.init("last_used", .double(Double($0) / 1e6))] } ?? [])
