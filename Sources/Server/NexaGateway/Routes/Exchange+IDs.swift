@@ -33,6 +33,10 @@ extension Exchange {
                 }
             }
             if problem.status == 400, let warning = Self.warning(of: resolved, ambiguous) { problem.detail += ". " + warning }
+            if resolved == ambiguous.fallback, problem.isOfOtherID {
+                let type: String = IDType(of: resolved).rawValue
+                problem.detail += ". The id in the URL was taken as type \(type); id_type selects another type"
+            }
             throw problem
         }
     }
@@ -74,5 +78,16 @@ extension Exchange {
         guard id != ambiguous.fallback else { return nil }
         let type: String = id.hasFormat2 ? "that it spells in JSON" : "of type \(IDType(of: id).rawValue)"
         return "The id in the URL matched an _id \(type); id_type selects one type"
+    }
+}
+
+extension Problem {
+    /// The `_id` in the body is not the id in the URL.
+    fileprivate var isOfOtherID: Bool {
+        status == 400
+            && details.contains { (entry: MessagePackValue.Entry) -> Bool in
+                let (name, value): (String?, String?) = (entry.key.stringValue, entry.value.stringValue)
+                return (name == "path" && value == "_id") || (name == "field" && value == "key")
+            }
     }
 }
