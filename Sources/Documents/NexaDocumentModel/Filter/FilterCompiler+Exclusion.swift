@@ -3,8 +3,8 @@ import NexaWire
 
 extension FilterCompiler {
     /// `$ne`. A program may pass on an object such as `{"$oid": ...}` as it has parsed it from the
-    /// output of HTTP or a tool. That differs from every stored value, so the value that it spells is
-    /// excluded too.
+    /// output of HTTP or a tool. That differs from every typed value, so a delete by it would also
+    /// remove the document that it is meant to spare. The value that it spells is excluded too.
     mutating func compileExclusion(_ path: FilterPath, _ operand: UnsafeRawBufferPointer) throws(DocumentError) {
         try compileInequality(path, operand)
         guard limits.takesWrappers, Self.beginsWithOperator(operand), let spelled = try? MongoTypes.value(of: operand) else {
