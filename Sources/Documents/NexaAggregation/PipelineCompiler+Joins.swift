@@ -83,6 +83,9 @@ extension PipelineCompiler {
         guard restriction?.isMap ?? true else { throw given.refuse("needs a filter object as 'restrictSearchWithMatch'") }
         let computed = ComputedFields(path: try given.text("connectFromField"))
         let key = JoinField(try given.path("connectToField"), LocalValues([], work))
+        if try fields.rows.holdsTime(at: given.text("connectFromField")) || fields.mayReturnTime(given["startWith"]!) {
+            key.local.asServerTimes = true
+        }
         var plan: GraphLookupStage.Plan = .init(
             join: try fieldJoin(collection, on: key, and: restriction, computing: computed), key: key,
             start: try expressions.compile(given["startWith"]!), edges: try localValues(given, "connectFromField"))
@@ -115,7 +118,9 @@ extension PipelineCompiler {
         let filter: CompiledFilter = try filter(leading.isEmpty ? program.single.emptyMap : leading, on: subject)
         let computed: ComputedFields = fields.computed.union(filter.computedFields)
         completeUnions()
+        let inner: PipelineFields = fields
         (number, expressions.stage, fields, unions) = (own, own, outer, outerUnions)
+        fields.include(inner, asRows: place == .union)
         return (InnerScan(collection, filter, computing: computed, for: stages, needs: joinedScan.take(), source, work), stages)
     }
 

@@ -13,6 +13,8 @@ extension PipelineCompiler {
         var stages: [Stage] = []
         /// For EXPLAIN: the pipelines within it.
         var pipelines: [[ExplainedStage]] = []
+        /// Of a written `$lookup`: what its rows hold, in case it is compiled again.
+        var input: PipelineFields?
     }
 
     /// `written` is indexed by stage number, less one. `filter` is that of the written pipeline.
@@ -97,6 +99,7 @@ extension PipelineCompiler {
         let (outer, counted) = (fields, nesting)
         (number, expressions.stage, nesting) = (node.stage, node.stage, 0)
         defer { (fields, nesting) = (outer, counted) }
+        if node.name == "$lookup", let input: PipelineFields = written[node.stage - 1].input { fields.branch(from: input) }
         let argument = node.argument
         return try argument.span.withUnsafeBytes { argument throws(DocumentError) in try compileStage(node.name, argument) }
     }

@@ -122,7 +122,7 @@ struct PipelineCompiler {
             // EXPLAIN decodes the stage, and each of its bytes can become a value.
             if isExplained { try program.charge(value.count * MemoryLayout<MessagePackValue.Entry>.stride) }
             written.append(CompiledStage())
-            let node = Node(name, value, stage: number, timeNames: fields.timeNames)
+            var node = Node(name, value, stage: number, timeNames: fields.timeNames)
             if index == 0, place != .facet, name == "$match" {
                 // The scan compiles it again, with the collection's text index.
                 var subject: FilterSubject = fields.rows
@@ -150,7 +150,14 @@ struct PipelineCompiler {
                 destination = try name == "$out" ? out(value) : merge(value)
                 continue
             } else {
+                node.isPinned = (name == "$match" || name == "$facet") && fields.testsMixedTimes(value)
+                let input: PipelineFields? = name == "$lookup" ? fields : nil
                 written[index] = try compileStage(name, value)
+                written[index].input = input
+                if let check: Stage = try timeCheck(name, value) {
+                    written[index].stages.insert(check, at: 0)
+                    node.isPinned = true
+                }
             }
             nodes.append(node)
             if name != "$match" { fields.pass(name, value) }
@@ -181,6 +188,7 @@ struct PipelineCompiler {
         }
         let (own, outer) = (number, fields)
         var pipelines: [(name: [UInt8], stages: [Stage])] = []
+        var branches: [PipelineFields] = []
         while walk.next() {
             guard walk.value.isArray, !walk.name.isEmpty, walk.name[0] != UInt8(ascii: "$"),
                 !walk.name.contains(UInt8(ascii: "."))
@@ -191,9 +199,11 @@ struct PipelineCompiler {
             try program.charge(1024 + walk.name.count)
             pipelines.append((Array(walk.name), try compile(walk.value, in: .facet).stages))
             number = own
+            branches.append(fields)
             fields.branch(from: outer)
             expressions.stage = own
         }
+        for branch in branches { fields.include(branch, asRows: false) }
         return FacetStage(pipelines, work)
     }
 

@@ -159,7 +159,7 @@ final class GroupTable {
         case .min, .max:
             if value.isNullOrMissing { return }
             if state.pointee.count > 0 {
-                let order = collation.compare(value, held(state.pointee))
+                let order = collation.compareWithTimes(value, held(state.pointee))
                 if operation == .min ? order >= 0 : order <= 0 { return }
             }
             try hold(value, state)

@@ -43,8 +43,8 @@ final class Selection {
 
     /// Below 0 if `left` comes first in the result, 0 for a tie.
     func compare(_ left: ValueBytes, _ right: ValueBytes) -> Int32 {
-        if operation == .minN { return collation.compare(left, right) }
-        if operation == .maxN { return collation.compare(right, left) }
+        if operation == .minN { return collation.compareWithTimes(left, right) }
+        if operation == .maxN { return collation.compareWithTimes(right, left) }
         guard keyCount > 0 else { return 0 }
         var (left, right) = (ElementWalk(left), ElementWalk(right))
         for index in 0..<keyCount {

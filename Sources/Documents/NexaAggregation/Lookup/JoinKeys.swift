@@ -85,16 +85,19 @@ final class JoinKeys {
             guard let value = try evaluate(isInner ? key.inner : key.outer, row) else { return false }
             let plain = hash(value)
             byValue = hash.mixed(byValue) &+ plain
-            byInstant =
-                hash.mixed(byInstant)
-                &+ (value.date.map { hash.mixed(UInt64(bitPattern: $0.seconds)) &+ UInt64($0.nanoseconds) } ?? plain)
+            byInstant = hash.mixed(byInstant) &+ (instantHash(value) ?? plain)
         }
         let hasBoth = byValue != byInstant && !program.work.collation.isBinary
-        func emit(_ value: ValueBytes) throws(DocumentError) -> Bool {
-            try program.work.note(value.count)
-            let own = hash(value)
+        func emitHash(_ own: UInt64) throws(DocumentError) -> Bool {
             guard try body(hash.mixed(byInstant) &+ own) else { return false }
             return hasBoth ? try body(hash.mixed(byValue) &+ own) : true
+        }
+        func emit(_ value: ValueBytes) throws(DocumentError) -> Bool {
+            try program.work.note(value.count)
+            // A `JoinField` lists the forms of a time itself.
+            guard list != nil, let instant: UInt64 = instantHash(value) else { return try emitHash(hash(value)) }
+            guard try emitHash(instant) else { return false }
+            return program.work.collation.isBinary ? true : try emitHash(hash(value))
         }
         if let field, isInner {
             try field.field.eachJoinValue(in: row, emit)
@@ -113,6 +116,11 @@ final class JoinKeys {
             _ = try emit(.none)
         }
         return true
+    }
+
+    /// Nil if the value is no time.
+    private func instantHash(_ value: ValueBytes) -> UInt64? {
+        value.date.map { hash.mixed(UInt64(bitPattern: $0.seconds)) &+ UInt64($0.nanoseconds) }
     }
 
     /// Nil if it fails.

@@ -22,7 +22,8 @@ final class LocalValues {
     let path: [Segment]
     private let work: WorkClock
     private let seen: GroupTable
-    /// One side holds server times, so a time also stands for both spellings of that, as in a filter.
+    /// One side holds server times, so a time also stands for both spellings of that, as in a filter,
+    /// and a server time for its timestamp.
     var asServerTimes = false
     /// The path has met an array in some row.
     private(set) var hasMetArray = false
@@ -68,7 +69,12 @@ final class LocalValues {
                 let group = try text.span.withUnsafeBytes { text throws(DocumentError) in try seen.group(text) }
                 try values.append(seen.key(group))
             }
-            if value.serverTime != nil { return }
+            if value.serverTime != nil {
+                let group = try instant.withValue { (time: ValueBytes) throws(DocumentError) -> GroupTable.Group in
+                    try seen.group(time)
+                }
+                return try values.append(seen.key(group))
+            }
         }
         if values.count >= Self.uncheckedCount {
             let count = seen.count

@@ -128,7 +128,7 @@ final class SlidingExtremeFunction: FrameFunction {
         if new.isNullOrMissing { return }
         while entries.count > head {
             let last: ValueBytes = value(entries.count - 1)
-            guard sign * (new.smallDifference(last) ?? Int(work.collation.compare(new, last))) < 0 else { break }
+            guard sign * (new.smallDifference(last) ?? Int(work.collation.compareWithTimes(new, last))) < 0 else { break }
             bytes.output.truncate(to: entries.elements.removeLast().bytes.lowerBound)
         }
         try entries.append((record.index, bytes.byteCount..<bytes.byteCount + new.count))

@@ -45,7 +45,7 @@ extension ExpressionProgram {
         }
         while let element = elements.next() {
             try work.note(element.count)
-            if value.count > 0, work.collation.equates(value, element) { return single.bool(true) }
+            if value.count > 0, work.collation.equatesWithTimes(value, element) { return single.bool(true) }
         }
         return single.bool(false)
     }
@@ -53,14 +53,9 @@ extension ExpressionProgram {
     /// The sizes of constant arrays that `$in` searches with a hash table. That of a longer one could exceed the work memory.
     private static let hashedCounts: ClosedRange<Int> = 32...500_000
 
-    private func set(_ node: Int32, _ array: ValueBytes) throws(DocumentError) -> ValueDictionary {
+    private func set(_ node: Int32, _ array: ValueBytes) throws(DocumentError) -> MemberSet {
         if let set = sets[node] { return set }
-        let set = ValueDictionary(for: "$in", work)
-        var elements = ElementWalk(array)
-        while let element = elements.next() {
-            try work.note(element.count)
-            _ = try set.insert(element)
-        }
+        let set = try MemberSet(array, work)
         sets[node] = set
         return set
     }

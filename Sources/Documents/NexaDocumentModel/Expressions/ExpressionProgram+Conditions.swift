@@ -6,7 +6,7 @@ extension ExpressionProgram {
     func compare(_ node: Node, _ row: ValueBytes) throws(DocumentError) -> ValueBytes {
         let left = try operand(0, node, row)
         let right = try operand(1, node, row)
-        let order = Self.orderOfTimes(left, right) ?? self.order(left, right)
+        let order = self.order(left, right)
         switch node.op {
         case .eq: return single.bool(order == 0)
         case .ne: return single.bool(order != 0)
@@ -20,17 +20,7 @@ extension ExpressionProgram {
 
     func order(_ left: ValueBytes, _ right: ValueBytes) -> Int32 {
         if left.count == 0 || right.count == 0 { return (left.count == 0 ? 0 : 1) - (right.count == 0 ? 0 : 1) }
-        return work.collation.compare(left, right)
-    }
-
-    /// The order of a server time and a timestamp or an ISO 8601 string; nil for other values.
-    @inline(__always)
-    private static func orderOfTimes(_ left: ValueBytes, _ right: ValueBytes) -> Int32? {
-        func order(_ stored: ValueBytes, _ other: ValueBytes) -> Int32? {
-            guard let time = stored.serverTime, let instant = other.date else { return nil }
-            return time == instant ? 0 : (time.seconds, time.nanoseconds) < (instant.seconds, instant.nanoseconds) ? -1 : 1
-        }
-        return order(left, right) ?? order(right, left).map { -$0 }
+        return work.collation.compareWithTimes(left, right)
     }
 
     func decide(_ node: Node, _ row: ValueBytes) throws(DocumentError) -> ValueBytes {
@@ -67,7 +57,7 @@ extension ExpressionProgram {
         while low < high {
             let middle = (low + high) / 2
             let boundary = try operand(middle, node, row)
-            if Self.orderOfTimes(boundary, value) ?? order(boundary, value) <= 0 { low = middle + 1 } else { high = middle }
+            if order(boundary, value) <= 0 { low = middle + 1 } else { high = middle }
         }
         // `low` is the first boundary above the value.
         if low > 2, low < Int(node.operandCount) { return try operand(low - 1, node, row) }

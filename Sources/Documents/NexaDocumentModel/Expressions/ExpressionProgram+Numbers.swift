@@ -147,7 +147,7 @@ extension ExpressionProgram {
         mutating func add(_ value: ValueBytes) {
             if op == .min || op == .max {
                 if value.isNullOrMissing { return }
-                let order = best.count == 0 ? 0 : collation.compare(value, best)
+                let order = best.count == 0 ? 0 : collation.compareWithTimes(value, best)
                 if best.count == 0 || (op == .min ? order < 0 : order > 0) { best = value }
             } else if let number = UpdateNumber(value) {
                 if op == .stdDevPop || op == .stdDevSamp { total.addToDeviation(number.asDouble) } else { total.add(number) }

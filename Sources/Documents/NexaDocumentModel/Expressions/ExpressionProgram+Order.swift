@@ -20,9 +20,22 @@ extension ExpressionProgram {
         }
     }
 
+    /// If the keys have server times and times of another form, makes timestamps of all times.
+    private func unifyTimeKeys() throws(DocumentError) {
+        guard let time: ValueBytes = items.elements.first(where: { $0.key.serverTime != nil })?.key,
+            items.elements.contains(where: { !($0.key.count == time.count && $0.key.hasServerTimeShape) && $0.key.date != nil })
+        else { return }
+        for index in 0..<items.count {
+            guard let instant: Timestamp = items.elements[index].key.date else { continue }
+            let key: ValueBytes = instant.value(in: try scratch.allocate(Timestamp.valueByteCount))
+            items.elements[index].key = key
+        }
+    }
+
     /// Sorts by whole values; `direction` is 1 or -1.
     func sortItems(direction: Int32 = 1) throws(DocumentError) {
         let work: WorkClock = work
+        try unifyTimeKeys()
         try items.elements.sortStably { left, right throws(DocumentError) in
             try work.note(left.key.count)
             return work.collation.compare(left.key, right.key).signum() == -direction
@@ -37,13 +50,14 @@ extension ExpressionProgram {
             try work.note(value.count)
             items.elements[index].key = Self.sortValue(at: keys[0].path, in: value) ?? null
         }
+        try unifyTimeKeys()
         try items.elements.sortStably { left, right throws(DocumentError) in
             try work.note(left.value.count + right.value.count)
             var (order, index): (Int32, Int) = (work.collation.compare(left.key, right.key), 0)
             while order == 0, index + 1 < keys.count {
                 index += 1
                 let path: FieldPath = keys[index].path
-                order = work.collation.compare(
+                order = work.collation.compareWithTimes(
                     Self.sortValue(at: path, in: left.value) ?? null, Self.sortValue(at: path, in: right.value) ?? null)
             }
             return keys[index].isDescending ? order > 0 : order < 0

@@ -21,7 +21,7 @@ extension ExpressionProgram {
             for index in 0..<min(end, elements.remaining) {
                 let element: ValueBytes = elements.next()!
                 try work.note(element.count)
-                if index >= start, wanted.count > 0, work.collation.equates(element, wanted) { return try value(index) }
+                if index >= start, wanted.count > 0, work.collation.equatesWithTimes(element, wanted) { return try value(index) }
             }
             return try value(-1)
         }

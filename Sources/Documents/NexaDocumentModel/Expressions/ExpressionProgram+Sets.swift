@@ -50,7 +50,7 @@ extension ExpressionProgram {
             let first: Item = items.elements[start]
             var sourceCount: Int = 1
             start += 1
-            while start < items.count, work.collation.equates(first.value, items.elements[start].value) {
+            while start < items.count, work.collation.equates(first.key, items.elements[start].key) {
                 try work.note(first.value.count)
                 if items.elements[start].source != items.elements[start - 1].source { sourceCount += 1 }
                 start += 1

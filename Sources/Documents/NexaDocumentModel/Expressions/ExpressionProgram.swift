@@ -47,7 +47,7 @@ package final class ExpressionProgram {
     /// Forgotten whenever the row changes or scratch memory is reused.
     var fields: FieldCache
     /// The elements of large constant arrays that `$in` searches, by node.
-    var sets: [Int32: ValueDictionary] = [:]
+    var sets: [Int32: MemberSet] = [:]
     private var code: MemoryReservation
     /// The memory of the compiled pipeline.
     package private(set) var codeByteCount: Int = 0

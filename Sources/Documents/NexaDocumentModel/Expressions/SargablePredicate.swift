@@ -127,7 +127,12 @@ extension SargablePredicate.Comparison {
         do {
             return try program.evaluate(outer, .none, stage: program.stage) { value in
                 let elements = ElementWalk(value)
-                let total = byteCount + 3 * value.count + Self.valueByteCount * (kind == .outerArray ? elements.remaining : 1)
+                var (count, rest): (Int, ElementWalk) = (1, elements)
+                // A time has intervals for each of its forms.
+                while kind == .outerArray, let element = rest.next() {
+                    count += element.serverTime != nil ? 8 : element.date != nil ? 3 : 1
+                }
+                let total = byteCount + 3 * value.count + Self.valueByteCount * count
                 if total > Self.unreservedByteCountMax {
                     guard total <= Self.byteCountMax, memory.tryGrow(to: total) else { return nil }
                 }

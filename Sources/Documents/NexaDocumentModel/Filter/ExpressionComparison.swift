@@ -16,7 +16,12 @@ package struct ExpressionComparison {
     }
 
     /// `$in`.
-    package init(oneOf values: [[UInt8]]) { (op, operands, instant, isServerTime) = (NEXA_FILTER_EQ, values, nil, false) }
+    package init(oneOf values: [[UInt8]]) {
+        let only: [UInt8] = values.count == 1 ? values[0] : []
+        (op, operands) = (NEXA_FILTER_EQ, values)
+        instant = only.withUnsafeBytes { $0.date }
+        isServerTime = only.withUnsafeBytes { $0.serverTime != nil }
+    }
 
     /// Intervals that contain every value that satisfies all of `comparisons`, which is not empty.
     /// `holdsServerTimes`: the field has no other values.
@@ -26,8 +31,18 @@ package struct ExpressionComparison {
         var comparisons = comparisons
         comparisons.removeAll { $0.operands.count != 1 }
         comparisons.removeLast(max(0, comparisons.count - 8))
-        if let list { comparisons.append(list) }
-        if holdsServerTimes { comparisons = comparisons.map(\.withoutZones) }
+        guard let list else { return intervals(ofScalars: comparisons, holdsServerTimes, collation) }
+        let members: [ValueInterval] = list.operands.flatMap { (operand: [UInt8]) -> [ValueInterval] in
+            let member = Self(oneOf: [operand])
+            return member.instant == nil ? member.inValueOrder : intervals(ofScalars: [member], holdsServerTimes, collation)
+        }
+        if comparisons.isEmpty { return members }
+        return intervals(ofScalars: comparisons, holdsServerTimes, collation).intersection(members, collation)
+    }
+
+    private static func intervals(ofScalars comparisons: [Self], _ holdsServerTimes: Bool, _ collation: Collation)
+        -> [ValueInterval]
+    {
         func all(_ intervals: (Self) -> [ValueInterval]) -> [ValueInterval] {
             comparisons.dropFirst().reduce(intervals(comparisons[0])) { $0.intersection(intervals($1), collation) }
         }
@@ -60,15 +75,6 @@ package struct ExpressionComparison {
         let isExact: Bool = instant.nanoseconds % 1000 == 0
         if op == NEXA_FILTER_GTE || (op == NEXA_FILTER_LT && isExact) { return [ValueInterval(op, stored)] }
         return [ValueInterval(op, zoned, isInclusive: op != NEXA_FILTER_GT)]
-    }
-
-    /// `$in` compares the times as they are shown, and an index has them as they are stored.
-    private var withoutZones: Self {
-        guard instant == nil, op == NEXA_FILTER_EQ else { return self }
-        return Self(
-            oneOf: operands.map { operand in
-                operand.withUnsafeBytes { $0.storedTime.map { MessagePackValue.string($0.text).encoded() } } ?? operand
-            })
     }
 
     private var amongTimestamps: [ValueInterval] {

@@ -34,9 +34,15 @@ extension FilterCompiler {
         return false
     }
 
+    /// The times of a stored document are at its top level. A row may also have them in arrays.
+    private func holdsTime(at path: FilterPath) -> Bool {
+        if case .stored = subject.times, searches.count > 0 { return false }
+        return subject.holdsTime(at: path.name)
+    }
+
     /// The operand as a server time, if that is what `path` holds.
     func time(_ operand: UnsafeRawBufferPointer, at path: FilterPath) -> TimeOperand? {
-        searches.count == 0 && subject.holdsTime(at: path.name) ? TimeOperand(operand) : nil
+        holdsTime(at: path) ? TimeOperand(operand) : nil
     }
 
     /// BAD_FILTER for a bound on a server time that is not a time: as a string, "26/12/2020" is above
@@ -49,7 +55,37 @@ extension FilterCompiler {
             path: path.name.text)
     }
 
+    /// Where a field may hold other strings, a bound applies to those as it is written.
     mutating func compileComparison(
+        _ op: nexa_filter_op, _ path: FilterPath, with time: TimeOperand, original: UnsafeRawBufferPointer
+    ) throws(DocumentError) {
+        guard op != NEXA_FILTER_EQ, searches.count > 0 || subject.mixesTimes(at: path.name) else {
+            return appendComparison(op, path, with: time, original: original)
+        }
+        let alternatives: Int = begin(NEXA_FILTER_OR)
+        let serverTimes: Int = begin(NEXA_FILTER_AND)
+        try compileServerTimeTest(path)
+        appendComparison(op, path, with: time, original: original)
+        end(serverTimes)
+        let others: Int = begin(NEXA_FILTER_AND)
+        appendComparison(op, path, original)
+        if original.textBytes != nil {
+            let negation: Int = begin(NEXA_FILTER_NOT)
+            try compileServerTimeTest(path)
+            end(negation)
+        }
+        end(others)
+        end(alternatives)
+    }
+
+    private mutating func compileServerTimeTest(_ path: FilterPath) throws(DocumentError) {
+        let pattern: [UInt8] = MessagePackValue.string("^[0-9-]{10}T[0-9:]{8}[.][0-9]{6}Z?$").encoded()
+        try pattern.span.withUnsafeBytes { bytes throws(DocumentError) in
+            try compileRegex(bytes, options: nil, path, bindsKey: false)
+        }
+    }
+
+    private mutating func appendComparison(
         _ op: nexa_filter_op, _ path: FilterPath, with time: TimeOperand, original: UnsafeRawBufferPointer
     ) {
         // A field of a row may hold a timestamp, or an equal string in another format.
@@ -71,7 +107,7 @@ extension FilterCompiler {
 
     /// Adds to the members of `$in` the server times that equal them, and returns the owner of their bytes.
     mutating func addTimes(to members: inout [UnsafeRawBufferPointer], at path: FilterPath) -> OutputBytes? {
-        guard searches.count == 0, subject.holdsTime(at: path.name) else { return nil }
+        guard holdsTime(at: path) else { return nil }
         let times = OutputBytes()
         let hasZones: Bool = comparesZones()
         for time in members.compactMap(TimeOperand.init) where time.isExact {

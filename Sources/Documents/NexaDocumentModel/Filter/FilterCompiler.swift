@@ -192,7 +192,7 @@ package struct FilterCompiler {
     mutating func compileComparison(
         _ op: nexa_filter_op, _ path: FilterPath, _ operand: UnsafeRawBufferPointer, bindsKey: Bool
     ) throws(DocumentError) {
-        if let time = time(operand, at: path) { return compileComparison(op, path, with: time, original: operand) }
+        if let time = time(operand, at: path) { return try compileComparison(op, path, with: time, original: operand) }
         if op != NEXA_FILTER_EQ { try checkTimeBound(operand, at: path) }
         if operand.kind == .ext { try checkTypedOperand(operand, op, at: path) }
         appendComparison(op, path, operand)

@@ -6,6 +6,8 @@ package struct FilterSubject {
     package var computedFields: ComputedFields = []
     /// Which fields hold server times: strings in the format of `TimestampFormatter`.
     package var times = Times.none
+    /// The names of a row's fields, at any depth, that may hold server times beside other values.
+    package var mixedTimeNames: Set<String> = []
     /// The documents have server times, but the request cannot see them.
     package private(set) var hidesTimes = false
     /// The times of stored documents may have got their zone, as in the rows of a hash join.
@@ -58,8 +60,16 @@ extension FilterSubject {
         switch times {
         case .none: false
         case .stored: path.count == 11 && path[0] == UInt8(ascii: "_") && Self.storedTimeNames.contains(path.text)
-        case .named(let names): path.text.split(separator: ".").last.map { names.contains(String($0)) } ?? false
+        case .named(let names): Self.ends(path, in: names) || mixesTimes(at: path)
         }
+    }
+
+    package func mixesTimes(at path: UnsafeRawBufferPointer) -> Bool {
+        !mixedTimeNames.isEmpty && Self.ends(path, in: mixedTimeNames)
+    }
+
+    private static func ends(_ path: UnsafeRawBufferPointer, in names: Set<String>) -> Bool {
+        path.text.split(separator: ".").last.map { names.contains(String($0)) } ?? false
     }
 }
 

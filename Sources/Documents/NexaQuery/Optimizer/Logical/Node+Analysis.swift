@@ -6,6 +6,7 @@ import NexaWire
 
 extension Node {
     mutating func analyze(_ succeeds: ConstantTest) {
+        if isPinned { return }
         switch name {
         case "$match" where !isRewritten: kind = .match(Conjunct.all(in: written, stage: stage, timeNames: timeNames, succeeds))
         case "$skip": if let count = written.integer { kind = .slice(skip: count, limit: nil) }

@@ -45,6 +45,8 @@ package struct Node {
     /// The number of the written stage that it comes from, counted from 1.
     package let stage: Int
     package let name: String
+    /// It stays opaque, because its meaning depends on what its rows hold at this stage.
+    package var isPinned: Bool = false
     /// It differs from the written stage, so that has to be compiled again.
     package private(set) var isRewritten: Bool = false
     /// Of a `$lookup` or `$unionWith`: conjuncts that filter the rows of the other collection.
