@@ -2,10 +2,12 @@
 import json
 
 import msgpack
+import pytest
 
 from rig import wire
 from rig.gateway import Http
 from rig.node import tool_ok
+from rig.plain import Refused
 from rig.waiting import wait_until
 
 NODE_OPTIONS = ("--http-port", "0", "--durability", "os")
@@ -69,3 +71,103 @@ def test_filters_take_the_extended_json_that_import_takes(node, db, name, tmp_pa
         assert [one["_id"] for one in api("POST", f"/collections/{name}/query", {"filter": filters})[1]["documents"]] == [{"$oid": key}]
         for output in [run(node, "shell", "-e", f"db.{name}.find({text})"), run(node, "export", name, "-", "--filter", text)]:
             assert [json.loads(line)["_id"] for line in output.splitlines()] == [{"$oid": key}]
+
+
+def day(number):
+    return msgpack.Timestamp(SECONDS + number * 86_400)
+
+
+def shown(number):
+    return f"2020-01-{number + 1:02}T10:00:00.000000Z"
+
+
+def aggregate(db, name, *stages):
+    return db.call(wire.AGGREGATE, {"collection": name, "pipeline": list(stages)})
+
+
+def ids(rows):
+    return [row["_id"] for row in rows]
+
+
+def fill(db, name, count=4):
+    """Document n was created on day n, and has that day as the timestamp `at`."""
+    db.batch(name, documents=[{"_id": n, "_created_at": day(n), "at": day(n)} for n in range(count)])
+
+
+@pytest.mark.parametrize("indexed", [False, True])
+@pytest.mark.parametrize("padding", [0, 1, 40])
+def test_in_finds_a_server_time_in_every_form(db, name, indexed, padding):
+    fill(db, name, 100)
+    for field in ["_created_at", "at"] * indexed:
+        db.call(wire.CREATE_INDEX, {"collection": name, "keys": field})
+    others = [day(-n - 1) for n in range(padding)]
+    for form in [day(0), shown(0), shown(0)[:-1], *FORMS]:
+        assert ids(db.query(name, {"$expr": {"$in": ["$_created_at", [form, *others]]}})) == [0], form
+    assert ids(db.query(name, {"$expr": {"$in": ["$at", [shown(0), *others]]}})) == [0]
+    spared = {"$in": ["$_created_at", [day(2), *others]]}
+    db.call(wire.DELETE_BY_FILTER, {"collection": name, "filters": {"$expr": {"$not": spared}}, "many": True})
+    assert ids(db.query(name)) == [2]
+
+
+def test_every_operator_compares_a_server_time_as_an_instant(db, name):
+    db.create(name, {"_created_at": day(1)})
+    time = "$_created_at"
+    for expression, expected in [
+        ({"$min": [time, day(0)]}, day(0)), ({"$max": [time, day(0)]}, shown(1)),
+        ({"$indexOfArray": [[day(0), day(1)], time]}, 1),
+        ({"$sortArray": {"input": [day(2), time, day(0)], "sortBy": 1}}, [day(0), shown(1), day(2)]),
+        ({"$maxN": {"input": [day(0), time], "n": 1}}, [shown(1)]),
+        ({"$setEquals": [[time], [day(1)]]}, True), ({"$setIsSubset": [[time], [FORMS[0], day(1)]]}, True),
+        ({"$setDifference": [[time, "text"], [day(1)]]}, ["text"]), ({"$setIntersection": [[time], [day(1)]]}, [shown(1)]),
+        ({"$substrCP": [time, 0, 7]}, "2020-01"), ({"$gt": [time, "2020"]}, True),
+    ]:
+        assert aggregate(db, name, {"$project": {"value": expression}})[0]["value"] == expected, expression
+
+
+def test_joins_and_copies_compare_a_server_time_as_an_instant(db, name):
+    fill(db, name)
+    for join in [
+        {"$lookup": {"from": name, "localField": "_created_at", "foreignField": "at", "as": "to"}},
+        {"$lookup": {"from": name, "let": {"time": "$_created_at"}, "as": "to",
+                     "pipeline": [{"$match": {"$expr": {"$in": ["$at", ["$$time"]]}}}]}},
+        {"$graphLookup": {"from": name, "startWith": "$_created_at", "connectFromField": "none", "connectToField": "at", "as": "to"}},
+    ]:
+        assert [ids(row["to"]) for row in aggregate(db, name, join)] == [[0], [1], [2], [3]], join
+    join = {"$lookup": {"from": name, "localField": "_id", "foreignField": "_id", "as": "to"}}
+    for condition, expected in [(day(1), [1]), ({"$in": [day(1)]}, [1]), ({"$gt": day(1)}, [2, 3]), ({"$lte": FORMS[4]}, [0])]:
+        for stages in [
+            [join, {"$match": {"to": {"$elemMatch": {"_created_at": condition}}}}],
+            [{"$project": {"o": {"c": "$_created_at"}}}, {"$match": {"o.c": condition}}],
+            [{"$replaceWith": {"_id": "$_id", "c": "$_created_at"}}, {"$match": {"c": condition}}],
+            [{"$set": {"c": {"$ifNull": ["$none", "$_created_at"]}}}, {"$match": {"c": condition}}],
+        ]:
+            assert ids(aggregate(db, name, *stages)) == expected, stages
+
+
+def test_a_key_that_mixes_server_times_with_dates_is_refused(db, name):
+    db.batch(name, documents=[{"_id": 0, "at": day(0), "text": "2020-01-01"}, {"_id": 1, "_created_at": day(1)},
+                              {"_id": 2, "at": day(2), "text": "2020-01-03"}])
+    key = {"$ifNull": ["$at", "$_created_at"]}
+    mixed = {"$set": {"key": key}}
+    for stages in [
+        [mixed, {"$sort": {"key": 1}}, {"$limit": 1}], [{"$group": {"_id": key}}], [{"$group": {"_id": {"key": key}}}],
+        [{"$sortByCount": key}], [{"$bucketAuto": {"groupBy": key, "buckets": 2}}],
+        [{"$group": {"_id": None, "all": {"$addToSet": key}}}],
+        [mixed, {"$setWindowFields": {"sortBy": {"key": 1}, "output": {"rank": {"$rank": {}}}}}],
+        [{"$set": {"at": "$_created_at"}}, {"$unionWith": name}, {"$sort": {"at": 1}}],
+    ]:
+        with pytest.raises(Refused, match="toDate"):
+            aggregate(db, name, *stages)
+    assert ids(aggregate(db, name, {"$set": {"key": {"$toDate": key}}}, {"$sort": {"key": -1}})) == [2, 1, 0]
+    assert ids(aggregate(db, name, mixed, {"$match": {"key": {"$gte": day(1)}}})) == [1, 2]
+    assert aggregate(db, name, {"$group": {"_id": None, "first": {"$min": key}}})[0]["first"] == day(0)
+    # Strings in UTC have one order, and a bound applies to them as it is written.
+    texts = {"$set": {"key": {"$ifNull": ["$text", "$_created_at"]}}}
+    assert ids(aggregate(db, name, texts, {"$sort": {"key": -1}})) == [2, 1, 0]
+    assert ids(aggregate(db, name, texts, {"$match": {"key": {"$gte": "2020-01-01", "$lt": "2020-01-03"}}})) == [0, 1]
+
+
+def test_out_keeps_a_creation_time_in_the_future(db, name):
+    db.create(name, {"_id": "k", "_created_at": "2999-01-01"})
+    db.call(wire.MATERIALIZE, {"collection": name, "pipeline": [{"$out": f"{name}_out"}]})
+    assert db.get(f"{name}_out", "k")["_created_at"] == "2999-01-01T00:00:00.000000Z"
