@@ -288,6 +288,10 @@ type Index struct {
 	DocumentsDone int64 `nexadb:"documents_done,omitempty"`
 	// Why the build failed.
 	Error string `nexadb:"error,omitempty"`
+	// Whether its filter has the meaning of long and binData in release 1.1.0.
+	Outdated bool `nexadb:"outdated,omitempty"`
+	// The state of an outdated index's replacement, and its error if that has failed.
+	Rebuild M `nexadb:"rebuild,omitempty"`
 	// The number of entries; absent for a vector or text index.
 	Entries int64 `nexadb:"entries,omitempty"`
 	// The number of segments of a text index; only on the leader.

@@ -326,6 +326,10 @@ pub struct Index {
     pub documents_done: Option<u64>,
     /// Why the build failed.
     pub error: Option<String>,
+    /// Whether its filter has the meaning of `long` and `binData` in release 1.1.0.
+    pub outdated: Option<bool>,
+    /// The `state` of an outdated index's replacement, and its `error` if that has failed.
+    pub rebuild: Option<Document>,
     /// The number of entries; absent for a vector or text index.
     pub entries: Option<u64>,
     /// The number of segments of a text index; only on the leader.
