@@ -31,6 +31,16 @@ struct EncodingTests {
         }
     }
 
+    @Test func shiftJISKeepsTheBackslash() {
+        for name in ["shift_jis", "Shift-JIS", "sjis", "x-sjis", "ms_kanji", "csShiftJIS"] {
+            #expect(TextEncoding(name: name)?.name == "CP932", "\(name)")
+        }
+        for name in ["sjis", "utf-8", "utf-16", "cp1252", "ibm037"] {
+            #expect(TextEncoding(name: name)?.replacesBackslash == false, "\(name)")
+        }
+        for name in ["shift_jisx0213", "johab"] { #expect(TextEncoding(name: name)?.replacesBackslash == true, "\(name)") }
+    }
+
     @Test func filesThatAreNoTextAreNamed() {
         func objection(_ bytes: [UInt8]) -> String? { bytes.withUnsafeBytes(FileKind.objection) }
         #expect(objection([0x50, 0x4B, 0x03, 0x04, 0x14])?.contains("Excel") == true)

@@ -5,6 +5,8 @@ struct HeaderRow {
     static let columnCountMax = 100_000
     static let byteCountMax = 4 << 20
     private static let shownColumnCount = 5
+    /// The record separator of ASCII, and Unicode's next line, line separator and paragraph separator.
+    private static let otherLineEnds: Set<UInt32> = [0x1E, 0x85, 0x2028, 0x2029]
 
     /// "" for a column with neither a name nor values.
     private(set) var columns: [String]
@@ -25,6 +27,7 @@ struct HeaderRow {
         if let complaint = TextCheck.complaint(about: header.bytes, plan.encoding ?? .utf8) {
             throw Self.problem(header, complaint)
         }
+        if let complaint = Self.swallowedRows(header, plan, isLast: data.isEmpty) { throw Self.problem(header, complaint) }
         let found = header.fields.prefix(header.width).map { $0.name(isRaw: isRaw) }
         columns = names.isEmpty ? found : names
         let data = data.filter { !$0.isBlank }
@@ -59,6 +62,22 @@ struct HeaderRow {
                 "names \(count), but most rows have more, as line \(row.line) with \(row.width); "
                     + Self.advice(header, data, columns))
         }
+    }
+
+    /// Why the lines after the header were read as a part of it, so that they would be lost; nil if
+    /// they were not.
+    private static func swallowedRows(_ header: RowSample.Row, _ plan: InputPlan, isLast: Bool) -> String? {
+        var walk = DelimitedFields(header.bytes, delimiter: plan.delimiter, skipsSpaces: plan.skipsSpaces, scratch: OutputBytes())
+        do throws(RecordProblem) {
+            while try walk.next() != nil {}
+        } catch {
+            if header.bytes.contains(0x0A) || header.bytes.contains(0x0D) { return "takes in later lines: \(error.reason)" }
+        }
+        guard isLast, plan.kind != .xlsx else { return nil }
+        let scalars = String(decoding: header.bytes, as: UTF8.self).unicodeScalars
+        guard let end = scalars.first(where: { otherLineEnds.contains($0.value) }) else { return nil }
+        let code: String = String(end.value, radix: 16, uppercase: true)
+        return "is the whole input, and has the character 0x\(code): lines must end with a line feed or a carriage return"
     }
 
     /// Names the columns that have values and no name, such as the index that pandas and R write

@@ -40,6 +40,15 @@ struct InputText {
                 "\(window.name) holds JSON: pass --format jsonl when each line is a document, and --format json otherwise")
         }
         let beginning = window.bytes.prefix(InputIdentity.prefixByteCountMax)
+        let delimiter: UInt8? = input.format.isDelimited ? input.delimiter : nil
+        if markByteCount == 0, encoding != .utf8,
+            let complaint = EncodingMismatch.complaint(about: beginning, encoding, delimiter: delimiter)
+        {
+            throw .unusable("\(window.name), read as \(encoding.name), \(complaint); name its encoding with --encoding")
+        }
+        if !input.format.isDelimited && encoding.replacesBackslash {
+            throw .unusable("--encoding \(encoding.name) has another character for the backslash, so JSON would lose its escapes")
+        }
         guard Self.endsLinesWithReturn(beginning, isTable: input.format.isDelimited) else { return }
         form.lineEnd = UInt8(ascii: "\r")
         if input.format != .json { remarks.append(Self.returnRemark) }
