@@ -18,9 +18,9 @@ struct ImporterTests {
         ["count": -1, "errors": [failure(0), failure(1), failure(0)]],
     ]
 
-    private func load(_ node: StandInNode, _ directory: URL) throws -> ImportSummary {
+    private func load(_ node: StandInNode, _ directory: URL, first: String = "{\"n\": 1}") throws -> ImportSummary {
         let file = directory.appendingPathComponent("in.jsonl")
-        try "{\"n\": 1}\n{\"n\": 2}\n".write(to: file, atomically: false, encoding: .utf8)
+        try "\(first)\n{\"n\": 2}\n".write(to: file, atomically: false, encoding: .utf8)
         var plan = ImportPlan(input: InputPlan(path: file.path, format: .jsonl), collection: "c")
         plan.statePath = file.path + ".import-state"
         plan.connections = 1
@@ -48,6 +48,18 @@ struct ImporterTests {
             // The node may have written them: the next run asks again.
             #expect(summary.progress.counts == ImportCounts() && summary.isResumable)
             #expect(FileManager.default.fileExists(atPath: directory.appendingPathComponent("in.jsonl.import-state").path))
+        }
+    }
+
+    /// The stand-in does not grant the feature `import`.
+    @Test(arguments: ["_created_at", "_updated_at", "_collection_init", "_nexadb_collection_marker"])
+    func aFieldThatAnOlderNodeWouldNotStoreRejectsItsRecord(field: String) throws {
+        let node = StandInNode(.answersBatch(["count": 1]))
+        defer { node.stop() }
+        try withDirectory { directory in
+            let summary = try load(node, directory, first: "{\"\(field)\": true}")
+            #expect(summary.progress.counts == ImportCounts(written: 1, rejected: 1))
+            #expect(summary.rejects.first?.reason.contains("cannot store its \(field)") == true)
         }
     }
 

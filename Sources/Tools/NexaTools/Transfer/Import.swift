@@ -10,9 +10,9 @@ struct Import: ParsableCommand {
         abstract: "Load a file into a collection: JSON, CSV, Excel, BSON, MessagePack or vectors.",
         discussion: """
             Documents are written in batches over several connections, with the node's default durability. Order is \
-            preserved only among records with the same _id. Input compressed with gzip or zstd is decompressed. A record \
-            without _id gets one. After a kill, Ctrl-C or a failure the same command resumes from the checkpoint in \
-            FILE.import-state, and no record is written twice. See docs/using/import-export.md.
+            preserved only among records with the same _id. Input compressed with gzip or zstd is decompressed. With --mode \
+            insert, a record without _id gets one. After a kill, Ctrl-C or a failure the same command resumes from the \
+            checkpoint in FILE.import-state, and no record is written twice. See docs/using/import-export.md.
 
             EXAMPLES
               nexadb import users users.jsonl
@@ -58,7 +58,7 @@ struct Import: ParsableCommand {
     var onError: ImportPlan.OnError?
     @Option(help: ArgumentHelp("Write rejected records to this file, and the reasons to FILE.reasons.", valueName: "file"))
     var rejects: String?
-    @Flag(help: "Validate the input without writing anything.") var dryRun = false
+    @Flag(help: "Validate the input without writing to the node.") var dryRun = false
     @Flag(help: "Replace the collection, with its indexes and validator, in one step once the whole import has succeeded.")
     var dropCollection = false
 
@@ -147,7 +147,7 @@ struct Import: ParsableCommand {
         for note in dropped?.dropNotes ?? [] { Console.note(note) }
         if replaces && dropped == nil { abandonReplacement(importer, &summary) }
         for warning in importer.warnings { Console.note(warning) }
-        if let rejects, !dryRun, summary.progress.counts.rejected > 0, try plan().input.kind == .xlsx {
+        if let rejects, summary.progress.counts.rejected > 0, try plan().input.kind == .xlsx {
             let options: String = text.csvOptions(dateColumns: importer.dateColumns)
             Console.note("\(rejects) is CSV; to keep the types of the cells, import it with: \(options)")
         }

@@ -12,7 +12,8 @@ struct BatchRequest {
     /// That of `NameRules`.
     private static let keyByteCountMax: Int = 1_024
 
-    private static let timeFields: [String] = ["_created_at", "_updated_at"]
+    /// A node without the feature `import` replaces the times, and discards a document with a marker.
+    private static let reservedFields: [String] = ["_created_at", "_updated_at", "_collection_init", "_nexadb_collection_marker"]
 
     /// A part whose content is in `documents`.
     struct Part {
@@ -44,15 +45,16 @@ struct BatchRequest {
         self.plan = plan
         self.importID = importID
         encoder = RecordEncoder(
-            plan.input, columns: columns, idField: plan.idField, importID: importID, depthMax: plan.mode.documentDepthMax)
+            plan.input, columns: columns, idField: plan.idField, importID: plan.mode == .insert ? importID : nil,
+            depthMax: plan.mode.documentDepthMax)
     }
 
     /// Prepares the part after `last` and rejects invalid records. A part without documents is the last one and is not sent.
-    /// `checksIDs`: the collection has keys of format 2. `storesTimes`: false for a node that would
-    /// replace the times of a record.
+    /// `checksIDs`: the collection has keys of format 2. `storesAllFields`: the node has granted the
+    /// feature `import`. A batch is prepared again for each connection, so this holds after a failover.
     func prepare(
         _ batch: RecordBatch, after last: Part?, documentByteCountMax: Int, matching types: IDTypes = [], checksIDs: Bool = false,
-        storesTimes: Bool = true
+        storesAllFields: Bool = true
     ) -> Part {
         var part = Part(number: last.map { $0.number + 1 } ?? 0, next: last?.next ?? 0)
         documents.removeAll()
@@ -86,7 +88,8 @@ struct BatchRequest {
                         throw error
                     }
                 }
-                if !storesTimes, let name = Self.timeFields.first(where: { RecordEncoder.find($0, in: document) != nil }) {
+                if !storesAllFields, let name = Self.reservedFields.first(where: { RecordEncoder.find($0, in: document) != nil })
+                {
                     documents.truncate(to: start)
                     throw RecordProblem("the node's release cannot store its \(name): upgrade the node, or remove the field")
                 }

@@ -30,7 +30,7 @@ final class ImportSender {
     private var lastFailure: ClientError?
     private var connection: ClientConnection?
     private var documentByteCountMax = 0
-    private var storesTimes: Bool = true
+    private var storesAllFields: Bool = true
     private var sent: [Sent] = []
     /// The numbers of the batches that were taken and are not settled.
     private var unsettled: [UInt64] = []
@@ -181,7 +181,7 @@ final class ImportSender {
     {
         let part = request.prepare(
             batch, after: last, documentByteCountMax: documentByteCountMax, matching: types,
-            checksIDs: exchange.storedIDTypes?.contains(.format2) == true, storesTimes: storesTimes)
+            checksIDs: exchange.storedIDTypes?.contains(.format2) == true, storesAllFields: storesAllFields)
         if plan.onError == .stop, let first = batch.outcome.rejects.first { throw .refused(first) }
         return part
     }
@@ -192,7 +192,7 @@ final class ImportSender {
         opened.shouldStopWaiting = topology.failoverCheck(for: opened)
         endpoint = opened.endpoint
         documentByteCountMax = Self.documentByteCountMax(of: opened)
-        storesTimes = opened.serverInfo["features"]?.arrayValue?.contains("import") == true
+        storesAllFields = opened.serverInfo["features"]?.arrayValue?.contains("import") == true
         connection = opened
         return opened
     }

@@ -139,7 +139,7 @@ package final class Importer {
         file.forgetBeginning()
         try source.resume(at: state.position)
         began = (.now, state.position)
-        let rejects = isDryRun ? nil : try Self.rejectsFile(plan, source, stateFile, earlier)
+        let rejects = try Self.rejectsFile(plan, source, stateFile, earlier)
         exchange = ImportExchange(
             batchCount: plan.connections * 4 + 2, ledger: ImportLedger(position: state.position, counts: state.counts),
             rejects: rejects, keepsOnError: plan.onError == .continue || isDryRun)

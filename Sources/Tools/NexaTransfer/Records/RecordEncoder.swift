@@ -15,14 +15,15 @@ struct RecordEncoder {
     private let documentPath: [String]
     private let idField: String?
     private let idPath: ColumnPath?
-    private let importID: ImportID
+    /// The source of generated ids; nil if each record must bring its own.
+    private let importID: ImportID?
     private let depthMax: Int
     private let hasTextIDs: Bool
     private let hasIDColumnType: Bool
     private let log = ConversionLog()
 
     /// `depthMax`: the limit for nested lists and maps in a document.
-    init(_ input: InputPlan, columns: [String], idField: String?, importID: ImportID, depthMax: Int) {
+    init(_ input: InputPlan, columns: [String], idField: String?, importID: ImportID?, depthMax: Int) {
         format = input.kind
         encoding = input.encoding ?? .utf8
         delimited = DelimitedEncoder(input, columns: columns)
@@ -146,6 +147,12 @@ struct RecordEncoder {
             try checkID(given, output)
             return Self.hash(ofIDAt: idStart, output)
         } else {
+            guard let importID else {
+                let remedy: String =
+                    Self.find("id", in: document) == nil
+                    ? "name its key with --id-field, or add it with --mode insert" : "if 'id' is its key, pass --id-field id"
+                throw RecordProblem("it has no _id by which to find the document to update or replace: \(remedy)")
+            }
             MapHeader.replace(at: start, newCount: count + 1, in: output)
             output.writeString("_id")
             importID.writeDocumentID(number, into: output)
