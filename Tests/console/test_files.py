@@ -56,6 +56,7 @@ OTHER_ROWS = [
     ("a.jsonl", '{"a":1}\n{"a":\n[1]\n{"a":2}', ['{"a":1}', "2: Invalid JSON: expected a value, but the text ends",
                                                  "3: The record is not a JSON object", '{"a":2}']),
     ("a.json", "{zero: 0, n: NaN}\n" '{"zero": -0}', ['{"zero":0,"n":{"$double":"NaN"}}', '{"zero":-0}']),
+    ("a.csv", '\ufeff"a"\n"x\0y"\n', ['{"a":"x\\u0000y"}']),
     ("a.csv", '\ufeff"a","b"\n1.50,NA\n', ['{"a":1.50,"b":"NA"}']),
 ]
 

@@ -66,6 +66,5 @@ export function lossOf(value) {
     return "A decimal such as 9.99 looks like a double, so check the column's type when you import the file";
   }
   if (typeof value !== "string") return undefined;
-  if (value.includes("\0")) return "The console imports no file with NUL characters";
   return nested(value) && "Text that is JSON imports as an object or array, unless the column's type is text";
 }

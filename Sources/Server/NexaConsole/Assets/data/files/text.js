@@ -26,9 +26,13 @@ export async function checkEncoding(file, signal) {
   const kind = SIGNATURES.find(([signature]) => head.startsWith(signature))?.[1];
   if (kind) throw refusal(`This file is ${kind}.`);
   const encoding = head.startsWith("\xff\xfe") ? "utf-16le" : head.startsWith("\xfe\xff") ? "utf-16be" : "utf-8";
+  // Without a mark, NUL is a sign of UTF-16 or binary data, which can be valid UTF-8.
+  const isMarked = encoding !== "utf-8" || head.startsWith("\xef\xbb\xbf");
   for await (const { text } of textChunks(file, encoding)) {
     if (signal.aborted) throw signal.reason;
-    if (text.includes("\0")) throw refusal("This file contains NUL characters, so it is not UTF-8 text.", "--encoding");
+    if (!isMarked && text.includes("\0")) {
+      throw refusal("This file contains NUL characters, so it is not UTF-8 text.", "--encoding");
+    }
   }
   return encoding;
 }
