@@ -76,6 +76,41 @@ def test_text_must_fit_the_encoding_that_is_named(node, name, tmp_path):
     assert dump(node, name) == []
 
 
+@pytest.mark.parametrize("label", ["shift_jis", "sjis", "ms_kanji"])
+def test_shift_jis_keeps_backslashes_and_tildes(node, name, tmp_path, label):
+    """The second byte of 表 is that of a backslash."""
+    file, document = tmp_path / "in.jsonl", {"path": "C:\\表\\~a", "text": "①\n\"b\""}
+    file.write_bytes(json.dumps(document, ensure_ascii=False).encode("cp932"))
+    load(node, name, file, "--encoding", label)
+    assert fields(node, name) == [document]
+    assert "backslash" in check(file, "--encoding", "shift_jisx0213", code=2)
+
+
+@pytest.mark.parametrize("actual, named", [("utf-16-be", "utf-16le"), ("utf-16-be", "utf-16"), ("utf-16-le", "utf-16be"), ("utf-8", "utf-16"),
+                                           ("utf-32-be", "utf-32le"), ("utf-32-le", "utf-16le"), ("utf-16-le", "cp1252")])
+@pytest.mark.parametrize("options", [(), ("--fields", "a")], ids=["header", "fields"])
+def test_the_wrong_byte_order_or_width_is_refused(tmp_path, actual, named, options):
+    file = tmp_path / "in.csv"
+    file.write_bytes("name,city\nAnn,Paris\n".encode(actual))
+    assert "--encoding" in check(file, "--encoding", named, *options, code=2)
+
+
+@pytest.mark.parametrize("text, cause", [('a,"b\n1,2\n3,4\n', "a quote is not closed"), ("a,b\u20281,2\u20283,4", "0x2028"),
+                                         ("a,b\x851,2\x853,4\x85", "0x85")], ids=["open quote", "line separator", "next line"])
+def test_a_header_that_takes_in_the_rows_is_refused(tmp_path, text, cause):
+    file = tmp_path / "in.csv"
+    file.write_bytes(text.encode())
+    assert cause in check(file, code=2)
+
+
+@pytest.mark.parametrize("text", ["a,b", "a,b\n", "a\n", 'a,"b\nc"\n'])
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-16be"])
+def test_a_header_alone_is_an_empty_table(tmp_path, text, encoding):
+    file = tmp_path / "in.csv"
+    file.write_bytes(text.encode(encoding))
+    check(file, "--encoding", encoding, code=0)
+
+
 def test_places_in_a_file_of_another_encoding_are_those_of_its_bytes(node, name, tmp_path):
     lines = ["name,age", "Ann,41", "Zoë 😀", "Bob,7", "東京"]
     file, rejects = tmp_path / "in.csv", tmp_path / "bad.csv"

@@ -117,6 +117,27 @@ def test_repeated_ids_pass_where_they_are_allowed(node, filled, tmp_path):
     assert dump(node, filled) == [{"_id": "a", "v": "2"}]
 
 
+@pytest.mark.parametrize("mode", ["upsert", "replace"])
+@pytest.mark.parametrize("ending, content", [("csv", "id,v\na,1\n"), ("jsonl", '{"id": "a", "v": "1"}\n')], ids=["csv", "jsonl"])
+def test_a_record_without_a_key_is_neither_an_update_nor_a_replacement(node, name, tmp_path, mode, ending, content):
+    options = [name, written(tmp_path / f"in.{ending}", content), "--mode", mode]
+    for more in ([], ["--dry-run"], ["--on-error", "continue"]):
+        assert "--id-field id" in load(node, *options, *more, code=1).stderr
+    assert dump(node, name) == []
+    for _ in range(2):
+        load(node, *options, "--id-field", "id")
+    assert dump(node, name) == [{"_id": "a", "id": "a", "v": "1"}]
+
+
+def test_a_dry_run_saves_its_rejects(node, name, tmp_path):
+    file, rejects = written(tmp_path / "in.csv", "_id,n\na,1\nb,x\na,2\n"), tmp_path / "bad.csv"
+    options = [name, file, "--types", "n=int", "--dry-run", "--rejects", rejects]
+    assert summary(node, *options, code=1)["rejected"] == 2
+    assert rejects.read_text() == "_id,n\nb,x\na,2\n" and dump(node, name) == []
+    assert [json.loads(each)["line"] for each in (tmp_path / "bad.csv.reasons").read_text().splitlines()] == [3, 4]
+    assert "holds other data" in load(node, *options, code=2).stderr
+
+
 # Values and names
 
 

@@ -121,6 +121,28 @@ def test_an_overtaken_replacement_fails_although_its_first_keys_recur(node, fill
     assert dump(node, filled) == OLD and staged(node) == []
 
 
+# Options
+
+
+@pytest.mark.parametrize("arguments, option", [
+    (("ping", "--count", "1", "--count=2"), "--count"), (("ping", "--count", "1", "-qc", "2"), "-c"),
+    (("shell", "--mode", "csv", "--format", "json", "-e", "status"), "--format"),
+    (("export", "c", "--filter", "{a: 1}", "--filter", "{b: 1}"), "--filter"),
+    (("ops", "--timeout", "5", "kill", "1", "--timeout", "6"), "--timeout"), (("bench", "--mix", "ping", "--mix", "get"), "--mix")],
+    ids=["attached", "short", "alias", "filter", "nested command", "default command"])
+def test_an_option_with_two_values_is_refused(node, arguments, option):
+    ran = tool(*arguments, "--port", str(node.port))
+    assert ran.returncode == 64 and f"{option} is given more than once" in ran.stderr and ran.stdout == "", ran
+
+
+def test_options_that_may_repeat(node, filled):
+    port = ("--port", str(node.port))
+    assert tool("shell", *port, *port, "-e", "status", "-e", f"db.{filled}.count()").returncode == 0
+    assert tool("export", filled, *port, "--sort", "-pp").returncode == 0
+    printed = tool("serve", "--max-connections", "100", "--max-connections", "200", "--print-config").stdout
+    assert [line.split()[-1] for line in printed.splitlines() if line.split()[:1] == ["max-connections"]] == ["200"]
+
+
 # Dumps
 
 UNIQUE: dict = {"key": {"mail": 1}, "unique": True}

@@ -172,7 +172,8 @@ def test_no_field_name_has_a_side_effect(node, name, tmp_path, mode):
     times = dict.fromkeys(META, "2020-01-01T00:00:00.000000Z")
     records = [{"id": "a", "_id": "a", **times}, {"_id": "b", "id": None}, {"_id": "c", "_collection_init": True},
                {"_id": "d", "_nexadb_collection_marker": True}, {"id": "a"}]
-    load(node, name, lines(tmp_path / "in.jsonl", *records), "--mode", mode)
+    load(node, name, lines(tmp_path / "in.jsonl", *records[:-1]), "--mode", mode)
+    load(node, name, lines(tmp_path / "keyless.jsonl", records[-1]))
     generated, *others = dump(node, name)
     assert others == [{"_id": "a", "id": "a"}, *records[1:4]] and generated["id"] == "a" != generated["_id"]
 
