@@ -183,6 +183,13 @@ def test_an_encrypted_directory_holds_no_plaintext(source, env, tmp_path):
     assert [path.name for path in (tmp_path / "repo").rglob("*") if path.is_file() and not path.read_bytes().startswith(b"NXCRYPT\n")] == ["LOCK"]
 
 
+def test_one_database_is_extracted_through_encrypted_files(source, env, tmp_path):
+    key = ["--key-file", key_file(tmp_path / "key")]
+    made(tmp_path / "repo", source, "--database", "default", *key, env=env)
+    assert succeeds("verify", tmp_path / "repo", *key, env=env)["ok"]
+    assert not list((tmp_path / "tmp").iterdir())
+
+
 def test_mistakes_are_named_and_not_retried(source, bucket, proxy, env):
     for url, more, cause in [
         (bucket.url(), {"AWS_SECRET_ACCESS_KEY": "mistyped"}, "secret access key from the environment is wrong"),

@@ -122,6 +122,37 @@ import Testing
         #expect(try store.list("incoming") == [])
     }
 
+    /// The second half is appended by another run, at an offset within a block of the cipher.
+    @Test func stagesNoPlaintextAndResumes() throws {
+        let (content, plain): ([UInt8], PosixFileSystem) = (Self.content(5000), PosixFileSystem(allowsIOUring: false))
+        let staging: Staging = try store.staging()
+        let path: String = staging.directory + "/f"
+        defer { rmdir(staging.directory) }
+        try staging.fileSystem.writeNew(path, Array(content[..<1001]))
+        let next: Staging = try Self.store(disk, keyFile: Self.digits, temporary).staging()
+        #expect(try next.fileSystem.byteCount(of: path) == 1001)
+        let file: any File = try next.fileSystem.open(path, .readWrite)
+        try Array(content[1001...]).withUnsafeBytes { try file.write($0, at: 1001) }
+        try file.close()
+        let stored: [UInt8] = try plain.readAll(path)
+        #expect(!stored.indices.contains { stored[$0...].starts(with: content[..<16]) })
+        try store.put("x", moving: path)
+        #expect(try store.readAll("x", byteCountMax: .max) == content)
+    }
+
+    @Test(arguments: [0, 10, 5000])
+    func beginsAStagedFileWithoutAHeaderAgain(count: Int) throws {
+        let staging: Staging = try store.staging()
+        let path: String = staging.directory + "/f"
+        defer { rmdir(staging.directory) }
+        try PosixFileSystem(allowsIOUring: false).writeNew(path, Self.content(count))
+        #expect(try staging.fileSystem.byteCount(of: path) == 0)
+        #expect(throws: StorageError.self) { try staging.fileSystem.readAll(path) }
+        try staging.fileSystem.open(path, .readWrite).close()
+        #expect(try staging.fileSystem.readAll(path).isEmpty)
+        try staging.fileSystem.remove(path)
+    }
+
     @Test func refusesAStagingDirectoryThatIsALink() throws {
         let directory: String = try store.staging().directory
         #expect(rmdir(directory) == 0 && symlink(temporary, directory) == 0)

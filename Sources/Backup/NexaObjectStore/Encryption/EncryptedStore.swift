@@ -2,7 +2,7 @@ import Glibc
 import NexaSystem
 
 /// Encrypts the objects of another store, in the layout of `EncryptedFormat`. Keys and sizes stay
-/// visible. Plaintext never enters the other store or its staging directory, unless that is private.
+/// visible. Plaintext reaches neither the other store nor a staging directory.
 package final class EncryptedStore: ObjectStore {
     private typealias Format = EncryptedFormat
     private static let sealedPrefix: String = "sealed-"
@@ -59,7 +59,7 @@ package final class EncryptedStore: ObjectStore {
 
     /// Needs room for the ciphertext in the inner staging directory.
     package func put(_ key: String, moving path: String) throws(StorageError) {
-        let (outer, staging): (Staging, Staging) = (try privateStaging.create(), try inner.staging())
+        let (outer, staging): (Staging, Staging) = (try ownStaging(), try inner.staging())
         let sealed: String = Path.join(
             staging.directory, ownPrefix + Hex.string(.random(in: 0 ... .max)) + DirectoryStore.partSuffix)
         let source: any File = try outer.fileSystem.open(path, .read)
@@ -122,7 +122,12 @@ package final class EncryptedStore: ObjectStore {
         where name.hasPrefix(Self.sealedPrefix) && !name.hasPrefix(ownPrefix) {
             try staging.fileSystem.remove(Path.join(staging.directory, name))
         }
-        return try privateStaging.create()
+        return try ownStaging()
+    }
+
+    private func ownStaging() throws(StorageError) -> Staging {
+        let plain: Staging = try privateStaging.create()
+        return Staging(directory: plain.directory, fileSystem: SealedFileSystem(plain.fileSystem, key: key))
     }
 
     package func cancel() { inner.cancel() }
