@@ -450,6 +450,17 @@ def test_half_a_line_from_a_crash_does_not_spoil_the_next_record(make_node, log)
     assert half == '{"time":' and json.loads(whole)["event"] == "KILL_OPERATION"
 
 
+def test_a_change_of_the_catalog_or_a_user_has_its_record_before_its_response(make_node, log):
+    node = make_node("node", *log.options).start()
+    with connect(node) as link:
+        for number in range(20):
+            link.ok(wire.CREATE_DATABASE, database=f"shop{number}")
+            assert log.find("CREATE_DATABASE", database=f"shop{number}", result="ok")
+        link.ok(wire.CREATE_USER, username="ada", password=PASSWORD, role="admin")
+        node.kill()
+    assert len(log.find("CREATE_DATABASE")) == 20 and len(log.find("CREATE_USER", account="ada", result="ok")) == 1
+
+
 def test_standard_output(make_node):
     node = make_node("node", "--audit-log", "stdout").start()
     with connect(node) as link:

@@ -37,6 +37,12 @@ private enum AuditRule {
     }
 }
 
+extension MessageType {
+    /// Its audit record is synced before its response. These requests are rare, and run on threads
+    /// that may block.
+    package var syncsAuditRecord: Bool { place == .pool && AuditRule(self) == .always }
+}
+
 extension Executor {
     /// The fields that a record of a change shows, by their names there. None holds a secret.
     private static let shownFields: [(field: StaticString, name: String)] = [

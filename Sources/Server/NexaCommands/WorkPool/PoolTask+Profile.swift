@@ -36,6 +36,21 @@ extension PoolTask {
         meter.times.disk &+= MonotonicClock.nanoseconds() &- start
     }
 
+    /// Writes and syncs the record of a finished request, on a pool thread. A denial stays with
+    /// the connection: it has changed nothing, and must not let its sender force syncs.
+    @inline(never)
+    package func syncAuditRecord(_ executor: Executor) {
+        guard type.syncsAuditRecord, executor.errorCode != .forbidden, executor.errorCode != .unauthenticated,
+            let log = executor.node.audit, var record = meter.audit.take()
+        else { return }
+        let start = MonotonicClock.nanoseconds()
+        record.address = meter.auditAddress
+        log.write(record)
+        DiskWait.during { log.flush() }
+        meter.times.disk &+= MonotonicClock.nanoseconds() &- start
+    }
+
+    package func setAuditAddress(_ address: String?) { meter.auditAddress = address }
     package func takeAuditRecord() -> AuditRecord? { meter.audit.take() }
 
     /// Ends the measurement. Returns nil unless the request is traced or may be slow.

@@ -13,6 +13,8 @@ package struct TaskMeter {
     var profile: RequestProfile?
     /// Set by the execution of an audited request; its last turn adds an error.
     var audit: AuditRecord?
+    /// The client of a request that `syncsAuditRecord`.
+    var auditAddress: String?
     /// 0 until it is known, or if the request has none.
     package internal(set) var collectionID: UInt32 = 0
     /// Slices of the task's payload.

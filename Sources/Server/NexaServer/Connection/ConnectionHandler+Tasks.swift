@@ -43,6 +43,7 @@ extension ConnectionHandler {
             inputClaim: large?.claim ?? inflatedByteCount.flatMap { buffers.claim($0, for: .input) },
             order: order(holdsConnection: holds, isParsed: isValidated), upcoming: upcoming, isSampled: sample.contains(.traced))
         machine.offload(holds: task.order.holdsConnection, byteCount: task.payloadByteCount)
+        if loop.executor.audits, type.syncsAuditRecord { task.setAuditAddress(peer?.hostAndPort) }
         tasks.append(task)
         noteOffloaded(task)
         if !task.lane.isPoint {
@@ -178,6 +179,7 @@ extension ConnectionHandler {
                 // up other writers.
                 task.syncLog(of: executor.engine)
             }
+            if executor.audits, case .finished = turn { task.syncAuditRecord(executor) }
             if turn == .again, run(task, in: pool, for: share, home: home, isContinued: true) { return }
             home.eventLoop.execute {
                 let handler: ConnectionHandler = home.handler.value

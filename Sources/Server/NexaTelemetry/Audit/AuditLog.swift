@@ -4,7 +4,7 @@ import NexaSystem
 import NexaWire
 import Synchronization
 
-/// Queues audit records, which one thread appends to the file in groups. No request waits for it.
+/// Queues audit records, which one thread appends to the file in groups. Only `flush` waits for it.
 ///
 /// While the file cannot be written, records stay in a bounded queue and the write is retried.
 /// Those that do not fit are counted, and a `RECORDS_LOST` record stands in their place.
@@ -12,9 +12,10 @@ import Synchronization
 /// Sendable: `condition` guards the queue, and only the thread uses the file.
 package final class AuditLog: @unchecked Sendable {
     private static let queueByteCountMax: Int = 8 << 20
-    /// Between two groups, which bounds the rate of syncs.
+    /// Between two groups, which bounds the rate of syncs. `flush` ends it early.
     private static let pauseNanoseconds: UInt64 = 20_000_000
     private static let retryNanoseconds: UInt64 = 500_000_000
+    private static let flushNanosecondsMax: UInt64 = 5_000_000_000
 
     package let collections: AuditedCollections
     /// Requests that would be audited are refused while the log `isFailing`.
@@ -28,6 +29,8 @@ package final class AuditLog: @unchecked Sendable {
     /// Those since the last `RECORDS_LOST`, and all.
     private var lost: (unreported: Int, total: Int) = (0, 0)
     private var (reopens, isStopping, hasEnded) = (false, false, false)
+    /// Groups are numbered from 1: the last that left the queue, that is synced, and that is awaited.
+    private var groups: (taken: Int, synced: Int, awaited: Int) = (0, 0, 0)
     private var rateLimit = AuditRateLimit()
     private var file: AuditFile
     /// Nil once it has been joined.
@@ -51,7 +54,7 @@ package final class AuditLog: @unchecked Sendable {
         thread = NexaThread(name: "nexa-audit") { [self] in run() }
     }
 
-    /// The last write has failed, or the queue is half full.
+    /// The last write has failed or is blocked, or the queue is half full.
     package var isFailing: Bool { failing.load(ordering: .relaxed) }
     package var lostCount: Int { condition.withLock { lost.total } }
 
@@ -73,6 +76,21 @@ package final class AuditLog: @unchecked Sendable {
             }
             queue += line
             if queue.count > Self.queueByteCountMax / 2 { failing.store(true, ordering: .relaxed) }
+        }
+    }
+
+    /// Blocks until the queued records are synced, or the log `isFailing`. A write that blocks, as
+    /// to a pipe that nobody reads, counts as failing until it returns.
+    package func flush() {
+        let deadline: UInt64 = MonotonicClock.nanoseconds() + Self.flushNanosecondsMax
+        condition.lock()
+        defer { condition.unlock() }
+        let number: Int = queue.isEmpty ? groups.taken : groups.taken + 1
+        groups.awaited = max(groups.awaited, number)
+        condition.broadcast()
+        while groups.synced < number, !isFailing, !hasEnded {
+            let now: UInt64 = MonotonicClock.nanoseconds()
+            if now < deadline { _ = condition.wait(nanoseconds: deadline - now) } else { failing.store(true, ordering: .relaxed) }
         }
     }
 
@@ -119,6 +137,8 @@ package final class AuditLog: @unchecked Sendable {
             }
             let ends: Bool = condition.withLock {
                 failing.store(hasFailed || queue.count > Self.queueByteCountMax / 2, ordering: .relaxed)
+                if !hasFailed { groups.synced = groups.taken }
+                condition.broadcast()
                 return isLast && (hasFailed || (queue.isEmpty && lost.unreported == 0 && !rateLimit.hasSuppressed))
             }
             if ends { break }
@@ -136,7 +156,9 @@ package final class AuditLog: @unchecked Sendable {
     private func next(into group: inout ArraySlice<UInt8>, after pause: UInt64, retries: Bool) -> (reopens: Bool, isLast: Bool) {
         condition.withLock {
             let resumesAt: UInt64 = MonotonicClock.nanoseconds() + pause
-            while !isStopping, MonotonicClock.nanoseconds() < resumesAt { _ = condition.wait(nanoseconds: Self.pauseNanoseconds) }
+            while !isStopping, retries || groups.awaited <= groups.taken, MonotonicClock.nanoseconds() < resumesAt {
+                _ = condition.wait(nanoseconds: Self.pauseNanoseconds)
+            }
             var isReportDue: Bool { isStopping || rateLimit.isReportDue(at: MonotonicClock.nanoseconds()) }
             while !retries, queue.isEmpty, lost.unreported == 0, !reopens, !isReportDue {
                 if rateLimit.hasSuppressed { _ = condition.wait(nanoseconds: Self.pauseNanoseconds) } else { condition.wait() }
@@ -149,6 +171,7 @@ package final class AuditLog: @unchecked Sendable {
                     queue += gap.line(at: .now(), node: node)
                 }
                 group = exchange(&queue, with: [])[...]
+                groups.taken += 1
             }
             return (exchange(&reopens, with: false), isStopping)
         }
