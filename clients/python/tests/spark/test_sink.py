@@ -104,8 +104,9 @@ def test_replays_with_other_partitions_and_orders_are_exact(items, target, rng, 
     assert query.staged() == 0
 
 
-def test_a_replay_with_other_rows_completes_the_first_run(items, target):
-    query = Query(KEYLESS, batchSize=2, **target)
+@pytest.mark.parametrize("keeps_first_run", [True, False], ids=["option", "dropped channel"])
+def test_a_replay_with_another_number_of_rows_fails_until_one_run_is_chosen(items, target, keeps_first_run):
+    query = Query(KEYLESS, batchSize=2, keepFirstRun=1, **target)
 
     def kill_when_written():
         while items.count() < 4:
@@ -115,9 +116,18 @@ def test_a_replay_with_other_rows_completes_the_first_run(items, target):
     with pytest.raises(Killed):
         query.commit_until(2, kill_when_written, query.stage(0, numbers(range(10))), 0)
     assert stored(items) == [0, 1, 2, 3]
-    with pytest.warns(RuntimeWarning, match="has 3 rows, but had 10"):
-        query.run(0, numbers([77, 78, 79]))
-    assert stored(items) == list(range(10))
+    messages = query.stage(0, numbers([77, 78, 79]))
+    with pytest.raises(NexaError, match=f"has 3 rows, but had 10.*keepFirstRun=0.*drop the channel '{query.channel}'"):
+        query.writer().commit(messages, 0)
+    query.writer().abort(messages, 0)
+    assert stored(items) == [0, 1, 2, 3]
+    if keeps_first_run:
+        query.options["keepFirstRun"] = 0
+    else:
+        items.drop_channel(query.channel)
+    query.run(0, numbers([77, 78, 79]))
+    assert stored(items) == (list(range(10)) if keeps_first_run else [0, 1, 2, 3, 77, 78, 79])
+    assert query.staged() == 0
 
 
 def test_a_second_driver_fences_the_first(items, target):

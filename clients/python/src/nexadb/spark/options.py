@@ -25,7 +25,7 @@ _COMMON = ("url", "apiKey", "collection", "path", "database", "batchSize")
 _READ = (*_COMMON, "filter", "columns", "partitions", "sampleSize", "pushFilters", "snapshot", "snapshotLeaseSeconds")
 _WRITE = (*_COMMON, "key", "vectors", "omitNulls", "keepTypes")
 #: Spark passes its own options of a query on to the sink.
-_STREAM_WRITE = (*_WRITE, "increment", "deadLetters", "checkpointLocation", "queryName")
+_STREAM_WRITE = (*_WRITE, "increment", "deadLetters", "keepFirstRun", "checkpointLocation", "queryName")
 STREAM_READ_ONLY = ("operations", "startingPosition", "consumer", "maxEventsPerTrigger")
 _STREAM_READ = (*_COMMON, "filter", "partitions", *STREAM_READ_ONLY)
 _OPERATIONS = ("insert", "update", "delete")
@@ -108,6 +108,8 @@ class StreamWriteOptions:
     rows: WriteOptions
     increment: list[str]
     dead_letters: str | None
+    #: The micro-batch whose replay may have another number of rows.
+    keep_first_run: int | None
     #: What names the checkpoint. Without a location, Spark derives one from the query's name.
     checkpoint: str | None = field(repr=False)
 
@@ -115,7 +117,8 @@ class StreamWriteOptions:
     def parse(options: Mapping[str, str]) -> StreamWriteOptions:
         given = _Given(options, _STREAM_WRITE, "streaming write")
         checkpoint = given.text("checkpointLocation") or given.text("queryName")
-        return StreamWriteOptions(WriteOptions.of(given), given.names("increment"), given.text("deadLetters"), checkpoint)
+        kept = given.number("keepFirstRun", 2**63 - 1, low=0)
+        return StreamWriteOptions(WriteOptions.of(given), given.names("increment"), given.text("deadLetters"), kept, checkpoint)
 
 
 @dataclass(frozen=True)
@@ -166,10 +169,10 @@ class _Given:
         text = self.text(name)
         return [] if text is None else list(dict.fromkeys(each.strip() for each in text.split(",")))
 
-    def number(self, name: str, high: int) -> int | None:
+    def number(self, name: str, high: int, low: int = 1) -> int | None:
         text = self.text(name)
-        if text is not None and not (text.isdecimal() and 1 <= int(text) <= high):
-            raise ConfigurationError(f"the option '{name}' must be an integer from 1 to {high}, not {text!r}")
+        if text is not None and not (text.isdecimal() and low <= int(text) <= high):
+            raise ConfigurationError(f"the option '{name}' must be an integer from {low} to {high}, not {text!r}")
         return None if text is None else int(text)
 
     def flag(self, name: str, default: bool = False) -> bool:

@@ -6,14 +6,14 @@ writes none: it stages them. Spark picks one attempt of each task, and the drive
 of those to the channel, without decoding them.
 
 The first of these batches commits the name of that choice, the plan, in the channel's offset. From
-then on every driver completes this plan and discards the rows of its own run.
+then on every driver completes this plan and discards the rows of its own run. It fails instead if
+their number differs, because Spark would then record other rows as written than the channel has.
 """
 
 from __future__ import annotations
 
 import hashlib
 import json
-import warnings
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from dataclasses import asdict, dataclass, replace
@@ -88,7 +88,7 @@ class StreamWriter(datasource.DataSourceStreamArrowWriter):  # type: ignore[misc
         self._target, self._dead_letters = options.rows.target, options.dead_letters
         if COLLECTION in (self._target.collection, self._dead_letters):
             raise ConfigurationError(f"the collection '{COLLECTION}' is reserved for staged rows")
-        self._items = Items(options, schema)
+        self._items, self._keep_first_run = Items(options, schema), options.keep_first_run
         self._checkpoint = options.checkpoint and _digest(options.checkpoint.rstrip("/"))
         self._is_idempotent = self._items.layout.key is not None and not options.increment
 
@@ -114,9 +114,8 @@ class StreamWriter(datasource.DataSourceStreamArrowWriter):  # type: ignore[misc
                 committed = Offset.parse(channel.offset)
                 if is_begun(committed, batchId, channel.name) and committed is not None:
                     offset = committed
-                    if offset.rows != rows:
-                        message = f"micro-batch {batchId} has {rows} rows, but had {offset.rows} in its first run, which is the one written"
-                        warnings.warn(message, RuntimeWarning, stacklevel=1)
+                    if offset.rows != rows and batchId != self._keep_first_run:
+                        raise _other_rows(offset, rows, channel.name)
                     attempts = staging.load_plan(offset.plan) if offset.done < offset.total else []
                 elif attempts:
                     staging.save_plan(offset.plan, attempts)
@@ -169,6 +168,14 @@ class StreamWriter(datasource.DataSourceStreamArrowWriter):  # type: ignore[misc
                 raise
             advice = "Restart the query with the option 'deadLetters', or after changing the collection to accept the row"
             raise type(error)(error.code, f"a row of micro-batch {offset.micro_batch} was rejected: {error}. {advice}", error.details) from None
+
+
+def _other_rows(first: Offset, rows: int, channel: str) -> NexaError:
+    return NexaError(
+        f"micro-batch {first.micro_batch} has {rows} rows, but had {first.rows} in its first run, which is partly or wholly written: "
+        f"the source or the query has changed. To complete the first run and discard these rows, restart the query with the option "
+        f"keepFirstRun={first.micro_batch}. To write these rows in addition to what is written, drop the channel '{channel}'"
+    )
 
 
 def _max_frame(client: NexaClient) -> int:
