@@ -111,9 +111,10 @@ package struct SuppliedTimes: Sendable {
         }
         guard let old, !rules.contains(.exact) else { return result }
         let stored = SuppliedTimes(of: old).times
-        // Without `_created_at`, only the newest version is recognized.
-        let isWriteBack: Bool =
-            created == nil ? times.updated == stored.updated : times.created == stored.created && times.updated <= stored.updated
-        return isWriteBack ? SuppliedTimes() : result
+        // Any earlier version may have been read. Without `_created_at`, it is recognized by a time
+        // within the life of the document.
+        let isOfDocument: Bool =
+            created == nil ? times.updated >= min(stored.created, stored.updated) : times.created == stored.created
+        return isOfDocument && times.updated <= stored.updated ? SuppliedTimes() : result
     }
 }
