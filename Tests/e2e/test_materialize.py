@@ -124,6 +124,45 @@ def test_a_rewrite_or_copy_keeps_stored_fields_and_creation_times(shared, pipeli
         one | {"_created_at": time} for one, time in zip(documents, times, strict=True)]
 
 
+OLD, SET = "2001-01-01T00:00:00.000000Z", "2002-02-02T00:00:00.000000Z"
+OLD_TIMES = {"_created_at": OLD, "_updated_at": OLD}
+SET_TIMES = dict.fromkeys(OLD_TIMES, SET)
+
+
+def times(link, name):
+    return link.ok(wire.AGGREGATE, collection=name, pipeline=[{"$project": {"_id": 0, "_created_at": 1, "_updated_at": 1}}])[0]
+
+
+@pytest.mark.parametrize("stages", [
+    [{"$set": {"author": {"_created_at": "$u._created_at", "_updated_at": "$u._updated_at"}}}],
+    [{"$replaceWith": {"$mergeObjects": ["$$ROOT", {"author": SET_TIMES}]}}],
+    [{"$replaceWith": {"$setField": {"field": "author", "input": "$$ROOT", "value": SET_TIMES}}}],
+    [{"$set": SET_TIMES}, {"$unset": list(SET_TIMES)}],
+    [{"$replaceWith": {"_id": "$_id", "_created_at": "$_created_at", "_updated_at": "$_updated_at"}}],
+], ids=str)
+def test_a_time_that_does_not_reach_the_top_level_is_not_supplied(shared, stages):
+    shared.ok(wire.CREATE, collection="source", data={"_id": "k", **OLD_TIMES, "u": SET_TIMES})
+    shared.ok(wire.CREATE, collection="target", data={"_id": "k"})
+    start = times(shared, "target")["_created_at"]
+    for name, created in [("target", start), ("source", OLD)]:
+        assert materialize(shared, *stages, {"$merge": name}).type == wire.SUCCESS
+        assert times(shared, name)["_created_at"] == created and times(shared, name)["_updated_at"] >= start
+
+
+@pytest.mark.parametrize("pipeline", [
+    [{"$replaceWith": {"$setField": {"field": "_updated_at", "input": "$$ROOT", "value": SET}}}, {"$merge": "source"}],
+    [{"$replaceRoot": {"newRoot": {"$mergeObjects": ["$$ROOT", {"_updated_at": SET}]}}}, {"$merge": "source"}],
+    [{"$replaceWith": {"$cond": {"if": True, "then": {"_id": "k", "_updated_at": SET}, "else": "$$ROOT"}}}, {"$out": "source"}],
+    [{"$set": {"next": {"_id": "k", "_updated_at": SET}}}, {"$replaceWith": "$next"}, {"$merge": "source"}],
+    [{"$merge": {"into": "source", "whenMatched": [{"$set": {"_updated_at": SET}}]}}],
+    [{"$match": {"_id": "none"}}, {"$unionWith": {"coll": "source", "pipeline": [{"$set": {"_updated_at": SET}}]}}, {"$merge": "source"}],
+], ids=str)
+def test_a_time_that_reaches_the_top_level_is_supplied(shared, pipeline):
+    shared.ok(wire.CREATE, collection="source", data={"_id": "k", **OLD_TIMES})
+    assert materialize(shared, *pipeline).type == wire.SUCCESS
+    assert times(shared, "source") == {"_created_at": OLD, "_updated_at": SET}
+
+
 def test_an_id_that_becomes_the_key_stays_stored(shared):
     shared.ok(wire.CREATE, collection="source", data={"_id": "old", "id": "new"})
     materialize(shared, {"$set": {"_id": "$id"}}, {"$out": "source"})

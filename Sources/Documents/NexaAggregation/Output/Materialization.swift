@@ -76,32 +76,13 @@ package final class Materialization {
             }
         // A time that the rows have only inherited is not supplied.
         var rules: SuppliedTimes.Rules = .exact
-        if !Self.assigns("_created_at", spec.pipeline) { rules.insert(keepsCreationTime ? .inheritsCreation : .ignoresCreation) }
-        if !Self.assigns("_updated_at", spec.pipeline) { rules.insert(.ignoresUpdate) }
+        if !TimeAssignment.exists(of: "_created_at", in: spec.pipeline) {
+            rules.insert(keepsCreationTime ? .inheritsCreation : .ignoresCreation)
+        }
+        if !TimeAssignment.exists(of: "_updated_at", in: spec.pipeline) { rules.insert(.ignoresUpdate) }
         timeRules = rules
         batch = RowBuffer(worker.context, for: "The batch")
         pageMemory = MemoryReservation(worker.context, for: "The batch")
-    }
-
-    /// Whether a stage within `value` computes a field of this name, other than as a copy of itself.
-    private static func assigns(_ name: StaticString, _ value: ValueBytes) -> Bool {
-        guard var walk = FieldWalk(value) else {
-            var elements = ElementWalk(value)
-            while let element: ValueBytes = elements.next() { if assigns(name, element) { return true } }
-            return false
-        }
-        while walk.next() {
-            if walk.isNamed(name) {
-                // Flags and directions are numbers or Booleans.
-                let isFlag: Bool = walk.value.kind == .bool || UpdateNumber(walk.value) != nil
-                if !isFlag, walk.value.textBytes?.text != "$\(name)" { return true }
-            } else if !["$match", "$lookup", "$graphLookup", "$geoNear"].contains(walk.name.text),
-                SearchStage(rawValue: walk.name.text) == nil, assigns(name, walk.value)
-            {
-                return true
-            }
-        }
-        return false
     }
 
     /// Returns whether it is complete.
