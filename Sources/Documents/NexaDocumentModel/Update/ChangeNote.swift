@@ -8,7 +8,9 @@
 ///                                           Behind it come a MessagePack list of the removed names and, for arrays that only
 ///                                           lost elements at their end, a MessagePack map of their paths to their new sizes
 ///     put whose `_updated_at` is not the    "restored", then the time of the write as below. If it replaced a document, these
-///     time of the write                     follow the note above, with a bit for each field, and the byte 0xC1
+///     time of the write                     follow the note above, with a bit for each field, and the byte 0xC1.
+///                                           A replacement as a whole has "replaced" for "restored". Its note above is the
+///                                           difference, because releases up to 1.1.0 take every note for that of an update
 ///     delete of a document                  u64 BE, microseconds since 1970
 ///     drop of a collection or database      MessagePack map {database, name?, dropped_at}
 ///     other change of the catalog           u64 BE, microseconds since 1970; absent in older logs
@@ -123,22 +125,32 @@ package enum ChangeNote {
 
     /// The same for a document that replaces one, with the note of that change. No MessagePack value
     /// begins with 0xC1, so `removed(in:fieldCount:)` stops there, in every release.
-    package static func restored(at microseconds: Int64, behind note: ContiguousArray<UInt8>, fieldCount: Int)
-        -> ContiguousArray<UInt8>
-    {
+    package static func restored(
+        at microseconds: Int64, behind note: ContiguousArray<UInt8>, fieldCount: Int, isReplacement: Bool
+    ) -> ContiguousArray<UInt8> {
         var dated: ContiguousArray<UInt8> = note
         while dated.count < (fieldCount + 7) / 8 { dated.append(0) }
         dated.append(0xC1)
-        dated.append(contentsOf: restored(at: microseconds))
+        dated.append(contentsOf: (isReplacement ? "replaced" : "restored").utf8)
+        withUnsafeBytes(of: time(microseconds)) { dated.append(contentsOf: $0) }
         return dated
     }
 
     package static func restoreTime(in note: UnsafeRawBufferPointer) -> Int64? {
+        guard isDated(note, by: "restored") || isDated(note, by: "replaced") else { return nil }
+        return time(in: UnsafeRawBufferPointer(rebasing: note[(note.count - 8)...]))
+    }
+
+    /// Whether the note of a put that replaced a document tells what an update has changed.
+    package static func describesUpdate(_ note: UnsafeRawBufferPointer) -> Bool {
+        note.count > 0 && !isDated(note, by: note.count == 16 ? "restored" : "replaced")
+    }
+
+    /// Whether the note ends with `word`, of eight bytes, and a time.
+    @inline(__always)
+    private static func isDated(_ note: UnsafeRawBufferPointer, by word: String) -> Bool {
         let start: Int = note.count - 16
-        guard start == 0 || (start > 0 && note[start - 1] == 0xC1), note[start...].starts(with: "restored".utf8) else {
-            return nil
-        }
-        return time(in: UnsafeRawBufferPointer(rebasing: note[(start + 8)...]))
+        return (start == 0 || (start > 0 && note[start - 1] == 0xC1)) && note[start...].starts(with: word.utf8)
     }
 
     /// The note of a drop: names and time.

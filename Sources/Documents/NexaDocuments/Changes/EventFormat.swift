@@ -34,7 +34,7 @@ package struct EventFormat {
     package func append(_ change: Change, at position: StreamPosition, parts: Parts = .all, to output: OutputBytes) {
         let document: DocumentView? = change.document
         let before: DocumentView? = parts.contains(.before) ? change.before : nil
-        let describes: Bool = change.kind == .update && change.note.count > 0 && parts.contains(.description)
+        let describes: Bool = change.kind == .update && parts.contains(.description) && ChangeNote.describesUpdate(change.note)
         var count: Int = change.key.isEmpty && change.newName == nil ? 7 : 8
         count += (document == nil ? 0 : 1) + (before == nil ? 0 : 1) + (describes ? 1 : 0)
         count += (change.cause == nil ? 0 : 1) + (change.isExcluded ? 1 : 0)

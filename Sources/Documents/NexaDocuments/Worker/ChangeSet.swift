@@ -53,7 +53,7 @@ package struct ChangeSet: ~Copyable {
     package func put(
         _ engineKey: UnsafeRawBufferPointer, in collection: Collection, replacing old: DocumentView?, flags: DocumentFlags,
         at now: UnsafeRawPointer, times: SuppliedTimes = SuppliedTimes(), note: ContiguousArray<UInt8> = [],
-        addsEntries: Bool = true, validates: Bool = true, transaction: Transaction?
+        isUpdate: Bool = false, addsEntries: Bool = true, validates: Bool = true, transaction: Transaction?
     ) throws(DocumentError) -> Range<Int> {
         assert(collection.owns(engineKey))
         let key = DocumentWorker.documentKey(engineKey)
@@ -80,12 +80,11 @@ package struct ChangeSet: ~Copyable {
         if let old, collection.hasBeforeImages {
             try addImage(old, beside: note.count + engineKey.count + byteCount, transaction)
         }
-        if updatedAt != now, transaction == nil {
-            try addDatedNote(note, key, replacing: old, at: now)
+        if updatedAt != now {
+            try addDatedNote(note, isUpdate: isUpdate, key, replacing: old, at: now, transaction)
         } else if !note.isEmpty {
             note.withUnsafeBytes { batch.note($0) }
         }
-        if updatedAt != now { transaction?.hasOtherTimes = true }
         batch.put(key: engineKey, valueByteCount: byteCount) { target in
             splice.write(to: target, flags: flags, key: key, createdAt: createdAt, updatedAt: updatedAt)
         }
@@ -106,8 +105,16 @@ package struct ChangeSet: ~Copyable {
     /// adds these notes when it commits.
     @inline(never)
     private func addDatedNote(
-        _ note: ContiguousArray<UInt8>, _ key: UnsafeRawBufferPointer, replacing old: DocumentView?, at now: UnsafeRawPointer
+        _ changed: ContiguousArray<UInt8>, isUpdate: Bool, _ key: UnsafeRawBufferPointer, replacing old: DocumentView?,
+        at now: UnsafeRawPointer, _ transaction: Transaction?
     ) throws(DocumentError) {
+        // An update of the times alone marks no field, but is no replacement.
+        let note: ContiguousArray<UInt8> = isUpdate && changed.isEmpty && old != nil ? [0] : changed
+        if let transaction {
+            transaction.hasOtherTimes = true
+            if !note.isEmpty { note.withUnsafeBytes { batch.note($0) } }
+            return
+        }
         let microseconds: Int64 = timeTexts.microseconds(of: now)
         guard let old else { return withUnsafeBytes(of: ChangeNote.restoredWords(at: microseconds)) { batch.note($0) } }
         let byteCount: Int = splice.valueByteCount(key: key)
@@ -123,15 +130,16 @@ package struct ChangeSet: ~Copyable {
     }
 
     /// The note of the change from `old` to the stored `value`, with the time of the write. Without
-    /// `note`, the documents are compared.
+    /// `note`, the documents are compared, and the change is a replacement unless `isUpdate`.
     private static func datedNote(
-        _ note: ContiguousArray<UInt8>, from old: DocumentView?, to value: UnsafeRawBufferPointer, at microseconds: Int64
+        _ note: ContiguousArray<UInt8>, isUpdate: Bool = false, from old: DocumentView?, to value: UnsafeRawBufferPointer,
+        at microseconds: Int64
     ) -> ContiguousArray<UInt8> {
         guard let old else { return ChangeNote.restored(at: microseconds) }
         let new = UnsafeRawBufferPointer(rebasing: value[1...])
         return ChangeNote.restored(
             at: microseconds, behind: note.isEmpty ? ChangeNote.difference(from: old.bytes, to: new) : note,
-            fieldCount: (FieldWalk(new)?.fieldCount ?? 3) - 3)
+            fieldCount: (FieldWalk(new)?.fieldCount ?? 3) - 3, isReplacement: note.isEmpty && !isUpdate)
     }
 
     /// The statements of a transaction add none: its commit writes the documents again.
@@ -161,8 +169,9 @@ package struct ChangeSet: ~Copyable {
         transaction: Transaction?
     ) throws(DocumentError) {
         if let microseconds, transaction == nil {
-            let note: ContiguousArray<UInt8> = Self.datedNote([], from: old, to: value, at: microseconds)
-            return try note.span.withUnsafeBytes { note throws(DocumentError) in
+            let own: ContiguousArray<UInt8> = isUpdate ? [] : ContiguousArray<UInt8>(note)
+            let dated: ContiguousArray<UInt8> = Self.datedNote(own, isUpdate: isUpdate, from: old, to: value, at: microseconds)
+            return try dated.span.withUnsafeBytes { note throws(DocumentError) in
                 try put(engineKey, value: value, in: collection, replacing: old, note: note, transaction: nil)
             }
         }

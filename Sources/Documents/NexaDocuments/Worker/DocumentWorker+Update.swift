@@ -88,7 +88,7 @@ extension DocumentWorker {
         try updateFields.merge(into: stored, at: nowMicroseconds, splice: &changes.splice)
         return try changes.put(
             engineKey, in: collection, replacing: stored, flags: updateFields.flags(merging: stored.flags), at: now,
-            times: updateFields.times(replacing: stored, options.timeRules), note: updateFields.note,
+            times: updateFields.times(replacing: stored, options.timeRules), note: updateFields.note, isUpdate: true,
             transaction: options.transaction)
     }
 }

@@ -194,7 +194,7 @@ package struct FilterWriter {
         }
         let place = try worker.changes.put(
             engineKey, in: request.collection, replacing: stored, flags: flags, at: worker.now, times: times, note: note,
-            transaction: request.transaction)
+            isUpdate: spec.action == .update, transaction: request.transaction)
         if spec.answer == .after {
             try worker.budget.reserve(.versions, place.count)
             try request.projection?.check(worker.changes.document(at: place, engineKey))
