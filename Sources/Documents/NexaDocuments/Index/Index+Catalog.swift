@@ -53,7 +53,11 @@ extension IndexDefinition: CatalogIndexDefinition {
     package static let tag = UInt8(ascii: "i")
 
     package func relation(to index: any CatalogIndex) -> IndexRelation {
-        guard let index = index as? Index, index.definitionFields.dropFirst() == entries.dropFirst() else { return .unrelated }
+        guard let index = index as? Index else { return .unrelated }
+        // The request that has created an index finds it again. A filter that is refused today is
+        // that of no request.
+        let isRepeated: Bool = (try? Self.normalized(.map(index.definitionFields))) == MessagePackValue.map(entries)
+        guard isRepeated || index.definitionFields.dropFirst() == entries.dropFirst() else { return .unrelated }
         return index.name == name && index.definition.typeNames != typeNames ? .supersedes : .equivalent
     }
 

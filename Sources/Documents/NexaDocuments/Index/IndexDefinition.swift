@@ -114,6 +114,16 @@ package struct IndexDefinition: Sendable {
         }
     }
 
+    /// The `entries` of the index that a request with these fields creates. They differ from those
+    /// of an index whose filter release 1.1 or an earlier one has stored with the `Z` of a time.
+    package static func normalized(_ fields: MessagePackValue) throws(DocumentError) -> MessagePackValue {
+        guard case .map(var entries) = fields else { return fields }
+        for (place, entry) in entries.enumerated() where entry.key == "filters" {
+            entries[place] = .init("filters", try withStoredTimes(entry.value))
+        }
+        return .map(entries)
+    }
+
     func with(expireAfter: Int64?) -> IndexDefinition {
         var definition = IndexDefinition(
             name: name, keys: keys, isUnique: isUnique, isSparse: isSparse, filter: filter, expireAfter: expireAfter,

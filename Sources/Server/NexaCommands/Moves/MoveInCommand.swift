@@ -105,7 +105,8 @@ struct MoveInCommand: RequestHandler {
             guard let collection = catalog.view.collection(database: database, name: member.name) else {
                 throw Catalog.noSuchCollection(member.name, database: database)
             }
-            var missing: [[UInt8]] = member.indexes.map { $0.encoded() }
+            var missing: [[UInt8]] = []
+            for fields in member.indexes { missing.append(try IndexDefinition.normalized(fields).encoded()) }
             for index in collection.indexes {
                 guard let place = missing.firstIndex(of: MessagePackValue.map(index.definitionFields).encoded()) else {
                     _ = try catalog.dropIndex(index.name, database: database, collection: member.name)
