@@ -9,7 +9,7 @@ use crate::{from_value, Decimal, ObjectId, Timestamp, Uuid, Value};
 const SAMPLE: &str = "01hzx3k9v7q2m4ts";
 
 /// Who generates a missing key, so that the type of a collection can read it back.
-#[derive(Clone, Copy, PartialEq)]
+#[derive(Clone, Copy)]
 pub enum KeySource {
     /// A string, or an ObjectId for a verbatim client.
     Node,
@@ -18,12 +18,37 @@ pub enum KeySource {
     Uuid,
     /// The program has to set it.
     Nobody,
+    /// Within `flatten` or an enum, only a whole document shows the type. Each document without a
+    /// key is then decoded.
+    ByDocument(fn(&[u8]) -> Self),
 }
 
 impl KeySource {
     /// Serde does not reveal the type of a field that it skips, so this asks `T` what it can read.
     pub fn of<T: DeserializeOwned>(is_verbatim: bool) -> Self {
-        let fits = |key: Value| codec::accepts::<T>("_id", &key);
+        match (codec::buffers::<T>("_id", &ObjectId([0; 12]).into()), is_verbatim) {
+            (true, true) => Self::ByDocument(|document| Self::of_document::<T>(document, true)),
+            (true, false) => Self::ByDocument(|document| Self::of_document::<T>(document, false)),
+            (false, _) => Self::choose(is_verbatim, |key| codec::accepts::<T>("_id", &key)),
+        }
+    }
+
+    fn of_document<T: DeserializeOwned>(document: &[u8], is_verbatim: bool) -> Self {
+        let fits = |key: Value| {
+            let mut keyed = Vec::new();
+            put_keyed(&mut keyed, document, &key);
+            codec::decode::<T>(&keyed).is_ok()
+        };
+        // A buffered `String` takes the text of an ObjectId, so an integer tells it from any type.
+        match Self::choose(false, fits) {
+            Self::Node if is_verbatim && !fits(0.into()) => Self::Text,
+            // `T` may not read this document for another reason.
+            Self::Nobody if !fits(0.into()) => Self::Node,
+            source => source,
+        }
+    }
+
+    fn choose(is_verbatim: bool, fits: impl Fn(Value) -> bool) -> Self {
         let (text, id) = (|| fits(SAMPLE.into()), || fits(ObjectId([0; 12]).into()));
         if is_verbatim && id() || !is_verbatim && text() {
             Self::Node
@@ -38,9 +63,14 @@ impl KeySource {
         }
     }
 
-    /// A new key; `None` to leave it to the node.
-    pub(crate) fn generate(self) -> Result<Option<Value>, String> {
+    pub(crate) fn is_node(self) -> bool {
+        matches!(self, Self::Node)
+    }
+
+    /// A new key for a document, which an update does not have; `None` to leave it to the node.
+    pub(crate) fn generate(self, document: Option<&[u8]>) -> Result<Option<Value>, String> {
         Ok(Some(match self {
+            Self::ByDocument(of) => return document.map_or(Self::Node, of).generate(None),
             Self::Node => return Ok(None),
             Self::Text => ObjectId::generate().to_string().into(),
             Self::ObjectId => ObjectId::generate().into(),
@@ -51,20 +81,25 @@ impl KeySource {
 
     /// Adds a key to the document at `start`, the last value in `out`, unless it has one.
     pub(crate) fn complete(self, out: &mut Vec<u8>, start: usize) -> Result<(), String> {
-        if self == Self::Node || scan::field(&out[start..], "_id").is_some() {
+        if self.is_node() || scan::field(&out[start..], "_id").is_some() {
             return Ok(());
         }
-        let (key, original) = (self.generate()?, out.split_off(start));
-        let mut entries = &original[..];
-        let Some(scan::Head::Map(count)) = scan::head(&mut entries) else {
-            unreachable!("a document is a map")
-        };
-        codec::put_map(out, count + 1);
-        codec::put(out, "_id");
-        codec::put(out, &key);
-        out.extend_from_slice(entries);
+        if let Some(key) = self.generate(Some(&out[start..]))? {
+            let document = out.split_off(start);
+            put_keyed(out, &document, &key);
+        }
         Ok(())
     }
+}
+
+fn put_keyed(out: &mut Vec<u8>, mut document: &[u8], key: &Value) {
+    let Some(scan::Head::Map(count)) = scan::head(&mut document) else {
+        unreachable!("a document is a map")
+    };
+    codec::put_map(out, count + 1);
+    codec::put(out, "_id");
+    codec::put(out, key);
+    out.extend_from_slice(document);
 }
 
 /// A string as it is, and another key with its type: "7" for the integer 7 would be the key of

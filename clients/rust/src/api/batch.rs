@@ -53,7 +53,7 @@ impl Operation {
     /// Generates the key of an insert into the collection whose type `source` belongs to.
     pub(super) fn keyed(mut self, source: KeySource) -> Self {
         let is_ours = self.is_insert && !self.fields.has("collection");
-        if source != KeySource::Node && is_ours && self.fields.lacks_key() {
+        if !source.is_node() && is_ours && self.fields.lacks_key() {
             self.fields.add_key(source);
         }
         self

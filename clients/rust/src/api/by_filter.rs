@@ -152,7 +152,8 @@ pub(super) fn add_default_key(scope: &Scope, command: &mut Command) -> Result<()
     fields.check()?;
     let has = |name, test: fn(&[u8]) -> bool| fields.get(name).is_some_and(test);
     if !has("filters", names_key) && !has("updates", sets_key) && !has("data", sets_key) {
-        fields.set_some("default_key", scope.key_source().generate().map_err(Error::invalid)?);
+        let key = scope.key_source().generate(fields.get("data")).map_err(Error::invalid)?;
+        fields.set_some("default_key", key);
     }
     Ok(())
 }
@@ -167,17 +168,25 @@ fn elements(mut array: &[u8]) -> impl Iterator<Item = &[u8]> {
 fn names_key(filter: &[u8]) -> bool {
     let is_single = |array| elements(array).count() == 1;
     let is_equality = |(name, operand): (&[u8], _)| match name {
-        b"$in" | b"$all" => is_single(operand),
-        _ => name == b"$eq" || !name.starts_with(b"$"),
+        b"$in" | b"$all" => is_single(operand) && elements(operand).all(is_literal),
+        _ => name == b"$eq",
     };
     scan::entries(filter).any(|(name, value)| match name {
         b"$and" => elements(value).any(names_key),
         b"$or" => is_single(value) && elements(value).any(names_key),
         _ if name == b"_id" || name.starts_with(b"_id.") => {
-            scan::entries(value).next().is_none() || scan::entries(value).any(is_equality)
+            is_literal(value) || scan::entries(value).any(is_equality)
         }
         _ => false,
     })
+}
+
+/// Whether a condition is a value, and neither an object of operators nor a regular expression.
+fn is_literal(condition: &[u8]) -> bool {
+    match scan::entries(condition).next() {
+        Some((name, _)) => name == b"$ref" || !name.starts_with(b"$"),
+        None => !matches!(codec::decode(condition), Ok(Value::Ext(99, _))),
+    }
 }
 
 /// Whether a document, an update, one of its operators or a stage of its pipeline has `_id`.

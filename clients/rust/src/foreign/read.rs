@@ -7,6 +7,7 @@ use serde::de::{DeserializeSeed, EnumAccess, Error, MapAccess, SeqAccess, Varian
 use serde::{Deserialize, Deserializer};
 
 use super::forms::{Converted, Form};
+use super::refusal::Noted;
 use super::Choices;
 use crate::{Binary, Value};
 
@@ -16,13 +17,13 @@ pub struct Reading<'a, 'de, X>(pub X, pub &'a Choices<'de>);
 macro_rules! forward_hints {
     ($($method:ident($($name:ident: $type:ty),*))*) => {$(
         fn $method<V: Visitor<'de>>(self, $($name: $type,)* visitor: V) -> Result<V::Value, Self::Error> {
-            self.0.$method($($name,)* Reading(visitor, self.1))
+            self.0.$method($($name,)* Reading(visitor, self.1)).map_err(Noted)
         }
     )*};
 }
 
 impl<'de, D: Deserializer<'de>> Deserializer<'de> for Reading<'_, 'de, D> {
-    type Error = D::Error;
+    type Error = Noted<D::Error>;
 
     forward_hints! {
         deserialize_any() deserialize_bool() deserialize_char() deserialize_f32() deserialize_f64()
@@ -36,8 +37,8 @@ impl<'de, D: Deserializer<'de>> Deserializer<'de> for Reading<'_, 'de, D> {
         deserialize_enum(name: &'static str, variants: &'static [&'static str])
     }
 
-    fn deserialize_ignored_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, D::Error> {
-        self.0.deserialize_ignored_any(visitor)
+    fn deserialize_ignored_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Self::Error> {
+        self.0.deserialize_ignored_any(visitor).map_err(Noted)
     }
 
     // No wrapped visitor takes part, so whatever reaches one as a newtype is an extension.
@@ -45,9 +46,11 @@ impl<'de, D: Deserializer<'de>> Deserializer<'de> for Reading<'_, 'de, D> {
         self,
         name: &'static str,
         visitor: V,
-    ) -> Result<V::Value, D::Error> {
+    ) -> Result<V::Value, Self::Error> {
         match name {
-            rmp_serde::MSGPACK_EXT_STRUCT_NAME => self.0.deserialize_newtype_struct(name, visitor),
+            rmp_serde::MSGPACK_EXT_STRUCT_NAME => {
+                self.0.deserialize_newtype_struct(name, visitor).map_err(Noted)
+            }
             _ => visitor.visit_newtype_struct(self),
         }
     }
@@ -120,19 +123,19 @@ impl<'de, V: Visitor<'de>> Visitor<'de> for Reading<'_, 'de, V> {
     }
 
     fn visit_some<D: Deserializer<'de>>(self, inner: D) -> Result<V::Value, D::Error> {
-        self.0.visit_some(Reading(inner, self.1))
+        self.0.visit_some(Reading(inner, self.1)).map_err(|error| error.0)
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, seq: A) -> Result<V::Value, A::Error> {
-        self.0.visit_seq(Reading(seq, self.1))
+        self.0.visit_seq(Reading(seq, self.1)).map_err(|error| error.0)
     }
 
     fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<V::Value, A::Error> {
-        self.0.visit_map(Reading(map, self.1))
+        self.0.visit_map(Reading(map, self.1)).map_err(|error| error.0)
     }
 
     fn visit_enum<A: EnumAccess<'de>>(self, data: A) -> Result<V::Value, A::Error> {
-        self.0.visit_enum(Reading(data, self.1))
+        self.0.visit_enum(Reading(data, self.1)).map_err(|error| error.0)
     }
 }
 
@@ -140,14 +143,14 @@ impl<'de, S: DeserializeSeed<'de>> DeserializeSeed<'de> for Reading<'_, 'de, S> 
     type Value = S::Value;
 
     fn deserialize<D: Deserializer<'de>>(self, inner: D) -> Result<S::Value, D::Error> {
-        self.0.deserialize(Reading(inner, self.1))
+        self.0.deserialize(Reading(inner, self.1)).map_err(|error| error.0)
     }
 }
 
 macro_rules! forward_seeds {
     ($($method:ident -> $result:ty),*) => {$(
         fn $method<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<$result, Self::Error> {
-            self.0.$method(Reading(seed, self.1))
+            self.0.$method(Reading(seed, self.1)).map_err(Noted)
         }
     )*
         fn size_hint(&self) -> Option<usize> {
@@ -157,40 +160,43 @@ macro_rules! forward_seeds {
 }
 
 impl<'de, A: SeqAccess<'de>> SeqAccess<'de> for Reading<'_, 'de, A> {
-    type Error = A::Error;
+    type Error = Noted<A::Error>;
 
     forward_seeds!(next_element_seed -> Option<S::Value>);
 }
 
 impl<'de, A: MapAccess<'de>> MapAccess<'de> for Reading<'_, 'de, A> {
-    type Error = A::Error;
+    type Error = Noted<A::Error>;
 
     forward_seeds!(next_key_seed -> Option<S::Value>, next_value_seed -> S::Value);
 }
 
 impl<'a, 'de, A: EnumAccess<'de>> EnumAccess<'de> for Reading<'a, 'de, A> {
-    type Error = A::Error;
+    type Error = Noted<A::Error>;
     type Variant = Reading<'a, 'de, A::Variant>;
 
     fn variant_seed<S: DeserializeSeed<'de>>(
         self,
         seed: S,
-    ) -> Result<(S::Value, Self::Variant), A::Error> {
-        let (name, variant) = self.0.variant_seed(Reading(seed, self.1))?;
+    ) -> Result<(S::Value, Self::Variant), Self::Error> {
+        let (name, variant) = self.0.variant_seed(Reading(seed, self.1)).map_err(Noted)?;
         Ok((name, Reading(variant, self.1)))
     }
 }
 
 impl<'de, A: VariantAccess<'de>> VariantAccess<'de> for Reading<'_, 'de, A> {
-    type Error = A::Error;
+    type Error = Noted<A::Error>;
 
     forward_hints!(tuple_variant(count: usize) struct_variant(fields: &'static [&'static str]));
 
-    fn unit_variant(self) -> Result<(), A::Error> {
-        self.0.unit_variant()
+    fn unit_variant(self) -> Result<(), Self::Error> {
+        self.0.unit_variant().map_err(Noted)
     }
 
-    fn newtype_variant_seed<S: DeserializeSeed<'de>>(self, seed: S) -> Result<S::Value, A::Error> {
-        self.0.newtype_variant_seed(Reading(seed, self.1))
+    fn newtype_variant_seed<S: DeserializeSeed<'de>>(
+        self,
+        seed: S,
+    ) -> Result<S::Value, Self::Error> {
+        self.0.newtype_variant_seed(Reading(seed, self.1)).map_err(Noted)
     }
 }

@@ -125,7 +125,7 @@ impl<S: Serializer> Serializer for Writing<S> {
     }
 
     fn collect_str<T: Display + ?Sized>(self, value: &T) -> Result<S::Ok, S::Error> {
-        if !type_name::<T>().starts_with("chrono::datetime::") {
+        if !type_name::<T>().starts_with("chrono::datetime::serde::") {
             return self.inner.collect_str(value);
         }
         emit(timestamp(Timestamp::from_text(&value.to_string()), "chrono::DateTime"), self.inner)

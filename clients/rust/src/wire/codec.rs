@@ -134,15 +134,15 @@ pub fn validated(payload: &[u8]) -> Result<&[u8]> {
 }
 
 /// Decodes a validated value. An error names the field and the document that contains it.
-pub fn decode<'de, T: DeserializeOwned>(bytes: &'de [u8]) -> Result<T> {
-    let attempt = |choices: &Choices<'de>| {
-        T::deserialize(Reading(&mut Deserializer::from_read_ref(bytes), choices)).ok()
-    };
-    let choices = Choices::default();
-    match attempt(&choices).or_else(|| choices.retry(attempt)) {
+pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T> {
+    match Choices::decode(|choices| attempt(bytes, choices)) {
         Some(value) => Ok(value),
         None => decode_tracked(bytes).map_err(|(path, error)| mismatch(bytes, &path, &error)),
     }
+}
+
+fn attempt<'de, T: DeserializeOwned>(bytes: &'de [u8], choices: &Choices<'de>) -> Option<T> {
+    T::deserialize(Reading(&mut Deserializer::from_read_ref(bytes), choices)).ok()
 }
 
 fn decode_tracked<T: DeserializeOwned>(
@@ -151,17 +151,30 @@ fn decode_tracked<T: DeserializeOwned>(
     let (mut inner, mut track) = (Deserializer::from_read_ref(bytes), Track::new());
     // The tracker is inside, because it hides the types of the visitors.
     let tracker = serde_path_to_error::Deserializer::new(&mut inner, &mut track);
-    T::deserialize(Reading(tracker, &Choices::default())).map_err(|error| (track.path(), error))
+    T::deserialize(Reading(tracker, &Choices::default())).map_err(|error| (track.path(), error.0))
 }
 
 /// Whether `T` can read this value in this field. It is decoded alone, so that any other failure,
 /// such as a missing field, has an empty path.
 pub fn accepts<T: DeserializeOwned>(name: &str, value: &Value) -> bool {
+    let result = decode_tracked::<T>(&alone(name, value));
+    result.err().is_none_or(|(path, _)| path.iter().next().is_none())
+}
+
+/// Whether Serde buffers this typed value in this field of `T`, so that [`accepts`] cannot tell.
+pub fn buffers<T: DeserializeOwned>(name: &str, value: &Value) -> bool {
+    let bytes = alone(name, value);
+    let choices = Choices::default();
+    attempt::<T>(&bytes, &choices);
+    choices.has_groups()
+}
+
+fn alone(name: &str, value: &Value) -> Vec<u8> {
     let mut bytes = Vec::new();
     put_map(&mut bytes, 1);
     put(&mut bytes, name);
     put(&mut bytes, value);
-    decode_tracked::<T>(&bytes).err().is_none_or(|(path, _)| path.iter().next().is_none())
+    bytes
 }
 
 fn mismatch(mut bytes: &[u8], path: &Path, error: &rmp_serde::decode::Error) -> Error {

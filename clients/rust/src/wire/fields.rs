@@ -72,7 +72,7 @@ impl Fields {
 
     /// Gives `data` a key from `source`.
     pub fn add_key(&mut self, source: KeySource) {
-        let Some(data) = self.get("data").filter(|_| source != KeySource::Node) else { return };
+        let Some(data) = self.get("data").filter(|_| !source.is_node()) else { return };
         let data = data.to_vec();
         self.set_with("data", |out, _| {
             out.extend_from_slice(&data);

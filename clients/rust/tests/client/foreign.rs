@@ -162,6 +162,79 @@ fn values_that_serde_buffers_keep_their_types() {
     is_stored_as(Open { rest }, doc! {"a": Binary(vec![1])});
 }
 
+#[test]
+fn serde_does_not_hide_that_a_buffered_value_was_refused() {
+    #[derive(Debug, PartialEq, Serialize, Deserialize)]
+    struct Audit<T> {
+        at: T,
+        by: Uuid,
+        exact: Value,
+    }
+    #[derive(Debug, PartialEq, Serialize, Deserialize)]
+    struct Row<T> {
+        #[serde(flatten)]
+        audit: Option<Audit<T>>,
+    }
+    #[derive(Debug, PartialEq, Serialize, Deserialize)]
+    #[serde(tag = "kind")]
+    enum Event {
+        Edit { due: DateTime<Utc>, row: Row<DateTime<Utc>> },
+    }
+    #[derive(Debug, PartialEq, Serialize, Deserialize)]
+    #[serde(untagged)]
+    enum Task {
+        Done { n: u8, at: DateTime<Utc> },
+        Open { n: u8 },
+    }
+    #[derive(Debug, PartialEq, Serialize, Deserialize)]
+    #[serde(untagged)]
+    enum Cell {
+        Text(String),
+        Id(Uuid),
+        Other(Value),
+    }
+
+    fn row<T>(at: T) -> Row<T> {
+        Row { audit: Some(Audit { at, by: UUID, exact: stored_time() }) }
+    }
+    let stored = doc! {"at": stored_time(), "by": stored_uuid(), "exact": stored_time()};
+    is_stored_as(row(chrono_time()), stored.clone());
+    is_stored_as(row(instant()), stored.clone());
+    is_stored_as(row(OffsetDateTime::from(instant())), stored.clone());
+    is_stored_as(row(json!({"$date": TEXT})), stored.clone());
+    let edit = Event::Edit { due: chrono_time(), row: row(chrono_time()) };
+    is_stored_as(edit, doc! {"kind": "Edit", "due": stored_time(), "row": stored});
+    is_stored_as(Task::Done { n: 1, at: chrono_time() }, doc! {"n": 1, "at": stored_time()});
+    is_stored_as(Task::Open { n: 1 }, doc! {"n": 1});
+    is_stored_as(Cell::Other(stored_time()), stored_time());
+}
+
+#[test]
+fn buffered_times_may_have_different_types() {
+    #[derive(Debug, PartialEq, Serialize, Deserialize)]
+    #[serde(tag = "kind")]
+    enum Event {
+        All { a: SystemTime, b: DateTime<Utc>, c: OffsetDateTime, d: Timestamp, e: SystemTime },
+    }
+
+    let (at, time) = (instant(), stored_time);
+    let event = Event::All { a: at, b: at.into(), c: at.into(), d: Timestamp(at), e: at };
+    let stored =
+        doc! {"kind": "All", "a": time(), "b": time(), "c": time(), "d": time(), "e": time()};
+    is_stored_as(event, stored);
+}
+
+#[test]
+fn a_function_that_writes_a_time_as_text_is_followed() {
+    struct Shown(DateTime<Utc>);
+    impl Serialize for Shown {
+        fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+            serializer.collect_str(&self.0)
+        }
+    }
+    assert_eq!(to_value(&Shown(chrono_time())).unwrap(), chrono_time().to_string().into());
+}
+
 /// Debian does not package the crate bson. These structs have the Serde names of its types.
 #[test]
 fn the_structs_of_bson_are_typed_values_or_refused() {

@@ -208,9 +208,40 @@ async fn every_insert_and_upsert_generates_the_declared_key() {
     let numbered = c.with_type::<Keyed<i64>>();
     let refused = numbered.update_one(doc! {"_id": {"$gt": 0}}, n(11)).upsert(true).await;
     fails(refused, ErrorKind::Validation, "cannot be generated");
+    let pattern = nexadb::Regex { pattern: "^a".into(), options: String::new() };
+    let refused = numbered.update_one(doc! {"_id": pattern}, n(11)).upsert(true).await;
+    fails(refused, ErrorKind::Validation, "cannot be generated");
     numbered.update_one(doc! {"_id": {"$in": [1]}}, n(11)).upsert(true).await.unwrap();
     numbered.update_one(n(12), doc! {"$setOnInsert": {"_id": 2}}).upsert(true).await.unwrap();
     assert_eq!(c.count(doc! {"_id": {"$in": [1, 2]}}).await.unwrap(), 2);
+}
+
+#[tokio::test]
+async fn a_key_that_serde_buffers_has_the_declared_type() {
+    #[derive(Debug, Serialize, Deserialize)]
+    struct Flat<K> {
+        name: String,
+        #[serde(flatten)]
+        base: Keyed<K>,
+    }
+    #[derive(Debug, Serialize, Deserialize)]
+    #[serde(tag = "kind")]
+    enum Tagged {
+        User { _id: Option<uuid::Uuid> },
+    }
+    fn unset<K>() -> Flat<K> {
+        Flat { name: "a".into(), base: Keyed { _id: None, n: 1 } }
+    }
+
+    let c = collection::<Flat<nexadb::ObjectId>>();
+    c.insert(&unset()).await.unwrap();
+    c.insert_many([unset()]).await.unwrap();
+    c.replace_one(doc! {"n": 2}, &unset()).upsert(true).await.unwrap();
+    assert_eq!(c.find(doc! {}).to_vec().await.unwrap().len(), 3);
+    c.with_type::<Flat<String>>().insert_and_get(&unset::<String>()).await.unwrap();
+    c.with_type::<Tagged>().insert_and_get(&Tagged::User { _id: None }).await.unwrap();
+    let refused = c.with_type::<Flat<i64>>().insert(&unset()).await;
+    fails(refused, ErrorKind::Validation, "cannot be generated");
 }
 
 #[tokio::test]
