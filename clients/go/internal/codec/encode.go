@@ -170,7 +170,7 @@ func (e *encoder) structure(v reflect.Value, info *typeInfo, levels int) error {
 		name  string
 		value reflect.Value
 	}
-	kept := make([]entry, 0, 16)
+	kept := make([]entry, 0, 32)
 	for i := range info.fields {
 		f := &info.fields[i]
 		switch value := fieldAt(v, f.index); {

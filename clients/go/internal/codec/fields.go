@@ -76,7 +76,7 @@ func (info *typeInfo) mapFields(t reflect.Type) error {
 		info.byName[f.name] = &info.fields[i]
 	}
 	if key := info.byName["_id"]; key != nil {
-		info.keyType = KeyType{pointee(t.FieldByIndex(key.index).Type)}
+		info.keyType = keyTypeFor(pointee(t.FieldByIndex(key.index).Type))
 	}
 	if len(info.fields) == 0 && info.rest == nil && t.NumField() > 0 {
 		return fmt.Errorf("%v has no exported fields", t)

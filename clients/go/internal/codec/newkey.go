@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"reflect"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -43,7 +44,23 @@ func newUUID() (id UUID) {
 }
 
 // A KeyType is the type that a struct declares for "_id". The zero value accepts every key.
-type KeyType struct{ declared reflect.Type }
+type KeyType struct {
+	declared reflect.Type
+	isText   func() bool // whether it reads a string; nil for the zero value
+}
+
+// keyTypeFor tries the type once, and only when it is asked: it may refer to its own struct.
+func keyTypeFor(t reflect.Type) KeyType {
+	var once sync.Once
+	var isText bool
+	return KeyType{t, func() bool {
+		once.Do(func() {
+			isText = t.Kind() == reflect.String ||
+				t.Kind() != reflect.Interface && Decode(AppendString(nil, sampleKey), reflect.New(t).Interface()) == nil
+		})
+		return isText
+	}}
+}
 
 // KeyTypeOf returns the KeyType of T, which may be a pointer.
 func KeyTypeOf[T any]() KeyType { return infoOf(pointee(reflect.TypeOf((*T)(nil)).Elem())).keyType }
@@ -73,12 +90,6 @@ func (k KeyType) Generate(isVerbatim bool) (any, error) {
 		return NewObjectID().String(), nil
 	}
 	return nil, nil
-}
-
-func (k KeyType) isText() bool {
-	t := k.declared
-	return t.Kind() == reflect.String ||
-		t.Kind() != reflect.Interface && Decode(AppendString(nil, sampleKey), reflect.New(t).Interface()) == nil
 }
 
 // LacksTextKey reports whether document is a struct whose key is unset and must be a string.
@@ -118,6 +129,10 @@ func NamesKey(raw []byte) bool {
 			if NamesKey(value) {
 				return true
 			}
+		case "$or":
+			if NamesKey(onlyElement(value)) {
+				return true
+			}
 		default:
 			if (name == "_id" || strings.HasPrefix(name, "_id.")) && isOneValue(value) {
 				return true
@@ -127,11 +142,36 @@ func NamesKey(raw []byte) bool {
 	return false
 }
 
-// isOneValue reports whether a condition is a value or an equality.
+// isOneValue reports whether a condition is a value, an equality or a list of one value.
 func isOneValue(condition []byte) bool {
-	s := scanner{data: condition}
-	k, n := s.next()
-	return k != mapKind || n == 0 || !strings.HasPrefix(string(s.key()), "$") || find(condition, "$eq") != nil
+	if k, _ := (&scanner{data: condition}).next(); k != mapKind {
+		return isLiteral(condition)
+	}
+	return isLiteral(condition) || find(condition, "$eq") != nil ||
+		isLiteral(onlyElement(find(condition, "$in"))) || isLiteral(onlyElement(find(condition, "$all")))
+}
+
+// isLiteral reports whether raw begins with a value that is neither an object of operators nor a
+// regular expression.
+func isLiteral(raw []byte) bool {
+	s := scanner{data: raw}
+	switch k, n := s.next(); {
+	case k == mapKind && n > 0:
+		name := string(s.key())
+		return name == "$ref" || !strings.HasPrefix(name, "$")
+	case k == extKind:
+		return s.tail(n)[0] != regexType
+	}
+	return len(raw) > 0
+}
+
+// onlyElement returns the element of an array that has exactly one, or nil.
+func onlyElement(raw []byte) []byte {
+	s := scanner{data: raw}
+	if k, n := s.next(); k != arrayKind || n != 1 {
+		return nil
+	}
+	return s.skip()
 }
 
 // isUnset reports whether the value of a field is missing, omitted or null.

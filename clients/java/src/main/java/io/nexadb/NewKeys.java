@@ -1,13 +1,18 @@
 package io.nexadb;
 
 import io.nexadb.errors.ValidationException;
+import java.lang.reflect.Array;
 import java.lang.reflect.ParameterizedType;
 import java.lang.reflect.Type;
 import java.util.Collection;
+import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.UUID;
+import java.util.regex.Pattern;
+import java.util.stream.IntStream;
+import java.util.stream.Stream;
 
 /** Gives a new document a key that its record can read, which the node's own choice may not be. */
 final class NewKeys {
@@ -60,18 +65,35 @@ final class NewKeys {
     private static boolean namesKey(Object value, int levels) {
         if (levels == 0) {
             return false;
-        } else if (value instanceof Collection<?> parts) {
-            return parts.stream().anyMatch(part -> namesKey(part, levels - 1));
+        } else if (!Keys.isObject(value)) {
+            return elements(value).stream().anyMatch(part -> namesKey(part, levels - 1));
         }
-        return Keys.isObject(value) && Keys.fields(value).entrySet().stream().anyMatch(field -> {
+        return Keys.fields(value).entrySet().stream().anyMatch(field -> {
             String name = String.valueOf(field.getKey());
-            return TRANSPARENT.contains(name) ? namesKey(field.getValue(), levels - 1)
+            boolean isTransparent = TRANSPARENT.contains(name)
+                    || name.equals("$or") && elements(field.getValue()).size() == 1;
+            return isTransparent ? namesKey(field.getValue(), levels - 1)
                     : (name.equals("_id") || name.startsWith("_id.")) && isOneValue(field.getValue());
         });
     }
 
+    /** Whether a condition is a value, an equality or a list of one value. */
     private static boolean isOneValue(Object condition) {
-        return !(condition instanceof Map<?, ?> map) || Keys.field(map, "$eq") != null
-                || map.keySet().stream().noneMatch(Keys::isOperator);
+        return isLiteral(condition) || condition instanceof Map<?, ?> map && (Keys.field(map, "$eq") != null
+                || Stream.of("$in", "$all").map(operator -> elements(Keys.field(map, operator)))
+                        .anyMatch(values -> values.size() == 1 && isLiteral(values.iterator().next())));
+    }
+
+    private static boolean isLiteral(Object value) {
+        return value instanceof Map<?, ?> map
+                ? map.isEmpty() || !Keys.isOperator(map.keySet().iterator().next()) : !(value instanceof Pattern);
+    }
+
+    /** Returns the elements of a collection or an array, and none for any other value. */
+    private static Collection<?> elements(Object value) {
+        if (value != null && value.getClass().isArray()) {
+            return IntStream.range(0, Array.getLength(value)).mapToObj(index -> Array.get(value, index)).toList();
+        }
+        return value instanceof Collection<?> collection ? collection : List.of();
     }
 }
