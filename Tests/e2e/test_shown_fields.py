@@ -188,7 +188,7 @@ def test_a_revision_that_is_written_back_is_not_stored(db, name):
         assert "_rev" not in stored and stored["n"] == number and stored[f"new{number}"] == 1
         assert db.query(name, {"_rev": read["_rev"]}) == []
     # A counter of the program's own is stored, whatever its value.
-    db.update(name, "a", {"_rev": 0})
+    db.update(name, "a", {"$inc": {"_rev": 0}})
     revision = db.get(name, "a", rev=True)["_rev"]
     db.update(name, "a", {"_rev": revision})
     assert db.get(name, "a")["_rev"] == revision
@@ -392,6 +392,26 @@ WRITES = {
 }
 
 
+@pytest.mark.parametrize("way", [way for way in WRITES if way != "transaction"])
+def test_a_stale_revision_is_refused(node, db, name, way):
+    db.create(name, {"_id": "k", "n": 0})
+    stale = db.get(name, "k", rev=True)["_rev"]
+    WRITES[way](node, db, name, {"_rev": stale, "n": 1})
+    # A transaction shows 0 for what it has written.
+    for revision in (stale, 0, stale + 10**6):
+        with pytest.raises(Refused, match="is not the revision") as refused:
+            WRITES[way](node, db, name, {"_rev": revision, "n": 2})
+        assert refused.value.code == "BAD_UPDATE"
+    assert stored_fields(db, name) == [[("_id", "k"), ("n", 1)]]
+
+
+@pytest.mark.parametrize("way", WRITES)
+def test_a_new_document_may_have_a_rev_of_its_own(node, db, name, way):
+    for counter in (5, 6):
+        WRITES[way](node, db, name, {"_rev": counter})
+        assert stored_fields(db, name) == [[("_id", "k"), ("_rev", counter)]]
+
+
 @pytest.mark.parametrize("exists", [False, True])
 @pytest.mark.parametrize("way", WRITES)
 def test_supplied_times_are_stored_and_a_write_back_advances(node, db, name, way, exists):
@@ -473,3 +493,6 @@ def test_a_dotted_name_in_an_update_without_operators_is_a_path(db, name, way):
     WRITES["put"](None, db, name, literal)
     assert write(db.get(name, "k") | {"a.b": 4}) == literal | {"a.b": 4}
     assert write(db.get(name, "k") | {"c.d": 5}) == literal | {"a.b": 4, "c": {"d": 5}}
+    # A document that an upsert inserts stores no such field yet.
+    db.delete(name, "k")
+    assert write({"_id": "k", "a.b": 1}) == {"a": {"b": 1}}

@@ -74,10 +74,23 @@ extension ComputedFields {
 
     /// Whether `entry` is the `_rev` that a response added to `document`. A program that writes the
     /// document back must not store it: a stored `_rev` would hide all later revisions from filters.
-    static func isRevision(_ entry: UnsafeRawBufferPointer, of document: DocumentView) -> Bool {
+    /// Throws for a stale one.
+    static func isRevision(_ entry: UnsafeRawBufferPointer, of document: DocumentView) throws(DocumentError) -> Bool {
         var reader = MessagePackReader(entry)
         guard let name = try? reader.readStringBytes(), ComputedFields(path: name) == .revision else { return false }
-        return (try? reader.readUInt64()) == document.lsn && !revision.missing(from: document).isEmpty
+        guard let given: UInt64 = try? reader.readUInt64(), !revision.missing(from: document).isEmpty else { return false }
+        try check(revision: given, current: document.lsn)
+        return true
+    }
+
+    /// A stale revision cannot be told from a program's own counter, so it is neither stored nor
+    /// dropped. It is no CONFLICT, which a program with such a counter would retry forever.
+    static func check(revision given: UInt64, current: UInt64) throws(DocumentError) {
+        guard given != current else { return }
+        let message: String =
+            "'_rev' \(given) is not the revision of the document: read it again, or omit '_rev'"
+            + " (a counter of that name starts in an insert or with $inc)"
+        throw DocumentError(.badUpdate, message, details: [.init("path", "_rev")])
     }
 
     /// The map of `document` with these fields: its own bytes if it stores them, otherwise a copy in

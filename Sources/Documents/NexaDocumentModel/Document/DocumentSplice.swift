@@ -44,9 +44,9 @@ package struct DocumentSplice {
     }
 
     /// Removes the `_rev` that a response has added to `old`, so that writing back what was read
-    /// changes nothing. The runs must consist of whole entries.
+    /// changes nothing. Throws if it is stale. The runs must consist of whole entries.
     @inline(never)
-    package mutating func removeRevision(of old: DocumentView) {
+    package mutating func removeRevision(of old: DocumentView) throws(DocumentError) {
         for index in runs.indices {
             let run = runs[index]
             var reader = MessagePackReader(run)
@@ -54,7 +54,7 @@ package struct DocumentSplice {
             while reader.position < run.count, (try? reader.skipValue()) != nil, (try? reader.skipValue()) != nil {
                 defer { start = reader.position }
                 let entry = UnsafeRawBufferPointer(rebasing: run[start..<reader.position])
-                guard ComputedFields.isRevision(entry, of: old) else { continue }
+                guard try ComputedFields.isRevision(entry, of: old) else { continue }
                 runs.remove(at: index)
                 if reader.position < run.count {
                     runs.insert(UnsafeRawBufferPointer(rebasing: run[reader.position...]), at: index)

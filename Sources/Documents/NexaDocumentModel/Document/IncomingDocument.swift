@@ -145,14 +145,13 @@ package struct IncomingDocument {
         }
     }
 
-    /// Lists the runs of bytes that are kept: what lies between the dropped entries, without the
-    /// `_rev` of `old`. Returns the flags of the document.
+    /// Lists the runs of bytes that are kept: what lies between the dropped entries. Returns the
+    /// flags of the document.
     @inline(__always)
-    package func collectRuns(replacing old: DocumentView?, into splice: inout DocumentSplice) -> DocumentFlags {
+    package func collectRuns(into splice: inout DocumentSplice) -> DocumentFlags {
         splice.begin()
         forEachRun { splice.append($0, fieldCount: 0) }
         splice.append(.none, fieldCount: keptFieldCount)
-        if hasRevision, let old { splice.removeRevision(of: old) }
         return flags
     }
 

@@ -120,7 +120,7 @@ extension UpdateFields {
                 continue
             }
             if try program.takesTime(walk.name, walk.value) { continue }
-            if let old, walk.isNamed("_rev"), ComputedFields.isRevision(walk.entry, of: old) { continue }
+            if let old, walk.isNamed("_rev"), try ComputedFields.isRevision(walk.entry, of: old) { continue }
             if walk.isNamed("id") { program.flags.insert(.ownID) }
             if walk.isNamed("vector") { program.flags.insert(.vector) }
             fields.append(Field(name: walk.name, entry: walk.entry))

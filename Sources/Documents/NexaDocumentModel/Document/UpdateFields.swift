@@ -168,7 +168,7 @@ package struct UpdateFields {
         appendKept(upTo: walk.position)
         for index in fields.indices where !fields[index].isUsed {
             if fields[index].increment.isEmpty {
-                if ComputedFields.isRevision(fields[index].entry, of: document) { continue }
+                if !isNew, try ComputedFields.isRevision(fields[index].entry, of: document) { continue }
                 splice.append(fields[index].entry, fieldCount: 1)
             } else {
                 _ = addIncrement(of: index, to: .none, &splice)

@@ -109,7 +109,8 @@ extension UpdateProgram {
         while child >= 0 {
             let index = Int(child)
             child = nodes[index].nextSibling
-            if nodes[index].visit == visit || !creates(index) || (node == 0 && echoesRevision(index)) { continue }
+            if nodes[index].visit == visit || !creates(index) { continue }
+            if node == 0, try echoesRevision(index) { continue }
             if isPattern(index) { throw missingArray(anyLeaf(of: index), map) }
             let mark = output.byteCount
             output.writeString(bytes: nodes[index].name)
@@ -128,12 +129,15 @@ extension UpdateProgram {
     }
 
     /// Whether a top-level field that the document lacks is its computed `_rev`, written back.
-    private func echoesRevision(_ node: Int) -> Bool {
+    /// Throws for a stale one.
+    private func echoesRevision(_ node: Int) throws(DocumentError) -> Bool {
         guard nodes[node].operation == .set, let revision, ComputedFields(path: nodes[node].name) == .revision else {
             return false
         }
         var reader = MessagePackReader(nodes[node].operand)
-        return (try? reader.readUInt64()) == revision
+        guard let given: UInt64 = try? reader.readUInt64() else { return false }
+        try ComputedFields.check(revision: given, current: revision)
+        return true
     }
 
     /// Notes a change of a top-level field: in the document's flags, and for readers of the log.

@@ -45,7 +45,7 @@ struct BatchPlan: ~Copyable {
         fileprivate var runs = 0..<0
         fileprivate var fieldCount = 0
         fileprivate var flags: DocumentFlags = []
-        fileprivate var hasRevision = false
+        fileprivate(set) var hasRevision = false
         fileprivate var times = SuppliedTimes()
     }
 
@@ -165,12 +165,11 @@ struct BatchPlan: ~Copyable {
 
     /// Lists the runs of what `keep` noted, and returns the flags of the document.
     @inline(__always)
-    func collectRuns(of item: BatchItem, replacing old: DocumentView?, into splice: inout DocumentSplice) -> DocumentFlags {
+    func collectRuns(of item: BatchItem, into splice: inout DocumentSplice) -> DocumentFlags {
         let kept = item.kept
         splice.begin()
         for index in kept.runs { splice.append(runs[index], fieldCount: 0) }
         splice.append(.none, fieldCount: kept.fieldCount)
-        if kept.hasRevision, let old { splice.removeRevision(of: old) }
         return kept.flags
     }
 

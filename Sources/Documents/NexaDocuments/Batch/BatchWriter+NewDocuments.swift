@@ -81,7 +81,7 @@ extension BatchWriter {
             let item: BatchItem = scratch.plan.items[number]
             let engineKey: UnsafeRawBufferPointer = scratch.plan.engineKey(item)
             try budget.spend(2)
-            let flags = scratch.plan.collectRuns(of: item, replacing: nil, into: &worker.changes.splice)
+            let flags = scratch.plan.collectRuns(of: item, into: &worker.changes.splice)
             let place: Range<Int> = try worker.changes.put(
                 engineKey, in: collection, replacing: nil, flags: flags, at: worker.now,
                 times: scratch.plan.times(of: item, replacing: nil), addsEntries: false, transaction: nil)

@@ -344,7 +344,8 @@ package struct BatchWriter {
     private func put(
         _ item: BatchItem, _ engineKey: UnsafeRawBufferPointer, in collection: Collection, replacing earlier: DocumentView?
     ) throws(DocumentError) {
-        let flags = scratch.plan.collectRuns(of: item, replacing: earlier, into: &worker.changes.splice)
+        let flags = scratch.plan.collectRuns(of: item, into: &worker.changes.splice)
+        if item.kept.hasRevision, let earlier { try worker.changes.splice.removeRevision(of: earlier) }
         let place = try worker.changes.put(
             engineKey, in: collection, replacing: earlier, flags: flags, at: worker.now,
             times: scratch.plan.times(of: item, replacing: earlier), transaction: item.options.transaction)
@@ -356,7 +357,7 @@ package struct BatchWriter {
     {
         let key = DocumentWorker.documentKey(engineKey)
         if DocumentKey.isTyped(key) { try worker.store.catalog.keyFormat.admit(key) }
-        let flags: DocumentFlags = scratch.plan.collectRuns(of: item, replacing: nil, into: &worker.changes.splice)
+        let flags: DocumentFlags = scratch.plan.collectRuns(of: item, into: &worker.changes.splice)
         let place: Range<Int> = try worker.changes.put(
             engineKey, in: collection, replacing: nil, flags: flags, at: worker.now,
             times: scratch.plan.times(of: item, replacing: nil), validates: false, transaction: item.options.transaction)

@@ -119,8 +119,7 @@ final class ChannelCommit {
         for item in record { letter.writeRaw(item) }
         var id: DocumentIDGenerator.Run = worker.store.ids.reserve(1, asObjectIDs: options.isVerbatim)
         do throws(DocumentError) {
-            let flags: DocumentFlags = try IncomingDocument(letter.bytes, options).collectRuns(
-                replacing: nil, into: &worker.changes.splice)
+            let flags: DocumentFlags = try IncomingDocument(letter.bytes, options).collectRuns(into: &worker.changes.splice)
             _ = try worker.changes.put(
                 worker.engineKey(deadLetters, &id), in: deadLetters, replacing: nil, flags: flags, at: worker.now,
                 transaction: nil)

@@ -55,7 +55,7 @@ extension DocumentWorker {
         let indexVersion = store.catalog.indexVersion
         changes.removeAll()
         if let note { IdempotentWriter(self).record(note, outcome: Self.documentKey(engineKey), options) }
-        let flags = incoming.collectRuns(replacing: nil, into: &changes.splice)
+        let flags = incoming.collectRuns(into: &changes.splice)
         let place = try changes.put(
             engineKey, in: collection, replacing: nil, flags: flags, at: now, times: incoming.times,
             validates: !incoming.isMarker, transaction: options.transaction)
@@ -146,7 +146,7 @@ extension DocumentWorker {
         let incoming = try IncomingDocument(document, options)
         stamp(remembered.microseconds)
         changes.removeAll()
-        let flags = incoming.collectRuns(replacing: nil, into: &changes.splice)
+        let flags = incoming.collectRuns(into: &changes.splice)
         let place = try changes.put(
             engineKey, in: collection, replacing: nil, flags: flags, at: now, times: incoming.times, validates: false,
             transaction: options.transaction)

@@ -103,7 +103,7 @@ extension FilterWriter {
         if spec.action == .replace {
             let incoming = try IncomingDocument(spec.body, spec.options)
             if incoming.idValue.count > 0 { try UpdateFields.checkID(incoming.idValue, DocumentWorker.documentKey(engineKey)) }
-            let flags = incoming.collectRuns(replacing: nil, into: &worker.changes.splice)
+            let flags = incoming.collectRuns(into: &worker.changes.splice)
             return try worker.changes.put(
                 engineKey, in: request.collection, replacing: nil, flags: flags, at: worker.now, times: incoming.times,
                 transaction: request.transaction)

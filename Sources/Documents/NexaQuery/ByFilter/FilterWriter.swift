@@ -185,7 +185,8 @@ package struct FilterWriter {
         case .replace:
             let incoming = try IncomingDocument(spec.body)
             if incoming.idValue.count > 0 { try UpdateFields.checkID(incoming.idValue, stored.key) }
-            flags = incoming.collectRuns(replacing: stored, into: &worker.changes.splice)
+            flags = incoming.collectRuns(into: &worker.changes.splice)
+            if incoming.hasRevision { try worker.changes.splice.removeRevision(of: stored) }
             times = incoming.times.resolved(replacing: stored, spec.options.timeRules)
         }
         if worker.changes.splice.isBody(of: stored), times.subtracting(timesOf: stored).isEmpty {
