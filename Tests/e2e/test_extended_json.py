@@ -102,6 +102,13 @@ def test_a_form_matches_neither_its_conversion_nor_its_object(node, db, name, ki
         db.query(name, {"v": {"$_anyOf": [[{"$eq": 1}]]}})
 
 
+def test_a_delete_by_a_form_that_a_client_sends_as_an_object_spares_the_value(db, name):
+    spared, other = "57e193d7a9cc81b4027498b0", "57e193d7a9cc81b4027498b1"
+    db.batch(name, documents=[{"_id": object_id(spared)}, {"_id": object_id(other)}])
+    db.call(wire.DELETE_BY_FILTER, {"collection": name, "filters": {"_id": {"$ne": {"$oid": spared}}}, "many": True})
+    assert [each["_id"] for each in db.query(name)] == [object_id(spared)]
+
+
 #: Forms of both modes of the Extended JSON specification, their values, and how those are written.
 READ = [
     (OID, TYPED, OID), ({"$numberDecimal": "19.90"}, decimal("19.90"), {"$numberDecimal": "19.90"}),

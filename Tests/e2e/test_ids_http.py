@@ -69,6 +69,16 @@ def test_an_id_in_a_url_finds_the_document_of_another_type(node, db, name, key, 
     assert api("DELETE", url)[0] == 404 and api("PUT", url, {})[0] == 201 and found(db, name) == [text]
 
 
+@pytest.mark.parametrize(("key", "id_type", "text", "form"), SPELLED)
+def test_a_typed_id_in_the_body_of_a_new_document_names_the_parameter(node, db, name, key, id_type, text, form):
+    api, url = Http(node), f"/collections/{name}/{text}"
+    for method, query, headers in [("PUT", "", {}), ("PATCH", "?upsert=true", {}),
+                                   ("PATCH", "?upsert=true", {"Content_Type": "application/merge-patch+json"})]:
+        status, problem = api(method, url + query, {"_id": form}, **headers)
+        assert status == 400 and "id_type" in json.dumps(problem), (method, headers)
+    assert api("PUT", f"{url}?id_type={id_type}", {"_id": form})[0] == 201 and found(db, name) == [key]
+
+
 @pytest.mark.parametrize(("key", "id_type", "text", "form"), SPELLED[1:])
 def test_extended_json_in_a_url_is_a_typed_id(node, db, name, key, id_type, text, form):
     api, written = Http(node), json.dumps(form)
