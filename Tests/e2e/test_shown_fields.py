@@ -5,6 +5,7 @@ The oracle is a second collection without indexes, which stores the shown values
 """
 import datetime
 import json
+import os
 import re
 
 import msgpack
@@ -15,6 +16,7 @@ from rig.plain import PlainClient, Refused
 from rig.transaction_link import Link
 from rig.typed import object_id, uuid
 
+RELEASED = os.environ.get("NEXA_RELEASED_BIN")
 COPIES = {"id": "copy_id", "_rev": "copy_rev", "_created_at": "copy_at"}
 EARLY, LATER = "2019-03-01T08:00:00.000001Z", "2020-05-06T07:08:09.100000Z"
 TIMES = {"_created_at": EARLY, "_updated_at": LATER}
@@ -314,6 +316,21 @@ def test_a_partial_index_refuses_a_time_that_it_would_compare_as_bytes(db, name)
             db.call(wire.CREATE_INDEX, {"collection": name, "keys": "n", "filters": {"_created_at": {"$gte": operand}}})
 
 
+@pytest.mark.skipif(not RELEASED, reason="NEXA_RELEASED_BIN names no released binary")
+def test_the_request_that_created_a_partial_index_in_release_1_finds_it_again(make_node):
+    new, old = make_node(), make_node(binary=RELEASED)
+    request = {"collection": "c", "keys": "n", "filters": {"_created_at": {"$gte": LATER}}}
+    for running in (old, new):
+        with running, PlainClient(running.port) as db:
+            db.create("c", {})
+            db.call(wire.CREATE_INDEX, request)
+            assert [index["filters"] for index in db.call(wire.LIST_INDEXES, {"collection": "c"})["indexes"]] == [request["filters"]]
+    with new, PlainClient(new.port) as db:
+        with pytest.raises(Refused, match="another definition"):
+            db.call(wire.CREATE_INDEX, request | {"filters": {"_created_at": {"$gte": EARLY}}})
+        db.call(wire.CREATE_INDEX, request | {"name": "successor"})
+
+
 def aggregate(db, name, *stages):
     return db.call(wire.AGGREGATE, {"collection": name, "pipeline": list(stages)})
 
@@ -425,6 +442,18 @@ def test_supplied_times_are_stored_and_a_write_back_advances(node, db, name, way
     assert times(db.get(name, "k")) == {"_created_at": EARLY, "_updated_at": "2999-01-01T00:00:00.000000Z"}
 
 
+@pytest.mark.parametrize("way", WRITES)
+def test_an_older_version_without_its_creation_time_is_a_write_back(node, db, name, way):
+    read = latest = db.create(name, {"_id": "k"})["_updated_at"]
+    for n in range(3):
+        WRITES[way](node, db, name, {"_updated_at": read, "n": n})
+        previous, latest = latest, db.get(name, "k")["_updated_at"]
+        assert latest > previous
+    for outside in (EARLY, "2999-01-01T00:00:00.000000Z"):
+        WRITES[way](node, db, name, {"_updated_at": outside})
+        assert db.get(name, "k")["_updated_at"] == outside
+
+
 @pytest.mark.parametrize("time", [1.5, True, "yesterday", "1969-12-31", msgpack.Timestamp(1, 1), msgpack.Timestamp(2**38)], ids=str)
 def test_a_time_that_cannot_be_stored_is_refused(db, name, time):
     for field in TIMES:
@@ -474,8 +503,39 @@ def test_an_event_has_the_time_of_the_write_and_shows_the_supplied_ones(node, db
             event = watcher.wire.recv().value
             assert times(event["fullDocument"]) == {"_created_at": created, "_updated_at": LATER}
             assert start - 0.001 <= event["timestamp"] < start + 600
-            assert event.get("updateDescription", {}).get("updatedFields") == ({f"n{n}": n} if n else None)
-            assert event.get("updateDescription", {}).get("removedFields") == [None, None, ["n0", "n1"], ["n2"]][n]
+            assert event.get("updateDescription") == ({"updatedFields": {f"n{n}": n}} if way == "update" else None)
+
+
+@pytest.mark.parametrize("way", WRITES)
+def test_a_supplied_time_leaves_an_update_an_update_and_a_replacement_a_replacement(node, db, name, way):
+    db.create(name, {"_id": "k", "n": 1})
+    with PlainClient(node.port, features=["request_id"]) as watcher:
+        watcher.call(wire.SUBSCRIBE_CHANGES, {"collection": name})
+        WRITES[way](node, db, name, {"_updated_at": EARLY})
+        event = watcher.wire.recv().value
+        assert event["fullDocument"]["_updated_at"] == EARLY
+        assert event.get("updateDescription") == (None if way in ("put", "replace", "transaction") else {"updatedFields": {}})
+
+
+def test_a_supplied_time_does_not_change_the_other_events_of_its_transaction(node, db, name):
+    keys = ["dated", "replaced", "shortened", "touched", "twice"]
+    db.batch(name, operations=[{"op": "create", "data": {"_id": key, "list": [1, 2]}} for key in keys])
+    with PlainClient(node.port, features=["request_id"]) as watcher, Link(node) as link:
+        watcher.call(wire.SUBSCRIBE_CHANGES, {"collection": name})
+        transaction = link.begin()
+        transaction.put(name, "dated", _updated_at=EARLY)
+        transaction.put(name, "replaced", n=1)
+        for key, updates in [("shortened", {"$pop": {"list": 1}}), ("touched", {"_updated_at": EARLY}), ("twice", {"a": 1}), ("twice", {"b": 2})]:
+            transaction.ok(wire.UPDATE, collection=name, key=key, updates=updates)
+        transaction.committed()
+        events = [watcher.wire.recv().value for _ in keys]
+    assert {event["documentKey"]["_id"]: event.get("updateDescription") for event in events} == {
+        "dated": None,
+        "replaced": None,
+        "shortened": {"updatedFields": {}, "truncatedArrays": [{"field": "list", "newSize": 1}]},
+        "touched": {"updatedFields": {}},
+        "twice": {"updatedFields": {"a": 1, "b": 2}},
+    }
 
 
 @pytest.mark.parametrize("way", ["batch", "update", "filter"])
