@@ -65,28 +65,56 @@ def test_the_guard_keeps_filters_and_duplicates_as_they_were(make_node, tmp_path
 
 # Partial indexes on `long` and `binData`
 
+def unpack(directory: Path) -> None:
+    """A store with the old index `LONG` in `seats`, which has the numbers {a: 7, b: 7, c: 2**40}, and
+    in `rooms`, which has {a: 7, c: 2**40}. `visits` has a TTL index on `at` with the same filter, and
+    the document {old: 7} of 1970."""
+    with tarfile.open(ROOT / "Tests/Released/96abe11c/partial.tar.gz") as archive:
+        archive.extractall(directory.parent / "unpacked", filter="data")
+    (directory.parent / "unpacked/data").rename(directory)
+
+
 @pytest.fixture
 def released(make_node) -> Node:
-    """A store with the old index `LONG` and the numbers {a: 7, b: 7, c: 2**40} in `seats`, and
-    in `visits` a TTL index on `at` with the same filter and the document {old: 7} of 1970."""
     node = make_node()
-    with tarfile.open(ROOT / "Tests/Released/96abe11c/partial.tar.gz") as archive:
-        archive.extractall(node.data, filter="data")
+    unpack(node.data)
     return node
 
 
-def outdated(db: PlainClient) -> dict[str, bool]:
-    return {index["name"]: index.get("outdated", False) for index in db.call(wire.LIST_INDEXES, {"collection": "seats"})["indexes"]}
+def listed(db: PlainClient, collection: str) -> dict:
+    index, = db.call(wire.LIST_INDEXES, {"collection": collection})["indexes"]
+    return index
 
 
-def test_an_outdated_index_is_named_and_keeps_its_meaning(released: Node) -> None:
+def wait_for_rebuilds(node: Node, db: PlainClient) -> None:
+    node.wait_until(lambda: "outdated" not in listed(db, "rooms"), "the rebuild")
+    node.wait_until(lambda: listed(db, "seats").get("rebuild", {}).get("state") == "failed", "the failed rebuild")
+
+
+def test_an_outdated_index_is_rebuilt_under_its_name(released: Node) -> None:
     assert tool("check", str(released.data)).returncode == 0
+    for _ in ("the upgrade", "a restart"):
+        with released, PlainClient(released.port) as db:
+            wait_for_rebuilds(released, db)
+            index = listed(db, "rooms")
+            assert (index["name"], index["state"], "rebuild" in index) == ("number_1", "ready", False)
+            assert [refusal(db, "rooms", {"number": number}) for number in (7, 2**40)] == ["DUPLICATE", "DUPLICATE"]
+            assert listed(db, "visits")["outdated"] and "rebuild" not in listed(db, "visits")
+            assert keys(db, "visits") == ["old"], "an upgrade expires nothing"
+    assert tool("check", str(released.data)).returncode == 0
+
+
+def test_a_failed_rebuild_is_reported_and_leaves_the_index_in_force(released: Node) -> None:
     with released, PlainClient(released.port) as db:
-        released.wait_until(lambda: released.output().count("partial index of an earlier release") == 2, "the warnings")
-        assert outdated(db) == {"number_1": True}
+        wait_for_rebuilds(released, db)
+        released.wait_until(lambda: "index build failed" in released.output(), "the warning")
+        index = listed(db, "seats")
+        assert (index["state"], index["outdated"]) == ("ready", True) and "'a' and 'b'" in index["rebuild"]["error"]
+        assert released.metric('nexadb_indexes{state="failed"}') == 1
+        series = [line.rsplit(" ", 1)[0] for line in released.http("/metrics")[1].splitlines() if 'index="' in line]
+        assert len(series) == len(set(series))
         assert keys(db, "seats", {"number": {"$type": "long"}}) == ["a", "b", "c"]
         assert keys(db, "seats", {"number": {"$type": "long", "$eq": 7}}) == ["a", "b"]
-        assert keys(db, "visits") == ["old"], "an upgrade expires nothing"
         assert refusal(db, "seats", {"number": 2**40}) == "DUPLICATE"
         db.update("seats", "a", {"number": 2**41})
         db.update("seats", "c", {"number": 8})
@@ -95,19 +123,49 @@ def test_an_outdated_index_is_named_and_keeps_its_meaning(released: Node) -> Non
     assert tool("check", str(released.data)).returncode == 0
 
 
-@pytest.mark.parametrize("name", ["number_1", "beside"])
-def test_creating_an_outdated_index_again_enforces_it(released: Node, name: str) -> None:
+def test_creating_an_outdated_index_again_repeats_its_rebuild(released: Node) -> None:
+    with released, PlainClient(released.port) as db:
+        wait_for_rebuilds(released, db)
     with released, PlainClient(released.port) as db:
         with pytest.raises(Refused, match="'a' and 'b'"):
-            db.call(wire.CREATE_INDEX, LONG | {"name": name})
-        if name == "beside":
-            assert refusal(db, "seats", {"number": 2**40}) == "DUPLICATE"
+            db.call(wire.CREATE_INDEX, LONG)
+        assert refusal(db, "seats", {"number": 2**40}) == "DUPLICATE"
         db.delete("seats", "b")
-        db.call(wire.CREATE_INDEX, LONG | {"name": name})
-    with released, PlainClient(released.port) as db:
-        assert outdated(db) == {"number_1": True} | {name: False}
-        assert refusal(db, "seats", {"number": 7}) == "DUPLICATE"
+        db.call(wire.CREATE_INDEX, LONG)
+        assert "outdated" not in listed(db, "seats") and refusal(db, "seats", {"number": 7}) == "DUPLICATE"
+
+        db.call(wire.CREATE_INDEX, {"collection": "visits"} | {field: listed(db, "visits")[field] for field in ("keys", "filters", "expire_after")})
+        assert "outdated" not in listed(db, "visits") and keys(db, "visits") == []
     assert tool("check", str(released.data)).returncode == 0
+
+
+def test_dropping_an_outdated_index_drops_its_rebuild(released: Node) -> None:
+    with released, PlainClient(released.port) as db:
+        wait_for_rebuilds(released, db)
+        db.call(wire.DROP_INDEX, {"collection": "seats", "name": "number_1"})
+        assert db.call(wire.LIST_INDEXES, {"collection": "seats"})["indexes"] == []
+        assert refusal(db, "seats", {"number": 2**40}) is None
+    assert tool("check", str(released.data)).returncode == 0
+
+
+def test_a_rebuild_waits_for_every_member(proxied, monkeypatch, tmp_path: Path) -> None:
+    hide(monkeypatch, b"wide-types")
+    unpack(tmp_path / "n1")
+    nodes = proxied(2)
+    with PlainClient(nodes[0].port) as db:
+        db.create("rooms", {"number": 8})
+        nodes.wait_caught_up(nodes[1])
+        assert listed(db, "rooms")["outdated"] and "rebuild" not in listed(db, "rooms")
+        nodes[1].stop()
+        monkeypatch.undo()
+        nodes[1].start()
+        nodes.wait_followers(nodes[1])
+        wait_for_rebuilds(nodes[0], db)
+    nodes.wait_caught_up(nodes[1])
+    with PlainClient(nodes[1].port) as follower:
+        wait_for_rebuilds(nodes[1], follower)
+    nodes[1].stop()
+    assert tool("check", str(nodes[1].data)).returncode == 0
 
 
 def test_a_new_index_needs_every_member_and_then_keeps_older_ones_out(proxied, monkeypatch) -> None:
