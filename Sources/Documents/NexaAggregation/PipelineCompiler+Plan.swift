@@ -59,6 +59,11 @@ extension PipelineCompiler {
             explained.append(ExplainedStage(["$match": (try? MessagePackValue(decoding: filter)) ?? .null]))
         }
         for node in plan.nodes {
+            // A pinned `$sort` stands for the `TimeCheckStage` in front of the sort itself.
+            if node.isPinned, node.name == "$sort" {
+                stages.append(written[node.stage - 1].stages[0])
+                continue
+            }
             let compiled = try lower(node, written)
             (compiled.stages.first as? LookupStage)?.innerFields = node.innerFields
             stages += compiled.stages

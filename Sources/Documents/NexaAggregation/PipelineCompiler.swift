@@ -157,6 +157,11 @@ struct PipelineCompiler {
                 if let check: Stage = try timeCheck(name, value) {
                     written[index].stages.insert(check, at: 0)
                     node.isPinned = true
+                    if name == "$sort" {
+                        // The check alone is pinned, so that a limit still bounds the sort.
+                        nodes.append(node)
+                        node.isPinned = false
+                    }
                 }
             }
             nodes.append(node)

@@ -28,8 +28,10 @@ extension UnsafeRawBufferPointer {
 
     @inline(never)
     package func instantOrder(_ other: ValueBytes) -> Int32? {
-        // Two server times of one spelling need no parsing.
-        if count == other.count, hasServerTimeShape, other.hasServerTimeShape { return nil }
+        // Neither other strings of that length, such as ULIDs, nor two server times of one spelling
+        // need parsing.
+        let (isTime, isOtherTime): (Bool, Bool) = (hasServerTimeShape, other.hasServerTimeShape)
+        guard isTime || isOtherTime, !(isTime && isOtherTime && count == other.count) else { return nil }
         func order(_ server: ValueBytes, _ value: ValueBytes) -> Int32? {
             guard let instant: Timestamp = value.date, let time: Timestamp = server.serverTime else { return nil }
             return time == instant ? 0 : (time.seconds, time.nanoseconds) < (instant.seconds, instant.nanoseconds) ? -1 : 1
