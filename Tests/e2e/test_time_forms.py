@@ -167,6 +167,19 @@ def test_a_key_that_mixes_server_times_with_dates_is_refused(db, name):
     assert ids(aggregate(db, name, texts, {"$match": {"key": {"$gte": "2020-01-01", "$lt": "2020-01-03"}}})) == [0, 1]
 
 
+def test_a_limit_bounds_the_sort_by_a_key_that_may_mix_times(db, name):
+    fill(db, name)
+    stages = [{"$set": {"key": {"$ifNull": ["$none", "$_created_at"]}}}, {"$sort": {"key": -1}}, {"$limit": 2}]
+    assert ids(aggregate(db, name, *stages)) == [3, 2]
+    explained = db.call(wire.EXPLAIN, {"collection": name, "pipeline": stages})["stage"]
+    assert [one.get("limit") for one in explained if "$sort" in one["stage"]] == [2]
+
+
+def test_a_scan_continues_after_an_id_in_the_format_of_a_server_time(db, name):
+    db.batch(name, documents=[{"_id": shown(1)}, {"_id": day(0)}])
+    assert ids(db.query(name, {"$expr": {"$gt": ["$_id", shown(1)]}})) == [day(0)]
+
+
 def test_out_keeps_a_creation_time_in_the_future(db, name):
     db.create(name, {"_id": "k", "_created_at": "2999-01-01"})
     db.call(wire.MATERIALIZE, {"collection": name, "pipeline": [{"$out": f"{name}_out"}]})
