@@ -171,7 +171,7 @@ def test_a_limit_bounds_the_sort_by_a_key_that_may_mix_times(db, name):
     fill(db, name)
     stages = [{"$set": {"key": {"$ifNull": ["$none", "$_created_at"]}}}, {"$sort": {"key": -1}}, {"$limit": 2}]
     assert ids(aggregate(db, name, *stages)) == [3, 2]
-    explained = db.call(wire.EXPLAIN, {"collection": name, "pipeline": stages})["stage"]
+    explained = db.call(wire.EXPLAIN, {"collection": name, "pipeline": stages})["stages"]
     assert [one.get("limit") for one in explained if "$sort" in one["stage"]] == [2]
 
 
