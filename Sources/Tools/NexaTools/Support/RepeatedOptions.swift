@@ -11,6 +11,8 @@ package enum RepeatedOptions {
 
     /// `arguments` must have been parsed as `command`, so each option in them has its value.
     package static func check(_ arguments: [String], of command: any ParsableCommand.Type) throws {
+        // The definitions cost about 2 ms. Only they tell whether two names are those of one option.
+        guard arguments.count(where: { $0.hasPrefix("-") }) > 1 else { return }
         let options: [Definition] = try definitions(of: command)
         guard let name = conflict(in: arguments, options) else { return }
         Console.complain("\(name) is given more than once, with different values")
