@@ -58,13 +58,56 @@ def test_changes_to_a_frame_are_written_whatever_the_shapes(items):
     assert fields(items) == repr(expected)
 
 
-def test_only_irregular_documents_have_the_column_of_shapes(items):
+COMBINED = {
+    "concat": lambda cursors: pd.concat([each.to_pandas() for each in cursors], ignore_index=True),
+    "concat_tables": lambda cursors: pa.concat_tables([each.to_arrow() for each in cursors], promote_options="permissive"),
+    "no metadata": lambda cursors: COMBINED["concat_tables"](cursors).replace_schema_metadata(),
+}
+
+
+@pytest.mark.parametrize("parts", [[[1], [2], [3], [4]], [[1, 2], [3, 4]], [[1, 3], [2, 4]]], ids=str)
+@pytest.mark.parametrize("kind", COMBINED)
+def test_combined_frames_are_written_back_unchanged(items, kind, parts):
+    stored = [{"_id": 1, "n": 1}, {"_id": 2, "note": "a", "n": 0.5}, {"_id": 3, "note": None}, {"_id": 4, "n": 2.0}]
+    items.insert_many(stored)
+    frame = COMBINED[kind]([items.find({"_id": {"$in": keys}}) for keys in parts])
+    for _ in range(2):
+        items.put_frame(frame)
+        assert fields(items) == repr(stored)
+
+
+@pytest.mark.parametrize("origin", ["none", "another document", "a later version"])
+def test_a_row_takes_no_shape_from_a_document_that_is_not_its_original(items, origin):
+    items.insert_one({"_id": 1, "n": 1})
+    frame = pd.DataFrame({"_id": [1], "n": [1.0], "note": [None]})
+    created = pd.Timestamp(items.get(1)["_created_at"]).tz_localize(None)
+    if origin != "none":
+        frame["_created_at"] = created - pd.Timedelta(days=int(origin == "another document"))
+        frame["_updated_at"] = created + pd.Timedelta(microseconds=int(origin == "a later version"))
+    items.put_frame(frame)
+    assert fields(items) == repr([{"_id": 1, "n": 1.0, "note": None}])
+
+
+def test_a_cast_of_a_column_converts_its_values(items):
+    items.insert_one({"_id": 1, "n": 1})
+    items.put_frame(items.find().to_pandas().astype({"n": float}))
+    assert fields(items) == repr([{"_id": 1, "n": 1.0}])
+
+
+def test_the_schema_of_a_table_passes_on_no_shapes(items):
+    items.insert_many([{"_id": 1, "n": 1}, {"_id": 2}])
+    schema = items.find().to_arrow().schema
+    items.update(2, {"n": None})
+    items.put_frame(items.find().to_arrow(schema))
+    assert fields(items) == repr([{"_id": 1, "n": 1}, {"_id": 2, "n": None}])
+
+
+def test_only_a_schema_that_names_it_gets_the_column_of_shapes(items):
     items.insert_many([{"_id": 1, "n": 1}, {"_id": 2, "n": None}, {"_id": 3}, {"_id": 4, "n": 0.5}])
-    assert items.find({"_id": {"$lt": 3}}).to_arrow().column_names == ["_id", "_created_at", "_updated_at", "n"]
+    assert items.find().to_arrow().column_names == list(items.find().to_pandas()) == ["_id", "_created_at", "_updated_at", "n"]
     assert items.find(projection={"_id": 0, "n": 1}).to_arrow().column_names == ["n"]
     assert items.aggregate([{"$group": {"_id": "$_id", "n": {"$sum": "$n"}}}]).to_arrow().column_names == ["_id", "n"]
     shapes = ['{"_id":null,"n":"integer"}', "", '{"_id":null}', ""]
-    assert items.find(projection=["n"]).to_arrow()["_nexadb_shape"].to_pylist() == shapes
     schema = {"_id": pa.int64(), "_nexadb_shape": pa.string(), "n": pa.float64()}
     assert items.find(projection=["n"]).to_arrow(schema)["_nexadb_shape"].to_pylist() == shapes
 
@@ -72,6 +115,8 @@ def test_only_irregular_documents_have_the_column_of_shapes(items):
 def test_other_values_under_the_name_of_the_shapes_are_refused(items):
     with pytest.raises(ValidationError, match="'_nexadb_shape' contains 'round'"):
         items.insert_frame(pa.table({"_nexadb_shape": ["round"]}))
+    with pytest.raises(ValidationError, match="does not hold the shapes"):
+        items.insert_frame(pa.table({"n": [1]}, metadata={"nexadb.shapes": "[]"}))
     items.insert_one({"_id": 1, "_nexadb_shape": "round"})
     with pytest.raises(SchemaError, match="field '_nexadb_shape' of document 1"):
         items.find().to_arrow()

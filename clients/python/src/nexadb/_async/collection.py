@@ -128,19 +128,29 @@ class AsyncCollection(AsyncText[T], AsyncChannels[T]):
     async def _write_frame(
         self, frame: Any, column: str | None, vectors: Sequence[str], omit_nulls: bool, keep_types: bool, *, replaces: bool
     ) -> int:
+        from .._frames.originals import keys_to_read, shaped_like
         from .._frames.sources import open_frame, with_keys
 
         if not keep_types:
             raise invalid("a write always keeps types: instead of keep_types=False, cast the columns", "keep_types")
         async with self.bulk_writer() as writer:
-            for rows in with_keys(open_frame(frame, column, vectors, omit_nulls)):
-                for key, fields in rows:
-                    document = cast(T, {"_id": key, **fields})
+            slices, has_shapes = open_frame(frame, column, vectors, omit_nulls)
+            for rows in with_keys(slices):
+                documents: list[Document] = [{"_id": key, **fields} for key, fields in rows]
+                if replaces and not has_shapes and (keys := keys_to_read(documents)):
+                    documents = shaped_like(documents, await self._stored(keys))
+                for document in documents:
                     if replaces:
-                        await writer.put({"_id": key}, document)
+                        await writer.put({"_id": document["_id"]}, cast(T, document))
                     else:
-                        await writer.insert(document)
+                        await writer.insert(cast(T, document))
         return writer.acknowledged
+
+    async def _stored(self, keys: list[Key]) -> list[Document]:
+        """The leader's documents with these keys. A cursor, because they may exceed one response."""
+        query = requests.query(packed_filter({"_id": {"$in": keys}}), {"stream": True})
+        call = self._runner.call(query, self.name, database=self.database, preference="primary")
+        return await AsyncCursor(self._runner, call, self._timeout_ms, self._shape.untyped()).to_list()
 
     # Reading
 

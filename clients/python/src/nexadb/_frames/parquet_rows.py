@@ -12,6 +12,7 @@ from .._core.codec import encode_portably
 from ..errors import ValidationError
 from . import require
 from .scalars import pa
+from .shapes import ENTRY, metadata_of, recorded
 from .values import Conversion, documents
 
 
@@ -43,7 +44,7 @@ def records(path: str, vectors: Sequence[str]) -> Iterator[bytes]:
         for name in [*vectors, *names]:
             if names.count(name) != 1:
                 raise ValueError(f"{names.count(name)} columns are named '{name}'; it has {', '.join(names)}")
-        encode = functools.partial(_encoded, vectors)
+        encode = functools.partial(_encoded, vectors, recorded(metadata_of(file.schema_arrow).get(ENTRY.encode())))
         count = 0
         for batch in file.iter_batches(batch_size=1024):
             yield from _located(batch, encode, count)
@@ -61,12 +62,12 @@ def _located(batch: Any, encode: Callable[[Any], list[bytes]], start: int) -> li
     return _located(batch[:half], encode, start) + _located(batch[half:], encode, start + half)
 
 
-def _encoded(vectors: Sequence[str], batch: Any) -> list[bytes]:
+def _encoded(vectors: Sequence[str], shapes: dict[str, Any], batch: Any) -> list[bytes]:
     conversion = _Conversion(omit_nulls=False)
     values = {name: conversion.values(batch.column(name)) for name in batch.schema.names}
     for name in dict.fromkeys(vectors):
         values[name] = [None if each is None else _vector(name, each) for each in values[name]]
-    return list(map(encode_portably, documents(values, len(batch), omit_nulls=False)))
+    return list(map(encode_portably, documents(values, len(batch), omit_nulls=False, shapes=shapes)))
 
 
 def _vector(name: str, numbers: Any) -> bytes:

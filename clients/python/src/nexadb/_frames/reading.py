@@ -26,7 +26,7 @@ from ..types import Document
 from ..vector import Vector
 from . import require
 from .scalars import SECOND, converter, native_type, pa, scale_of
-from .shapes import SHAPE, shapes_of
+from .shapes import ENTRY, SHAPE, entry_of, metadata_of, shapes_of
 from .stored_type import StoredType
 from .text_forms import FORMS
 
@@ -69,19 +69,19 @@ def checked_schema(schema: Any) -> Any:
     except (TypeError, ValueError) as error:
         raise invalid(f"a schema must be a pyarrow.Schema, or a map of names to Arrow types: {error}", "schema") from error
     record_batch([], schema)
-    return schema
+    # The schema of an earlier table has the shapes of that table's documents.
+    return schema.with_metadata({name: each for name, each in metadata_of(schema).items() if name != ENTRY.encode()})
 
 
 def table(chunks: Sequence[list[Document]], *, is_pipeline: bool = False) -> Any:
-    """A table of all fields of these documents, with their shapes if they are stored documents that need them."""
+    """A table of all fields of these documents, with their shapes if they are stored documents."""
     documents = [document for chunk in chunks for document in chunk]
     schema = infer_schema(documents, is_pipeline=is_pipeline)
     result = joined([record_batch(chunk, schema) for chunk in chunks], schema)
     # The rows of a pipeline have an `_id` even if they are groups.
     if ("_created_at" if is_pipeline else "_id") not in schema.names:
         return result
-    shapes = [shapes_of(chunk, schema) for chunk in chunks]
-    return result.append_column(SHAPE, pa.chunked_array(shapes, pa.string())) if any(map(any, shapes)) else result
+    return result.replace_schema_metadata({ENTRY: entry_of(documents, schema)})
 
 
 def joined(batches: list[Any], schema: Any) -> Any:
@@ -98,6 +98,8 @@ def data_frame(source: Any) -> Any:
             # Among objects, NaN would be written back as a missing value.
             if not any(type(each) is float and math.isnan(each) for each in values):
                 frame.isetitem(index, pandas.Series(values, dtype=object))
+    if entry := metadata_of(source.schema).get(ENTRY.encode()):
+        frame.attrs[ENTRY] = entry.decode()
     return frame
 
 
@@ -111,7 +113,7 @@ def infer_schema(documents: list[Document], *, is_pipeline: bool = False) -> Any
             problem = "has the name of the column of shapes: exclude or rename it"
             raise top.field(name).error(next(index for index, each in enumerate(documents) if name in each), problem)
         if name in SERVER_TIMES:
-            values = _server_times(values)
+            values = server_times(values)
         kind = _infer(values, top.field(name))
         is_lossy = name == "_id" and not is_pipeline and not all(_has_fields_of(kind, each) for each in values)
         fields.append(pa.field(name, _MIXED if is_lossy else kind))
@@ -143,7 +145,7 @@ def record_batch(
             continue
         values = _at_path(documents, name, top.field(name)) if is_given and "." in name else [each.get(name) for each in documents]
         if name in SERVER_TIMES and pa.types.is_timestamp(field.type):
-            values = _server_times(values)
+            values = server_times(values)
         if name == "_id" and checks_nested_fields:
             _check_keys(values, field.type, top.field(name))
         columns.append(_column(values, documents, field, top.field(name), checks_nested_fields))
@@ -172,7 +174,7 @@ def _check_keys(keys: list[Any], kind: Any, place: _Place) -> None:
             raise place.mismatch(index, each, kind)
 
 
-def _server_times(values: list[Any]) -> list[Any]:
+def server_times(values: list[Any]) -> list[Any]:
     """Parses the node's times. A pipeline can put other values in these fields, which are kept."""
     try:
         texts = pa.array([each.removesuffix("Z") if type(each) is str else each for each in values], pa.string())

@@ -17,25 +17,28 @@ from ..errors import invalid
 from ..types import Document, Key
 from . import require
 from .scalars import pa, seconds
+from .shapes import ENTRY, SHAPE, metadata_of
 from .values import Conversion
 from .writing import SLICE_ROW_COUNT, Layout, Row, new_key_prefix
 
 _MICROSECOND = datetime.timedelta(microseconds=1)
 
 
-def open_frame(frame: Any, key: str | None, vectors: Sequence[str], omit_nulls: bool) -> Iterator[list[Row]]:
-    """The rows of a frame, a slice at a time."""
+def open_frame(frame: Any, key: str | None, vectors: Sequence[str], omit_nulls: bool) -> tuple[Iterator[list[Row]], bool]:
+    """The rows of a frame, a slice at a time, and whether they are known to have their shapes."""
     pandas: Any = sys.modules.get("pandas")
     if pandas is not None and isinstance(frame, pandas.DataFrame):
         columns = _with_index(frame)
-        return _pandas_slices(columns, Layout(list(columns.columns), key, vectors, omit_nulls))
+        layout = Layout(list(columns.columns), key, vectors, omit_nulls, frame.attrs.get(ENTRY))
+        # pandas drops the entry when it combines frames. Arrow keeps that of the first table.
+        return _pandas_slices(columns, layout), ENTRY in frame.attrs or SHAPE in layout.columns
     try:
         reader = pa.RecordBatchReader.from_stream(frame)
     except (TypeError, pa.ArrowInvalid) as error:
         raise invalid(f"a frame must be a pandas DataFrame or an Arrow table or stream, not a {type(frame).__name__}", "frame") from error
-    layout = Layout(reader.schema.names, key, vectors, omit_nulls)
+    layout = Layout(reader.schema.names, key, vectors, omit_nulls, metadata_of(reader.schema).get(ENTRY.encode()))
     layout.check_types(reader.schema)
-    return (rows for batch in reader for rows in layout.arrow_rows(batch))
+    return (rows for batch in reader for rows in layout.arrow_rows(batch)), SHAPE in layout.columns
 
 
 def with_keys(slices: Iterator[list[Row]]) -> Iterator[list[tuple[Key, Document]]]:

@@ -12,7 +12,7 @@ from uuid import UUID
 from .._core.codec import Timestamp
 from ..types import Document
 from .scalars import SECOND, is_uuid, native_type, pa, seconds, tick_nanoseconds
-from .shapes import SHAPE, reshaped
+from .shapes import SHAPE, digest, reshaped, restored
 from .stored_type import StoredType
 
 
@@ -67,10 +67,12 @@ class Conversion:
         return [each if is_valid else None for each, is_valid in zip(rows, array.is_valid().to_pylist(), strict=True)]
 
 
-def documents(columns: dict[str, list[Any]], count: int, omit_nulls: bool) -> list[Document]:
-    """The documents of `count` rows. Raises ValueError."""
+def documents(columns: dict[str, list[Any]], count: int, omit_nulls: bool, shapes: dict[str, Any]) -> list[Document]:
+    """The documents of `count` rows, with the `recorded` shapes. Raises ValueError."""
     rows = objects(columns, count, omit_nulls)
-    return list(map(reshaped, rows)) if SHAPE in columns else rows
+    if SHAPE in columns:
+        return list(map(reshaped, rows))
+    return [restored(each, shapes.get(digest(each.get("_id")))) for each in rows] if shapes else rows
 
 
 def objects(columns: dict[str, list[Any]], count: int, omit_nulls: bool) -> list[Document]:

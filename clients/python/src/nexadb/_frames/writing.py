@@ -13,6 +13,7 @@ from ..errors import invalid, suggestion
 from ..types import Document, Key
 from ..vector import Vector
 from .scalars import pa
+from .shapes import recorded
 from .values import Conversion, documents
 
 #: The number of rows that exist as Python objects at a time.
@@ -30,8 +31,8 @@ def new_key_prefix() -> str:
 class Layout:
     """How the columns of a frame become the key and the fields of a document, in one write."""
 
-    def __init__(self, names: Sequence[Any], key: str | None, vectors: Sequence[str], omit_nulls: bool):
-        """Checks the arguments against the column names. The key is `_id` by default."""
+    def __init__(self, names: Sequence[Any], key: str | None, vectors: Sequence[str], omit_nulls: bool, entry: str | bytes | None = None):
+        """Checks the arguments against the column names. The key is `_id` by default. `entry` has the shapes."""
         for name, count in Counter(names).items():
             if not isinstance(name, str):
                 raise invalid(f"a column name must be a string, not {name!r}", "frame")
@@ -47,6 +48,10 @@ class Layout:
         # An object without its nulls would be another key.
         self.columns: dict[str, Conversion] = {name: Conversion(omit_nulls=omit_nulls and name != self.key) for name in names}
         self._vectors, self._omit_nulls = vectors, omit_nulls
+        try:
+            self._shapes = recorded(entry)
+        except ValueError as error:
+            raise invalid(str(error), "frame") from error
 
     def check_types(self, schema: Any) -> None:
         """Raises an error if a column cannot be stored, whatever its values."""
@@ -70,7 +75,7 @@ class Layout:
         for name in self._vectors:
             columns[name] = [None if each is None else _vector(name, each) for each in columns[name]]
         try:
-            rows = documents(columns, count, self._omit_nulls)
+            rows = documents(columns, count, self._omit_nulls, self._shapes)
         except ValueError as error:
             raise invalid(str(error), "frame") from error
         if self.key is None:
