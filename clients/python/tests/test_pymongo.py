@@ -8,6 +8,7 @@ import socket
 import subprocess
 import sys
 import uuid
+import warnings
 from datetime import datetime, timedelta, timezone
 
 import bson
@@ -25,6 +26,7 @@ from pymongo.errors import (
     ServerSelectionTimeoutError,
     WriteError,
 )
+from pymongo.monitoring import ServerListener
 from rig.node import Node, tool_ok
 
 from nexadb import ConversionWarning, NexaClient, pymongo
@@ -185,10 +187,18 @@ def test_options_of_the_client_take_effect_or_are_reported():
         assert (options.hosts, options.username, options.password, options.tls) == ((("a", 6970), ("b", 7)), "ann", "p@ss", True)
         assert (options.durability, options.app_name, options.server_selection_timeout_ms, options.pool_size) == ("os", "till", 1500, 2)
         assert (client.read_concern.level, client.codec_options.tz_aware) == ("majority", True)
-    with pytest.warns(UserWarning, match="minPoolSize"):
-        MongoClient(minPoolSize=3).close()
+    tuning = "maxPoolSize=4&minPoolSize=3&maxIdleTimeMS=9&maxConnecting=1&waitQueueTimeoutMS=9&heartbeatFrequencyMS=900&authSource=admin"
+    for more, expected in [("", (1, "none")), ("&poolSize=8&compressors=zlib&zlibCompressionLevel=1", (4, "lz4"))]:
+        with warnings.catch_warnings():
+            warnings.simplefilter("error")
+            with MongoClient(f"nexadb://a?{tuning}{more}") as client:
+                assert (client._backend.engine.options.pool_size, client._backend.engine.options.compress) == expected
+    with pytest.raises(ConfigurationError, match="ServerListener would get no events"):
+        MongoClient(event_listeners=[ServerListener()])
     for address, cause in [
         ("nexadb://a/?loadBalanced=true", "loadBalanced"),
+        ("nexadb://a/?replicaSet=rs0", "remove the option replicaSet"),
+        ("nexadb://a/?authSource=$external", "external"),
         ("mongodb+srv://a.b.c", "srv.*nexadb://"),
         ("http://a", "must begin with nexadb://, nexadbs:// or mongodb://, or"),
         ("a/shop", "must begin with nexadb://"),
@@ -202,6 +212,19 @@ def test_options_of_the_client_take_effect_or_are_reported():
     ]:
         with pytest.raises(ConfigurationError, match=f"(?i){cause}"):
             MongoClient(address)
+
+
+def test_a_direct_connection_uses_only_its_node(make_cluster):
+    cluster = make_cluster()
+    leader = cluster.wait_leader()
+    follower = next(each for each in cluster.nodes if each is not leader)
+    with MongoClient("127.0.0.1", leader.port, directConnection=True, w=3) as client:
+        client.shop.items.insert_one({"_id": 1})
+    with MongoClient("127.0.0.1", follower.port, directConnection=True, readConcernLevel="linearizable") as client:
+        assert list(client.shop.items.find()) == [{"_id": 1}]
+        with pytest.raises(ServerSelectionTimeoutError), pymongo.timeout(0.5):
+            client.shop.items.insert_one({"_id": 2})
+        assert list(client._backend.engine.topology.servers) == [("127.0.0.1", follower.port)]
 
 
 def test_an_unreachable_node_and_a_closed_client():

@@ -75,3 +75,9 @@ def test_a_keyword_of_tls_turns_it_on_and_contradicts_tls_false(option):
 def test_the_keyword_that_skips_verification_is_a_warning(caplog):
     NexaClient(tls_insecure=True)
     assert "not verified" in caplog.text
+
+
+def test_compression_without_its_package_is_an_error(monkeypatch):
+    monkeypatch.setattr("nexadb._core.lz4.IS_AVAILABLE", False)
+    with pytest.raises(ConfigurationError, match="needs the package lz4"):
+        parse_uri("nexadb://a?compress=lz4").to_options()

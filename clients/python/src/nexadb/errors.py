@@ -278,7 +278,7 @@ class ConversionWarning(UserWarning):
 
 
 class IgnoredArgumentWarning(UserWarning):
-    """`nexadb.pymongo` was given an option or a listener for PyMongo's own connections, which it does not use."""
+    """Never issued, because an argument without effect is an error. A warning filter may name it."""
 
 
 class BulkWriteError(NexaError):

@@ -10,6 +10,7 @@ import re
 from dataclasses import dataclass, field, fields, replace
 from typing import Any, Literal, get_args
 
+from ._core import lz4
 from .errors import ConfigurationError
 
 ReadPreference = Literal["primary", "primaryPreferred", "secondary", "secondaryPreferred", "nearest"]
@@ -74,6 +75,8 @@ class ClientOptions:
 
     #: The largest frame that the client accepts, even if the node may send larger ones.
     max_frame_bytes: int = 64 << 20
+    #: Uses only the given hosts, and none of the other nodes that they name.
+    direct_connection: bool = False
     #: Traces and metrics with OpenTelemetry, which has to be installed.
     telemetry: bool = False
 
@@ -86,6 +89,8 @@ class ClientOptions:
                 check(name, getattr(self, each.name), each)
         if self.database is not None and not NAME.fullmatch(self.database):
             raise ConfigurationError(f"'{self.database}' is not a valid database name")
+        if self.compress == "lz4" and not lz4.IS_AVAILABLE:
+            raise ConfigurationError("compress=lz4 needs the package lz4: pip install 'nexadb[lz4]'")
         if self.password is not None and self.username is None:
             raise ConfigurationError("a password requires a user")
         if self.api_key is not None and self.username is not None:

@@ -156,7 +156,7 @@ class Link(Generic[W]):
     def greeting(self) -> bytes:
         options = self.options
         features = ["request_id", "token", "stream", "compact", "duplicate", "op_id", "guard", "traceparent", "transactions", "collation"]
-        if options.compress == "lz4" and lz4.IS_AVAILABLE:
+        if options.compress == "lz4":
             features.append("lz4")
         if options.verbatim:
             features.append("verbatim")
@@ -192,7 +192,7 @@ class Link(Generic[W]):
         self.told(info)
         self.has_ids, self.has_compact = "request_id" in granted, "compact" in granted
         self.has_tokens, self.has_streams = "token" in granted, "stream" in granted
-        self.has_lz4 = "lz4" in granted and lz4.IS_AVAILABLE and self.options.compress == "lz4"
+        self.has_lz4 = "lz4" in granted and self.options.compress == "lz4"
         self.has_op_ids, self.has_traces = "op_id" in granted, "traceparent" in granted
         self.framer.limit = min(self.options.max_frame_bytes, info.max_frame)
         self.request_max = info.max_frame

@@ -191,7 +191,8 @@ class Topology:
         """Adds a node that another node named."""
         known = self.servers.get(address)
         if known is None:
-            self.servers[address] = Server(address, is_seed=False)
+            if not self.options.direct_connection:
+                self.servers[address] = Server(address, is_seed=False)
             return
         known.is_replica = False
         if not known.is_ready:
@@ -227,7 +228,7 @@ class Topology:
 
     def wants(self, preference: str) -> None:
         """Notes the preference of an operation that is looking for a node."""
-        if preference != "primary" and not self._uses_replicas:
+        if preference != "primary" and not self._uses_replicas and not self.options.direct_connection:
             self._uses_replicas = True
             self._add_replicas()
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-import warnings
 from collections.abc import Sequence
 from typing import Any
 
@@ -12,6 +11,7 @@ from pymongo.errors import ConfigurationError, InvalidURI
 from pymongo.uri_parser_shared import split_options
 
 from .. import errors
+from .._core import lz4
 from ..options import BY_URI_NAME, ClientOptions, options_of
 from ..uri import parse_uri
 
@@ -38,10 +38,11 @@ _SECONDS = {
     "connecttimeoutms": "connect_timeout_ms",
     "sockettimeoutms": "timeout_ms",
 }
-#: They tune what the NexaDB client does in another way, and cannot change a result.
-_WITHOUT_EFFECT = """
-    maxpoolsize minpoolsize maxidletimems maxconnecting waitqueuetimeoutms heartbeatfrequencyms servermonitoringmode
-    compressors zlibcompressionlevel replicaset authsource directconnection
+#: Satisfied by construction: operations share connections and never wait for a free one, and the
+#: client keeps these open and polls over them. LZ4 has no level, and users belong to no database.
+_SATISFIED = """
+    minpoolsize maxidletimems maxconnecting waitqueuetimeoutms heartbeatfrequencyms servermonitoringmode
+    zlibcompressionlevel authsource
 """.split()  # noqa: SIM905
 #: `tlsInsecure` sets these.
 _IMPLIED = ("tlsallowinvalidhostnames", "tlsdisableocspendpointcheck")
@@ -102,19 +103,24 @@ def client_options(client: Any, native: dict[str, Any]) -> ClientOptions:
             options["local_threshold_ms"] = round(value)
         elif name == "tlscertificatekeyfile":
             options["tls_cert_file"] = options["tls_key_file"] = value
-        elif name in _PYMONGO or value is None or value is False or (name in _IMPLIED and given.get("tlsinsecure")):
-            continue
-        elif name in _WITHOUT_EFFECT:
-            warnings.warn(f"the option {given.cased_key(key)} has no effect with NexaDB", errors.IgnoredArgumentWarning, stacklevel=3)
-        else:
+        elif name == "maxpoolsize":
+            if value and isinstance(size := native.get("pool_size"), int):
+                native = native | {"pool_size": min(size, value)}
+        elif name == "compressors":
+            # As in PyMongo, this offers compression and does not require it.
+            options["compress"] = "lz4" if value and lz4.IS_AVAILABLE else "none"
+        elif name == "directconnection" and value:
+            # As in PyMongo, the one node serves reads whatever its role.
+            options |= {"direct_connection": True, "read_preference": "primaryPreferred"}
+        elif name == "replicaset" and value:
+            raise ConfigurationError("a NexaDB cluster has no name to check: remove the option replicaSet, which discovery does not need")
+        elif name == "authsource" and value == "$external":
+            raise ConfigurationError("NexaDB does not support authSource=$external")
+        elif not (name in _PYMONGO or name in _SATISFIED or value is None or value is False or (name in _IMPLIED and given.get("tlsinsecure"))):
             raise ConfigurationError(f"NexaDB does not support the option {given.cased_key(key)}")
-    for listener in client.options.event_listeners:
+    for listener in given.get("event_listeners") or ():
         if not isinstance(listener, monitoring.CommandListener):
-            warnings.warn(
-                f"{type(listener).__name__} gets no events with NexaDB: only a CommandListener does",
-                errors.IgnoredArgumentWarning,
-                stacklevel=3,
-            )
+            raise ConfigurationError(f"{type(listener).__name__} would get no events with NexaDB: only a CommandListener does")
     if client.options.pool_options._ssl_context is not None or given.get("tls") is False:
         options["tls"] = client.options.pool_options._ssl_context is not None
     options |= {"username": parsed["username"] or None, "password": parsed["password"] or None}
