@@ -80,6 +80,46 @@ const results = await db.query('users', { age: { $gte: 25 } });
 await db.disconnect();
 console.log(found.name, found._id === user.id, results.length);
 """
+#: The usage in the header of the plan's Python client.
+PLANNED_CONNECT = """
+from nexadb import NexaClient
+
+db = NexaClient(host='localhost', port=6970)
+db.connect()
+
+user = db.create('users', {'name': 'John', 'email': 'john@example.com'})
+print(user)
+"""
+#: The calls of the plan's benchmark, with 100 users instead of 10,000 and without its timing.
+PLANNED_BENCHMARK = """
+import requests
+from nexadb import NexaClient
+
+users = [
+    {'name': f'User {i}', 'email': f'user{i}@example.com', 'age': 20 + i}
+    for i in range(100)
+]
+
+for user in users:
+    requests.post('http://localhost:6969/collections/users', json=user)
+
+db = NexaClient(host='localhost', port=6970)
+db.connect()
+
+for user in users:
+    db.create('users', user)
+
+db.disconnect()
+"""
+
+
+def test_the_python_client_of_the_original_plan_connects_without_a_context(node, tmp_path):
+    assert "'name': 'John', 'email': 'john@example.com'" in run(Block("python", PLANNED_CONNECT, None), node, tmp_path)
+
+
+def test_the_benchmark_of_the_original_plan(node, tmp_path):
+    run(Block("python", PLANNED_BENCHMARK, None), node, tmp_path)
+    assert run(Block("js", "db.users.count()", None), node, tmp_path) == "200\n"
 
 
 def test_the_python_program_of_the_original_plan(node, tmp_path):
