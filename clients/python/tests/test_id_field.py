@@ -2,7 +2,9 @@
 
 import copy
 import dataclasses
+import enum
 import json
+import re
 from datetime import datetime, timezone
 from typing import TypedDict
 from uuid import UUID
@@ -11,6 +13,7 @@ import numpy
 import pytest
 from faces import FLAVOURS, run
 from pydantic import BaseModel, Field
+from typing_extensions import LiteralString
 
 from nexadb import NexaClient, ObjectId, ReplaceOne, UpdateOne, ValidationError, Vector
 
@@ -100,6 +103,61 @@ def test_a_key_that_cannot_be_generated_must_be_given(db, name, kind):
     things.replace_one({"n": 2}, shape(2, kind(2)), upsert=True)
     things.put(kind(3), shape(3))
     assert things.find().to_list() == [shape(n, kind(n)) for n in (1, 2, 3)]
+
+
+@pytest.mark.parametrize(
+    ("filters", "updates"),
+    [
+        ({"_id": {"$in": [7]}}, {"n": 1}),
+        ({"_id": {"$in": (7, 7)}}, {"n": 1}),
+        ({"_id": {"$all": [7]}}, {"n": 1}),
+        ({"$or": [{"_id": 7}]}, {"n": 1}),
+        ({"$and": ({"$or": [{"_id": {"$eq": 7}}]},)}, {"n": 1}),
+        ({"n": 1}, [{"$set": {"_id": 7}}]),
+        ({"n": 1}, {"$pipeline": [{"$addFields": {"_id": 7}}]}),
+        ({"n": 1}, [{"$replaceRoot": {"newRoot": {"$mergeObjects": [{"n": "$n"}, {"_id": 7}]}}}]),
+    ],
+)
+def test_an_upsert_takes_the_key_that_it_names(db, name, filters, updates):
+    shape = keyed(int)
+    things = db.collection(name, shape)
+    things.update_one(filters, updates, upsert=True)
+    assert things.find().to_list() == [shape(1, 7)]
+
+
+def test_an_upsert_takes_a_key_from_its_parts(db, name):
+    db.collection(name, keyed(dict)).update_one({"_id.a": 7}, {"n": 1}, upsert=True)
+    assert db.query(name)[0]["_id"] == {"a": 7}
+
+
+@pytest.mark.parametrize(
+    ("filters", "updates"),
+    [
+        ({"_id": {"$in": [7, 8]}}, {"n": 1}),
+        ({"_id": {"$in": []}}, {"n": 1}),
+        ({"$or": [{"_id": 7}, {"n": 1}]}, {"n": 1}),
+        ({"_id": re.compile("7")}, {"n": 1}),
+        ({"_id": {"$in": [re.compile("7")]}}, {"n": 1}),
+        ({"_idle": 7, "a": {"_id": 7}}, {"n": 1}),
+        ({"n": {1: 2}}, {"n": 1}),
+        ({"n": 1}, [{"$project": {"_id": 1, "n": 1}}]),
+    ],
+)
+def test_an_upsert_that_leaves_such_a_key_open_is_refused(db, name, filters, updates):
+    with pytest.raises(ValidationError, match="cannot be generated"):
+        db.collection(name, keyed(int)).update_one(filters, updates, upsert=True)
+
+
+@pytest.mark.parametrize(("kind", "base"), [(type("Name", (str,), {}), str), (LiteralString, str), (type("Key", (ObjectId,), {}), ObjectId)])
+def test_a_key_of_a_subtype_is_generated_as_its_base(db, name, kind, base):
+    shape = keyed(kind)
+    assert isinstance(db.collection(name, shape).insert_one(shape(1))._id, base)
+
+
+def test_a_key_of_an_enum_is_not_generated(db, name):
+    shape = keyed(enum.Enum("Color", {"RED": "red"}, type=str))
+    with pytest.raises(ValidationError, match="type Color cannot be generated"):
+        db.collection(name, shape).insert_one(shape(1))
 
 
 @dataclasses.dataclass

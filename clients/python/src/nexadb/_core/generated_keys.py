@@ -6,17 +6,20 @@ types that can be generated, and refuses a write whose key could not be read as 
 
 from __future__ import annotations
 
+import enum
 import functools
 import typing
-from collections.abc import Mapping
 from typing import Any, cast
 from uuid import UUID, uuid4
+
+import msgpack
 
 from ..errors import invalid
 from ..objectid import ObjectId
 from .annotations import declared_fields, is_record, members, resolved
 from .bson_values import bson_name
-from .codec import fields_of
+from .codec import ExtType, fields_of, opaque
+from .extensions import REGEX
 from .values import list_of, map_of
 
 
@@ -60,22 +63,82 @@ def needs_key(shape: Any, *, is_verbatim: bool) -> bool:
     return bool(kinds) and (ObjectId if is_verbatim else str) not in kinds
 
 
-def upsert_key(shape: Any, filters: Any, change: Any, *, is_verbatim: bool) -> str | UUID | ObjectId | None:
-    """The key for the document that an upsert by filter inserts. None if the request names one, or the node's will do."""
-    fields = map_of(change)
-    is_named = _has_key(filters) or any("_id" in map_of(each) for each in (fields, fields.get("$set"), fields.get("$setOnInsert")))
+def upsert_key(shape: Any, filters: bytes, change: bytes, *, is_verbatim: bool) -> str | UUID | ObjectId | None:
+    """The key for the document that an upsert by filter inserts. None if the request names one, or the node's will do.
+
+    It reads the encoded filter and change, in which each value has the one form that the node sees.
+    """
+    is_named = _names_key(_unpacked(filters)) or _sets_key(_unpacked(change))
     return None if is_named else new_key(shape, is_verbatim=is_verbatim)
 
 
-def _has_key(filters: Any) -> bool:
-    """Whether an upsert takes its key from this filter. What is no filter is refused elsewhere."""
-    if not isinstance(filters, Mapping):
-        return True
-    clauses = cast("Mapping[str, Any]", filters)
-    condition = clauses.get("_id")
-    names = list(cast("Mapping[str, Any]", condition)) if isinstance(condition, Mapping) else []
-    is_equality = "$eq" in names or "$ref" in names or not any(name.startswith("$") for name in names)
-    return (condition is not None and is_equality) or any(map(_has_key, list_of(clauses.get("$and"))))
+def _unpacked(packed: bytes) -> object:
+    """Extensions stay opaque. A field name that is no string becomes one, so that the node is the one to refuse it."""
+
+    def fields(pairs: list[tuple[object, object]]) -> dict[str, object]:
+        return {str(name): value for name, value in pairs}
+
+    return cast("Any", msgpack).unpackb(packed, ext_hook=opaque, object_pairs_hook=fields, strict_map_key=False)
+
+
+def _names_key(filters: object) -> bool:
+    """Whether the node takes the key of a new document from this filter, as its `UpsertSeed` decides."""
+    clauses = map_of(filters)
+    branches = list_of(clauses.get("$and")) + _only_value(clauses.get("$or"))
+    return any(_is_key_path(name) and _is_one_value(each) for name, each in clauses.items()) or any(map(_names_key, branches))
+
+
+def _sets_key(change: object) -> bool:
+    """Whether a replacement, an update or a stage of a pipeline gives `_id` a value."""
+    if stages := list_of(change):
+        return any(_stage_sets_key(name, body) for stage in stages for name, body in map_of(stage).items())
+    fields = map_of(change)
+    if "$pipeline" in fields:
+        return _sets_key(fields["$pipeline"])
+    return any("_id" in map_of(each) for each in (fields, fields.get("$set"), fields.get("$setOnInsert")))
+
+
+def _stage_sets_key(name: str, body: object) -> bool:
+    fields = map_of(map_of(body).get("newRoot") if name == "$replaceRoot" else body)
+    if parts := list_of(fields.get("$mergeObjects")):
+        return any(_stage_sets_key("$replaceWith", each) for each in parts)
+    # In a projection, a number or a boolean only keeps or drops the field.
+    return any(_is_key_path(path) and not (name == "$project" and isinstance(each, (int, float))) for path, each in fields.items())
+
+
+def _is_key_path(name: str) -> bool:
+    return name.partition(".")[0] == "_id"
+
+
+def _is_one_value(condition: object) -> bool:
+    """Whether a condition is a value, an equality or a list of one value."""
+    operators = map_of(condition)
+    listed = _only_value(operators.get("$in")) + _only_value(operators.get("$all"))
+    return "$eq" in operators or any(map(_is_literal, (condition, *listed)))
+
+
+def _is_literal(value: Any) -> bool:
+    """Whether a value is neither an object of operators nor a regular expression."""
+    if type(cast("object", value)) is ExtType and value.code == REGEX:
+        return False
+    first = next(iter(map_of(value)), "")
+    return first == "$ref" or not first.startswith("$")
+
+
+def _only_value(array: object) -> list[Any]:
+    """The first element of an array whose elements are all equal, or nothing."""
+    values = list_of(array)
+    return values[:1] if all(each == values[0] for each in values) else []
+
+
+def _base(kind: Any) -> Any:
+    """The type that is generated for a key declared as `kind`. An enum allows only its members."""
+    if bson_name(kind) == "ObjectId":
+        return ObjectId
+    if getattr(kind, "_name", None) == "LiteralString":
+        return str
+    bases: tuple[type, ...] = kind.__mro__ if isinstance(kind, type) else ()
+    return kind if enum.Enum in bases else next((each for each in (str, ObjectId) if each in bases), kind)
 
 
 def _name(kind: Any) -> str:
@@ -97,5 +160,5 @@ def _key_types(shape: Any) -> list[Any]:
         kind = typing.get_origin(shape) or shape
         is_declared = not is_record(kind) and "_id" in getattr(kind, "__annotations__", ())
         annotation = resolved(kind, "_id", kind.__annotations__["_id"]) if is_declared else Any
-    kinds = [ObjectId if bson_name(each) == "ObjectId" else each for each in members(annotation) if each is not type(None)]
+    kinds = [_base(each) for each in members(annotation) if each is not type(None)]
     return [] if any(each in (Any, object) or isinstance(each, typing.TypeVar) for each in kinds) else kinds

@@ -67,7 +67,7 @@ class Shape(Generic[T]):
             return with_declared_key(document)
         return self._fields(document) if is_record(cast("Any", type(document))) else self._operand(document, "data")
 
-    def upserting(self, options: UpdateByFilterOptions, filters: Any, change: Any) -> UpdateByFilterOptions:
+    def upserting(self, options: UpdateByFilterOptions, filters: bytes, change: bytes) -> UpdateByFilterOptions:
         """The options of a change by filter, with a key of the declared type in case it inserts a document."""
         if self._needs_key and options.get("upsert"):
             options["default_key"] = upsert_key(self._shape, filters, change, is_verbatim=self._is_verbatim)

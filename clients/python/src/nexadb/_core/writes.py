@@ -139,13 +139,13 @@ def _change_of(write: UpdateOne | UpdateMany | ReplaceOne | DeleteOne | DeleteMa
 
 
 def update_message(shape: Shape[Any], filters: Filter, updates: Update, options: requests.UpdateByFilterOptions) -> requests.Message:
-    target, change = packed_target(shape.filters(filters)), shape.updates(updates)
-    return requests.update_by_filter(target, packed_update(change), shape.upserting(options, filters, change))
+    target, change = packed_target(shape.filters(filters)), packed_update(shape.updates(updates))
+    return requests.update_by_filter(target, change, shape.upserting(options, target, change))
 
 
 def replacement_message(shape: Shape[Any], filters: Filter, document: object, options: requests.UpdateByFilterOptions) -> requests.Message:
-    target, change = packed_target(shape.filters(filters)), shape.replacement(document)
-    return requests.update_by_filter_data(target, packed_replacement(change), shape.upserting(options, filters, change))
+    target, change = packed_target(shape.filters(filters)), packed_replacement(shape.replacement(document))
+    return requests.update_by_filter_data(target, change, shape.upserting(options, target, change))
 
 
 @dataclass
