@@ -5,12 +5,12 @@
 //! program's type refuses that, even if Serde hides the error, further attempts find forms that it
 //! accepts, and then undo each conversion that it does not need, so that a `Document` beside a
 //! chrono time stays exact. Values of one type under one field name form a group, and each group
-//! costs up to two attempts.
+//! costs a few attempts.
 
 use std::cell::{Cell, RefCell};
 
 use super::forms::Form::{self, *};
-use super::refusal::{merge, watch, Forms, AS_STORED};
+use super::refusal::{merge, watch, Forms, Refusals, AS_STORED};
 use crate::Value;
 
 /// The values of further groups are not converted.
@@ -18,6 +18,29 @@ const GROUPS_MAX: usize = 256;
 
 /// The extension type, if any, and the name of the field.
 type Group<'de> = (Option<i8>, &'de str);
+
+/// The positions in [`Forms`].
+const TIME: usize = 0;
+const UUID: usize = 1;
+const OTHER: usize = 2;
+
+fn kind((tag, _): Group<'_>) -> usize {
+    match tag {
+        Some(-1) => TIME,
+        Some(96) => UUID,
+        _ => OTHER,
+    }
+}
+
+/// The name of a group whose fields have types that read different forms.
+pub struct Conflict<'de>(pub &'de str);
+
+struct Choice<'de> {
+    group: Group<'de>,
+    form: Form,
+    /// Whether several fields have the group's name.
+    is_shared: bool,
+}
 
 type Attempt<'a, 'de, T> = &'a dyn Fn(&Choices<'de>) -> Option<T>;
 
@@ -27,7 +50,7 @@ pub struct Choices<'de> {
     pub(super) name: Cell<&'de str>,
     /// The form for a new group.
     defaults: Forms,
-    groups: RefCell<Vec<(Group<'de>, Form)>>,
+    groups: RefCell<Vec<Choice<'de>>>,
 }
 
 impl Default for Choices<'_> {
@@ -44,18 +67,15 @@ impl<'de> Choices<'de> {
     pub(super) fn form(&self, value: &Value) -> Form {
         let tag = if let Value::Ext(tag, _) = value { Some(*tag) } else { None };
         let (group, mut groups) = ((tag, self.name.get()), self.groups.borrow_mut());
-        if let Some((_, form)) = groups.iter().find(|(each, _)| *each == group) {
-            return *form;
+        if let Some(choice) = groups.iter_mut().find(|each| each.group == group) {
+            // A name is borrowed from the input, so its address identifies the field.
+            choice.is_shared |= !std::ptr::eq(choice.group.1, group.1);
+            return choice.form;
         } else if groups.len() == GROUPS_MAX {
             return Stored;
         }
-        let [time, uuid, other] = self.defaults;
-        let form = match tag {
-            Some(-1) => time,
-            Some(96) => uuid,
-            _ => other,
-        };
-        groups.push((group, form));
+        let form = self.defaults[kind(group)];
+        groups.push(Choice { group, form, is_shared: false });
         form
     }
 
@@ -65,72 +85,102 @@ impl<'de> Choices<'de> {
     }
 
     /// Decodes with the first forms that fit. `None` if there are none.
-    pub fn decode<T>(attempt: impl Fn(&Self) -> Option<T>) -> Option<T> {
+    pub fn decode<T>(attempt: impl Fn(&Self) -> Option<T>) -> Result<Option<T>, Conflict<'de>> {
         let choices = Self::default();
-        let (first, wanted) = watch(|| attempt(&choices));
+        let (first, Refusals { wanted, .. }) = watch(|| attempt(&choices));
         if first.is_some() && wanted == AS_STORED || !choices.has_groups() {
-            return first;
+            return Ok(first);
         }
         Self::retry(first, wanted, &attempt)
     }
 
     /// A refusal may be that of a variant which no form fits, so it is tolerated in the end.
     #[cold]
-    fn retry<T>(first: Option<T>, wanted: Forms, attempt: Attempt<'_, 'de, T>) -> Option<T> {
+    fn retry<T>(
+        first: Option<T>,
+        wanted: Forms,
+        attempt: Attempt<'_, 'de, T>,
+    ) -> Result<Option<T>, Conflict<'de>> {
         let strict = |choices: &Self| match watch(|| attempt(choices)) {
-            (value, wanted) if wanted == AS_STORED => value,
+            (value, Refusals { wanted, .. }) if wanted == AS_STORED => value,
             _ => None,
         };
-        Self::follow(wanted, attempt)
+        Ok(Self::follow(wanted, attempt)?
             .map(|(value, choices)| choices.undo(value, &strict))
             .or(first)
             .or_else(|| Self::search(&strict))
-            .or_else(|| Self::search(attempt))
+            .or_else(|| Self::search(attempt)))
     }
 
     /// Uses the forms that the refusing types read, until none refuses.
-    fn follow<T>(mut wanted: Forms, attempt: Attempt<'_, 'de, T>) -> Option<(T, Self)> {
-        let mut tried = AS_STORED;
+    fn follow<T>(
+        mut wanted: Forms,
+        attempt: Attempt<'_, 'de, T>,
+    ) -> Result<Option<(T, Self)>, Conflict<'de>> {
+        let (mut tried, mut uniform) = (AS_STORED, None);
         while wanted != tried {
             let choices = Self::new(wanted);
-            let (value, more) = watch(|| attempt(&choices));
-            if more == AS_STORED {
-                return Some((value.or_else(|| choices.mix_times(attempt))?, choices));
+            let (value, refusals) = watch(|| attempt(&choices));
+            if !refusals.exist {
+                return Ok(value.map(|value| (value, choices)));
             }
-            (tried, wanted) = (wanted, merge(wanted, more));
+            uniform = value.filter(|_| refusals.wanted == AS_STORED).map(|value| (value, choices));
+            (tried, wanted) = (wanted, merge(wanted, refusals.wanted));
         }
-        None
+        if wanted == AS_STORED {
+            return Ok(None);
+        }
+        // Any error, even one that Serde hid, may come from a form that suits only other groups.
+        let choices = Self::new([Text, Text, Json]);
+        attempt(&choices);
+        choices.mix(attempt);
+        let (value, refusals) = watch(|| attempt(&choices));
+        match (value, choices.conflict(refusals)) {
+            (Some(_), Some(conflict)) => Err(conflict),
+            (Some(value), None) if refusals.wanted == AS_STORED => Ok(Some((value, choices))),
+            _ => Ok(uniform),
+        }
     }
 
-    /// Gives each group of times a form of its own. Serde does not say which value a type refused,
-    /// so one group at a time becomes Extended JSON, and a refusal of that shows its form. An attempt
-    /// ends at its first error, so a round may reach only one more group.
-    fn mix_times<T>(&self, attempt: Attempt<'_, 'de, T>) -> Option<T> {
-        let count = self.groups.borrow().len();
-        let is_time = |index: &usize| self.groups.borrow()[*index].0 .0 == Some(-1);
-        // The types of this crate read text too.
-        (0..count).filter(is_time).for_each(|index| _ = self.set(index, Text));
-        for _ in 0..count {
-            let mut is_changed = false;
-            for index in (0..count).filter(is_time) {
-                let old = self.set(index, Json);
-                let (_, [wanted, ..]) = watch(|| attempt(self));
-                let form = if matches!(wanted, Stored | Json) { old } else { wanted };
-                self.set(index, form);
-                is_changed |= form != old;
+    /// Gives each group a form of its own. Serde does not say which value a type refused, so the
+    /// groups start in forms whose refusal asks for no other. One at a time is left as stored, and a
+    /// refusal of that shows its form. An attempt ends at its first error, so a round may reach only
+    /// one more group.
+    fn mix<T>(&self, attempt: Attempt<'_, 'de, T>) {
+        let forms = || Vec::from_iter(self.groups.borrow().iter().map(|each| each.form));
+        let kind = |index: usize| kind(self.groups.borrow()[index].group);
+        for round in 0.. {
+            let before = forms();
+            let all = 0..before.len();
+            all.clone().filter(|index| kind(*index) == OTHER).for_each(|at| _ = self.set(at, Json));
+            let mut accepted = Vec::new();
+            for index in all {
+                let old = self.set(index, Stored);
+                match watch(|| attempt(self)).1.wanted[kind(index)] {
+                    // It may not have been reached, and the types of this crate read text too.
+                    Stored if kind(index) != OTHER => {
+                        self.set(index, old);
+                        accepted.push(index);
+                    }
+                    wanted => _ = self.set(index, wanted),
+                }
             }
-            if !is_changed {
-                break;
-            } else if let Some(value) = attempt(self) {
-                return Some(value);
+            if round == before.len() || forms() == before {
+                return accepted.into_iter().for_each(|index| _ = self.set(index, Stored));
             }
         }
-        None
+    }
+
+    /// Finds a group whose form one of its fields needs and another refused.
+    fn conflict(&self, refusals: Refusals) -> Option<Conflict<'de>> {
+        let groups = self.groups.borrow();
+        let mut shared = groups.iter().filter(|each| each.is_shared && kind(each.group) == TIME);
+        shared.find(|each| refusals.has_time(each.form)).map(|each| Conflict(each.group.1))
     }
 
     /// Returns the previous form of the group.
     fn set(&self, index: usize, form: Form) -> Form {
-        std::mem::replace(&mut self.groups.borrow_mut()[index].1, form)
+        std::mem::replace(&mut self.groups.borrow_mut()[index].form, form)
     }
 
     /// Tries all combinations of forms, for types that `refusal` does not know.

@@ -20,7 +20,7 @@ pub enum Form {
     Json,
     /// Extended JSON for extensions only, with times in milliseconds.
     Bson,
-    /// Seconds and nanoseconds.
+    /// Seconds and nanoseconds, as a map, which the other types of time refuse as a whole.
     SystemTime,
     /// The nine numbers of `time::OffsetDateTime`.
     OffsetDateTime,
@@ -56,7 +56,9 @@ impl Form {
             (Self::Text, _) => spell_known(*tag, &data.0)
                 .and_then(|object| object.into_iter().next())
                 .and_then(|(_, body)| body.as_str().map(Value::from)),
-            (Self::SystemTime, Some((seconds, nanos))) => Some(vec![seconds, nanos.into()].into()),
+            (Self::SystemTime, Some((seconds, nanos))) => {
+                Some(doc! {"secs_since_epoch": seconds, "nanos_since_epoch": nanos}.into())
+            }
             (Self::OffsetDateTime, Some((seconds, nanos))) => Some(tuple_of_time(seconds, nanos)),
             (Self::Bson, Some((_, nanos))) if nanos % 1_000_000 != 0 => {
                 return Err("bson::DateTime cannot hold a fraction of a millisecond");

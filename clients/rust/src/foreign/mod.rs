@@ -14,6 +14,6 @@ mod read;
 mod refusal;
 mod write;
 
-pub use buffered::Choices;
+pub use buffered::{Choices, Conflict};
 pub use read::Reading;
 pub use write::Typed;

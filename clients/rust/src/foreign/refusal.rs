@@ -16,23 +16,48 @@ pub type Forms = [Form; 3];
 pub const AS_STORED: Forms = [Stored; 3];
 
 /// A part of what a visitor says that it expects, and the forms that it reads.
-const VISITORS: [(&str, Forms); 6] = [
+const VISITORS: [(&str, Forms); 7] = [
     ("date and time string", [Text, Stored, Stored]),
     ("RFC3339", [Text, Stored, Stored]),
     ("`OffsetDateTime`", [OffsetDateTime, Stored, Stored]),
     ("struct SystemTime", [SystemTime, Stored, Stored]),
     ("UUID string", [Stored, Text, Stored]),
     ("valid JSON value", [Json; 3]),
+    ("expecting an ObjectId", [Stored, Stored, Json]),
 ];
 
-thread_local! {
-    static WANTED: Cell<Forms> = const { Cell::new(AS_STORED) };
+/// Parts of the messages of bson. Most of its types read an extension as an array, and then refuse
+/// the first element, which `Converted` makes too large for them.
+const MESSAGES: [(&str, Forms); 2] =
+    [("as a signed number", [Json; 3]), ("formatted ObjectId", [Stored, Stored, Json])];
+
+/// What the errors of an attempt show, including those that Serde hid.
+#[derive(Clone, Copy)]
+pub struct Refusals {
+    /// Whether there was any error.
+    pub exist: bool,
+    /// The forms that the refusing types read.
+    pub wanted: Forms,
+    /// A bit for each form of a time that a type of time refused.
+    times: u8,
 }
 
-/// Runs an attempt, and also returns the forms that the types which refused a value read.
-pub fn watch<T>(attempt: impl FnOnce() -> T) -> (T, Forms) {
-    let outer = WANTED.replace(AS_STORED);
-    (attempt(), WANTED.replace(outer))
+impl Refusals {
+    const NONE: Self = Self { exist: false, wanted: AS_STORED, times: 0 };
+
+    pub fn has_time(&self, form: Form) -> bool {
+        self.times & (1 << form as u8) != 0
+    }
+}
+
+thread_local! {
+    static SEEN: Cell<Refusals> = const { Cell::new(Refusals::NONE) };
+}
+
+/// Runs an attempt, and also returns its refusals.
+pub fn watch<T>(attempt: impl FnOnce() -> T) -> (T, Refusals) {
+    let outer = SEEN.replace(Refusals::NONE);
+    (attempt(), SEEN.replace(outer))
 }
 
 /// Each form only moves from `Stored` over `Json` to another, so repeated merging ends.
@@ -44,10 +69,14 @@ pub fn merge(old: Forms, new: Forms) -> Forms {
     })
 }
 
-fn note(expected: &str) {
-    if let Some((_, forms)) = VISITORS.iter().find(|(part, _)| expected.contains(part)) {
-        WANTED.set(merge(WANTED.get(), *forms));
-    }
+fn forms_of(known: &[(&str, Forms)], text: &str) -> Forms {
+    known.iter().find(|(part, _)| text.contains(part)).map_or(AS_STORED, |(_, forms)| *forms)
+}
+
+fn note(wanted: Forms, time: Option<Form>) {
+    let old = SEEN.get();
+    let times = old.times | time.map_or(0, |form| 1 << form as u8);
+    SEEN.set(Refusals { exist: true, wanted: merge(old.wanted, wanted), times });
 }
 
 /// The error that a program's type sees in place of `E`.
@@ -64,21 +93,34 @@ impl<E: Error> std::error::Error for Noted<E> {}
 
 impl<E: Error> Error for Noted<E> {
     fn custom<T: Display>(message: T) -> Self {
+        let message = message.to_string();
+        note(forms_of(&MESSAGES, &message), message.contains("expecting DateTime").then_some(Text));
         Self(E::custom(message))
     }
 
     // A buffered value is a newtype as it is stored, and a map as Extended JSON.
     fn invalid_type(found: Unexpected<'_>, expected: &dyn Expected) -> Self {
-        if matches!(found, Unexpected::NewtypeStruct | Unexpected::Map) {
-            note(&expected.to_string());
+        let forms = forms_of(&VISITORS, &expected.to_string());
+        let time = |form| Some(form).filter(|_| forms[0] != Stored);
+        match found {
+            Unexpected::NewtypeStruct => note(forms, None),
+            Unexpected::Map => note(forms, time(SystemTime)),
+            Unexpected::Str(_) => note(AS_STORED, time(Text)),
+            Unexpected::Seq => note(AS_STORED, time(OffsetDateTime)),
+            _ => note(AS_STORED, None),
         }
         Self(E::invalid_type(found, expected))
     }
 
+    // `SystemTime` reads two of the nine numbers of an `OffsetDateTime`.
+    fn invalid_length(count: usize, expected: &dyn Expected) -> Self {
+        note(AS_STORED, (count == 9).then_some(OffsetDateTime));
+        Self(E::invalid_length(count, expected))
+    }
+
     fn unknown_field(name: &str, expected: &'static [&'static str]) -> Self {
-        if expected.contains(&"secs_since_epoch") {
-            note("struct SystemTime");
-        }
+        let is_time = expected.contains(&"secs_since_epoch");
+        note(if is_time { [SystemTime, Stored, Stored] } else { AS_STORED }, None);
         Self(E::unknown_field(name, expected))
     }
 }

@@ -9,7 +9,7 @@ use serde::Serialize;
 use serde_path_to_error::{Path, Segment, Track};
 
 use super::scan::{self, Head};
-use crate::foreign::{Choices, Reading, Typed};
+use crate::foreign::{Choices, Conflict, Reading, Typed};
 use crate::{Error, ErrorKind, Result, Value};
 
 /// The nesting that a node accepts in a request.
@@ -136,8 +136,15 @@ pub fn validated(payload: &[u8]) -> Result<&[u8]> {
 /// Decodes a validated value. An error names the field and the document that contains it.
 pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T> {
     match Choices::decode(|choices| attempt(bytes, choices)) {
-        Some(value) => Ok(value),
-        None => decode_tracked(bytes).map_err(|(path, error)| mismatch(bytes, &path, &error)),
+        Ok(Some(value)) => Ok(value),
+        Ok(None) => decode_tracked(bytes).map_err(|(path, error)| mismatch(bytes, &path, &error)),
+        Err(Conflict(name)) => Err(Error::new(
+            ErrorKind::Decode,
+            format_args!(
+                "cannot decode {name:?}: within flatten or an enum, fields of the same name need \
+                 the same type of time"
+            ),
+        )),
     }
 }
 

@@ -224,6 +224,109 @@ fn buffered_times_may_have_different_types() {
     is_stored_as(event, stored);
 }
 
+#[derive(Debug, PartialEq, Serialize, Deserialize)]
+struct Flat<T> {
+    #[serde(flatten)]
+    part: Option<T>,
+}
+
+#[derive(Debug, PartialEq, Serialize, Deserialize)]
+struct Pair<A, B> {
+    a: A,
+    b: B,
+}
+
+#[test]
+fn a_flattened_option_may_hold_different_types_of_time() {
+    #[derive(Debug, PartialEq, Serialize, Deserialize)]
+    struct All {
+        c: SystemTime,
+        d: DateTime<Utc>,
+        e: Uuid,
+        f: ObjectId,
+        g: serde_json::Value,
+        h: Timestamp,
+        i: OffsetDateTime,
+    }
+
+    let (at, time, id) = (instant(), stored_time, ObjectId([7; 12]));
+    let stored = || doc! {"a": time(), "b": time()};
+    is_stored_as(Flat { part: Some(Pair { a: at, b: chrono_time() }) }, stored());
+    is_stored_as(Flat { part: Some(Pair { a: chrono_time(), b: at }) }, stored());
+    is_stored_as(Flat { part: Some(Pair { a: at, b: OffsetDateTime::from(at) }) }, stored());
+    let g = json!({"$date": TEXT});
+    let all = All { c: at, d: at.into(), e: UUID, f: id, g, h: Timestamp(at), i: at.into() };
+    let stored = doc! {
+        "c": time(), "d": time(), "e": stored_uuid(), "f": id, "g": time(), "h": time(), "i": time()
+    };
+    is_stored_as(Flat { part: Some(all) }, stored);
+}
+
+#[test]
+fn different_types_of_time_under_one_name_are_an_error() {
+    type Nested<A, B> = Flat<Pair<A, Pair<B, u8>>>;
+    let stored = doc! {"a": stored_time(), "b": {"a": stored_time(), "b": 1}}.into();
+    let cause = "fields of the same name";
+    fails(from_value::<Nested<SystemTime, DateTime<Utc>>>(&stored), ErrorKind::Decode, cause);
+    fails(from_value::<Nested<DateTime<Utc>, SystemTime>>(&stored), ErrorKind::Decode, cause);
+    fails(from_value::<Nested<SystemTime, OffsetDateTime>>(&stored), ErrorKind::Decode, cause);
+    fails(from_value::<Nested<OffsetDateTime, SystemTime>>(&stored), ErrorKind::Decode, cause);
+}
+
+/// These types refuse a value as `ObjectId` and `DateTime` of bson do, and with their messages.
+#[test]
+fn a_flattened_option_may_hold_values_of_bson() {
+    use serde::de::{Deserializer, Error, MapAccess, SeqAccess, Visitor};
+
+    /// Reads the text of an Extended JSON object.
+    struct Spelled(&'static str);
+    impl<'de> Visitor<'de> for Spelled {
+        type Value = String;
+
+        fn expecting(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+            f.write_str(self.0)
+        }
+        fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<String, A::Error> {
+            Ok(map.next_entry::<String, String>()?.unwrap().1)
+        }
+        fn visit_newtype_struct<D: Deserializer<'de>>(self, inner: D) -> Result<String, D::Error> {
+            match self.0 {
+                "a Bson" => inner.deserialize_any(self),
+                _ => Err(Error::invalid_type(serde::de::Unexpected::NewtypeStruct, &self)),
+            }
+        }
+        fn visit_seq<A: SeqAccess<'de>>(self, mut seq: A) -> Result<String, A::Error> {
+            let number: u64 = seq.next_element()?.unwrap();
+            Err(Error::custom(format!("cannot represent {number} as a signed number")))
+        }
+    }
+    #[derive(Debug, PartialEq)]
+    struct Foreign<const IS_ID: bool>(String);
+    impl<'de, const IS_ID: bool> Deserialize<'de> for Foreign<IS_ID> {
+        fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+            let expected = if IS_ID { "expecting an ObjectId" } else { "a Bson" };
+            from.deserialize_any(Spelled(expected)).map(Self)
+        }
+    }
+    #[track_caller]
+    fn reads<A, B>(stored: [Value; 2], a: A, b: B)
+    where
+        Pair<A, B>: DeserializeOwned + PartialEq + Debug,
+    {
+        let [first, second] = stored;
+        let read = from_value::<Flat<_>>(&doc! {"a": first, "b": second}.into());
+        assert_eq!(read.unwrap().part, Some(Pair { a, b }));
+    }
+
+    let (own, time) = (ObjectId([7; 12]), stored_time);
+    let (id, date) = (|| Foreign::<true>(own.to_string()), || Foreign::<false>(TEXT.into()));
+    reads([own.into(), time()], id(), date());
+    reads([own.into(), own.into()], own, id());
+    reads([time(), Binary(vec![1]).into()], date(), Binary(vec![1]));
+    reads([time(), time()], date(), chrono_time());
+    reads([time(), time()], instant(), date());
+}
+
 #[test]
 fn a_function_that_writes_a_time_as_text_is_followed() {
     struct Shown(DateTime<Utc>);
