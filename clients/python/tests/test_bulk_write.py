@@ -78,14 +78,13 @@ def test_an_error_of_the_node_ends_an_unordered_list(flavour):
         assert (raised.value.result.acknowledged, raised.value.result.deleted) == (1, 1)
 
 
-def test_in_a_transaction_it_writes_all_or_nothing(db, name):
+@pytest.mark.parametrize("ordered", [True, False])
+def test_in_a_transaction_it_writes_all_or_nothing(db, name, ordered):
     db.collection(name).insert_one({"_id": "z"})
     with pytest.raises(DuplicateKeyError):
-        db.transaction(lambda each: each.collection(name).bulk_write(WRITES))
-    with pytest.raises(ValidationError, match="ordered=False"):
-        db.transaction(lambda each: each.collection(name).bulk_write(WRITES[:4], ordered=False))
+        db.transaction(lambda each: each.collection(name).bulk_write(WRITES, ordered=ordered))
     assert db.collection(name).count() == 1
-    assert db.transaction(lambda each: each.collection(name).bulk_write(WRITES[:4])).modified == 2
+    assert db.transaction(lambda each: each.collection(name).bulk_write(WRITES[:4], ordered=ordered)).modified == 2
 
 
 def test_every_update_takes_a_pipeline(db, name):

@@ -232,7 +232,8 @@ fn steps_of(models: Vec<WriteModel>, source: KeySource) -> Result<Vec<Step>> {
 }
 
 impl BulkWrite {
-    /// Whether the first failed operation ends the list. Default: true.
+    /// Whether the first failed operation ends the list, as it always does in a transaction.
+    /// Default: true.
     pub fn ordered(mut self, ordered: bool) -> Self {
         self.is_ordered = ordered;
         self
@@ -268,9 +269,7 @@ impl BulkWrite {
     }
 
     async fn run(mut self, total: &mut BulkWriteResult) -> Result<()> {
-        if !self.is_ordered && self.is_in_transaction() {
-            return Err(super::inapplicable::refusal("ordered", "a transaction is atomic"));
-        }
+        self.is_ordered |= self.is_in_transaction();
         self.common.check()?;
         for step in steps_of(std::mem::take(&mut self.models), self.collection.scope.key_source())?
         {

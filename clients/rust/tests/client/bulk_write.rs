@@ -86,10 +86,16 @@ async fn a_bulk_write_in_a_transaction_is_atomic() {
     });
     fails(result.await, DuplicateKey, "");
     let unordered = run(client.transaction(), &name, &|c| {
+        let models = [insert("b"), insert("a"), insert("c")];
+        Box::pin(async move { Ok(c.bulk_write(models).ordered(false).await.map(drop)?) })
+    });
+    fails(unordered.await, DuplicateKey, "");
+    assert_eq!(keys(&c).await, "a");
+    let unordered = run(client.transaction(), &name, &|c| {
         Box::pin(async move { Ok(c.bulk_write([insert("b")]).ordered(false).await.map(drop)?) })
     });
-    fails(unordered.await, Validation, "ordered");
-    assert_eq!(keys(&c).await, "a");
+    unordered.await.unwrap();
+    assert_eq!(c.count(doc! {}).await.unwrap(), 2);
 }
 
 #[tokio::test]

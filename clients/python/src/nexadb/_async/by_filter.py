@@ -13,7 +13,7 @@ from .._core.codec import decode, encode
 from .._core.engine import clock
 from .._core.messages import SUCCESS
 from .._core.writes import BulkWriteResult, Change, Write, add_change, add_failure, checked, replacement_message, steps_of, update_message
-from ..errors import NexaError, invalid
+from ..errors import NexaError
 from ..types import Collation, Filter, Key, Page, Projection, Sort, Update, UpdateResult
 from .collection_base import AsyncCollectionBase
 from .connection import Expired
@@ -158,10 +158,10 @@ class AsyncByFilter(AsyncCollectionBase[T]):
         """Runs `InsertOne`, `UpdateOne`, `UpdateMany`, `ReplaceOne`, `DeleteOne` and `DeleteMany` operations in order.
 
         The first failure ends the list, unless `ordered` is False. Failures raise a BulkWriteError with the result; the other
-        writes remain. Consecutive inserts share a request, and every other operation is one of its own.
+        writes remain. Consecutive inserts share a request, and every other operation is one of its own. In a
+        transaction any failure aborts it, whatever `ordered` is.
         """
-        if self._is_transactional and not ordered:
-            raise invalid("a transaction ends at its first failed write, so it takes no ordered=False", "ordered")
+        ordered = ordered or self._is_transactional
         result = BulkWriteResult()
         for step in steps_of(operations, self._shape):
             try:
