@@ -57,7 +57,7 @@ import Testing
             let unordered: NexaError? = await failure {
                 try await client.transaction { _ = try await $0.collection("things").bulkWrite([], ordered: false) }
             }
-            #expect(unordered?.message.contains("ordered: false") == true)
+            #expect(unordered == nil)
             let count = try await things.count()
             #expect(count == 0)
         }

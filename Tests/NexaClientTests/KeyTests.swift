@@ -107,6 +107,8 @@ import Testing
             #expect(try await orders.count() == 2)
             let key: DocumentValue = .objectID(ObjectID())
             #expect(try await orders.replaceOne(["_id": key], order, upsert: true).upsertedIDValue == key)
+            let unnamed: UpdateResult = try await orders.updateOne(["_id": .regex("^x")], set, upsert: true)
+            #expect(unnamed.upsertedIDValue?.objectIDValue != nil)
         }
     }
 

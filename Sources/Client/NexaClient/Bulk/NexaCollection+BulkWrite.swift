@@ -26,9 +26,7 @@ extension NexaCollection {
     ) async throws(BulkWriteError) -> BulkWriteResult {
         var result = BulkWriteResult()
         do throws(NexaError) {
-            guard ordered || client.scope == nil else {
-                throw NexaError(.validation, "A transaction ends at its first failed write, so it takes no 'ordered: false'")
-            }
+            let ordered: Bool = ordered || client.scope != nil
             for step: BulkStep in try steps(of: models, ordered: ordered) where !ordered || result.failures.isEmpty {
                 switch step {
                 case .inserts(let request, let count):

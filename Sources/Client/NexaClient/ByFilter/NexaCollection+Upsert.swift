@@ -26,15 +26,22 @@ extension NexaCollection {
             if name == "$and" || name == "$or" && branches.count == 1 { return branches.contains(where: namesKey) }
             guard name == "_id" || name.hasPrefix("_id.") else { return false }
             guard let operators: Document = value.documentValue, operators.entries.first?.0.hasPrefix("$") == true else {
-                return true
+                return !isRegex(value)
             }
-            return operators["$eq"] != nil || (operators["$in"] ?? operators["$all"])?.arrayValue?.count == 1
+            let members: [DocumentValue] = (operators["$in"] ?? operators["$all"])?.arrayValue ?? []
+            return operators["$eq"] != nil || members.count == 1 && !isRegex(members[0])
         }
+    }
+
+    private static func isRegex(_ value: DocumentValue) -> Bool {
+        if case .ext(let type, _) = value { type == ExtensionType.regex } else { false }
     }
 
     /// Whether a document, an update, an operator or a stage of a pipeline has the field `_id`.
     private static func setsKey(_ update: DocumentValue) -> Bool {
         if let stages: [DocumentValue] = update.arrayValue { return stages.contains(where: setsKey) }
-        return update.documentValue?.entries.contains { $0.0 == "_id" || $0.0.hasPrefix("$") && setsKey($0.1) } ?? false
+        return update.documentValue?.entries.contains { (name: String, value: DocumentValue) -> Bool in
+            name == "_id" || name.hasPrefix("$") && name != "$project" && setsKey(value)
+        } ?? false
     }
 }
