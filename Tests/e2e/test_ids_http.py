@@ -75,7 +75,7 @@ def test_a_typed_id_in_the_body_of_a_new_document_names_the_parameter(node, db, 
     for method, query, headers in [("PUT", "", {}), ("PATCH", "?upsert=true", {}),
                                    ("PATCH", "?upsert=true", {"Content_Type": "application/merge-patch+json"})]:
         status, problem = api(method, url + query, {"_id": form}, **headers)
-        assert status == 400 and "id_type" in json.dumps(problem), (method, headers)
+        assert status == (422 if method == "PUT" else 400) and "id_type" in json.dumps(problem), (method, headers)
     assert api("PUT", f"{url}?id_type={id_type}", {"_id": form})[0] == 201 and found(db, name) == [key]
 
 

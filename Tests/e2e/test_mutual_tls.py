@@ -197,8 +197,8 @@ def test_options_and_variables_name_the_certificate(make_node, server, client, t
     for arguments, cause in [
             (client.options[:2], "--tls-key"),
             (client.options[2:4], "--tls-cert"),
-            ([*client.options, "--tls-key", str(stranger.key)], "do not match"),
-            ([*client.options, "--tls-cert", str(tmp_path / "missing.pem")], "missing.pem")]:
+            ([*client.options[:2], *client.options[4:], "--tls-key", str(stranger.key)], "do not match"),
+            ([*client.options[2:], "--tls-cert", str(tmp_path / "missing.pem")], "missing.pem")]:
         refused = tool(*ping, *arguments)
         assert refused.returncode == 64 and cause in refused.stderr, refused.stderr
 

@@ -442,11 +442,18 @@ def test_supplied_times_are_stored_and_a_write_back_advances(node, db, name, way
     assert times(db.get(name, "k")) == {"_created_at": EARLY, "_updated_at": "2999-01-01T00:00:00.000000Z"}
 
 
-@pytest.mark.parametrize("way", WRITES)
+@pytest.mark.parametrize("way", ["batch", "update", "set", "pipeline", "filter"])
+def test_a_backfill_of_the_update_time_is_stored(node, db, name, way):
+    db.create(name, {"_id": "k", "_created_at": EARLY})
+    WRITES[way](node, db, name, {"_updated_at": LATER})
+    assert times(db.get(name, "k")) == TIMES
+
+
+@pytest.mark.parametrize("way", ["put", "batch", "update", "filter", "replace"])
 def test_an_older_version_without_its_creation_time_is_a_write_back(node, db, name, way):
     read = latest = db.create(name, {"_id": "k"})["_updated_at"]
     for n in range(3):
-        WRITES[way](node, db, name, {"_updated_at": read, "n": n})
+        WRITES[way](node, db, name, {"_id": "k", "_updated_at": read, "n": n})
         previous, latest = latest, db.get(name, "k")["_updated_at"]
         assert latest > previous
     for outside in (EARLY, "2999-01-01T00:00:00.000000Z"):

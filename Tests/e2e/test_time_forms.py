@@ -140,6 +140,8 @@ def test_joins_and_copies_compare_a_server_time_as_an_instant(db, name):
             [{"$project": {"o": {"c": "$_created_at"}}}, {"$match": {"o.c": condition}}],
             [{"$replaceWith": {"_id": "$_id", "c": "$_created_at"}}, {"$match": {"c": condition}}],
             [{"$set": {"c": {"$ifNull": ["$none", "$_created_at"]}}}, {"$match": {"c": condition}}],
+            [{"$set": {"c": {"$getField": "_created_at"}}}, {"$match": {"c": condition}}],
+            [{"$set": {"c": {"$getField": {"field": "_created_at", "input": "$$ROOT"}}}}, {"$match": {"c": condition}}],
         ]:
             assert ids(aggregate(db, name, *stages)) == expected, stages
 

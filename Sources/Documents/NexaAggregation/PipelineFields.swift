@@ -133,11 +133,7 @@ struct PipelineFields {
 
     /// Whether a server time may be in the result of an expression.
     func mayReturnTime(_ expression: ValueBytes) -> Bool {
-        if let text = expression.textBytes {
-            guard text.first == UInt8(ascii: "$") else { return false }
-            let name: String = Self.lastSegment(text.dropFirst())
-            return timeNames.contains(name) || mixedNames.contains(name)
-        }
+        if let name: String = Self.fieldName(readBy: expression) { return timeNames.contains(name) || mixedNames.contains(name) }
         if var walk = FieldWalk(expression) {
             while walk.next() {
                 if walk.name.isOperatorName, !Self.selectors.contains(walk.name.text) { return false }
@@ -152,10 +148,7 @@ struct PipelineFields {
 
     /// Whether an expression returns only server times, unchanged.
     private func isTime(_ expression: ValueBytes) -> Bool {
-        if let text = expression.textBytes {
-            let name: String = Self.lastSegment(text.dropFirst())
-            return text.first == UInt8(ascii: "$") && timeNames.contains(name) && !mixedNames.contains(name)
-        }
+        if let name: String = Self.fieldName(readBy: expression) { return timeNames.contains(name) && !mixedNames.contains(name) }
         if var walk = FieldWalk(expression), walk.next() {
             if ["$top", "$bottom", "$topN", "$bottomN", "$firstN", "$lastN", "$minN", "$maxN"].contains(walk.name.text) {
                 return (findValue("output", in: walk.value) ?? findValue("input", in: walk.value)).map(isTime) ?? false
@@ -185,7 +178,16 @@ struct PipelineFields {
         return false
     }
 
-    private static func lastSegment(_ path: some Swift.Collection<UInt8>) -> String {
-        path.split(separator: UInt8(ascii: ".")).last.map { String(decoding: $0, as: UTF8.self) } ?? ""
+    /// The name of the field that a path or `$getField` returns; nil for another expression.
+    private static func fieldName(readBy expression: ValueBytes) -> String? {
+        if let text = expression.textBytes { return text.first == UInt8(ascii: "$") ? lastSegment(text.dropFirst()) : nil }
+        guard var walk = FieldWalk(expression), walk.next(), walk.isNamed("$getField") else { return nil }
+        let field: ValueBytes = findValue("field", in: walk.value) ?? walk.value
+        return (findValue("$literal", in: field) ?? field).textBytes?.text
+    }
+
+    private static func lastSegment(_ path: some BidirectionalCollection<UInt8>) -> String {
+        let start = path.lastIndex(of: UInt8(ascii: ".")).map { path.index(after: $0) } ?? path.startIndex
+        return String(decoding: path[start...], as: UTF8.self)
     }
 }

@@ -14,6 +14,8 @@ package struct SuppliedTimes: Sendable {
         package static var inheritsCreation: Rules { Rules(rawValue: 2) }
         package static var ignoresCreation: Rules { Rules(rawValue: 4) }
         package static var ignoresUpdate: Rules { Rules(rawValue: 8) }
+        /// The write has chosen fields, and not a document with its `_id`.
+        static var isPartial: Rules { Rules(rawValue: 16) }
     }
 
     /// Microseconds since 1970, or `absent`. Optionals would double the size of a batch's items' times.
@@ -112,9 +114,9 @@ package struct SuppliedTimes: Sendable {
         guard let old, !rules.contains(.exact) else { return result }
         let stored = SuppliedTimes(of: old).times
         // Any earlier version may have been read. Without `_created_at`, it is recognized by a time
-        // within the life of the document.
-        let isOfDocument: Bool =
-            created == nil ? times.updated >= min(stored.created, stored.updated) : times.created == stored.created
+        // within the life of the document, but only in a whole document: a backfill sets such times.
+        let earliest: Int64 = rules.contains(.isPartial) ? stored.updated : min(stored.created, stored.updated)
+        let isOfDocument: Bool = created == nil ? times.updated >= earliest : times.created == stored.created
         return isOfDocument && times.updated <= stored.updated ? SuppliedTimes() : result
     }
 }

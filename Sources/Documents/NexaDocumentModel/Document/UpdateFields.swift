@@ -33,6 +33,8 @@ package struct UpdateFields {
     /// Which of the merged document's fields came from the update, for the log: see `ChangeNote`.
     package internal(set) var note = ContiguousArray<UInt8>()
     private var setsOwnID = false
+    /// The fields are those of a document that is written back.
+    private var hasID = false
     /// The listed fields have `_id` and dotted names, which only the stored document can explain.
     var hasPendingPaths = false
     /// The updates are in `program` or `pipeline`, which can be applied to any number of documents.
@@ -72,7 +74,7 @@ package struct UpdateFields {
         fields.removeAll(keepingCapacity: true)
         if !slots.isEmpty { slots.removeAll(keepingCapacity: true) }
         vectorValue = .none
-        (setsOwnID, hasPendingPaths) = (false, false)
+        (setsOwnID, hasID, hasPendingPaths) = (false, false, false)
         (program.times, program.insertedTimes) = (SuppliedTimes(), SuppliedTimes())
         if usesOperators { pipeline = nil }
         usesOperators = false
@@ -84,7 +86,7 @@ package struct UpdateFields {
             try program.budget.spend(walk.fieldCount)
             fields.reserveCapacity(walk.fieldCount)
         }
-        var (hasID, hasDots) = (false, false)
+        var hasDots = false
         while walk.next() {
             switch walk.name.first {
             case UInt8(ascii: "$"):
@@ -194,7 +196,8 @@ package struct UpdateFields {
     /// The times to store with the runs that were listed last.
     @inline(__always)
     package func times(replacing old: DocumentView?, _ rules: SuppliedTimes.Rules) -> SuppliedTimes {
-        old == nil ? program.times.completed(by: program.insertedTimes) : program.times.resolved(replacing: old, rules)
+        guard old != nil else { return program.times.completed(by: program.insertedTimes) }
+        return program.times.resolved(replacing: old, hasID ? rules : rules.union(.isPartial))
     }
 
     package func flags(merging flags: DocumentFlags) -> DocumentFlags {

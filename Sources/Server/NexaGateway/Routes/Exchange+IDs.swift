@@ -84,7 +84,7 @@ extension Exchange {
 extension Problem {
     /// The `_id` in the body is not the id in the URL.
     fileprivate var isOfOtherID: Bool {
-        status == 400
+        (code == ErrorCode.badRequest.rawValue || code == ErrorCode.badUpdate.rawValue)
             && details.contains { (entry: MessagePackValue.Entry) -> Bool in
                 let (name, value): (String?, String?) = (entry.key.stringValue, entry.value.stringValue)
                 return (name == "path" && value == "_id") || (name == "field" && value == "key")
