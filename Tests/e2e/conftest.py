@@ -44,7 +44,8 @@ def pytest_collection_modifyitems(config, items):
         if names:
             item.add_marker("core")
     if config.option.markexpr == "core" and unmatched:
-        pytest.exit(f"core.txt names tests that do not exist: {', '.join(sorted(unmatched))}", returncode=2)
+        # After `pytest.exit`, xdist would restart its workers for minutes and never show the message.
+        raise LookupError(f"core.txt names tests that do not exist: {', '.join(sorted(unmatched))}")
     if IS_SOAK or any("::" in argument for argument in config.args):
         return
     config.hook.pytest_deselected(items=[item for item in items if item.get_closest_marker("soak")])
