@@ -1,5 +1,6 @@
 """Frames carry every stored type, and the shape of every document."""
 
+import math
 import uuid
 from decimal import Decimal
 
@@ -74,6 +75,38 @@ def test_combined_frames_are_written_back_unchanged(items, kind, parts):
     for _ in range(2):
         items.put_frame(frame)
         assert fields(items) == repr(stored)
+
+
+@pytest.mark.parametrize(
+    "values",
+    [
+        [math.nan, None],
+        ["a", math.nan],
+        [[1, None], [2**60 + 1]],
+        [[0.5, None], [math.nan]],
+        [["a", math.nan], []],
+        [[OID], None],
+        [{"ref": UUID}, {}],
+        [{"n": 2**60 + 1}, {"n": None}],
+        [[{"at": Timestamp(1, 1)}], [None]],
+    ],
+    ids=str,
+)
+def test_columns_that_concat_casts_to_objects_are_written_back_unchanged(items, values):
+    items.insert_many([{"_id": 0}, {"_id": 1, "v": values[0]}, {"_id": 2, "v": values[1]}, {"_id": 3, "v": True}])
+    before = exact(items)
+    missing, given, other = (items.find({"_id": {"$in": keys}}).to_pandas() for keys in ([0], [1, 2], [3]))
+    for frame in given, pd.concat([given, other]), pd.concat([pd.concat([missing, given]), other]):
+        items.put_frame(frame)
+        assert exact(items) == before
+
+
+def test_a_nan_among_objects_is_missing_unless_the_original_has_it(items):
+    items.insert_many([{"_id": 1, "v": math.nan}, {"_id": 2, "v": math.nan}, {"_id": 3, "v": "a"}, {"_id": 4}])
+    frame = pd.concat([items.find({"_id": key}).to_pandas() for key in (1, 2, 3, 4)], ignore_index=True)
+    frame["v"] = pd.Series([math.nan, None, math.nan, math.nan], dtype=object)
+    items.put_frame(frame)
+    assert fields(items) == repr([{"_id": 1, "v": math.nan}, {"_id": 2, "v": None}, {"_id": 3, "v": None}, {"_id": 4}])
 
 
 @pytest.mark.parametrize("origin", ["none", "another document", "a later version"])

@@ -10,6 +10,7 @@ from typing import Any
 
 from .._core.codec import Timestamp
 from ..types import Document
+from .object_columns import is_nan
 from .reading import server_times
 from .shapes import digest, restored, shape_of
 
@@ -18,15 +19,16 @@ def keys_to_read(rows: list[Document]) -> list[Any]:
     return [each["_id"] for each in rows if type(each.get("_created_at")) is Timestamp]
 
 
-def shaped_like(rows: list[Document], stored: list[Document]) -> list[Document]:
+def shaped_like(rows: list[Document], stored: list[Document], nans: dict[int, list[str]]) -> list[Document]:
+    """The rows in the shapes of their originals. One of the `nans` is a value if the original has it too."""
     by_key = {digest(each["_id"]): each for each in stored}
     originals = [by_key.get(digest(each["_id"]), {}) for each in rows]
     created, updated = (server_times([each.get(name) for each in originals]) for name in ("_created_at", "_updated_at"))
     return [
-        restored(row, shape_of(original))
+        restored(row | {name: original[name] for name in nans.get(index, ()) if is_nan(original.get(name))}, shape_of(original))
         if at is not None and row.get("_created_at") == at and not _is_later(row.get("_updated_at"), until)
         else row
-        for row, original, at, until in zip(rows, originals, created, updated, strict=True)
+        for index, (row, original, at, until) in enumerate(zip(rows, originals, created, updated, strict=True))
     ]
 
 

@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import bisect
 import itertools
-import math
 import reprlib
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
@@ -25,6 +24,7 @@ from ..objectid import ObjectId
 from ..types import Document
 from ..vector import Vector
 from . import require
+from .object_columns import objects_of
 from .scalars import SECOND, converter, native_type, pa, scale_of
 from .shapes import ENTRY, SHAPE, entry_of, metadata_of, shapes_of
 from .stored_type import StoredType
@@ -89,16 +89,14 @@ def joined(batches: list[Any], schema: Any) -> Any:
 
 
 def data_frame(source: Any) -> Any:
-    """A table as a pandas DataFrame. Arrow cannot compare or group extension types, so they become objects."""
+    """A table as a pandas DataFrame."""
     pandas = require("pandas", "pandas")
     frame = source.to_pandas(types_mapper=pandas.ArrowDtype)
+    entry = metadata_of(source.schema).get(ENTRY.encode())
     for index, column in enumerate(source.columns):
-        if isinstance(column.type, pa.BaseExtensionType):
-            values = column.to_pylist()
-            # Among objects, NaN would be written back as a missing value.
-            if not any(type(each) is float and math.isnan(each) for each in values):
-                frame.isetitem(index, pandas.Series(values, dtype=object))
-    if entry := metadata_of(source.schema).get(ENTRY.encode()):
+        if (values := objects_of(column, is_written_back=entry is not None)) is not None:
+            frame.isetitem(index, pandas.Series(values, dtype=object))
+    if entry:
         frame.attrs[ENTRY] = entry.decode()
     return frame
 

@@ -7,15 +7,15 @@ to one type: a datetime after a date would lose its time.
 from __future__ import annotations
 
 import datetime
-import math
 import sys
 from collections.abc import Iterator, Mapping, Sequence
-from typing import Any, cast
+from typing import Any, NamedTuple, cast
 
 from .._core.codec import ExtType, timestamp
 from ..errors import invalid
-from ..types import Document, Key
+from ..types import Document
 from . import require
+from .object_columns import StoredNaN, is_nan
 from .scalars import pa, seconds
 from .shapes import ENTRY, SHAPE, metadata_of
 from .values import Conversion
@@ -24,7 +24,13 @@ from .writing import SLICE_ROW_COUNT, Layout, Row, new_key_prefix
 _MICROSECOND = datetime.timedelta(microseconds=1)
 
 
-def open_frame(frame: Any, key: str | None, vectors: Sequence[str], omit_nulls: bool) -> tuple[Iterator[list[Row]], bool]:
+class Slice(NamedTuple):
+    rows: list[Row]
+    #: By the index of a row, the columns in which a NaN was taken for a missing value.
+    nans: dict[int, list[str]]
+
+
+def open_frame(frame: Any, key: str | None, vectors: Sequence[str], omit_nulls: bool) -> tuple[Iterator[Slice], bool]:
     """The rows of a frame, a slice at a time, and whether they are known to have their shapes."""
     pandas: Any = sys.modules.get("pandas")
     if pandas is not None and isinstance(frame, pandas.DataFrame):
@@ -38,14 +44,14 @@ def open_frame(frame: Any, key: str | None, vectors: Sequence[str], omit_nulls: 
         raise invalid(f"a frame must be a pandas DataFrame or an Arrow table or stream, not a {type(frame).__name__}", "frame") from error
     layout = Layout(reader.schema.names, key, vectors, omit_nulls, metadata_of(reader.schema).get(ENTRY.encode()))
     layout.check_types(reader.schema)
-    return (rows for batch in reader for rows in layout.arrow_rows(batch)), SHAPE in layout.columns
+    return (Slice(rows, {}) for batch in reader for rows in layout.arrow_rows(batch)), SHAPE in layout.columns
 
 
-def with_keys(slices: Iterator[list[Row]]) -> Iterator[list[tuple[Key, Document]]]:
-    """Generates the missing keys, which ascend in the order of the rows."""
+def with_keys(slices: Iterator[Slice]) -> Iterator[tuple[list[Document], dict[int, list[str]]]]:
+    """The documents and `nans` of each slice. Generates the missing keys, which ascend in the order of the rows."""
     prefix, count = new_key_prefix(), 0
-    for rows in slices:
-        yield [(f"{prefix}-{n:010x}" if given is None else given, document) for n, (given, document) in enumerate(rows, count)]
+    for rows, nans in slices:
+        yield [{"_id": f"{prefix}-{n:010x}" if key is None else key, **fields} for n, (key, fields) in enumerate(rows, count)], nans
         count += len(rows)
 
 
@@ -63,10 +69,17 @@ def _with_index(frame: Any) -> Any:
     return frame.reset_index(named, allow_duplicates=True) if named else frame
 
 
-def _pandas_slices(frame: Any, layout: Layout) -> Iterator[list[Row]]:
+def _pandas_slices(frame: Any, layout: Layout) -> Iterator[Slice]:
     for start in range(0, len(frame), SLICE_ROW_COUNT):
         part = frame.iloc[start : start + SLICE_ROW_COUNT]
-        yield layout.rows({name: _series(name, part[name], layout) for name in layout.columns}, len(part))
+        columns = {name: _series(name, part[name], layout) for name in layout.columns}
+        nans: dict[int, list[str]] = {}
+        for name, values in columns.items():
+            if (series := part[name]).dtype in (object, float):
+                for index, (given, value) in enumerate(zip(series.to_numpy(), values, strict=True)):
+                    if value is None and is_nan(given):
+                        nans.setdefault(index, []).append(name)
+        yield Slice(layout.rows(columns, len(part)), nans)
 
 
 def _series(name: str, series: Any, layout: Layout) -> list[Any]:
@@ -74,7 +87,7 @@ def _series(name: str, series: Any, layout: Layout) -> list[Any]:
     try:
         if series.dtype == object:
             values = (_stored(each, pandas, layout.columns[name]) for each in series)
-            return [None if isinstance(each, float) and math.isnan(each) else each for each in values]
+            return [float(each) if type(each) is StoredNaN else None if is_nan(each) else each for each in values]
         array = pa.array(series, from_pandas=True)
     except (TypeError, ValueError, RecursionError, pa.ArrowException) as error:
         raise invalid(f"column '{name}' cannot be stored: {error}", name) from error

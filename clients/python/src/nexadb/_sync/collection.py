@@ -134,10 +134,9 @@ class Collection(Text[T], Channels[T]):
             raise invalid("a write always keeps types: instead of keep_types=False, cast the columns", "keep_types")
         with self.bulk_writer() as writer:
             slices, has_shapes = open_frame(frame, column, vectors, omit_nulls)
-            for rows in with_keys(slices):
-                documents: list[Document] = [{"_id": key, **fields} for key, fields in rows]
-                if replaces and not has_shapes and (keys := keys_to_read(documents)):
-                    documents = shaped_like(documents, self._stored(keys))
+            for rows, nans in with_keys(slices):
+                keys = keys_to_read(rows) if replaces and not has_shapes else []
+                documents = shaped_like(rows, self._stored(keys), nans) if keys else rows
                 for document in documents:
                     if replaces:
                         writer.put({"_id": document["_id"]}, cast(T, document))
