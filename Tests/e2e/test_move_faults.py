@@ -162,6 +162,7 @@ def plan(number, rng):
 @pytest.mark.skipif(not ETCD, reason="no etcd: `Tests/scripts/setup.sh e2e` installs etcd-server")
 @pytest.mark.parametrize("number", range(len(MOMENTS) if IS_SOAK else 1))
 @pytest.mark.timeout(600)
+@pytest.mark.exclusive
 def test_nothing_is_lost_or_applied_twice_and_no_error_reaches_the_program(tmp_path, network, rng, report, number):
     for name in "ab":
         (tmp_path / name).mkdir()
