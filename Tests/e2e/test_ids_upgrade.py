@@ -1,5 +1,6 @@
 """Ids of types that an older node would misread never reach one."""
 import os
+import subprocess
 
 import pytest
 
@@ -73,7 +74,8 @@ def test_a_follower_without_the_feature_is_refused_after_the_first_such_id(proxi
     nodes.wait(lambda: "upgrade this node" in nodes[1].output(), "the refusal after a restart")
 
 
-@pytest.mark.skipif(not RELEASED, reason="NEXA_RELEASED_BIN names no released binary")
+@pytest.mark.skipif(not RELEASED or "nexadb 1.0." not in subprocess.check_output([RELEASED, "--version"], text=True),
+                    reason="NEXA_RELEASED_BIN is not the binary of 1.0")
 @pytest.mark.parametrize("is_compacted", [False, True])
 def test_release_1_opens_the_directory_only_until_the_first_such_id(make_node, is_compacted):
     new, old = make_node(), make_node(binary=RELEASED)

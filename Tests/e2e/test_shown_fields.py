@@ -442,7 +442,7 @@ def test_supplied_times_are_stored_and_a_write_back_advances(node, db, name, way
     assert times(db.get(name, "k")) == {"_created_at": EARLY, "_updated_at": "2999-01-01T00:00:00.000000Z"}
 
 
-@pytest.mark.parametrize("way", ["batch", "update", "set", "pipeline", "filter"])
+@pytest.mark.parametrize("way", WRITES)
 def test_a_backfill_of_the_update_time_is_stored(node, db, name, way):
     db.create(name, {"_id": "k", "_created_at": EARLY})
     WRITES[way](node, db, name, {"_updated_at": LATER})

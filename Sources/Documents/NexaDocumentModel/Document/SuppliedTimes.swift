@@ -14,8 +14,6 @@ package struct SuppliedTimes: Sendable {
         package static var inheritsCreation: Rules { Rules(rawValue: 2) }
         package static var ignoresCreation: Rules { Rules(rawValue: 4) }
         package static var ignoresUpdate: Rules { Rules(rawValue: 8) }
-        /// The write has chosen fields, and not a document with its `_id`.
-        static var isPartial: Rules { Rules(rawValue: 16) }
     }
 
     /// Microseconds since 1970, or `absent`. Optionals would double the size of a batch's items' times.
@@ -98,14 +96,14 @@ package struct SuppliedTimes: Sendable {
         return result
     }
 
-    /// The times to store in place of the usual ones.
+    /// The times to store in place of the usual ones. `hasID`: they stand beside `_id`.
     @inline(__always)
-    package func resolved(replacing old: DocumentView?, _ rules: Rules) -> SuppliedTimes {
-        isEmpty ? self : resolve(old, rules)
+    package func resolved(replacing old: DocumentView?, hasID: Bool, _ rules: Rules) -> SuppliedTimes {
+        isEmpty ? self : resolve(old, hasID, rules)
     }
 
     @inline(never)
-    private func resolve(_ old: DocumentView?, _ rules: Rules) -> SuppliedTimes {
+    private func resolve(_ old: DocumentView?, _ hasID: Bool, _ rules: Rules) -> SuppliedTimes {
         var result: SuppliedTimes = self
         if rules.contains(.ignoresUpdate) { result.times.updated = Self.absent }
         if rules.contains(.ignoresCreation) || (rules.contains(.inheritsCreation) && old != nil) {
@@ -114,8 +112,8 @@ package struct SuppliedTimes: Sendable {
         guard let old, !rules.contains(.exact) else { return result }
         let stored = SuppliedTimes(of: old).times
         // Any earlier version may have been read. Without `_created_at`, it is recognized by a time
-        // within the life of the document, but only in a whole document: a backfill sets such times.
-        let earliest: Int64 = rules.contains(.isPartial) ? stored.updated : min(stored.created, stored.updated)
+        // within the life of the document, but only beside `_id`: a backfill sets such times.
+        let earliest: Int64 = hasID ? min(stored.created, stored.updated) : stored.updated
         let isOfDocument: Bool = created == nil ? times.updated >= earliest : times.created == stored.created
         return isOfDocument && times.updated <= stored.updated ? SuppliedTimes() : result
     }

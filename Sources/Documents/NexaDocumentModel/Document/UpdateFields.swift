@@ -197,7 +197,7 @@ package struct UpdateFields {
     @inline(__always)
     package func times(replacing old: DocumentView?, _ rules: SuppliedTimes.Rules) -> SuppliedTimes {
         guard old != nil else { return program.times.completed(by: program.insertedTimes) }
-        return program.times.resolved(replacing: old, hasID ? rules : rules.union(.isPartial))
+        return program.times.resolved(replacing: old, hasID: hasID, rules)
     }
 
     package func flags(merging flags: DocumentFlags) -> DocumentFlags {

@@ -46,6 +46,7 @@ struct BatchPlan: ~Copyable {
         fileprivate var fieldCount = 0
         fileprivate var flags: DocumentFlags = []
         fileprivate(set) var hasRevision = false
+        fileprivate var hasID = false
         fileprivate var times = SuppliedTimes()
     }
 
@@ -160,7 +161,7 @@ struct BatchPlan: ~Copyable {
         incoming.forEachRun { if $0.count > 0 { runs.append($0) } }
         return KeptFields(
             runs: start..<runs.count, fieldCount: incoming.keptFieldCount, flags: incoming.flags,
-            hasRevision: incoming.hasRevision, times: incoming.times)
+            hasRevision: incoming.hasRevision, hasID: !incoming.idValue.isEmpty, times: incoming.times)
     }
 
     /// Lists the runs of what `keep` noted, and returns the flags of the document.
@@ -176,7 +177,7 @@ struct BatchPlan: ~Copyable {
     /// The times to store with those runs.
     @inline(__always)
     func times(of item: BatchItem, replacing old: DocumentView?) -> SuppliedTimes {
-        item.kept.times.resolved(replacing: old, item.options.timeRules)
+        item.kept.times.resolved(replacing: old, hasID: item.kept.hasID, item.options.timeRules)
     }
 
     /// Dimensions of the first vector that the batch stores in a collection.

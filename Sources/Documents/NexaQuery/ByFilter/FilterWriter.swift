@@ -187,7 +187,7 @@ package struct FilterWriter {
             if incoming.idValue.count > 0 { try UpdateFields.checkID(incoming.idValue, stored.key) }
             flags = incoming.collectRuns(into: &worker.changes.splice)
             if incoming.hasRevision { try worker.changes.splice.removeRevision(of: stored) }
-            times = incoming.times.resolved(replacing: stored, spec.options.timeRules)
+            times = incoming.times.resolved(replacing: stored, hasID: !incoming.idValue.isEmpty, spec.options.timeRules)
         }
         if worker.changes.splice.isBody(of: stored), times.subtracting(timesOf: stored).isEmpty {
             if spec.answer == .after { try keep(stored, for: request, in: &progress) }

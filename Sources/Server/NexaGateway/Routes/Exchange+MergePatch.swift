@@ -20,9 +20,9 @@ private struct DocumentPatch: Sendable {
 
     /// The operation that replaces `document` at `revision` by the patched one, or inserts it.
     func operation(on stored: (document: MessagePackValue, revision: UInt64)?) -> MessagePackValue {
-        // The node takes both times for a write-back, so it gets only those that the patch supplies.
-        let fields: [MessagePackValue.Entry] = (stored?.document.mapValue ?? [.init("_id", id.value)])
-            .filter { $0.key != "_created_at" && $0.key != "_updated_at" }
+        // The node recognizes a write-back by these fields, so it gets only those that the patch has.
+        let fields: [MessagePackValue.Entry] = (stored?.document.mapValue ?? [])
+            .filter { $0.key != "_id" && $0.key != "_created_at" && $0.key != "_updated_at" }
         let merged: MessagePackValue = MergePatch.apply(changes, to: .map(fields))
         let entries: [MessagePackValue.Entry] = [
             .init("op", stored == nil ? "create" : "put"), .init("collection", .string(target.collection)),
