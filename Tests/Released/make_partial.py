@@ -4,8 +4,9 @@ import sys
 import tempfile
 from pathlib import Path
 
-import wire
 from make_data import archive
+
+import wire
 from node import Node, rig_wire
 
 LONG = {"number": {"$type": "long"}}
