@@ -17,7 +17,7 @@ from rig.moves import address, move
 from scripted_node import Scripted, answer
 
 from nexadb import AsyncNexaClient, ClosedError, MovedError, NexaClient, ServerError, ServerSelectionError, ValidationError
-from nexadb._core import routing
+from nexadb._core import retry, routing
 from nexadb._core.engine import slept
 from nexadb._core.messages import ERROR, Request
 from nexadb._core.retry import Sent
@@ -377,9 +377,12 @@ async def test_a_cluster_with_a_directory_gets_a_second_database_unchecked(flavo
 
 @each_flavour
 @in_a_loop
-async def test_redirects_in_a_circle_back_off_until_the_time_limit_or_the_adoption(flavour):
-    """Real nodes end this state by themselves."""
+async def test_redirects_in_a_circle_back_off_until_the_time_limit_or_the_adoption(flavour, monkeypatch):
+    """Real nodes end this state by themselves. The fourth pause exceeds the limit, which therefore
+    never falls within an attempt: that would be a timeout."""
     refusals_left = [math.inf]
+    backoff = retry.backoff
+    monkeypatch.setattr(retry, "backoff", lambda attempt, *rest: backoff(attempt, *rest) if attempt < 3 else 3600.0)
 
     def node(redirect: Callable[[], dict[str, object]]) -> Scripted:
         def respond(send, kind: int, request_id: int) -> None:
@@ -394,14 +397,14 @@ async def test_redirects_in_a_circle_back_off_until_the_time_limit_or_the_adopti
     source = node(lambda: {"cluster": [address(target)], "generation": 1, "epoch": 1, "lsn": 1})
     target = node(lambda: {"cluster": [address(source)], "generation": 0})
     with source, target:
-        async with client(flavour, f"nexadb://{address(source)}/shop", timeout_ms=200) as db:
+        async with client(flavour, f"nexadb://{address(source)}/shop", timeout_ms=20_000) as db:
             for operation in (lambda: db.create("orders", {}), lambda: db.transaction(lambda tx: tx.count("orders")), db.watch().open):
                 with pytest.raises(MovedError) as raised:
                     await operation()
                 assert raised.value.database == "shop"
-            assert sum(kind == Request.CREATE for kind, _ in source.requests + target.requests) < 10
+            assert sum(kind == Request.CREATE for kind, _ in source.requests + target.requests) == 4
             refusals_left[0] = 3
-            assert await db.count("orders", timeout_ms=20_000) == 10
+            assert await db.count("orders") == 10
 
 
 @each_flavour
