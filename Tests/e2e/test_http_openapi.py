@@ -1,5 +1,4 @@
 """The OpenAPI document is one, tells of every route, and a node keeps what it promises: schemathesis makes requests from it, good and bad,
-from rig.scale import scaled
 from a printed seed; no answer may be a 500 or of a shape that the document does not have."""
 import json
 import os
