@@ -14,7 +14,6 @@ end of its input, and needs only the standard library.
 | `reverse` | the same, in reverse order |
 | `cut` | the same, but forwards only two, and closes the connection in place of their responses |
 | `rollback` | acknowledges the first batch itself, so that the node lacks an acknowledged batch |
-| `old` | changes OPEN_CHANNEL to a type that the node does not know |
 """
 import contextlib
 import socket
@@ -24,9 +23,9 @@ import threading
 from collections.abc import Callable, Iterator
 
 HEADER = struct.Struct(">4sBBHI")
-OPEN_CHANNEL, CHANNEL_WRITE, UNKNOWN, SUCCESS = 0x52, 0x53, 0x5F, 0x81
+CHANNEL_WRITE, SUCCESS = 0x53, 0x81
 REQUEST_ID = 1
-FAULTS = ("none", "gather", "reverse", "cut", "rollback", "old")
+FAULTS = ("none", "gather", "reverse", "cut", "rollback")
 FIRST_ACKNOWLEDGEMENT = b"\x85\xa8sequence\x01\xadsource_offset\xa11\xa7written\x01\xa8rejected\x00\xa8repeated\xc2"
 
 
@@ -78,9 +77,7 @@ class Proxy:
         for frame in frames(client):
             if frame[5] == CHANNEL_WRITE:
                 self.batches.append(describe(frame))
-            if frame[5] == OPEN_CHANNEL and self.fault == "old":
-                node.sendall(frame[:5] + bytes([UNKNOWN]) + frame[6:])
-            elif frame[5] != CHANNEL_WRITE or self.fault == "none":
+            if frame[5] != CHANNEL_WRITE or self.fault == "none":
                 node.sendall(frame)
             elif self.fault == "rollback":
                 self.fault = "none"

@@ -113,7 +113,7 @@ class Line:
         if request.type == CONNECT:
             time.sleep(node.delay)
             self.send(request.answer({
-                "status": "connected", "server": "NexaDB", "version": "0.1.0", "authenticated": True, "username": "anonymous", "role": "admin",
+                "status": "connected", "server": "NexaDB", "version": "1.1.0", "authenticated": True, "username": "anonymous", "role": "admin",
                 "node_id": node.address, "role_in_cluster": node.role, "cluster_id": node.cluster,
                 "leader": node.address if node.role == "leader" else None, "epoch": node.epoch, "lsn": 7, "dialect": "plain",
                 "features": FEATURES, "max_frame": MAX_FRAME, "durability": "disk", **node.greeting}))
@@ -358,7 +358,6 @@ SCENARIOS = {
     "not leader, for ever": refuse("NOT_LEADER", "This node is not the leader", leader=lambda line: line.node.address),
     "not leader, nobody is": refuse("NOT_LEADER", "This node is not the leader", leader=lambda line: None),
     "overloaded, for ever": refuse("OVERLOADED", "Too much at once"),
-    "older than the request": refuse("UNKNOWN_TYPE", "Unknown message type"),
     "many documents in parts": in_parts,
     "a part, then an error": part_then_error,
     "a part without a position": unfinished(),
@@ -425,6 +424,12 @@ def remembering():
         (Line.proper if is_retry else refuse("BAD_REQUEST", "The request is no retry of the first"))(line, request)
     node = Node(act)
     node.greeting = {"features": [*FEATURES, "op_id"], "op_id_window_s": 600}
+    return [node]
+
+
+def of_version(version, act):
+    node = Node(act)
+    node.greeting = {"version": version}
     return [node]
 
 
@@ -499,6 +504,8 @@ CLUSTERS = {
     "a seed without data": lambda: [Node(refuse("STALE_READ", "No data yet"), "follower", epoch=0), Node(Line.proper, cluster=OURS)],
     "replaced by another cluster": replaced,
     "first response is lost": remembering,
+    "release 1.0.0": lambda: of_version("1.0.0", wrong_node),
+    "release 1.10.0": lambda: of_version("1.10.0-rc.1", Line.proper),
     "read replicas": replicas,
     "a stale follower": lambda: [Node(subscribed(end("stale")), "follower", OURS), Node(subscribed(change), cluster=OURS)],
     "a rebuilt leader": lambda: rebuilt("leader", "follower"),

@@ -6,6 +6,7 @@ import json
 import re
 from pathlib import Path
 
+from . import calls
 from .model import Content, Definition, Fields, HTTPResponse, Message, Request, Route, Rule, Statement, Table, Type
 from .schema import Parser, mismatch
 from .section import Section, unknown
@@ -62,8 +63,13 @@ class Loader:
             if name not in ("title", "order")
         )
         paths = self.http.section("path_parameters")
+        administration = Section.read(self.folder, "calls.toml", ("oldest_node", "others", "calls"))
+        if not re.fullmatch(r"\d+\.\d+\.\d+", oldest_node := administration.get("oldest_node", str)):
+            administration.fail("'oldest_node' must be MAJOR.MINOR.PATCH")
         table = Table(
             requests=requests,
+            calls=calls.load(administration, requests),
+            oldest_node=tuple(map(int, oldest_node.split("."))),
             responses=self.plain_messages("responses"),
             snapshot_requests=self.plain_messages("snapshot_requests"),
             peer_requests=self.plain_messages("peer_requests"),

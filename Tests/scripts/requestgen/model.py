@@ -134,8 +134,35 @@ class Request(Message):
 
 
 @dataclass(frozen=True)
+class Call:
+    """An administrative method that every client has."""
+
+    name: str
+    request: Request
+    #: `cluster`, `node`, `database` or `collection`.
+    scope: str
+    #: The fields of the request, without `op_id` and those that the scope provides.
+    arguments: Fields
+    #: No field: it returns nothing. One: that field's value. Several: a record of them.
+    result: Type | Fields
+    #: The argument that names another database, which must be on the same cluster.
+    second_database: str | None
+
+    @property
+    def required(self) -> Fields:
+        return tuple(field for field in self.arguments if not field.optional)
+
+    @property
+    def options(self) -> Fields:
+        return tuple(field for field in self.arguments if field.optional)
+
+
+@dataclass(frozen=True)
 class Table:
     requests: tuple[Request, ...]
+    calls: tuple[Call, ...]
+    #: The oldest release that clients connect to, as in `(1, 1, 0)`.
+    oldest_node: tuple[int, ...]
     responses: tuple[Message, ...]
     snapshot_requests: tuple[Message, ...]
     peer_requests: tuple[Message, ...]
@@ -164,6 +191,21 @@ class Table:
     @property
     def routes(self) -> list[Route]:
         return [route for request in self.requests for route in request.routes] + list(self.other_routes)
+
+    @property
+    def call_types(self) -> list[Definition]:
+        """The named types that the arguments and results of calls refer to, directly or not."""
+        pending = [field.type for call in self.calls for field in call.arguments]
+        for call in self.calls:
+            pending += [call.result] if isinstance(call.result, Type) else [field.type for field in call.result]
+        names = set()
+        while pending:
+            type = pending.pop()
+            pending += type.arguments
+            if (definition := self.types.get(type.name)) and type.name not in names:
+                names.add(type.name)
+                pending += [definition.alias] if definition.alias else [field.type for field in definition.fields]
+        return [definition for name, definition in self.types.items() if name in names]
 
     def has_document(self, type: Type) -> bool:
         """Whether a value contains user data, which clients may encode ahead of the request."""

@@ -6,6 +6,7 @@ import json
 import re
 from pathlib import Path
 
+from . import calls
 from .emit import (
     console,
     docs,
@@ -54,6 +55,9 @@ def contents(root: Path) -> dict[str, str]:
     clients = (swift_client, python_client, javascript_client, go_client, java_client, rust_client)
     for emitter in (swift_wire, *clients, shell_help, docs):
         files |= emitter.files(table)
+    for client in clients:
+        if hasattr(client, "call_sources"):
+            calls.check(table, client.__name__.rpartition(".")[2].removesuffix("_client"), client.call_sources(table, root))
     for (path, name), body in docs.blocks(table, document).items():
         files[path] = with_block(path, files.get(path) or (root / path).read_text(encoding="utf-8"), name, body)
     return files
