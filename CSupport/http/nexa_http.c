@@ -1,5 +1,6 @@
 #include "CHTTP.h"
 
+#include <curl/curl.h>
 #include <dlfcn.h>
 #include <pthread.h>
 #include <stdio.h>
@@ -7,44 +8,15 @@
 #include <string.h>
 #include <time.h>
 
-/* The part of libcurl's stable ABI that is used, so that the build does not need its headers. */
-typedef void CURL;
-struct curl_slist;
-typedef struct { int age; const char *version; unsigned version_num; } curl_version_info_data;
-enum { CURL_GLOBAL_DEFAULT = 3, CURL_ERROR_SIZE = 256, CURL_HTTP_VERSION_1_1 = 2, CURLINFO_RESPONSE_CODE = 0x200002 };
-enum {
-    CURLOPT_LOW_SPEED_LIMIT = 19, CURLOPT_LOW_SPEED_TIME = 20, CURLOPT_NOPROGRESS = 43, CURLOPT_HTTP_VERSION = 84,
-    CURLOPT_BUFFERSIZE = 98, CURLOPT_NOSIGNAL = 99, CURLOPT_TIMEOUT_MS = 155, CURLOPT_CONNECTTIMEOUT_MS = 156,
-    CURLOPT_TCP_KEEPALIVE = 213, CURLOPT_SUPPRESS_CONNECT_HEADERS = 265, CURLOPT_QUICK_EXIT = 322,
-    CURLOPT_WRITEDATA = 10001, CURLOPT_URL = 10002, CURLOPT_ERRORBUFFER = 10010, CURLOPT_POSTFIELDS = 10015,
-    CURLOPT_USERAGENT = 10018, CURLOPT_HTTPHEADER = 10023, CURLOPT_HEADERDATA = 10029, CURLOPT_CUSTOMREQUEST = 10036,
-    CURLOPT_XFERINFODATA = 10057, CURLOPT_CAINFO = 10065, CURLOPT_CAPATH = 10097, CURLOPT_WRITEFUNCTION = 20011,
-    CURLOPT_HEADERFUNCTION = 20079, CURLOPT_XFERINFOFUNCTION = 20219, CURLOPT_POSTFIELDSIZE_LARGE = 30120,
-};
-enum {
-    CURLE_OK = 0, CURLE_COULDNT_RESOLVE_PROXY = 5, CURLE_COULDNT_RESOLVE_HOST = 6, CURLE_COULDNT_CONNECT = 7,
-    CURLE_WEIRD_SERVER_REPLY = 8, CURLE_PARTIAL_FILE = 18, CURLE_WRITE_ERROR = 23, CURLE_OUT_OF_MEMORY = 27,
-    CURLE_OPERATION_TIMEDOUT = 28, CURLE_SSL_CONNECT_ERROR = 35, CURLE_ABORTED_BY_CALLBACK = 42, CURLE_GOT_NOTHING = 52,
-    CURLE_SEND_ERROR = 55, CURLE_RECV_ERROR = 56, CURLE_SEND_FAIL_REWIND = 65,
-};
-
 /* 7.54 added CURLOPT_SUPPRESS_CONNECT_HEADERS. */
 enum { VERSION_MIN = 0x073600 };
 
-static struct {
-    CURL *(*easy_init)(void);
-    void (*easy_cleanup)(CURL *);
-    void (*easy_reset)(CURL *);
-    int (*easy_setopt)(CURL *, int, ...);
-    int (*easy_getinfo)(CURL *, int, ...);
-    int (*easy_perform)(CURL *);
-    const char *(*easy_strerror)(int);
-    struct curl_slist *(*slist_append)(struct curl_slist *, const char *);
-    void (*slist_free_all)(struct curl_slist *);
-    time_t (*getdate)(const char *, const time_t *);
-    int (*global_init)(long);
-    const curl_version_info_data *(*version_info)(int);
-} curl;
+#define FUNCTIONS(X) \
+    X(easy_init) X(easy_cleanup) X(easy_reset) X(easy_setopt) X(easy_getinfo) X(easy_perform) X(easy_strerror) \
+    X(slist_append) X(slist_free_all) X(getdate) X(global_init) X(version_info)
+
+#define DECLARE(name) __typeof__(curl_##name) *name;
+static struct { FUNCTIONS(DECLARE) } curl;
 
 static char load_error[512];
 
@@ -53,26 +25,17 @@ struct nexa_http {
     char error[CURL_ERROR_SIZE];
 };
 
-static bool find(void *library, const char *name, void *slot) {
-    void *symbol = dlsym(library, name);
-    memcpy(slot, &symbol, sizeof symbol);
-    return symbol != NULL;
-}
-
 static void load(void) {
     void *library = dlopen("libcurl.so.4", RTLD_NOW | RTLD_LOCAL);
-#define FIND(name) find(library, "curl_" #name, &curl.name)
-    if (!(library != NULL && FIND(easy_init) && FIND(easy_cleanup) && FIND(easy_reset) && FIND(easy_setopt) &&
-          FIND(easy_getinfo) && FIND(easy_perform) && FIND(easy_strerror) && FIND(slist_append) && FIND(slist_free_all) &&
-          FIND(getdate) && FIND(global_init) && FIND(version_info))) {
+#define IS_MISSING(name) || (curl.name = dlsym(library, "curl_" #name)) == NULL
+    if (library == NULL FUNCTIONS(IS_MISSING)) {
         const char *reason = dlerror();
         snprintf(load_error, sizeof load_error, "%s", reason != NULL ? reason : "libcurl.so.4 cannot be loaded");
-    } else if (curl.version_info(0)->version_num < VERSION_MIN) {
-        snprintf(load_error, sizeof load_error, "version %s is installed", curl.version_info(0)->version);
+    } else if (curl.version_info(CURLVERSION_FIRST)->version_num < VERSION_MIN) {
+        snprintf(load_error, sizeof load_error, "version %s is installed", curl.version_info(CURLVERSION_FIRST)->version);
     } else if (curl.global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK) {
         snprintf(load_error, sizeof load_error, "curl_global_init failed");
     }
-#undef FIND
 }
 
 const char *nexa_http_load(void) {
@@ -103,19 +66,22 @@ static size_t on_body(char *bytes, size_t size, size_t count, void *argument) {
     return request->receive(request->context, false, bytes, size * count) ? size * count : 0;
 }
 
-static int on_progress(void *argument, int64_t to_receive, int64_t received, int64_t to_send, int64_t sent) {
+static int on_progress(void *argument, curl_off_t to_receive, curl_off_t received, curl_off_t to_send, curl_off_t sent) {
     const nexa_http_request *request = argument;
     return !request->may_continue(request->context);
 }
 
 /* Returns the first error, so that no request is sent with an option missing. */
-static int configure(nexa_http *http, const nexa_http_request *request, struct curl_slist *headers) {
-    int code = CURLE_OK;
+static CURLcode configure(nexa_http *http, const nexa_http_request *request, struct curl_slist *headers) {
+    CURLcode code = CURLE_OK;
 #define SET(option, value) (code = code != CURLE_OK ? code : curl.easy_setopt(http->easy, CURLOPT_##option, value))
     SET(ERRORBUFFER, http->error);
     SET(NOSIGNAL, 1L);
-    /* Without this, a timeout or a cancellation waits for a hanging name lookup. Since 7.87. */
+#if LIBCURL_VERSION_NUM >= 0x075700
+    /* Without this, a timeout or a cancellation waits for a hanging name lookup. A library that is
+     * older than 7.87 refuses the option. */
     curl.easy_setopt(http->easy, CURLOPT_QUICK_EXIT, 1L);
+#endif
     SET(URL, request->url);
     SET(CUSTOMREQUEST, request->method);
     SET(HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
@@ -127,7 +93,7 @@ static int configure(nexa_http *http, const nexa_http_request *request, struct c
         curl.easy_setopt(http->easy, CURLOPT_CAPATH, (char *)NULL);
     }
     if (strcmp(request->method, "PUT") == 0 || strcmp(request->method, "POST") == 0) {
-        SET(POSTFIELDSIZE_LARGE, (int64_t)request->body_size);
+        SET(POSTFIELDSIZE_LARGE, (curl_off_t)request->body_size);
         SET(POSTFIELDS, request->body_size > 0 ? request->body : "");
     }
     SET(CONNECTTIMEOUT_MS, request->connect_timeout_ms);
@@ -148,7 +114,7 @@ static int configure(nexa_http *http, const nexa_http_request *request, struct c
     return code;
 }
 
-static nexa_http_outcome outcome_of(int code) {
+static nexa_http_outcome outcome_of(CURLcode code) {
     switch (code) {
     case CURLE_OK: return nexa_http_answered;
     case CURLE_COULDNT_RESOLVE_PROXY:
@@ -169,7 +135,7 @@ static nexa_http_outcome outcome_of(int code) {
 }
 
 nexa_http_outcome nexa_http_perform(nexa_http *http, const nexa_http_request *request, long *status) {
-    int code = CURLE_OK;
+    CURLcode code = CURLE_OK;
     struct curl_slist *headers = NULL;
     for (const char *const *line = request->headers; *line != NULL && code == CURLE_OK; line++) {
         struct curl_slist *longer = curl.slist_append(headers, *line);

@@ -2,6 +2,7 @@
 
 #include <dlfcn.h>
 #include <errno.h>
+#include <histedit.h>
 #include <locale.h>
 #include <poll.h>
 #include <signal.h>
@@ -14,17 +15,15 @@
 #include "nexa_signal.h"
 #include "nexa_terminal.h"
 
-/* What is used of libedit 3: its interface, by hand, because its headers are not needed otherwise. */
-typedef struct editline EditLine;
-typedef struct history History;
-typedef struct { const char *buffer, *cursor, *lastchar; } LineInfo;
-typedef struct { int num; const char *str; } HistEvent;
-enum { EL_PROMPT = 0, EL_EDITOR = 2, EL_BIND = 4, EL_ADDFN = 9, EL_HIST = 10, EL_GETCFN = 13, EL_PREP_TERM = 16, EL_REFRESH = 20 };
-enum { H_SETSIZE = 1, H_ENTER = 10, H_SETUNIQUE = 20 };
-enum { CC_REFRESH = 4, CC_REDISPLAY = 8 };
+#define FUNCTIONS(X) \
+    X(el_init) X(el_end) X(el_gets) X(el_set) X(el_line) X(el_insertstr) X(el_resize) X(el_source) \
+    X(history_init) X(history_end) X(history)
+
+/* libedit is loaded at first use, so that the program starts without it. */
+#define DECLARE(name) __typeof__(name) *name;
+static struct { FUNCTIONS(DECLARE) } libedit;
 
 struct nexa_edit {
-    void *library;
     EditLine *line;
     History *history;
     const char *prompt;
@@ -35,26 +34,10 @@ struct nexa_edit {
     int is_interrupted;
     int has_shown;
     char *kept;
-
-    void (*el_end)(EditLine *);
-    const char *(*el_gets)(EditLine *, int *);
-    int (*el_set)(EditLine *, int, ...);
-    const LineInfo *(*el_line)(EditLine *);
-    int (*el_insertstr)(EditLine *, const char *);
-    void (*el_resize)(EditLine *);
-    void (*history_end)(History *);
-    int (*history_do)(History *, HistEvent *, int, ...);
 };
 
 /* libedit's callbacks have no context: there is one editor. */
 static nexa_edit *current;
-
-/* The function that a name has in the library; 0 when one is missing. */
-static int find(nexa_edit *edit, const char *name, void *slot) {
-    void *symbol = dlsym(edit->library, name);
-    memcpy(slot, &symbol, sizeof symbol);
-    return symbol != NULL;
-}
 
 static char *show_prompt(EditLine *line) {
     (void)line;
@@ -72,14 +55,14 @@ static int read_byte(nexa_edit *edit, unsigned char *byte) {
                 return 0;
             }
             if (signal == SIGWINCH) {
-                edit->el_resize(edit->line);
-                edit->el_set(edit->line, EL_REFRESH);
+                libedit.el_resize(edit->line);
+                libedit.el_set(edit->line, EL_REFRESH);
             }
             if (signal == SIGCONT) {
                 /* Another program may have changed the terminal's mode meanwhile. */
-                edit->el_set(edit->line, EL_PREP_TERM, 0);
-                edit->el_set(edit->line, EL_PREP_TERM, 1);
-                edit->el_set(edit->line, EL_REFRESH);
+                libedit.el_set(edit->line, EL_PREP_TERM, 0);
+                libedit.el_set(edit->line, EL_PREP_TERM, 1);
+                libedit.el_set(edit->line, EL_REFRESH);
             }
         }
         if (waiting[0].revents == 0) continue;
@@ -113,7 +96,7 @@ static int read_character(EditLine *line, wchar_t *character) {
 static unsigned char complete_line(EditLine *line, int key) {
     (void)key;
     nexa_edit *edit = current;
-    const LineInfo *info = edit->el_line(line);
+    const LineInfo *info = libedit.el_line(line);
     char *before = strndup(info->buffer, (size_t)(info->cursor - info->buffer));
     if (before == NULL) return CC_REFRESH;
     edit->has_shown = 0;
@@ -130,41 +113,34 @@ static void bind_keys(nexa_edit *edit) {
         {"\\e[H", "ed-move-to-beg"},       {"\\e[F", "ed-move-to-end"},         {"\\eOH", "ed-move-to-beg"},
         {"\\eOF", "ed-move-to-end"},       {"\\e[1;5C", "em-next-word"},        {"\\e[1;5D", "ed-prev-word"},
     };
-    edit->el_set(edit->line, EL_ADDFN, "nexa-complete", "complete the word", complete_line);
+    libedit.el_set(edit->line, EL_ADDFN, "nexa-complete", "complete the word", complete_line);
     for (size_t i = 0; i < sizeof keys / sizeof *keys; i++)
-        edit->el_set(edit->line, EL_BIND, keys[i][0], keys[i][1], (char *)NULL);
+        libedit.el_set(edit->line, EL_BIND, keys[i][0], keys[i][1], (char *)NULL);
 }
 
-static int load(nexa_edit *edit) {
-    return (edit->library = dlopen("libedit.so.2", RTLD_NOW | RTLD_LOCAL)) != NULL && find(edit, "el_end", &edit->el_end) &&
-           find(edit, "el_gets", &edit->el_gets) && find(edit, "el_set", &edit->el_set) &&
-           find(edit, "el_line", &edit->el_line) && find(edit, "el_insertstr", &edit->el_insertstr) &&
-           find(edit, "el_resize", &edit->el_resize) && find(edit, "history_end", &edit->history_end) &&
-           find(edit, "history", &edit->history_do);
+static int load(void) {
+    void *library = dlopen("libedit.so.2", RTLD_NOW | RTLD_LOCAL);
+#define IS_FOUND(name) && (libedit.name = dlsym(library, #name)) != NULL
+    return library != NULL FUNCTIONS(IS_FOUND);
 }
 
 static int start(nexa_edit *edit, const char *program, int history_max) {
-    EditLine *(*el_init)(const char *, FILE *, FILE *, FILE *);
-    History *(*history_init)(void);
-    int (*el_source)(EditLine *, const char *);
-    if (!find(edit, "el_init", &el_init) || !find(edit, "history_init", &history_init) || !find(edit, "el_source", &el_source))
-        return 0;
     /* libedit counts columns by the locale. */
     setlocale(LC_CTYPE, "");
     if (MB_CUR_MAX == 1) setlocale(LC_CTYPE, "C.UTF-8");
     edit->output = isatty(STDOUT_FILENO) ? stdout : stderr;
-    edit->line = el_init(program, stdin, edit->output, stderr);
-    edit->history = history_init();
+    edit->line = libedit.el_init(program, stdin, edit->output, stderr);
+    edit->history = libedit.history_init();
     if (edit->line == NULL || edit->history == NULL) return 0;
     HistEvent event;
-    edit->history_do(edit->history, &event, H_SETSIZE, history_max);
-    edit->history_do(edit->history, &event, H_SETUNIQUE, 1);
-    edit->el_set(edit->line, EL_PROMPT, show_prompt);
-    edit->el_set(edit->line, EL_GETCFN, read_character);
-    edit->el_set(edit->line, EL_HIST, edit->history_do, edit->history);
-    edit->el_set(edit->line, EL_EDITOR, "emacs");
+    libedit.history(edit->history, &event, H_SETSIZE, history_max);
+    libedit.history(edit->history, &event, H_SETUNIQUE, 1);
+    libedit.el_set(edit->line, EL_PROMPT, show_prompt);
+    libedit.el_set(edit->line, EL_GETCFN, read_character);
+    libedit.el_set(edit->line, EL_HIST, libedit.history, edit->history);
+    libedit.el_set(edit->line, EL_EDITOR, "emacs");
     bind_keys(edit);
-    el_source(edit->line, NULL);
+    libedit.el_source(edit->line, NULL);
     return 1;
 }
 
@@ -178,14 +154,14 @@ nexa_edit *nexa_edit_open(const char *program, int interrupt, int history_max, n
     edit->interrupt = interrupt;
     edit->prompt = "";
     current = edit;
-    if (load(edit) && start(edit, program, history_max)) return edit;
+    if (load() && start(edit, program, history_max)) return edit;
     nexa_edit_close(edit);
     return NULL;
 }
 
 void nexa_edit_close(nexa_edit *edit) {
-    if (edit->line != NULL) edit->el_end(edit->line);
-    if (edit->history != NULL) edit->history_end(edit->history);
+    if (edit->line != NULL) libedit.el_end(edit->line);
+    if (edit->history != NULL) libedit.history_end(edit->history);
     current = NULL;
     free(edit->kept);
     free(edit);
@@ -196,10 +172,10 @@ int nexa_edit_line(nexa_edit *edit, const char *prompt, const char **line) {
     edit->is_interrupted = 0;
     nexa_terminal_keep();
     /* Before the prompt is shown: until the mode is set, the terminal handles ^D and some other keys itself. */
-    edit->el_set(edit->line, EL_PREP_TERM, 1);
+    libedit.el_set(edit->line, EL_PREP_TERM, 1);
     int count = 0;
-    const char *text = edit->el_gets(edit->line, &count);
-    edit->el_set(edit->line, EL_PREP_TERM, 0);
+    const char *text = libedit.el_gets(edit->line, &count);
+    libedit.el_set(edit->line, EL_PREP_TERM, 0);
     nexa_terminal_forget();
     if (edit->is_interrupted) return NEXA_EDIT_INTERRUPTED;
     if (text == NULL || count <= 0) return NEXA_EDIT_ENDED;
@@ -211,10 +187,10 @@ int nexa_edit_line(nexa_edit *edit, const char *prompt, const char **line) {
 
 void nexa_edit_remember(nexa_edit *edit, const char *line) {
     HistEvent event;
-    edit->history_do(edit->history, &event, H_ENTER, line);
+    libedit.history(edit->history, &event, H_ENTER, line);
 }
 
-void nexa_edit_insert(nexa_edit *edit, const char *text) { edit->el_insertstr(edit->line, text); }
+void nexa_edit_insert(nexa_edit *edit, const char *text) { libedit.el_insertstr(edit->line, text); }
 
 void nexa_edit_show(nexa_edit *edit, const char *text) {
     fprintf(edit->output, "\n%s\n", text);

@@ -1,5 +1,5 @@
 // What an operator writes: the configuration file, the value of each setting, connection strings,
-// repository addresses, AWS profiles and credentials. Also the system's time zone and cgroup files.
+// repository addresses, AWS profiles and credentials. Also the system's cgroup files.
 
 import NexaAccess
 import NexaBackup
@@ -29,8 +29,6 @@ public func fuzzSettings(_ data: UnsafePointer<UInt8>, _ count: Int) -> CInt {
     case "p": _ = (try? ProfileFile(input.array, path: ""), try? OTLPHeaders.parse(input.text, path: ""))
     case "k": _ = (APIKey(parsing: input.text), PasswordHash(parsing: input.text))
     case "m": _ = (try? Moment.parse(input.text, now: 1 << 50)).map(Moment.text)
-    case "r": _ = ZoneRule(input.text[...])?.offset(at: 1 << 31)
-    case "z": _ = TimeZone(input.array)?.instant(ofLocal: 1 << 31)
     case "g":
         _ = (CgroupMemory.limitPaths(membership: input.text), CgroupMemory.lowest([input.text]))
         // The cost is cubic in the depth of a path when every file has this text.

@@ -23,11 +23,11 @@ mkdir -p $bin $obj $out/findings $out/logs
 swiftc=$(command -v swiftc)
 clang=$(dirname "$(readlink -f "$swiftc")")/clang
 [ -x "$clang" ] || clang=clang
-libraries="$(pkg-config --cflags --libs liblz4 libargon2) -lre2 -lstdc++ -lstemmer -lutf8proc -lbidgcc000"
+libraries="$(pkg-config --cflags --libs liblz4 libargon2) -lre2 -labsl_time -labsl_time_zone -labsl_int128 -lstdc++ -lstemmer -lutf8proc -lbidgcc000"
 c_flags="-gline-tables-only -O1 -std=gnu17 -DDEBUG -D_GNU_SOURCE -ICSupport/include -ICSupport/wire/include -ICSupport/text/include -ICSupport/decimal/include -ICSupport/postings/include -fsanitize=address,undefined -fno-sanitize-recover=undefined"
 language_flags="-gline-tables-only -swift-version 6 -parse-as-library -package-name nexadb -sanitize=fuzzer,address -enable-experimental-feature Lifetimes
     -enable-upcoming-feature ExistentialAny -enable-upcoming-feature MemberImportVisibility
-    -Xcc -ICSupport/include -Xcc -ICSupport/wire/include -Xcc -ICSupport/regex/include"
+    -Xcc -ICSupport/include -Xcc -ICSupport/wire/include -Xcc -ICSupport/regex/include -Xcc -ICSupport/zones/include"
 swift_flags="$language_flags $level -I $obj -Xcc -fmodule-map-file=$obj/module.modulemap"
 
 # True when $1 is missing or older than one of the other arguments.
@@ -37,17 +37,20 @@ stale() {
     [ ! -e "$product" ] || [ -n "$(find "$@" -newer "$product" -print -quit)" ]
 }
 
-if stale $obj/csupport.stamp CSupport/src CSupport/include CSupport/wire CSupport/regex CSupport/text CSupport/decimal CSupport/postings Tests/Fuzz/run.sh; then
+if stale $obj/csupport.stamp CSupport/src CSupport/include CSupport/wire CSupport/regex CSupport/zones CSupport/text CSupport/decimal CSupport/postings Tests/Fuzz/run.sh; then
     echo "building the C core"
     rm -f $obj/c_*.o
     for source in CSupport/{src,wire,text,decimal,postings}/*.c; do
         $clang $c_flags -fsanitize=fuzzer-no-link -c "$source" -o "$obj/c_$(basename "$source" .c).o"
     done
-    $clang -g -O1 -std=c++17 -ICSupport/regex/include -fsanitize=address -fsanitize=fuzzer-no-link -c CSupport/regex/nexa_regex.cc -o $obj/c_nexa_regex.o
+    for source in CSupport/{regex,zones}/*.cc; do
+        $clang -g -O1 -std=c++17 "-I${source%/*}/include" -fsanitize=address -fsanitize=fuzzer-no-link -c "$source" -o "$obj/c_$(basename "$source" .cc).o"
+    done
     {
         printf 'module CWire {\n    header "%s/CSupport/wire/include/CWire.h"\n    export *\n}\n' "$PWD"
         printf 'module CSupport {\n    header "%s/CSupport/include/CSupport.h"\n    export *\n}\n' "$PWD"
         printf 'module CRegex {\n    header "%s/CSupport/regex/include/nexa_regex.h"\n    export *\n}\n' "$PWD"
+        printf 'module CZones {\n    header "%s/CSupport/zones/include/nexa_zone.h"\n    export *\n}\n' "$PWD"
         printf 'module CText {\n    header "%s/CSupport/text/include/CText.h"\n    export *\n}\n' "$PWD"
         printf 'module CDecimal {\n    header "%s/CSupport/decimal/include/nexa_decimal.h"\n    export *\n}\n' "$PWD"
     } >$obj/module.modulemap

@@ -30,7 +30,7 @@ class Machine:
             self.program(name, "true")
         self.program("swift", "echo Swift version 6.3.1")
         self.program("id", f"echo {uid}")
-        self.program("ldconfig", "echo 'libedit.so.2 libcurl.so.4 libjemalloc.so.2 '")
+        self.program("ldconfig", "echo 'libjemalloc.so.2 '")
         self.program("pkg-config", f'case $2 in liblz4 | re2) [[ $(<{self.calls}) == *--yes* ]] ;; esac')
 
     def program(self, name, script):

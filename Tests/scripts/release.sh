@@ -14,7 +14,7 @@ shift
 libraries=$PWD/.build/libraries
 mkdir -p "$libraries"
 for name in liblz4 libxxhash libargon2 liburing re2 libssl libcrypto libstdc++ zlib libzstd minizip expat libbson-1.0 \
-    libutf8proc libstemmer libbidgcc000; do
+    libutf8proc libstemmer libbidgcc000 libabsl_{time,time_zone,int128}; do
     file=lib${name#lib}.a
     file=${file/libzlib/libz}
     archive=$(clang -print-file-name="${file/libbson/libbson-static}" 2>/dev/null || true)

@@ -50,9 +50,10 @@ group_build() {
     need libutf8proc-dev pkg-config --exists libutf8proc
     need libstemmer-dev has_header libstemmer.h
     need libintelrdfpmath-dev has_header bid_conf.h
+    need libabsl-dev has_header absl/time/time.h
     # Loaded at run time: by the shell at a terminal, and for S3 repositories.
-    want libedit2 has_library libedit.so.2
-    want libcurl4 has_library libcurl.so.4
+    need libedit-dev has_header histedit.h
+    need libcurl4-openssl-dev has_header curl/curl.h
     # For the compilers only: see release.sh.
     want libjemalloc2 has_library libjemalloc.so.2
 }
@@ -60,7 +61,6 @@ group_build() {
 # `make test`.
 group_test() {
     group_build
-    need libcurl4 has_library libcurl.so.4
     need openssl command -v openssl
     need tzdata test -e /usr/share/zoneinfo/Europe/Berlin
     want strace command -v strace

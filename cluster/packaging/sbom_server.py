@@ -33,6 +33,7 @@ class Library(NamedTuple):
 
 #: By the names of the archives that Tests/scripts/release.sh offers to the linker.
 LIBRARIES = {
+    **{f"libabsl_{part}": Library("abseil", "Apache-2.0") for part in ("int128", "time", "time_zone")},
     "libargon2": Library("argon2", "CC0-1.0 OR Apache-2.0"),
     "libbidgcc000": Library("intelrdfpmath", "BSD-3-Clause"),
     "libbson-1.0": Library("libbson", "Apache-2.0 AND MIT AND ISC"),

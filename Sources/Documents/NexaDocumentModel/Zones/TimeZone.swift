@@ -1,24 +1,24 @@
-import NexaWire
+import CZones
 
 /// How far the clocks of a place are ahead of UTC: always the same, or as the tz database says for each instant.
 final class TimeZone: Sendable {
-    /// The instants at which the offset from UTC changes, in seconds since 1970. `offsets` has the offset from each of them on.
-    private let changes: [Int64]
-    private let offsets: [Int64]
-    /// The offset before the first change.
-    private let first: Int64
-    /// The rule for instants from the last change on; nil: the last offset stays.
-    private let rule: ZoneRule?
+    /// The offset of a zone without `rules`.
+    private let fixedOffset: Int64
+    /// Immutable, and safe to read from any thread.
+    nonisolated(unsafe) private let rules: OpaquePointer?
 
     /// Whether the clocks always show UTC.
-    var isUTC: Bool { first == 0 && changes.isEmpty && rule == nil }
+    var isUTC: Bool { fixedOffset == 0 && rules == nil }
 
-    init(offset: Int64, changes: [(time: Int64, offset: Int64)] = [], then rule: ZoneRule? = nil) {
-        first = offset
-        self.changes = changes.map(\.time)
-        offsets = changes.map(\.offset)
-        self.rule = rule
+    init(offset: Int64) { (fixedOffset, rules) = (offset, nil) }
+
+    /// Nil if the file is not a zone, or if it counts leap seconds.
+    init?(path: String) {
+        guard let rules = nexa_zone_open(path) else { return nil }
+        (fixedOffset, self.rules) = (0, rules)
     }
+
+    deinit { nexa_zone_close(rules) }
 
     /// `UTC`, or an offset below 24 hours such as `+02:00`, `-0330` or `+09`; nil for other strings.
     convenience init?(distance text: String) {
@@ -40,21 +40,7 @@ final class TimeZone: Sendable {
 
     /// Seconds ahead of UTC at an instant.
     @inline(__always)
-    func offset(at seconds: Int64) -> Int64 {
-        if changes.isEmpty && rule == nil { return first }
-        return changingOffset(at: seconds)
-    }
-
-    private func changingOffset(at seconds: Int64) -> Int64 {
-        if let rule, changes.last.map({ seconds >= $0 }) ?? true { return rule.offset(at: seconds) }
-        // The first change after the instant.
-        var (low, high) = (0, changes.count)
-        while low < high {
-            let middle = (low + high) / 2
-            if changes[middle] <= seconds { low = middle + 1 } else { high = middle }
-        }
-        return low == 0 ? first : offsets[low - 1]
-    }
+    func offset(at seconds: Int64) -> Int64 { rules == nil ? fixedOffset : nexa_zone_offset(rules, seconds) }
 
     /// The instant at which the clocks show this local time. If they show it twice, the one with the `preferred` offset, or
     /// else the second. A time that they skip is read with the offset before the change.
