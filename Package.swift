@@ -47,6 +47,9 @@ let cSettings: [CSetting] =
     + (isStrict ? [.treatAllWarnings(as: .error)] : [])
     + (checkedBuildPath != nil ? [.unsafeFlags(["-O2"])] : [])
 
+let cxxSettings: [CXXSetting] =
+    [.enableWarning("all"), .enableWarning("extra")] + (isStrict ? [.treatAllWarnings(as: .error)] : [])
+
 /// `make test` leaves out the Swift client and the packages that only it uses.
 let hasClient = Context.environment["NEXA_WITHOUT_CLIENT"] == nil
 
@@ -123,11 +126,12 @@ let c: [Target] = [
     .target(name: "CWire", path: "CSupport/wire", cSettings: cSettings),
     .target(
         name: "CSupport", dependencies: ["CArgon2", "CLZ4", "CWire", "CXXHash"], path: "CSupport",
-        exclude: ["decimal", "http", "machine", "postings", "regex", "system", "terminal", "text", "wire"], sources: ["src"],
-        publicHeadersPath: "include", cSettings: cSettings),
+        exclude: ["decimal", "http", "machine", "postings", "regex", "system", "terminal", "text", "wire", "zones"],
+        sources: ["src"], publicHeadersPath: "include", cSettings: cSettings),
+    .target(name: "CRegex", dependencies: ["CRE2"], path: "CSupport/regex", cxxSettings: cxxSettings),
     .target(
-        name: "CRegex", dependencies: ["CRE2"], path: "CSupport/regex",
-        cxxSettings: [.enableWarning("all"), .enableWarning("extra")] + (isStrict ? [.treatAllWarnings(as: .error)] : [])),
+        name: "CZones", path: "CSupport/zones", cxxSettings: cxxSettings,
+        linkerSettings: ["absl_time", "absl_time_zone", "absl_int128"].map { .linkedLibrary($0) }),
     // No Swift file imports its libraries, so it links them itself.
     .target(
         name: "CText", dependencies: ["CStemmer", "CUTF8Proc"], path: "CSupport/text", exclude: ["NOTICE"], cSettings: cSettings,
@@ -148,7 +152,10 @@ let wire = folder(
     module("NexaWire", ["CWire"], exclude: ["Table"]),
     module("NexaCompression", ["CZlib", "CZstd"]),
     module("NexaResolver", [nio("NIOConcurrencyHelpers"), nio("NIOCore"), nio("NIOPosix")]),
-    module("NexaTLS", ["COpenSSL", "NexaResolver"]))
+    module("NexaTLS", ["COpenSSL", "NexaResolver"]),
+    module("NexaOutbound", ["NexaTLS", nio("NIOHTTP1")], unoptimised),
+    // Nodes and witnesses both check passwords.
+    module("NexaLoginThrottle", [], unoptimised))
 
 let engine = folder(
     "Engine",
@@ -197,7 +204,7 @@ let documents = folder(
     "Documents",
     module("NexaText", ["CSupport", "CText"], inlined),
     module("NexaGeometry", []),
-    module("NexaDocumentModel", ["CDecimal", "CRegex", "NexaGeometry", "NexaSystem", "NexaText", "NexaWire"], inlined),
+    module("NexaDocumentModel", ["CDecimal", "CRegex", "CZones", "NexaGeometry", "NexaSystem", "NexaText", "NexaWire"], inlined),
     module("NexaDocuments", ["NexaDocumentModel", "NexaStorage", logging], inlined),
     module("NexaQuery", ["NexaDocuments"], inlined),
     module("NexaTextIndex", ["CPostings", "NexaQuery"]),
@@ -208,14 +215,14 @@ let documents = folder(
 let settings = folder(
     "Settings",
     module("NexaReplicationOptions", []),
-    module("NexaSettings", ["NexaQuery", "NexaReplicationOptions", "NexaTLS", logging, nio("NIOHTTP1")], unoptimised))
+    module("NexaSettings", ["NexaQuery", "NexaReplicationOptions", "NexaTLS", logging], unoptimised))
 
 let replication = folder(
     "Replication",
     module("NexaReplication", ["NexaReplicationOptions", "NexaStorage", "NexaWire"]),
-    module("NexaCluster", ["NexaReplication", "NexaSettings"], inlined),
+    module("NexaCluster", ["NexaOutbound", "NexaReplication", "NexaSettings"], inlined),
     module("NexaDirectory", ["NexaCluster"], unoptimised),
-    module("NexaWitness", ["NexaReplication", "NexaSettings"], unoptimised))
+    module("NexaWitness", ["NexaLoginThrottle", "NexaReplication", "NexaSettings"], unoptimised))
 
 let backup = folder(
     "Backup",
@@ -224,8 +231,8 @@ let backup = folder(
 
 let server = folder(
     "Server",
-    module("NexaTelemetry", ["NexaSettings"], inlined),
-    module("NexaAccess", ["NexaCluster"]),
+    module("NexaTelemetry", ["NexaOutbound", "NexaSettings"], inlined),
+    module("NexaAccess", ["NexaCluster", "NexaLoginThrottle"]),
     module("NexaTransactions", ["NexaSettings"]),
     module("NexaResources", ["NexaSystem", logging, nio("NIOCore"), .product(name: "HeapModule", package: "swift-collections")]),
     module(

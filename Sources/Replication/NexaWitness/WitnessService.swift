@@ -2,6 +2,7 @@
 
 import Logging
 import NexaDocumentModel
+import NexaLoginThrottle
 import NexaReplication
 import NexaSettings
 import NexaSystem

@@ -1,4 +1,4 @@
-import NexaSettings
+import NexaLoginThrottle
 import Testing
 
 /// Times are handed in: nothing here waits.

@@ -2,6 +2,7 @@
 // waits on a connection that has died unnoticed.
 
 import NIOCore
+import NexaOutbound
 import NexaReplication
 import NexaSettings
 import NexaTLS

@@ -4,6 +4,7 @@
 
 import NIOCore
 import NIOHTTP1
+import NexaOutbound
 import NexaReplication
 import NexaSettings
 import NexaTLS

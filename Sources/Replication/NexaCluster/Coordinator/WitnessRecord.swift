@@ -1,6 +1,7 @@
 // The record that a witness keeps (`nexadb witness`), over its protocol: CONNECT and SHARED_RECORD in one go.
 
 import NIOCore
+import NexaOutbound
 import NexaReplication
 import NexaSettings
 import NexaWire

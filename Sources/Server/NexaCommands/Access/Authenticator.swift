@@ -10,6 +10,7 @@ import NexaAccess
 import NexaCluster
 import NexaDocumentModel
 import NexaDocuments
+import NexaLoginThrottle
 import NexaResources
 import NexaSettings
 import NexaSystem

@@ -11,6 +11,7 @@ import NexaCluster
 import NexaCommands
 import NexaDocumentModel
 import NexaDocuments
+import NexaLoginThrottle
 import NexaWire
 
 /// `Sendable`: it travels to the log-in thread and back.
