@@ -77,6 +77,32 @@ def test_combined_frames_are_written_back_unchanged(items, kind, parts):
         assert fields(items) == repr(stored)
 
 
+@pytest.mark.parametrize("write", ["insert_frame", "put_frame"])
+@pytest.mark.parametrize("kind", COMBINED)
+def test_frames_of_two_collections_are_combined_and_copied_to_a_third(node, name, kind, write):
+    stored = [{"_id": 1, "n": 1}, {"_id": 2, "note": "a", "n": 0.5}, {"_id": 3, "note": None}, {"_id": 4, "n": 2.0}]
+    with NexaClient(host="127.0.0.1", port=node.port) as db:
+        first, second, dropped, copy = (db.collection(f"{name}_{each}") for each in "abcd")
+        first.insert_many(stored[:2])
+        second.insert_many(stored[2:])
+        frame = COMBINED[kind]([first.find(), second.find()])
+        dropped.insert_one({"_id": 1})
+        dropped.find().to_arrow()
+        dropped.drop()
+        getattr(copy, write)(frame)
+        assert fields(copy) == repr(stored)
+
+
+def test_a_copy_takes_no_shape_from_a_later_version(node, name):
+    with NexaClient(host="127.0.0.1", port=node.port) as db:
+        source, copy = db.collection(name), db.collection(f"{name}_copy")
+        source.insert_one({"_id": 1, "n": 2.0, "note": None})
+        frame = source.find().to_arrow()
+        source.put({"_id": 1}, {"n": 3})
+        copy.insert_frame(frame)
+        assert fields(copy) == repr([{"_id": 1, "n": 2.0, "note": None}])
+
+
 @pytest.mark.parametrize(
     "values",
     [

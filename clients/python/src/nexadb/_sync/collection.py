@@ -127,27 +127,31 @@ class Collection(Text[T], Channels[T]):
     def _write_frame(
         self, frame: Any, column: str | None, vectors: Sequence[str], omit_nulls: bool, keep_types: bool, *, replaces: bool
     ) -> int:
-        from .._frames.originals import keys_to_read, shaped_like
+        from .._frames.originals import Originals, sources_of
         from .._frames.sources import open_frame, with_keys
 
         if not keep_types:
             raise invalid("a write always keeps types: instead of keep_types=False, cast the columns", "keep_types")
         with self.bulk_writer() as writer:
             slices, has_shapes = open_frame(frame, column, vectors, omit_nulls)
+            own = [(self.database, self.name)] if replaces else []
+            sources = [] if has_shapes else dict.fromkeys([*own, *sources_of(self._runner.engine)])
             for rows, nans in with_keys(slices):
-                keys = keys_to_read(rows) if replaces and not has_shapes else []
-                documents = shaped_like(rows, self._stored(keys), nans) if keys else rows
-                for document in documents:
+                originals = Originals(rows, nans)
+                for source in sources:
+                    if keys := originals.keys():
+                        originals.apply(self._stored(keys, *source), is_replaced=source in own)
+                for document in originals.rows:
                     if replaces:
                         writer.put({"_id": document["_id"]}, cast(T, document))
                     else:
                         writer.insert(cast(T, document))
         return writer.acknowledged
 
-    def _stored(self, keys: list[Key]) -> list[Document]:
+    def _stored(self, keys: list[Key], database: str | None, name: str) -> list[Document]:
         """The leader's documents with these keys. A cursor, because they may exceed one response."""
         query = requests.query(packed_filter({"_id": {"$in": keys}}), {"stream": True})
-        call = self._runner.call(query, self.name, database=self.database, preference="primary")
+        call = self._runner.call(query, name, database=database, preference="primary")
         return Cursor(self._runner, call, self._timeout_ms, self._shape.untyped()).to_list()
 
     # Reading

@@ -118,6 +118,10 @@ class Cursor(Generic[T]):
         """The next documents as `decode_exactly` returns them; empty at the end."""
         if self._is_started and not self._is_exact:
             raise invalid("a data frame needs a cursor that has not been read", "cursor")
+        from .._frames.originals import note_source
+
+        if not self._is_exact and self._call.collection is not None:
+            note_source(self._runner.engine, (self._call.database, self._call.collection))
         self._is_exact = True
         while not self._chunk:
             if self._is_closed:
