@@ -170,14 +170,15 @@ let toolsClient = folder(
     "Client",
     // Separate from the client, so that `nexadb shell` parses addresses without building it.
     module("NexaClientConfiguration", [nio("NIOCore")]),
-    module("NexaBlockingClient", ["NexaClientConfiguration", "NexaTLS", "NexaWire"]))
+    module("NexaRouting", ["NexaClientConfiguration", "NexaWire", nio("NIOConcurrencyHelpers")]),
+    module("NexaBlockingClient", ["NexaRouting", "NexaTLS"]))
 
 let publicClient = folder(
     "Client",
     module(
         "NexaClient",
         [
-            "NexaClientConfiguration", "NexaResolver", "NexaWire", logging,
+            "NexaResolver", "NexaRouting", logging,
             .product(name: "Metrics", package: "swift-metrics"),
             .product(name: "Tracing", package: "swift-distributed-tracing"),
             .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
