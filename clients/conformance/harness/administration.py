@@ -1,0 +1,59 @@
+"""Each administrative call sends all of its arguments, and returns what the node has responded."""
+
+import json
+from pathlib import Path
+from typing import Any
+
+from requestgen.load import load
+from requestgen.outputs import TABLE
+from rig import wire
+
+from .driver import INCREMENT, STEP_SECONDS, Fields, call
+from .scene import Scene, ask
+
+FOLDER = Path(__file__).parents[1]
+CALLS = {each.name: each for each in load(FOLDER.parents[1] / TABLE).calls}
+STEPS: list[Fields] = json.loads((FOLDER / "administration.json").read_text())
+
+
+def test_the_steps_cover_the_table(scene: Scene) -> None:
+    for name, each in CALLS.items():
+        steps = [step for step in STEPS if step["call"] == name]
+        missing = {field.name for field in each.arguments}.difference(*(step.get("arguments", ()) for step in steps))
+        assert steps and not missing, f"administration.json lacks {name} {missing or ''}"
+
+
+def test_each_call_sends_its_arguments_and_returns_its_result(scene: Scene) -> None:
+    node = scene.node()
+    shop, relay = scene.shop(node), scene.relay(node)
+    client, responses, problems = scene.client(shop, relay.address), {"shop": shop}, []
+    ask(node, wire.CREATE_INDEX, database=shop, collection="items", keys={"at": 1})
+    client.do("feed", collection="items", key="record", last=True)
+
+    def resolved(value: Any) -> Any:
+        """`$name` is that field of the latest response that has it."""
+        return responses[value[1:]] if isinstance(value, str) and value.startswith("$") else value
+
+    for step in STEPS:
+        arguments = {name: resolved(value) for name, value in step.get("arguments", {}).items()}
+        scope = {name: resolved(step[name]) for name in ("database", "collection") if name in step}
+        written = {name: value.hex() if isinstance(value, bytes) else value for name, value in arguments.items()}
+        relay.requests.clear()
+        outcome = client.start(**call(step["call"], written, **scope))
+        if error := outcome.exception(STEP_SECONDS):
+            problems.append(str(error))
+            continue
+        request = [each for each in relay.sent(CALLS[step["call"]].request.byte) if each.response is not None][-1]
+        responses |= request.response
+        problems += [f"{step}: sent {name} = {request.fields.get(name)!r}" for name, value in (arguments | scope).items() if request.fields.get(name) != value]
+        shown = json.dumps(outcome.result()).replace("_", "").lower()
+        problems += [f"{step}: {word!r} is not in {shown}" for word in map(resolved, step.get("shows", ())) if str(word).replace("_", "").lower() not in shown]
+    assert not problems, "\n".join(problems)
+
+
+def test_a_stream_takes_a_filter_on_its_events(scene: Scene) -> None:
+    client = scene.client(scene.shop())
+    stream = client.watch("items", eventFilters={"documentKey._id": "k1"})
+    for key in ("k0", "k1"):
+        client.do(**INCREMENT | {"key": key})
+    assert stream.keys(1) == ["k1"]
