@@ -14,6 +14,8 @@ package struct ChannelBatch {
     package var rejected: UnsafeRawBufferPointer
     /// An array of numbers, for `SourceRecords`.
     package var recordSizes: UnsafeRawBufferPointer = .none
+    /// Without dead letters: a batch that fails names every rejected item, and not only the first.
+    package var reportsAllErrors: Bool = false
 
     package init(
         name: String, owner: UInt64, sequence: UInt64, offset: String, deadLetters: String?, rejected: UnsafeRawBufferPointer
@@ -56,6 +58,7 @@ final class ChannelCommit {
 
     /// `errors` are in the order of their items.
     func add(_ errors: [BatchItemError], to worker: DocumentWorker, _ options: WriteOptions) throws(DocumentError) {
+        guard errors.isEmpty || deadLetters != nil else { throw Self.refusal(errors) }
         var (walk, index): (ElementWalk, Int) = (ElementWalk(items), 0)
         var writtenCount: Int = itemCount
         for failure in errors {
@@ -88,6 +91,19 @@ final class ChannelCommit {
         let value: [UInt8] = after.encoded
         try worker.budget.reserveRecord(worker.changes.batch.byteCount + key.count + value.count)
         worker.store.catalog.put(key, value, to: worker.changes.batch)
+    }
+
+    private static func refusal(_ errors: [BatchItemError]) -> DocumentError {
+        let list: [MessagePackValue] = errors.map { each in
+            let fields: [MessagePackValue.Entry] = [
+                .init("index", .int(Int64(each.index))), .init("code", .string(each.error.code.rawValue)),
+                .init("error", .string(each.error.message)),
+            ]
+            return .map(fields + each.error.details)
+        }
+        return DocumentError(
+            .badRequest, "The batch was not written, because 'errors' lists rejected items",
+            details: [.init("errors", .array(list))])
     }
 
     /// Its id is generated, so it needs no latch.

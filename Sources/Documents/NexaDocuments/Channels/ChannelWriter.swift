@@ -64,7 +64,8 @@ package struct ChannelWriter {
                 let commit = try ChannelCommit(
                     batch, items: request.items.bytes, fingerprint: fingerprint, onto: record, of: collection,
                     deadLetters: try deadLetters(of: batch, request))
-                (request.channel, request.isAtomic, request.isOrdered) = (commit, batch.deadLetters == nil, false)
+                (request.channel, request.isOrdered) = (commit, false)
+                request.isAtomic = batch.deadLetters == nil && !batch.reportsAllErrors
                 do throws(DocumentError) {
                     let result: BatchResult = try BatchWriter(worker).write(request)
                     return Result(record: commit.after, lsn: result.lsn, errors: result.errors)
