@@ -138,9 +138,6 @@ class Attempt {
   }
 
   #sendBegin(host, connection) {
-    if (!connection.features.has('transactions')) {
-      throw new errors.ServerError(`The node ${connection.address} is too old for transactions`, { code: 'UNSUPPORTED' });
-    }
     const { dispatcher: { session, required, settings }, readOnly, readPreference, retry, deadline } = this.#shared;
     const fields = { txn: this.number };
     if (readOnly) fields.read_only = true;

@@ -12,10 +12,7 @@ const KEY_NAMES = ['key', 'document_id', '_id', 'id'];
 const FIELDS = new Set(['op', 'collection', ...KEY_NAMES, 'data', 'document', 'updates', 'upsert']);
 const CONDITIONS = ['filters', 'ifMatch', 'if_match'];
 
-/**
- * Converts `{op: 'create' | 'put' | 'update' | 'delete', ...}`. Updates and deletes need a key. The result has `filters` only if
- * the operation has a guard.
- */
+/** Converts `{op: 'create' | 'put' | 'update' | 'delete', ...}`. Updates and deletes need a key. */
 function toOperation(operation, ignoreUndefined) {
   checkOptions(checkMap(operation, 'An operation'), FIELDS, CONDITIONS);
   const { ifMatch: _, ...rest } = operation;

@@ -65,7 +65,7 @@ class BulkWriter {
   #hasStopped = false;
 
   /**
-   * @param {(items: Buffer[], options: {ordered: boolean, hasGuards: boolean}) => Promise<object>} send writes one batch
+   * @param {(items: Buffer[], ordered: boolean) => Promise<object>} send writes one batch
    * @param {object} options see `defaults`, and `onError(error, item)`
    */
   constructor(send, options) {
@@ -127,7 +127,7 @@ class BulkWriter {
     const bytes = encoder.copy();
     this.#encoder = encoder;
     if (this.#batchBytes + bytes.length > this.#options.batchBytes) this.#dispatch();
-    this.#batch.push({ number: this.#next++, bytes, hasGuard: checked.filters !== undefined });
+    this.#batch.push({ number: this.#next++, bytes });
     this.#batchKeys.add(checked);
     this.#batchBytes += bytes.length;
     if (this.#batch.length >= this.#options.batchSize) this.#dispatch();
@@ -203,8 +203,7 @@ class BulkWriter {
     const { ordered } = this.#options;
     let failures;
     try {
-      const options = { ordered, hasGuards: batch.some(({ hasGuard }) => hasGuard) };
-      const answer = await whileOverloaded(() => this.#send(batch.map(({ bytes }) => bytes), options));
+      const answer = await whileOverloaded(() => this.#send(batch.map(({ bytes }) => bytes), ordered));
       failures = new Map(failuresOf(answer).map(({ index, cause }) => [index, cause]));
     } catch (error) {
       this.#hasStopped ||= ordered || error.outcome === 'unknown';

@@ -9,7 +9,7 @@
  */
 
 const { encode } = require('./msgpack');
-const { ServerError, ProtocolError, CancelledError, TimeoutError, NexaError } = require('./errors');
+const { ProtocolError, CancelledError, TimeoutError, NexaError } = require('./errors');
 const { checkText } = require('./names');
 const { checkUpdate } = require('./filter');
 const { toSort } = require('./sort');
@@ -99,8 +99,6 @@ class ByFilter {
       writer.filters(filter).page(token ?? true).limit(size);
       writer.sort(toSort(sort)).projection(projection).hint(hint).collation(collation);
     });
-    // An older node ignores the field `page` and returns an ordinary result.
-    if (Array.isArray(answer)) throw tooOld('pages of a query');
     return { documents: answer.documents, next: answer.next ?? null };
   }
 
@@ -139,11 +137,6 @@ function midway(error, { matched: count, modified }, place) {
   if (error.outcome === 'none') error.startAfter = place;
   error.outcome = 'unknown';
   return error;
-}
-
-/** The same error as from an old node, for requests that old nodes answer without an error. */
-function tooOld(what) {
-  return new ServerError(`The node is too old for ${what}`, { code: 'UNKNOWN_TYPE' });
 }
 
 module.exports = { ByFilter };

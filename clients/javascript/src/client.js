@@ -280,15 +280,13 @@ class NexaClient extends EventEmitter {
   batchWrite(collection, items, options = none) {
     if (Array.isArray(collection)) return this.#writeOperations(...arguments);
     const known = ['operations', 'atomic', 'ordered'];
-    return this.#write('batchWrite', Type.BATCH_WRITE, collection, options, known, (writer, operation) => {
+    return this.#write('batchWrite', Type.BATCH_WRITE, collection, options, known, (writer) => {
       if (!Array.isArray(items)) throw new ValidationError('A batch must be an array');
       if (options.ordered === false && options.atomic !== false) {
         throw inapplicable('ordered', 'batchWrite', 'an atomic batch writes all or nothing; add atomic: false');
       }
       if (options.operations) {
-        const operations = items.map((item) => toOperation(item, options.ignoreUndefined === true));
-        operation.hasGuards = operations.some(({ filters }) => filters !== undefined);
-        writer.operations(operations);
+        writer.operations(items.map((item) => toOperation(item, options.ignoreUndefined === true)));
       } else {
         checkName(collection);
         writer.documents(items.map(toDocument));
@@ -731,9 +729,8 @@ class NexaClient extends EventEmitter {
     checkOptions(options, writerOptions, BULK_OPTIONS);
     const { timeoutMS, durability, w, wtimeoutMS, database, traceparent, ...more } = options;
     const common = { timeoutMS, durability, w, wtimeoutMS, database, traceparent };
-    const send = (items, { ordered, hasGuards }) =>
-      this.#write('bulk', Type.BATCH_WRITE, collection, common, [], (writer, operation) => {
-        operation.hasGuards = hasGuards;
+    const send = (items, ordered) =>
+      this.#write('bulk', Type.BATCH_WRITE, collection, common, [], (writer) => {
         writer.encodedOperations(items).atomic(false).ordered(ordered);
       });
     return new BulkWriter(send, more);
@@ -880,7 +877,6 @@ class NexaClient extends EventEmitter {
   }
 
   #finish(writer, operation, options) {
-    operation.hasCollation = writer.hasCollation;
     const { signal, timeoutMS } = options;
     if (signal !== undefined && signal !== null) operation.signal = checkSignal(signal);
     operation.timeoutMS = timeoutMS === undefined || timeoutMS === null ? this.options.timeoutMS : checkTimeout(timeoutMS);

@@ -43,6 +43,9 @@ const PENDING_MAX = 1 << 17;
  */
 const SWALLOWED_MAX = 8;
 
+/** The oldest release of a node that has every request and feature that this client uses. */
+const OLDEST = { major: 1, minor: 1 };
+
 const isFinal = (type) => type !== Type.STREAM_START && type !== Type.STREAM_CHUNK && type !== Type.CHANGE_EVENT;
 
 class Connection {
@@ -58,7 +61,7 @@ class Connection {
     this.onClose = onClose;
     this.state = 'new';
     this.info = null;
-    this.features = new Set();
+    this.features = [];
     this.maxFrame = MAX_FRAME_BYTES;
     this.answerFlags = ANSWER_FLAGS;
     this.lastHeard = 0;
@@ -232,21 +235,13 @@ class Connection {
   }
 
   greeted(info) {
-    if (info === null || typeof info !== 'object' || Array.isArray(info) || info instanceof Map || info.dialect !== 'plain') {
-      throw new ProtocolError(`${this.address} does not support the plain dialect`);
-    }
+    checkVersion(this.address, info?.version);
     this.info = info;
-    this.features = new Set(Array.isArray(info.features) ? info.features : []);
-    if (!this.features.has('request_id')) throw new ProtocolError(`${this.address} is too old: it does not support request ids`);
-    if (this.settings.verbatim && !this.features.has('verbatim')) {
-      throw new ProtocolError(`${this.address} is too old: it does not support verbatim`);
-    }
+    this.features = Array.isArray(info.features) ? info.features : [];
     if (Number.isSafeInteger(info.max_frame) && info.max_frame >= 1024) this.maxFrame = this.reader.maxFrame = info.max_frame;
-    this.hasToken = this.features.has('token');
-    this.hasOperationID = this.features.has('op_id');
     // Half the time for which the node remembers a write, because clock changes can shorten that time.
     this.repetitionMS = info.op_id_window_s > 0 ? info.op_id_window_s * 500 : Infinity;
-    this.hasLZ4 = this.features.has('lz4');
+    this.hasLZ4 = this.features.includes('lz4');
     if (this.hasLZ4) this.answerFlags |= Flag.COMPRESSED;
     this.state = 'open';
     this.socket.unref();
@@ -351,6 +346,15 @@ class Connection {
     this.settleOpening?.(error);
     for (const receiver of receivers) receiver.lost(error, this);
   }
+}
+
+/** Refuses an older node, which would ignore fields that it does not know. @param {string} address @param {unknown} version */
+function checkVersion(address, version) {
+  const text = typeof version === 'string' ? version : '';
+  const [major, minor] = /^(\d+)\.(\d+)/.exec(text)?.slice(1).map(Number) ?? [0, 0];
+  if (major > OLDEST.major || (major === OLDEST.major && minor >= OLDEST.minor)) return;
+  const needed = `${OLDEST.major}.${OLDEST.minor}.0`;
+  throw new ProtocolError(`${address} has version '${text}', and this client needs ${needed} or newer: upgrade the nodes first`);
 }
 
 function wide(buffer, at) {

@@ -138,18 +138,10 @@ class Dispatcher {
         ),
       );
     }
-    const lacksGuards = operation.hasGuards && !connection.features.has('guard');
-    if (lacksGuards || (operation.hasCollation && !connection.features.has('collation'))) {
-      const what = lacksGuards ? 'filters on an operation of a batch' : 'a collation';
-      const message = `The node ${connection.address} is too old for ${what}`;
-      const error = new errors.ServerError(message, { code: 'UNSUPPORTED' });
-      const lost = `${operation.name} was sent, no response arrived, and it cannot be retried`;
-      return this.fail(operation, operation.lossCount === 0 ? error : new errors.UnknownOutcomeError(lost, { cause: error }));
-    }
     operation.host = host;
     operation.connection = connection;
     operation.isClustered ||= host.role !== 'single';
-    const wantsToken = connection.hasToken && this.settings.readYourWrites && (operation.isWrite || host.role !== 'single');
+    const wantsToken = this.settings.readYourWrites && (operation.isWrite || host.role !== 'single');
     try {
       operation.attempt?.pin(operation, host, connection);
       operation.id = connection.send(operation, operation.type, wantsToken ? Flag.TOKEN : 0, writePayload);
@@ -158,7 +150,6 @@ class Dispatcher {
       return this.fail(operation, error);
     }
     operation.wasSent = operation.hasWaited = true;
-    if (operation.isWrite && !(operation.takesID && connection.hasOperationID)) operation.wasSentBare = true;
   }
 
   /**
@@ -170,20 +161,20 @@ class Dispatcher {
       operation.sentAt = performance.now();
       return true;
     }
-    return connection.hasOperationID && performance.now() - operation.sentAt < connection.repetitionMS;
+    return performance.now() - operation.sentAt < connection.repetitionMS;
   }
 
   /** Writes the payload: the encoded arguments, and the fields that depend on the time and the node. */
   write(operation, encoder) {
     const { session } = this;
-    const hasID = operation.takesID && operation.connection.hasOperationID;
+    const hasID = operation.takesID;
     const hasTime = (operation.deadline !== 0 || operation.partMS !== 0) && operation.stream === null;
     // The node that returned the position has the write, as long as it leads. As a follower, it may have had to remove it.
     const hasIt = session.host === operation.host && operation.host.role !== 'follower';
     const follows = this.settings.readYourWrites && !operation.isWrite && session.lsn !== 0 && !hasIt &&
       !STRICT.has(operation.type) && operation.attempt === null;
     const isBounded = operation.maxStalenessMS > 0 && operation.host.role === 'follower' && !STRICT.has(operation.type);
-    const isTraced = operation.traceparent !== null && operation.connection.features.has('traceparent');
+    const isTraced = operation.traceparent !== null;
     encoder.writeMapHeader(
       operation.entryCount + (hasID ? 1 : 0) + (hasTime ? 1 : 0) + (follows ? 1 : 0) + (isBounded ? 1 : 0) + (isTraced ? 1 : 0),
     );
@@ -318,7 +309,7 @@ class Dispatcher {
     const follows = operation.followsMoves && error.details.database === operation.database && operation.node === null;
     if (owner === null || !follows || !this.startsOver(operation)) return this.fail(operation, error);
     // This cluster would have recognized an earlier attempt, so none was executed.
-    operation.wasSent = operation.wasSentBare = false;
+    operation.wasSent = false;
     operation.lossCount = 0;
     operation.moved = error;
     const pauseMS = operation.moveCount === 0 ? 0 : backOff(operation.moveCount - 1, MOVED_PAUSE_MS_MAX);
@@ -453,8 +444,6 @@ class Dispatcher {
       this.topology.ask();
     } else if (operation.attempt !== null && isStreamLimit(error)) {
       operation.host.overflow();
-    } else if (error.code === 'UNKNOWN_TYPE') {
-      error.message = `The node is too old for ${operation.name}: ${error.message}`;
     }
     if (!this.startsOver(operation)) return this.fail(operation, error);
     if (isStreamLimit(error)) return this.waitForStream(operation, error);

@@ -30,9 +30,7 @@ class Operation {
     this.database = null;
     /** False if the caller handles MOVED. */
     this.followsMoves = true;
-    /**
-     * Whether the write has an `op_id`. A node that supports it executes the write only once, even if it is sent several times.
-     */
+    /** Whether the write has an `op_id`, so that it is executed once even if it is sent several times. */
     this.takesID = isWrite && REPEATABLE.has(type);
     this.isIdempotent = isWrite && IDEMPOTENT.has(type);
     /** The entries of the request, `bodyStart..<bodyEnd` of `body`, and their number. */
@@ -52,11 +50,7 @@ class Operation {
     this.signal = undefined;
     /** How long the node may work on a request that returns how far it came; 0 for other requests. */
     this.partMS = 0;
-    /** Whether an operation of this batch has `filters`, which a node without the feature `guard` would ignore. */
-    this.hasGuards = false;
-    /** Likewise for `collation`. */
-    this.hasCollation = false;
-    /** The caller's trace context, or null. It is sent only to a node with the feature `traceparent`. */
+    /** The caller's trace context, or null. */
     this.traceparent = null;
     /** The attempt of the transaction that it belongs to, or null. Such an operation is never repeated. */
     this.attempt = null;
@@ -78,10 +72,9 @@ class Operation {
     this.host = null;
     this.id = 0;
     this.counter = 0;
-    /** Whether it was sent at least once. `wasSentBare`: without an `op_id`, so that the outcome of a lost write is unknown. */
+    /** Whether it was sent at least once. */
     this.wasSent = false;
     this.sentAt = 0;
-    this.wasSentBare = false;
     /** Whether part of the time limit has been used. */
     this.hasWaited = false;
     this.lossCount = 0;

@@ -19,7 +19,6 @@ class RequestWriter {
     this.encoder = new Encoder(1024);
     this.isBusy = false;
     this.count = 0;
-    this.hasCollation = false;
     this.ignoreUndefined = false;
     this.slab = Buffer.allocUnsafeSlow(SLAB_BYTES);
     this.slabUsed = 0;
@@ -41,7 +40,6 @@ class RequestWriter {
     this.ignoreUndefined = ignoreUndefined;
     this.encoder.reset();
     this.count = 0;
-    this.hasCollation = false;
     return this;
   }
 
@@ -65,7 +63,6 @@ class RequestWriter {
   /** Adds an entry, unless its value is undefined. */
   value(name, value) {
     if (value === undefined) return this;
-    if (name === 'collation' && value !== null) this.hasCollation = true;
     this.count++;
     this.encoder.writeString(name);
     this.encoder.writeValue(value, 1);

@@ -7,7 +7,7 @@
  * | after | a read | a write |
  * |---|---|---|
  * | the connection was lost before sending | again | again |
- * | the connection was lost after sending | again, once; in a cluster three times | again if it is idempotent or every attempt had its `op_id`, else UnknownOutcomeError |
+ * | the connection was lost after sending | again, once; in a cluster three times | again if it is idempotent or has an `op_id`, else UnknownOutcomeError |
  * | NOT_LEADER, SHUTTING_DOWN: not executed | again | again |
  * | UNAUTHENTICATED: not executed | again, on a new connection that logs in | the same |
  * | OVERLOADED: not executed | twice more, after a pause | twice more, after a pause |
@@ -58,7 +58,7 @@ function afterLoss(operation, error, settings) {
 
 /** Whether an operation that may have been executed can be sent again. */
 function mayResend(operation, settings) {
-  return operation.isWrite ? settings.retryWrites && (operation.isIdempotent || !operation.wasSentBare) : settings.retryReads;
+  return operation.isWrite ? settings.retryWrites && (operation.isIdempotent || operation.takesID) : settings.retryReads;
 }
 
 /** Whether a leader lost its leadership while a write waited for its write concern. */

@@ -62,7 +62,6 @@ const final = new Set([
   'TOO_LARGE',
   'RESULT_TOO_LARGE',
   'UNSUPPORTED',
-  'UNKNOWN_TYPE',
   'CONFIGURATION',
   'VALIDATION',
 ]);
@@ -310,10 +309,6 @@ class ChangeStream {
   }
 
   #subscribed(connection, value) {
-    if (this.#selection.length > 0 && !Array.isArray(value.applied)) {
-      const message = 'The node is too old for a change stream with filters, a projection or live';
-      return this.#fail(new errors.ServerError(message, { code: 'UNSUPPORTED' }));
-    }
     clearTimeout(this.#answerTimer);
     clearTimeout(this.#openTimer);
     this.#state = 'open';
@@ -435,7 +430,7 @@ class ChangeStream {
 }
 
 /**
- * The options that a node has to confirm with `applied`, as names and encoded values.
+ * The options that select events, as names and encoded values.
  * @param {object} options @param {boolean} ignoreUndefined @returns {[string, Buffer][]}
  */
 function encodeSelection({ filters, projection, live }, ignoreUndefined) {

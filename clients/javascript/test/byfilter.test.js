@@ -1,10 +1,9 @@
 'use strict';
 
-/** Changes of many documents in several requests, and nodes that do not know these requests. */
+/** Changes of many documents in several requests. */
 
 const { describe, it } = require('node:test');
 const assert = require('node:assert/strict');
-const { ServerError } = require('..');
 const { scripted, clientOf } = require('./support/scene');
 
 /** A collection on a node that sends these responses in order; those with a `code` are errors. */
@@ -13,7 +12,7 @@ async function answering(...answers) {
     const answer = answers.shift();
     if (answer.code === undefined) node.success(request, answer);
     else node.error(request, answer.code, answer);
-  }, { features: ['request_id', 'op_id'], op_id_window_s: 600 });
+  }, { op_id_window_s: 600 });
   return { node, users: clientOf(node, 20_000).collection('users') };
 }
 
@@ -71,29 +70,5 @@ describe('a change of many documents', () => {
     });
     assert.equal(node.requests.length, 1);
     assert.ok(node.requests[0].value.timeout_ms < 1000, 'a part is short where a signal may end the whole');
-  });
-});
-
-describe('an older node', () => {
-  const calls = {
-    findOneAndUpdate: (users) => users.findOneAndUpdate({}, { n: 1 }),
-    findOneAndDelete: (users) => users.findOneAndDelete({}),
-    distinct: (users) => users.distinct('name'),
-    updateMany: (users) => users.updateMany({}, { n: 1 }),
-  };
-  for (const [name, call] of Object.entries(calls)) {
-    it(`is named as the reason by ${name}`, async () => {
-      const { users } = await answering({ code: 'UNKNOWN_TYPE' });
-      await assert.rejects(call(users), (error) => {
-        assert.ok(error instanceof ServerError);
-        assert.equal(error.code, 'UNKNOWN_TYPE');
-        return error.message.startsWith(`The node is too old for ${name}`);
-      });
-    });
-  }
-
-  it('that ignores pages is found out', async () => {
-    const { users } = await answering([{ _id: 'a' }]);
-    await assert.rejects(users.page(), { message: /too old for pages/ });
   });
 });

@@ -4,15 +4,15 @@
 
 const { it } = require('node:test');
 const assert = require('node:assert/strict');
-const { ServerError, ValidationError } = require('..');
+const { ValidationError } = require('..');
 const { Type } = require('../src/wire/protocol');
 const { scripted, clientOf, until } = require('./support/scene');
 
 /** `onAdvance` may respond to ADVANCE_CONSUMER, and then returns true. */
-async function play({ applied, onAdvance = () => false } = {}) {
+async function play({ onAdvance = () => false } = {}) {
   const node = await scripted((request, self) => {
     if (request.type === Type.ADVANCE_CONSUMER && onAdvance(request, self)) return;
-    self.success(request, { resume_token: Buffer.of(1), applied });
+    self.success(request, { resume_token: Buffer.of(1) });
   });
   const sent = (wanted) => node.requests.filter(({ type }) => type === wanted);
   const emit = (operationType, token) =>
@@ -62,7 +62,7 @@ it('after a lost connection an acknowledgement is retried, and the stream resume
     node.cut();
     return true;
   };
-  const { db, sent, emit, advances } = await play({ applied: ['filters', 'live'], onAdvance });
+  const { db, sent, emit, advances } = await play({ onAdvance });
   const filters = { tenant: 'a' };
   const stream = await db.watch('c', { consumer: 'mail', filters, live: true }).ready();
   filters.tenant = 'b';
@@ -74,14 +74,6 @@ it('after a lost connection an acknowledgement is retried, and the stream resume
   const subscriptions = sent(Type.SUBSCRIBE_CHANGES).map(({ value }) => [value.resume_after[0], value.filters.tenant]);
   assert.deepEqual(subscriptions, [[1, 'a'], [2, 'a']]);
   assert.deepEqual(sent(Type.CREATE_CONSUMER).map(({ value }) => value.live), [true]);
-});
-
-it('a stream fails if the node has ignored its filters, projection or live', async () => {
-  const { db } = await play();
-  for (const options of [{ filters: { n: 1 } }, { projection: ['n'] }, { live: true }]) {
-    await assert.rejects(db.watch('c', options).ready(), (error) => error instanceof ServerError && error.code === 'UNSUPPORTED');
-  }
-  await db.watch('c', { live: false, beforeImages: false }).ready();
 });
 
 it('a stream checks its arguments before it sends anything', async () => {

@@ -213,9 +213,9 @@ describe('a lost connection', () => {
   });
 
   it('leaves a write without op_id unknown, and sends it once', async () => {
-    const node = await scripted((request, self) => self.cut(), { features: ['request_id', 'token'] });
+    const node = await scripted((request, self) => self.cut());
     await assert.rejects(
-      client(node).create('c', {}),
+      client(node).materialize('c', [{ $out: 'd' }]),
       (error) => error.code === 'UNKNOWN_OUTCOME' && !error.timeout && error.cause.code === 'CONNECTION',
     );
     assert.equal(node.requests.length, 1);

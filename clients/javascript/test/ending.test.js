@@ -70,15 +70,6 @@ describe('a write', () => {
     }
   });
 
-  it('that was lost is not sent again to a node that would take it for another one', async () => {
-    const node = await scripted((request, self) => {
-      self.greeting = { features: ['request_id', 'token'] };
-      self.cut();
-    });
-    await assert.rejects(client(node).create('c', {}), { code: 'UNKNOWN_OUTCOME' });
-    assert.equal(node.requests.length, 1);
-  });
-
   it('that was lost is not sent again when nodes may have forgotten it', async () => {
     const node = await scripted((request, self) => self.cut(), { op_id_window_s: 1 });
     const cut = node.answer;

@@ -91,18 +91,6 @@ describe('the conditions of a write', () => {
     await assert.rejects(batch({ op: 'create', data: {}, filters: { a: 1 } }), { message: /filters/ });
     assert.equal(node.accepted, 0);
   });
-
-  it('are not sent to a node that would ignore them', async () => {
-    const node = await scripted(ok, { features: ['request_id', 'op_id'] });
-    const db = clientOf(node, 20_000);
-    const products = db.collection('products');
-    const guarded = [{ op: 'delete', collection: 'products', key: 'mug', filters: { stock: 0 } }];
-    await assert.rejects(db.batchWrite(guarded), { code: 'UNSUPPORTED', outcome: 'none' });
-    const bulk = products.bulk();
-    await bulk.delete('mug', { filters: { stock: 0 } });
-    await assert.rejects(bulk.close(), (error) => error.errors[0].code === 'UNSUPPORTED');
-    assert.equal(node.requests.length, 0);
-  });
 });
 
 describe('an unknown option', () => {

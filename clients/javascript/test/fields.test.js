@@ -7,7 +7,7 @@ const assert = require('node:assert/strict');
 const { inspect } = require('node:util');
 const { NexaClient, ObjectId, Timestamp, encode, decode } = require('..');
 const { startNode } = require('./support/node');
-const { scripted, clientOf, closing, ok } = require('./support/scene');
+const { closing } = require('./support/scene');
 
 let node;
 let db;
@@ -112,12 +112,6 @@ it('a verbatim client reads what it wrote, also in change events', async () => {
     assert.deepEqual((await stream.next()).fullDocument, { _id, n: 2 });
     assert.equal(typeof (await db.get('rows', _id))._created_at, 'string');
   }
-});
-
-it('a verbatim client does not use a node without that feature', async () => {
-  const old = await scripted(ok, { features: ['request_id'] });
-  await assert.rejects(clientOf(old, 20_000, { verbatim: true, serverSelectionTimeoutMS: 2_000 }).get('c', 'k'), /verbatim/);
-  assert.deepEqual(old.requests, []);
 });
 
 it('insertMany with ordered: false stores the documents that it can', async () => {

@@ -10,10 +10,7 @@ const { scripted, clientOf } = require('./support/scene');
 
 /** A collection on a node that sends these responses in order. */
 async function answering(...answers) {
-  const node = await scripted((request) => node.success(request, answers.shift()), {
-    features: ['request_id', 'op_id'],
-    op_id_window_s: 600,
-  });
+  const node = await scripted((request) => node.success(request, answers.shift()), { op_id_window_s: 600 });
   return { node, users: clientOf(node, 20_000).collection('users') };
 }
 

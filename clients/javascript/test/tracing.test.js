@@ -13,8 +13,8 @@ const PARENT = `00-${traceId}-${spanId}-01`;
 
 const sent = (node) => node.requests.map(({ value }) => value.traceparent ?? null);
 
-it('a valid traceparent goes to a node that takes it', async () => {
-  const [node, old] = [await scripted(ok), await scripted(ok, { features: ['request_id'] })];
+it('a valid traceparent is sent', async () => {
+  const node = await scripted(ok);
   const db = clientOf(node, 20_000);
   const future = `cc${PARENT.slice(2)}`;
   for (const traceparent of [PARENT, undefined, null, 'x', `${PARENT}-more`, `${future}-more`]) {
@@ -23,8 +23,6 @@ it('a valid traceparent goes to a node that takes it', async () => {
   await db.create('c', {}, { traceparent: PARENT });
   assert.deepEqual(sent(node), [PARENT, null, null, null, null, future, PARENT]);
   await assert.rejects(db.get('c', 'a', { traceparent: 1 }), ValidationError);
-  await clientOf(old, 20_000).get('c', 'a', { traceparent: PARENT });
-  assert.deepEqual(sent(old), [null]);
 });
 
 it('the span that is active at the call is the parent unless one is named', async () => {

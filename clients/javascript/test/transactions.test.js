@@ -175,19 +175,13 @@ describe('a transaction', () => {
     assert.equal(await db.count('misuse'), 20);
   });
 
-  it('sends nothing to an older node', async () => {
-    const old = await scripted(ok, { features: ['request_id'] });
-    await assert.rejects(clientOf(old, BUDGET_MS).transaction((tx) => tx.create('c', {})), /too old for transactions/);
-    assert.deepEqual(old.requests.filter(({ type }) => type === Type.BEGIN || type === Type.CREATE), []);
-  });
-
   it('is retried after a failed BEGIN, even if the function swallowed the error', async () => {
     let begins = 0;
     const busy = await scripted((request, self) => {
       if (request.type === Type.BEGIN && ++begins === 1) self.reply(request, Type.ERROR, { code: 'OVERLOADED' });
       else if (request.type === Type.READ && begins === 1) self.reply(request, Type.ERROR, { code: 'TRANSACTION_ABORTED' });
       else ok(request, self);
-    }, { features: ['request_id', 'transactions'] });
+    });
     assert.equal((await clientOf(busy, BUDGET_MS).transaction((tx) => tx.get('c', 'a').catch(() => null)))._id, 'a');
     assert.equal(begins, 2);
   });

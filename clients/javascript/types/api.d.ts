@@ -534,7 +534,6 @@ export interface BatchOptions extends WriteOptions {
 
 /** Conditions on the document of an operation. If it does not meet them, the operation fails with `CONFLICT`. */
 export interface Guard<T = AnyDocument> {
-  /** Needs a node with the feature `guard`; otherwise nothing is sent, and the error has the code `UNSUPPORTED`. */
   filters?: Filter<T>;
   ifMatch?: number;
 }
@@ -599,8 +598,8 @@ interface QueryProfile {
   documents_returned: number | null;
   /** The keys of an index that would help. */
   suggested_index: Record<string, 1 | -1> | null;
-  /** An option of the request that would help. Absent from the log of a 1.0.0 node. */
-  suggested_option?: 'any_order' | null;
+  /** An option of the request that would help. */
+  suggested_option: 'any_order' | null;
 }
 
 export interface SlowQuery extends QueryProfile {
@@ -879,15 +878,15 @@ export interface UpdateResult<K = string> {
   matchedCount: number;
   /** The key of the document that an upsert created. */
   upsertedId: K | null;
-  /** The number of documents that were actually changed; missing with an old node. Not enumerable. */
-  readonly modifiedCount?: number;
+  /** The number of documents that were actually changed. Not enumerable. */
+  readonly modifiedCount: number;
 }
 
 export interface UpdateManyResult<K = string> {
   matchedCount: number;
   /** Only with `upsert`. */
   upsertedId?: K | null;
-  readonly modifiedCount?: number;
+  readonly modifiedCount: number;
 }
 
 type DistinctValue<T, P extends string> = string extends keyof T ? any

@@ -63,6 +63,7 @@ class ScriptedNode {
     if (request.type === Type.CONNECT) {
       return this.reply(request, Type.SUCCESS, {
         status: 'connected',
+        version: '1.1.0',
         node_id: this.address,
         role_in_cluster: 'single',
         leader: null,
