@@ -169,8 +169,8 @@ let engine = folder(
 let toolsClient = folder(
     "Client",
     // Separate from the client, so that `nexadb shell` parses addresses without building it.
-    module("NexaClientConfiguration", [nio("NIOCore")]),
-    module("NexaRouting", ["NexaClientConfiguration", "NexaWire", nio("NIOConcurrencyHelpers")]),
+    module("NexaClientConfiguration", ["NexaWire", nio("NIOCore")]),
+    module("NexaRouting", ["NexaClientConfiguration", nio("NIOConcurrencyHelpers")]),
     module("NexaBlockingClient", ["NexaRouting", "NexaTLS"]))
 
 let publicClient = folder(
@@ -227,7 +227,7 @@ let replication = folder(
 
 let backup = folder(
     "Backup",
-    module("NexaObjectStore", ["CExpat", "CHTTP", "COpenSSL", "NexaSystem"], unoptimised),
+    module("NexaObjectStore", ["CExpat", "CHTTP", "COpenSSL", "NexaSystem", "NexaWire"], unoptimised),
     module("NexaBackup", ["NexaBlockingClient", "NexaIndexes", "NexaObjectStore", "NexaReplication"]))
 
 let server = folder(

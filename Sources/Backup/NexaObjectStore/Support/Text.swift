@@ -45,28 +45,4 @@ enum Text {
     static func isAlphanumeric(_ text: some StringProtocol, or others: String) -> Bool {
         text.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || others.contains($0)) }
     }
-
-    /// The URI encoding of SigV4: every byte but the unreserved ones, with upper-case digits.
-    static func percentEncoded(_ text: String, keepingSlashes: Bool = false) -> String {
-        text.utf8.map { byte in
-            let character = String(Unicode.Scalar(byte))
-            return isAlphanumeric(character, or: keepingSlashes ? "-._~/" : "-._~") ? character : "%" + hex([byte]).uppercased()
-        }.joined()
-    }
-
-    /// Nil if an escape is incomplete or the result is not UTF-8.
-    static func percentDecoded(_ text: some StringProtocol) -> String? {
-        var rest: ArraySlice<UInt8> = Array(text.utf8)[...]
-        var bytes: [UInt8] = []
-        while let next = rest.popFirst() {
-            guard next == UInt8(ascii: "%") else {
-                bytes.append(next)
-                continue
-            }
-            guard let escaped = byte(hex: rest.prefix(2)) else { return nil }
-            bytes.append(escaped)
-            rest.removeFirst(2)
-        }
-        return String(validating: bytes, as: UTF8.self)
-    }
 }

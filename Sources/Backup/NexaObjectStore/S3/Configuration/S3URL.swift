@@ -1,3 +1,5 @@
+import NexaWire
+
 /// `s3://bucket/path?name=value&...`. The path is literal, as it is for the AWS CLI; the values of
 /// parameters are percent-decoded. Errors quote no value, because it may be a misplaced secret.
 package struct S3URL: Equatable, Sendable {
@@ -49,7 +51,7 @@ package struct S3URL: Equatable, Sendable {
                 let known: String = Parameter.allCases.map(\.rawValue).joined(separator: ", ")
                 throw .init("the S3 URL has the unknown parameter '\(name)'; known are \(known)")
             }
-            guard let value = Text.percentDecoded(encoded), !value.isEmpty else {
+            guard let value = PercentCoding.decode(Substring(encoded)), !value.isEmpty else {
                 throw .init("the parameter '\(name)' of the S3 URL is empty or has an invalid % escape")
             }
             guard parameters.updateValue(value, forKey: parameter) == nil else {

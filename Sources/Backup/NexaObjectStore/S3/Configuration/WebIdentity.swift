@@ -1,4 +1,5 @@
 import Glibc
+import NexaWire
 
 /// A role that is assumed with an OpenID Connect token, as in a Kubernetes service account
 /// (`AssumeRoleWithWebIdentity` of STS). The request is not signed.
@@ -31,7 +32,7 @@ package struct WebIdentity: Equatable, Sendable {
             "Action": "AssumeRoleWithWebIdentity", "Version": "2011-06-15", "RoleArn": role, "RoleSessionName": sessionName,
             "WebIdentityToken": token,
         ]
-        let body: [UInt8] = Array(form.map { "\($0.key)=\(Text.percentEncoded($0.value))" }.joined(separator: "&").utf8)
+        let body: [UInt8] = Array(form.map { "\($0.key)=\(PercentCoding.encode($0.value))" }.joined(separator: "&").utf8)
         var request = S3Request("POST", key: nil)
         (request.headers["content-type"], request.timeoutSeconds) = ("application/x-www-form-urlencoded", 10)
         let response: HTTPResponse = try body.span.withUnsafeBytes { [request] body throws(S3Failure) in

@@ -1,3 +1,5 @@
+import NexaWire
+
 /// One call of the S3 API, and how to judge its response.
 package struct S3Request {
     package var method: String
@@ -28,9 +30,9 @@ package struct S3Request {
     /// In the canonical form of SigV4: encoded once, parameters sorted, each with its `=`.
     package func url(_ configuration: S3Configuration) -> String {
         var url: String = configuration.bucketURL
-        if let key { url += "/" + Text.percentEncoded(configuration.url.prefix + key, keepingSlashes: true) }
+        if let key { url += "/" + PercentCoding.encode(configuration.url.prefix + key, keeping: "/") }
         if url.count(where: { $0 == "/" }) == 2 { url += "/" }
-        let parameters: [String] = query.sorted { $0.key < $1.key }.map { $0.key + "=" + Text.percentEncoded($0.value) }
+        let parameters: [String] = query.sorted { $0.key < $1.key }.map { $0.key + "=" + PercentCoding.encode($0.value) }
         return parameters.isEmpty ? url : url + "?" + parameters.joined(separator: "&")
     }
 }
