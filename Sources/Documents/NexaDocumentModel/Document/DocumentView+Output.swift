@@ -37,9 +37,11 @@ extension DocumentView {
 
     @inline(never)
     private func appendReshaped(to output: OutputBytes, shape: DocumentShape, addsID: Bool) {
-        if shape.contains(.dropsTimes) { return appendWithoutTimes(to: output, addsRevision: shape.contains(.addsRevision)) }
         let dropsVector = shape.contains(.dropsVector) && flags.contains(.vector)
         let addsRevision = shape.contains(.addsRevision)
+        if shape.contains(.dropsTimes) {
+            return appendWithoutTimes(to: output, addsRevision: addsRevision, dropsVector: dropsVector)
+        }
         guard addsID || dropsVector || addsRevision, let walk = FieldWalk(bytes) else { return output.appendZoned(bytes) }
         let dropped = dropsVector ? vectorEntry() : bytes.count..<bytes.count
         let change = (addsID ? 1 : 0) + (addsRevision ? 1 : 0) - (dropped.isEmpty ? 0 : 1)
@@ -56,14 +58,19 @@ extension DocumentView {
         }
     }
 
-    /// Copies the two runs around the server's times. A row that an index has covered may lack them.
+    /// Copies the runs around the server's times and the vector. A row that an index has covered may
+    /// lack the times.
     @inline(never)
-    func appendWithoutTimes(to output: OutputBytes, addsRevision: Bool) {
+    func appendWithoutTimes(to output: OutputBytes, addsRevision: Bool, dropsVector: Bool = false) {
         guard let walk = FieldWalk(bytes) else { return output.append(bytes) }
         let times: Range<Int> = StoredLayout(bytes)?.timeEntries ?? bytes.count..<bytes.count
-        output.writeMapHeader(walk.fieldCount - (times.isEmpty ? 0 : 2) + (addsRevision ? 1 : 0))
-        output.append(UnsafeRawBufferPointer(rebasing: bytes[walk.bodyStart..<times.lowerBound]))
-        output.append(UnsafeRawBufferPointer(rebasing: bytes[times.upperBound...]))
+        let vector: Range<Int> = dropsVector ? vectorEntry() : bytes.count..<bytes.count
+        let (first, second) = times.lowerBound <= vector.lowerBound ? (times, vector) : (vector, times)
+        let droppedCount: Int = (times.isEmpty ? 0 : 2) + (vector.isEmpty ? 0 : 1)
+        output.writeMapHeader(walk.fieldCount - droppedCount + (addsRevision ? 1 : 0))
+        output.append(UnsafeRawBufferPointer(rebasing: bytes[walk.bodyStart..<first.lowerBound]))
+        output.append(UnsafeRawBufferPointer(rebasing: bytes[first.upperBound..<second.lowerBound]))
+        if !second.isEmpty { output.append(UnsafeRawBufferPointer(rebasing: bytes[second.upperBound...])) }
         if addsRevision {
             output.writeString("_rev")
             output.writeUInt(lsn)
