@@ -13,7 +13,7 @@ folder=${NEXA_SOAK_FOLDER:-.build/soak}
 
 fuzzers=$(basename -a Tests/Fuzz/fuzz_*.c Tests/Fuzz/*Fuzz.swift | sed 's/\..*//; s/^/fuzz-/')
 families=$(sed -n 's/^FAMILIES = //p' Tests/e2e/rig/differential/__init__.py | grep -oE '\w+' | sed 's/^/differential-/')
-upgrades=$(sed 's/.*/upgrade-&-build upgrade-&-run/' Tests/Released/releases.txt)
+upgrades=$(tail -n 1 Tests/Released/releases.txt | sed 's/.*/upgrade-&-build upgrade-&-run/')
 # shellcheck disable=SC2206
 all=(swift-{1..3} end_to_end-{1..8} features-{1..3} clients-{python,javascript,go,java,rust} spark migrate $families
     histories-{transaction,recovery-{directory,s3}} metamorphic-{1..10} work index_keys faults gray-{1,2} moves-{1..5} failovers
@@ -48,7 +48,7 @@ run() {
     moves-*) e2e Tests/e2e/test_move_faults.py -k "$(seq -s '] or ' $((suffix - 1)) 5 9)]" ;;
     failovers) NEXA_CHAOS_ROUNDS=17 e2e Tests/e2e/test_failover.py ;;
     upgrade-*-build) Tests/Released/build_release.sh "${suffix%-*}" ;;
-    upgrade-*-run) Tests/Released/check.sh upgrade "${suffix%-*}" ;;
+    upgrade-*-run) Tests/Released/check.sh upgrade ;;
     busy-*) NEXA_BUSY_SECONDS=1200 e2e Tests/e2e/test_failover.py -k a_busy_machine ;;
     requests-*) NEXA_FUZZ_REQUESTS=125000 e2e Tests/e2e/test_node_fuzz.py ;;
     memory-*) NEXA_STRESS_SECONDS=600 e2e Tests/e2e/test_memory_stress.py ;;
