@@ -9,6 +9,7 @@
 
 use std::cell::{Cell, RefCell};
 
+use super::flattened::Suspect;
 use super::forms::Form::{self, *};
 use super::refusal::{merge, watch, Forms, Refusals, AS_STORED};
 use crate::Value;
@@ -35,6 +36,7 @@ fn kind((tag, _): Group<'_>) -> usize {
 /// The name of a group whose fields have types that read different forms.
 pub struct Conflict<'de>(pub &'de str);
 
+#[derive(Clone, Copy)]
 struct Choice<'de> {
     group: Group<'de>,
     form: Form,
@@ -48,6 +50,9 @@ type Attempt<'a, 'de, T> = &'a dyn Fn(&Choices<'de>) -> Option<T>;
 pub struct Choices<'de> {
     /// The last string that was read, which is the name of the field of a typed value.
     pub(super) name: Cell<&'de str>,
+    /// The count of mismatches when the last field of an object had been read.
+    pub(super) object_end: Cell<Option<u32>>,
+    pub(super) suspects: RefCell<Vec<Suspect>>,
     /// The form for a new group.
     defaults: Forms,
     groups: RefCell<Vec<Choice<'de>>>,
@@ -61,7 +66,17 @@ impl Default for Choices<'_> {
 
 impl<'de> Choices<'de> {
     fn new(defaults: Forms) -> Self {
-        Self { name: Cell::default(), defaults, groups: RefCell::default() }
+        let (name, object_end, suspects, groups) = Default::default();
+        Self { name, object_end, suspects, defaults, groups }
+    }
+
+    /// The same forms, for another input.
+    pub(super) fn copy<'other>(&self) -> Choices<'other>
+    where
+        'de: 'other,
+    {
+        let groups: Vec<Choice<'other>> = self.groups.borrow().clone();
+        Choices { groups: RefCell::new(groups), ..Choices::new(self.defaults) }
     }
 
     pub(super) fn form(&self, value: &Value) -> Form {

@@ -9,11 +9,13 @@
 mod base64;
 mod buffered;
 mod extended_json;
+mod flattened;
 mod forms;
 mod read;
 mod refusal;
 mod write;
 
 pub use buffered::{Choices, Conflict};
+pub use flattened::{Loss, Suspects};
 pub use read::Reading;
 pub use write::Typed;

@@ -6,8 +6,9 @@ use std::fmt;
 use serde::de::{DeserializeSeed, EnumAccess, Error, MapAccess, SeqAccess, VariantAccess, Visitor};
 use serde::{Deserialize, Deserializer};
 
+use super::flattened::Suspect;
 use super::forms::{Converted, Form};
-use super::refusal::Noted;
+use super::refusal::{mismatch_count, Noted};
 use super::Choices;
 use crate::{Binary, Value};
 
@@ -131,7 +132,16 @@ impl<'de, V: Visitor<'de>> Visitor<'de> for Reading<'_, 'de, V> {
     }
 
     fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<V::Value, A::Error> {
-        self.0.visit_map(Reading(map, self.1)).map_err(|error| error.0)
+        let Self(visitor, choices) = self;
+        let before = choices.name.get().as_ptr() as usize;
+        let result = visitor.visit_map(Reading(map, choices));
+        // Serde reads the flattened parts of a struct after its last field.
+        let count = choices.object_end.take().map_or(0, |end| mismatch_count().wrapping_sub(end));
+        if count > 0 && result.is_ok() {
+            let last = choices.name.get().as_ptr() as usize;
+            choices.suspects.borrow_mut().push(Suspect { before, last, mismatch_count: count });
+        }
+        result.map_err(|error| error.0)
     }
 
     fn visit_enum<A: EnumAccess<'de>>(self, data: A) -> Result<V::Value, A::Error> {
@@ -168,7 +178,18 @@ impl<'de, A: SeqAccess<'de>> SeqAccess<'de> for Reading<'_, 'de, A> {
 impl<'de, A: MapAccess<'de>> MapAccess<'de> for Reading<'_, 'de, A> {
     type Error = Noted<A::Error>;
 
-    forward_seeds!(next_key_seed -> Option<S::Value>, next_value_seed -> S::Value);
+    fn next_key_seed<S: DeserializeSeed<'de>>(
+        &mut self,
+        seed: S,
+    ) -> Result<Option<S::Value>, Self::Error> {
+        let key = self.0.next_key_seed(Reading(seed, self.1)).map_err(Noted)?;
+        if key.is_none() {
+            self.1.object_end.set(Some(mismatch_count()));
+        }
+        Ok(key)
+    }
+
+    forward_seeds!(next_value_seed -> S::Value);
 }
 
 impl<'a, 'de, A: EnumAccess<'de>> EnumAccess<'de> for Reading<'a, 'de, A> {

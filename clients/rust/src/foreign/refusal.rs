@@ -40,10 +40,20 @@ pub struct Refusals {
     pub wanted: Forms,
     /// A bit for each form of a time that a type of time refused.
     times: u8,
+    /// The last field that a struct found twice.
+    pub duplicate: Option<&'static str>,
+    /// How many flattened enums found no field with the name of a variant.
+    pub missing_variant_count: u8,
 }
 
 impl Refusals {
-    const NONE: Self = Self { exist: false, wanted: AS_STORED, times: 0 };
+    const NONE: Self = Self {
+        exist: false,
+        wanted: AS_STORED,
+        times: 0,
+        duplicate: None,
+        missing_variant_count: 0,
+    };
 
     pub fn has_time(&self, form: Form) -> bool {
         self.times & (1 << form as u8) != 0
@@ -52,6 +62,13 @@ impl Refusals {
 
 thread_local! {
     static SEEN: Cell<Refusals> = const { Cell::new(Refusals::NONE) };
+    static MISMATCH_COUNT: Cell<u32> = const { Cell::new(0) };
+}
+
+/// The number of errors on this thread that were about a value and not its absence. It wraps.
+#[inline]
+pub fn mismatch_count() -> u32 {
+    MISMATCH_COUNT.get()
 }
 
 /// Runs an attempt, and also returns its refusals.
@@ -76,7 +93,8 @@ fn forms_of(known: &[(&str, Forms)], text: &str) -> Forms {
 fn note(wanted: Forms, time: Option<Form>) {
     let old = SEEN.get();
     let times = old.times | time.map_or(0, |form| 1 << form as u8);
-    SEEN.set(Refusals { exist: true, wanted: merge(old.wanted, wanted), times });
+    SEEN.set(Refusals { exist: true, wanted: merge(old.wanted, wanted), times, ..old });
+    MISMATCH_COUNT.set(mismatch_count().wrapping_add(1));
 }
 
 /// The error that a program's type sees in place of `E`.
@@ -94,8 +112,25 @@ impl<E: Error> std::error::Error for Noted<E> {}
 impl<E: Error> Error for Noted<E> {
     fn custom<T: Display>(message: T) -> Self {
         let message = message.to_string();
-        note(forms_of(&MESSAGES, &message), message.contains("expecting DateTime").then_some(Text));
+        if message.starts_with("no variant of enum") {
+            let old = SEEN.get();
+            let missing_variant_count = old.missing_variant_count.saturating_add(1);
+            SEEN.set(Refusals { exist: true, missing_variant_count, ..old });
+        } else {
+            let time = message.contains("expecting DateTime").then_some(Text);
+            note(forms_of(&MESSAGES, &message), time);
+        }
         Self(E::custom(message))
+    }
+
+    fn missing_field(name: &'static str) -> Self {
+        SEEN.set(Refusals { exist: true, ..SEEN.get() });
+        Self(E::missing_field(name))
+    }
+
+    fn duplicate_field(name: &'static str) -> Self {
+        SEEN.set(Refusals { exist: true, duplicate: Some(name), ..SEEN.get() });
+        Self(E::duplicate_field(name))
     }
 
     // A buffered value is a newtype as it is stored, and a map as Extended JSON.

@@ -9,7 +9,7 @@ use serde::Serialize;
 use serde_path_to_error::{Path, Segment, Track};
 
 use super::scan::{self, Head};
-use crate::foreign::{Choices, Conflict, Reading, Typed};
+use crate::foreign::{Choices, Conflict, Loss, Reading, Suspects, Typed};
 use crate::{Error, ErrorKind, Result, Value};
 
 /// The nesting that a node accepts in a request.
@@ -135,8 +135,16 @@ pub fn validated(payload: &[u8]) -> Result<&[u8]> {
 
 /// Decodes a validated value. An error names the field and the document that contains it.
 pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T> {
-    match Choices::decode(|choices| attempt(bytes, choices)) {
-        Ok(Some(value)) => Ok(value),
+    let decoded = Choices::decode(|choices| {
+        let (value, suspects) = (attempt(bytes, choices), Suspects::take(choices));
+        Some((value?, suspects))
+    });
+    match decoded {
+        Ok(Some((value, None))) => Ok(value),
+        Ok(Some((value, Some(suspects)))) => match suspects.loss(bytes, discard::<T>) {
+            None => Ok(value),
+            Some(loss) => decode_without_loss(bytes).ok_or_else(|| refused(&loss)),
+        },
         Ok(None) => decode_tracked(bytes).map_err(|(path, error)| mismatch(bytes, &path, &error)),
         Err(Conflict(name)) => Err(Error::new(
             ErrorKind::Decode,
@@ -146,6 +154,20 @@ pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T> {
             ),
         )),
     }
+}
+
+/// The refused value may fit in another form. This examines every attempt, which is much slower.
+#[cold]
+fn decode_without_loss<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
+    let decoded = Choices::decode(|choices| {
+        let (value, suspects) = (attempt(bytes, choices), Suspects::take(choices));
+        value.filter(|_| suspects.is_none_or(|it| it.loss(bytes, discard::<T>).is_none()))
+    });
+    decoded.ok().flatten()
+}
+
+fn discard<'de, T: DeserializeOwned>(bytes: &'de [u8], choices: &Choices<'de>) {
+    attempt::<T>(bytes, choices);
 }
 
 fn attempt<'de, T: DeserializeOwned>(bytes: &'de [u8], choices: &Choices<'de>) -> Option<T> {
@@ -187,20 +209,32 @@ fn alone(name: &str, value: &Value) -> Vec<u8> {
 fn mismatch(mut bytes: &[u8], path: &Path, error: &rmp_serde::decode::Error) -> Error {
     let mut segments = path.iter();
     let key = loop {
-        let id = scan::field(bytes, "_id").and_then(|id| rmp_serde::from_slice(id).ok());
-        if let Some(key) = id.as_ref().and_then(crate::key::text) {
+        if let Some(key) = scan::field(bytes, "_id").and_then(key_text) {
             break Some(key);
         }
         let inner = match segments.next() {
             Some(Segment::Map { key }) => scan::field(bytes, key),
-            Some(Segment::Seq { index }) => scan::head(&mut bytes)
-                .and_then(|_| std::iter::from_fn(|| scan::next(&mut bytes)).nth(*index)),
+            Some(Segment::Seq { index }) => scan::elements(bytes).nth(*index),
             _ => None,
         };
         let Some(inner) = inner else { break None };
         bytes = inner;
     };
-    let what = key.map_or("the response".into(), |key| format!("document {key:?}"));
     let place = if path.iter().next().is_none() { String::new() } else { format!(" at {path}") };
-    Error::new(ErrorKind::Decode, format_args!("cannot decode {what}{place}: {error}"))
+    undecodable(key, &place, error)
+}
+
+fn refused(loss: &Loss<'_>) -> Error {
+    let place = format!(" at {}", String::from_utf8_lossy(loss.name));
+    let reason = "the value does not fit its field in a flattened Option or enum";
+    undecodable(loss.key.and_then(key_text), &place, reason)
+}
+
+fn key_text(key: &[u8]) -> Option<String> {
+    crate::key::text(&rmp_serde::from_slice(key).ok()?)
+}
+
+fn undecodable(key: Option<String>, place: &str, reason: impl std::fmt::Display) -> Error {
+    let what = key.map_or("the response".into(), |key| format!("document {key:?}"));
+    Error::new(ErrorKind::Decode, format_args!("cannot decode {what}{place}: {reason}"))
 }

@@ -162,6 +162,12 @@ pub fn entries(mut map: &[u8]) -> impl Iterator<Item = (&[u8], &[u8])> {
     })
 }
 
+/// The encoded elements of a validated array; nothing for any other value.
+pub fn elements(mut array: &[u8]) -> impl Iterator<Item = &[u8]> {
+    let count = if let Some(Head::Array(count)) = head(&mut array) { count } else { 0 };
+    (0..count).map_while(move |_| next(&mut array))
+}
+
 /// The encoded value of a field of a validated map.
 pub fn field<'a>(map: &'a [u8], name: &str) -> Option<&'a [u8]> {
     entries(map).find_map(|(key, value)| (key == name.as_bytes()).then_some(value))
