@@ -175,10 +175,7 @@ impl Error {
     pub(crate) fn from_node(details: Document) -> Self {
         let code = details["code"].as_str().unwrap_or("no code");
         let text = details["error"].as_str().unwrap_or("the node returned an error");
-        let message = match code {
-            "UNKNOWN_TYPE" => format!("the node is too old for this request: {text} ({code})"),
-            _ => format!("{text} ({code})"),
-        };
+        let message = format!("{text} ({code})");
         Self::build(ErrorKind::of(code), message, details, None)
     }
 

@@ -62,21 +62,6 @@ pub enum Effort {
     Thorough,
 }
 
-/// The quantization of a vector index.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-#[non_exhaustive]
-pub enum Precision {
-    /// `binary`
-    Binary,
-    /// `int4`
-    Int4,
-    /// `int8`
-    Int8,
-    /// `float32`
-    Float32,
-}
-
 /// How the words of a text query combine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
@@ -99,19 +84,6 @@ pub enum ChangeType {
     Update,
     /// `delete`
     Delete,
-}
-
-/// The state of an index.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-#[non_exhaustive]
-pub enum IndexState {
-    /// `building`
-    Building,
-    /// `ready`
-    Ready,
-    /// `failed`
-    Failed,
 }
 
 /// A collation.
@@ -172,6 +144,23 @@ pub struct VectorIndex {
     /// The quantization.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub precision: Option<Precision>,
+}
+
+/// The limits of a database or user. One that is absent is off.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Limits {
+    /// Only for a database: the size of its documents.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub max_stored_bytes: Option<u64>,
+    /// On each node.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub max_connections: Option<u64>,
+    /// Cursors and change streams, on each node.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub max_streams: Option<u64>,
+    /// The time of a request, or of a chunk of a stream.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub max_request_ms: Option<u64>,
 }
 
 /// A failed item of a non-atomic batch.
@@ -294,6 +283,79 @@ pub struct Highlight {
     pub ranges: Vec<Vec<u64>>,
 }
 
+/// The quantization of a vector index.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+#[non_exhaustive]
+pub enum Precision {
+    /// `binary`
+    Binary,
+    /// `int4`
+    Int4,
+    /// `int8`
+    Int8,
+    /// `float32`
+    Float32,
+}
+
+/// The role of a user.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+#[non_exhaustive]
+pub enum Role {
+    /// `admin`
+    Admin,
+    /// `write`
+    Write,
+    /// `read`
+    Read,
+    /// `replication`
+    Replication,
+    /// `write_data`
+    #[serde(rename = "write_data")]
+    WriteData,
+}
+
+/// A user's role in one database or collection.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+#[non_exhaustive]
+pub enum DatabaseRole {
+    /// `read`
+    Read,
+    /// `write`
+    Write,
+    /// `write_data`
+    #[serde(rename = "write_data")]
+    WriteData,
+}
+
+/// The state of an index.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+#[non_exhaustive]
+pub enum IndexState {
+    /// `building`
+    Building,
+    /// `ready`
+    Ready,
+    /// `failed`
+    Failed,
+}
+
+/// The state of a manual compaction.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+#[non_exhaustive]
+pub enum CompactionState {
+    /// `running`
+    Running,
+    /// `done`
+    Done,
+    /// `cancelled`
+    Cancelled,
+}
+
 /// An index and its statistics.
 #[derive(Clone, Debug, Deserialize)]
 #[non_exhaustive]
@@ -350,6 +412,223 @@ pub struct Index {
     pub last_used: Option<f64>,
 }
 
+/// The disk usage of a collection.
+#[derive(Clone, Debug, Deserialize)]
+#[non_exhaustive]
+pub struct CollectionSize {
+    /// The collection.
+    pub name: String,
+    /// The size in table files.
+    pub disk_bytes: u64,
+    /// The size of the indexes in table files.
+    pub index_disk_bytes: u64,
+    /// With `scan: false`: the number of documents, including recent writes.
+    pub estimated_count: Option<u64>,
+    /// Whether `estimated_count` is exact. With a TTL index it is not: expired documents count
+    /// until they are deleted.
+    pub count_is_exact: Option<bool>,
+}
+
+/// An account.
+#[derive(Clone, Debug, Deserialize)]
+#[non_exhaustive]
+pub struct User {
+    /// The role of the user.
+    pub role: Role,
+    /// The databases and collections that the user is restricted to; empty for all.
+    pub database_permissions: BTreeMap<String, DatabaseRole>,
+    /// Absent if it has none.
+    pub limits: Option<Limits>,
+    /// The start of the API key.
+    pub api_key_prefix: String,
+    /// In Unix seconds.
+    pub created_at: f64,
+    /// The last login to this node, in Unix seconds as a float; null if there was none.
+    pub last_login: Value,
+    /// In Unix seconds.
+    pub password_changed_at: Option<f64>,
+    /// In Unix seconds; null if it never does.
+    pub api_key_expires_at: Option<f64>,
+    /// The end of the last rotation's overlap, in Unix seconds.
+    pub previous_api_key_expires_at: Option<f64>,
+}
+
+/// A request, stream or background job on a node.
+#[derive(Clone, Debug, Deserialize)]
+#[non_exhaustive]
+pub struct RunningOperation {
+    /// Its id, for KILL_OPERATION.
+    pub id: u64,
+    /// The request type or the name of the job.
+    pub r#type: String,
+    /// The user.
+    pub user: Option<String>,
+    /// The client.
+    pub client: Option<String>,
+    /// The database.
+    pub database: Option<String>,
+    /// The collection.
+    pub collection: Option<String>,
+    /// The time since it started.
+    pub age_ms: u64,
+    /// What it is doing.
+    pub state: String,
+    /// A summary of its query plan.
+    pub plan: Option<String>,
+    /// Its work memory.
+    pub memory_bytes: u64,
+    /// The size of its temporary files.
+    pub temporary_bytes: u64,
+    /// Documents read so far.
+    pub documents_examined: u64,
+    /// Documents returned so far.
+    pub documents_returned: u64,
+    /// The time remaining.
+    pub timeout_ms: Option<u64>,
+}
+
+/// A request that took at least `slow-query-threshold`.
+#[derive(Clone, Debug, Deserialize)]
+#[non_exhaustive]
+pub struct SlowQuery {
+    /// Its number in the log.
+    pub id: u64,
+    /// When it completed, in Unix seconds.
+    pub time: f64,
+    /// The request type.
+    pub r#type: String,
+    /// The database.
+    pub database: Option<String>,
+    /// The collection.
+    pub collection: Option<String>,
+    /// The user.
+    pub user: Option<String>,
+    /// The client's address.
+    pub client: Option<String>,
+    /// The time from its arrival until its response was ready to send: the sum of the next four.
+    pub duration_ms: f64,
+    /// Waiting for a thread, for memory or for earlier requests.
+    pub queue_ms: f64,
+    /// Running.
+    pub execute_ms: f64,
+    /// Waiting for reads and for the sync of the WAL.
+    pub disk_ms: f64,
+    /// Waiting for other nodes.
+    pub replication_ms: f64,
+    /// A summary of its query plan.
+    pub plan: Option<String>,
+    /// Documents read.
+    pub documents_examined: Option<u64>,
+    /// Documents returned, counted or modified.
+    pub documents_returned: Option<u64>,
+    /// The query with `?` for each value.
+    pub shape: Option<String>,
+    /// A hash of the type, collection and shape.
+    pub shape_id: String,
+    /// The keys of an index that would help.
+    pub suggested_index: Option<BTreeMap<String, i64>>,
+    /// `any_order`, if that would help.
+    pub suggested_option: Option<String>,
+    /// The error code, if it failed.
+    pub error: Option<String>,
+    /// The trace that it belongs to.
+    pub trace_id: Option<String>,
+    /// With `slow-query-values`: the query with its values.
+    pub request: Option<String>,
+}
+
+/// The totals of the slow queries of one shape.
+#[derive(Clone, Debug, Deserialize)]
+#[non_exhaustive]
+pub struct SlowQueryShape {
+    /// A hash of the type, collection and shape.
+    pub shape_id: String,
+    /// The request type.
+    pub r#type: String,
+    /// The database.
+    pub database: Option<String>,
+    /// The collection.
+    pub collection: Option<String>,
+    /// The query with `?` for each value.
+    pub shape: Option<String>,
+    /// The number of slow queries.
+    pub count: u64,
+    /// The sum of their durations.
+    pub total_ms: f64,
+    /// The longest duration.
+    pub max_ms: f64,
+    /// The sum of documents read.
+    pub documents_examined: Option<u64>,
+    /// The sum of documents returned, counted or modified.
+    pub documents_returned: Option<u64>,
+    /// The plan of the last one.
+    pub plan: Option<String>,
+    /// The keys of an index that would help.
+    pub suggested_index: Option<BTreeMap<String, i64>>,
+    /// `any_order`, if that would help.
+    pub suggested_option: Option<String>,
+    /// When the last one completed, in Unix seconds.
+    pub last_time: f64,
+}
+
+/// The sums of the request counters of a database's collections.
+#[derive(Clone, Debug, Deserialize)]
+#[non_exhaustive]
+pub struct DatabaseLoad {
+    /// The database.
+    pub database: String,
+    /// Requests that read by key.
+    pub reads: u64,
+    /// Write requests; a batch counts once.
+    pub writes: u64,
+    /// Queries, counts, pipelines and searches.
+    pub queries: u64,
+    /// Documents read by scans.
+    pub documents_examined: u64,
+    /// Index entries read by scans.
+    pub keys_examined: u64,
+    /// The time that threads spent on its requests, partly sampled.
+    pub busy_ms: f64,
+}
+
+/// The request counters of one collection.
+#[derive(Clone, Debug, Deserialize)]
+#[non_exhaustive]
+pub struct CollectionLoad {
+    /// The database.
+    pub database: String,
+    /// The collection.
+    pub collection: String,
+    /// Requests that read by key.
+    pub reads: u64,
+    /// Write requests; a batch counts once.
+    pub writes: u64,
+    /// Queries, counts, pipelines and searches.
+    pub queries: u64,
+    /// Documents read by scans.
+    pub documents_examined: u64,
+    /// Index entries read by scans.
+    pub keys_examined: u64,
+    /// The time that threads spent on its requests, partly sampled.
+    pub busy_ms: f64,
+}
+
+/// The work memory and temporary files of a node.
+#[derive(Clone, Debug, Deserialize)]
+#[non_exhaustive]
+pub struct WorkMemory {
+    /// The limit of work memory.
+    pub limit_bytes: u64,
+    /// The work memory in use.
+    pub granted_bytes: u64,
+    /// Requests that wait for memory.
+    pub waiting: u64,
+    /// The size of all temporary files.
+    pub temporary_bytes: u64,
+    /// Their limit.
+    pub temporary_limit_bytes: Option<u64>,
+}
+
 /// A named consumer of change streams.
 #[derive(Clone, Debug, Deserialize)]
 #[non_exhaustive]
@@ -400,4 +679,134 @@ pub struct Channel {
     pub rejected: u64,
     /// When it last committed a batch or, before that, was created, in Unix seconds.
     pub updated_at: f64,
+}
+
+/// The result of `GET_DATABASE_STATS`.
+#[derive(Clone, Debug, Deserialize)]
+#[non_exhaustive]
+pub struct DatabaseStats {
+    /// The number of collections.
+    pub collections_count: u64,
+    /// The number of documents.
+    pub documents_count: Option<u64>,
+    /// The uncompressed size of the documents.
+    pub storage_bytes: Option<u64>,
+    /// The size in table files.
+    pub disk_bytes: u64,
+    /// The size of the indexes in table files.
+    pub index_disk_bytes: u64,
+    /// With `scan: false`: the number of documents, including recent writes.
+    pub estimated_count: Option<u64>,
+    /// Whether `estimated_count` is exact. With a TTL index it is not: expired documents count
+    /// until they are deleted.
+    pub count_is_exact: Option<bool>,
+    /// Up to 100 collections.
+    pub largest_collections: Vec<CollectionSize>,
+    /// Absent if it has none.
+    pub limits: Option<Limits>,
+}
+
+/// The result of `COLLECTION_STATS`.
+#[derive(Clone, Debug, Deserialize)]
+#[non_exhaustive]
+pub struct CollectionStats {
+    /// The number of documents.
+    pub documents_count: Option<u64>,
+    /// The uncompressed size of the documents.
+    pub storage_bytes: Option<u64>,
+    /// The size in table files.
+    pub disk_bytes: u64,
+    /// The size of the indexes in table files.
+    pub index_disk_bytes: u64,
+    /// With `scan: false`: the number of documents, including recent writes.
+    pub estimated_count: Option<u64>,
+    /// Whether `estimated_count` is exact. With a TTL index it is not: expired documents count
+    /// until they are deleted.
+    pub count_is_exact: Option<bool>,
+}
+
+/// The result of `ADVANCE_CONSUMER`.
+#[derive(Clone, Debug, Deserialize)]
+#[non_exhaustive]
+pub struct AdvanceConsumerResult {
+    /// Whether its position has moved.
+    pub advanced: bool,
+    /// Its position.
+    pub resume_token: Binary,
+}
+
+/// The result of `CREATE_USER`.
+#[derive(Clone, Debug, Deserialize)]
+#[non_exhaustive]
+pub struct CreateUserResult {
+    /// The API key, shown only once.
+    pub api_key: String,
+    /// The role of the user.
+    pub role: Role,
+}
+
+/// The result of `ALTER_USER`.
+#[derive(Clone, Debug, Deserialize)]
+#[non_exhaustive]
+pub struct AlterUserResult {
+    /// The role of the user.
+    pub role: Role,
+    /// The new API key.
+    pub api_key: Option<String>,
+}
+
+/// The result of `LIST_OPERATIONS`.
+#[derive(Clone, Debug, Deserialize)]
+#[non_exhaustive]
+pub struct Operations {
+    /// Up to 1,000 operations, oldest first.
+    pub operations: Vec<RunningOperation>,
+    /// Whether there are more.
+    pub truncated: bool,
+    /// The node's work memory.
+    pub memory: WorkMemory,
+}
+
+/// The result of `SLOW_QUERIES`.
+#[derive(Clone, Debug, Deserialize)]
+#[non_exhaustive]
+pub struct SlowQueries {
+    /// The setting `slow-query-threshold`; null if the log is off.
+    pub threshold_ms: Option<f64>,
+    /// The slow queries that `shapes` counts, including those beyond `limit`.
+    pub total: u64,
+    /// The most recent slow queries, newest first.
+    pub queries: Vec<SlowQuery>,
+    /// Totals by query shape since the node started, by descending `total_ms`.
+    pub shapes: Vec<SlowQueryShape>,
+}
+
+/// The result of `COLLECTION_LOAD`.
+#[derive(Clone, Debug, Deserialize)]
+#[non_exhaustive]
+pub struct Load {
+    /// The time since the node started, when all counters were 0.
+    pub uptime_seconds: f64,
+    /// Up to 1,000 collections, the busiest first.
+    pub collections: Vec<CollectionLoad>,
+    /// Up to 1,000 databases, the busiest first.
+    pub databases: Option<Vec<DatabaseLoad>>,
+}
+
+/// The result of `COMPACT`.
+#[derive(Clone, Debug, Deserialize)]
+#[non_exhaustive]
+pub struct Compaction {
+    /// The id of the compaction.
+    pub operation: u64,
+    /// Its state.
+    pub state: CompactionState,
+    /// The bytes processed.
+    pub done_bytes: u64,
+    /// The bytes to process.
+    pub total_bytes: u64,
+    /// The size of all the node's table files.
+    pub table_bytes: u64,
+    /// The size of the node's log.
+    pub log_bytes: u64,
 }

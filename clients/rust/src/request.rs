@@ -4,6 +4,8 @@
 //!
 //! An invalid argument is reported when the builder is awaited.
 
+use std::collections::BTreeMap;
+
 use crate::api::call::builder;
 use crate::model::*;
 use crate::{Binary, Document};
@@ -286,6 +288,8 @@ builder! {
 builder! {
     /// `LIST_CHANNELS`: Lists channels with their offsets, and fences none.
     ListChannels, read;
+    /// Lists the channels of every database that the user may read.
+    all_databases(bool) = "all_databases";
     /// The maximum number of results.
     limit(u64) = "limit";
 }
@@ -301,8 +305,29 @@ builder! {
 }
 
 builder! {
+    /// `ALTER_DATABASE`: Replaces the limits of a database.
+    AlterDatabase, write;
+}
+
+builder! {
+    /// `RENAME_DATABASE`: Renames a database atomically, or swaps two.
+    RenameDatabase, write;
+    /// Exchanges the collections of two existing databases. Their grants and limits stay.
+    swap(bool) = "swap";
+    /// Rewrites the grants that name the database, so that its users keep their access.
+    move_grants(bool) = "move_grants";
+}
+
+builder! {
     /// `DROP_DATABASE`: Drops a database with its collections.
     DropDatabase, write;
+}
+
+builder! {
+    /// `GET_DATABASE_STATS`: Returns the size of a database.
+    GetDatabaseStats, read;
+    /// `false` reads no document and omits `documents_count` and `storage_bytes`.
+    scan(bool) = "scan";
 }
 
 builder! {
@@ -354,6 +379,19 @@ builder! {
 }
 
 builder! {
+    /// `COLLECTION_STATS`: Returns the size of a collection.
+    CollectionStats, read;
+    /// `false` reads no document and omits `documents_count` and `storage_bytes`.
+    scan(bool) = "scan";
+}
+
+builder! {
+    /// `SPLIT_POINTS`: Returns keys that divide a collection into ranges of similar size, for a
+    /// parallel scan with filters on `_id`.
+    SplitPoints, read;
+}
+
+builder! {
     /// `CREATE_INDEX`: Creates an index and waits for its build.
     CreateIndex, write;
     /// The name of the index.
@@ -390,6 +428,57 @@ builder! {
 }
 
 builder! {
+    /// `CREATE_USER`: Creates a user.
+    CreateUser, write;
+    /// Default: `read`.
+    role(Role) = "role";
+    /// Restricts the user to these databases, and to collections named `database/collection`. It
+    /// must not be empty. Default: all databases.
+    databases(BTreeMap<&str, DatabaseRole>) = "databases";
+    /// The API key expires after this many seconds. Default: never.
+    api_key_ttl_s(u64) = "api_key_ttl_s";
+    /// Default: none.
+    limits(Limits) = "limits";
+}
+
+builder! {
+    /// `ALTER_USER`: Changes the given properties of a user atomically.
+    AlterUser, write;
+    /// The role of the user.
+    role(Role) = "role";
+    /// Replaces the user's grants on databases and collections. It must not be empty.
+    databases(BTreeMap<&str, DatabaseRole>) = "databases";
+    /// Instead of `databases`: removes the grants, so that the role applies to all databases.
+    all_databases(bool) = "all_databases";
+    /// The new password.
+    new_password(&str) = "new_password";
+    /// Replaces the API key.
+    new_api_key(bool) = "new_api_key";
+    /// With `new_api_key`: it expires after this many seconds. Default: the lifetime of the old
+    /// key.
+    api_key_ttl_s(u64) = "api_key_ttl_s";
+    /// With `new_api_key`: the old key holds for this many seconds more. Default: it ends at once.
+    api_key_overlap_s(u64) = "api_key_overlap_s";
+    /// Replaces all its limits.
+    limits(Limits) = "limits";
+}
+
+builder! {
+    /// `CHANGE_PASSWORD`: Changes a password.
+    ChangePassword, write;
+}
+
+builder! {
+    /// `DELETE_USER`: Deletes a user.
+    DeleteUser, write;
+}
+
+builder! {
+    /// `LIST_USERS`: Lists the users.
+    ListUsers, other;
+}
+
+builder! {
     /// `PING`: Checks that the node responds.
     Ping, other;
 }
@@ -400,6 +489,41 @@ builder! {
 }
 
 builder! {
+    /// `LIST_OPERATIONS`: Lists the node's running operations.
+    ListOperations, other;
+}
+
+builder! {
+    /// `KILL_OPERATION`: Kills a running operation.
+    KillOperation, other;
+}
+
+builder! {
+    /// `SLOW_QUERIES`: Returns the node's slow-query log.
+    SlowQueries, other;
+    /// The maximum number of queries, and of shapes. Default: 100.
+    limit(u64) = "limit";
+}
+
+builder! {
+    /// `COLLECTION_LOAD`: Returns the node's request counters by collection, for the databases that
+    /// the user may read.
+    CollectionLoad, other;
+}
+
+builder! {
+    /// `COMPACT`: Starts a manual compaction, or returns its progress.
+    Compact, other;
+    /// Compacts only this database.
+    database(&str) = "database";
+    /// Compacts only this collection.
+    collection(&str) = "collection";
+    /// Polls this compaction instead of starting one. `database` and `collection` then have no
+    /// effect.
+    operation(u64) = "operation";
+}
+
+builder! {
     /// `CREATE_CONSUMER`: Creates a named consumer unless it exists, and returns its position.
     CreateConsumer, write;
     /// The position of a new consumer. Default: now.
@@ -407,6 +531,16 @@ builder! {
     /// Makes it the consumer of a live query, which by default starts before the current matches.
     /// `CONFLICT` if it exists and was created without `live`, because it would skip those matches.
     live(bool) = "live";
+}
+
+builder! {
+    /// `ADVANCE_CONSUMER`: Acknowledges the events of a consumer up to a position.
+    AdvanceConsumer, write;
+    /// The `resume_token` of the last processed event.
+    resume_after(Binary) = "resume_after";
+    /// Instead of `resume_after`: moves the consumer to the end of the log, even if its events are
+    /// no longer retained. A live query then reads its matches again.
+    to_end(bool) = "to_end";
 }
 
 builder! {

@@ -110,7 +110,6 @@ impl Operation {
 pub(super) struct Operations {
     pub bytes: Vec<u8>,
     pub count: usize,
-    has_guards: bool,
 }
 
 impl Operations {
@@ -118,13 +117,11 @@ impl Operations {
         operation.fields.check()?;
         operation.fields.write(&mut self.bytes);
         self.count += 1;
-        self.has_guards |= operation.fields.has("filters");
         Ok(())
     }
 
     pub fn add_to<R>(&self, mut call: Call<R>) -> BatchWrite<R> {
         call.command.fields.set_array("operations", self.count, &self.bytes);
-        call.command.feature = self.has_guards.then_some("guard");
         BatchWrite(call)
     }
 }

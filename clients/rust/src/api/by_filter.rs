@@ -10,7 +10,7 @@ use crate::exec::command::{Command, Response};
 use crate::net::time::{timed_out, Deadline};
 use crate::request::{DeleteByFilter, UpdateByFilter};
 use crate::wire::codec;
-use crate::wire::scan::{self, Head};
+use crate::wire::scan::{self, elements};
 use crate::{doc, key, Collection, Document, Error, ErrorKind, RequestType, Result, Value};
 
 /// The result of an update or replacement by filter.
@@ -158,27 +158,32 @@ pub(super) fn add_default_key(scope: &Scope, command: &mut Command) -> Result<()
     Ok(())
 }
 
-/// The elements of an array; nothing for any other value.
-fn elements(mut array: &[u8]) -> impl Iterator<Item = &[u8]> {
-    let count = if let Some(Head::Array(count)) = scan::head(&mut array) { count } else { 0 };
-    (0..count).map_while(move |_| scan::next(&mut array))
-}
-
 /// Whether the node takes the key of a new document from this filter.
 fn names_key(filter: &[u8]) -> bool {
-    let is_single = |array| elements(array).count() == 1;
     let is_equality = |(name, operand): (&[u8], _)| match name {
-        b"$in" | b"$all" => is_single(operand) && elements(operand).all(is_literal),
+        b"$in" | b"$all" => elements(operand).next().is_some_and(|first| {
+            is_literal(first) && elements(operand).all(|each| are_equal(first, each))
+        }),
         _ => name == b"$eq",
     };
     scan::entries(filter).any(|(name, value)| match name {
         b"$and" => elements(value).any(names_key),
-        b"$or" => is_single(value) && elements(value).any(names_key),
+        b"$or" => elements(value).count() == 1 && elements(value).any(names_key),
         _ if name == b"_id" || name.starts_with(b"_id.") => {
             is_literal(value) || scan::entries(value).any(is_equality)
         }
         _ => false,
     })
+}
+
+/// Whether two values are the same, or are an integer and a float of the same value.
+fn are_equal(left: &[u8], right: &[u8]) -> bool {
+    let integer = |bytes| match codec::decode(bytes).ok()? {
+        Value::Int(number) => Some(i128::from(number)),
+        Value::UInt(number) => Some(number.into()),
+        other => other.as_f64().filter(|it| it.fract() == 0.0 && it.abs() < 1e20).map(|it| it as _),
+    };
+    left == right || integer(left).is_some_and(|it| integer(right) == Some(it))
 }
 
 /// Whether a condition is a value, and neither an object of operators nor a regular expression.

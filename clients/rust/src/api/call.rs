@@ -89,6 +89,9 @@ impl<T> Call<T> {
 }
 
 fn send(scope: Scope, mut command: Command) -> BoxFuture<Result<Reply>> {
+    if command.kind == RequestType::ListChannels {
+        widen_to_all_databases(&mut command);
+    }
     let prepared = inapplicable::check(&command)
         .and_then(|()| by_filter::add_default_key(&scope, &mut command));
     if let Err(error) = prepared {
@@ -110,6 +113,13 @@ fn send(scope: Scope, mut command: Command) -> BoxFuture<Result<Reply>> {
         };
         Ok(Reply { response, scope, timeout: command.timeout })
     })
+}
+
+/// A node refuses `all_databases` together with the collection of the handle.
+fn widen_to_all_databases(command: &mut Command) {
+    if command.fields.get("all_databases").is_some_and(|it| matches!(codec::decode(it), Ok(true))) {
+        command.fields.remove("collection");
+    }
 }
 
 /// The future of a [request](crate::request). Dropping it cancels the request.

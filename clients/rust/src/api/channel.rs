@@ -15,7 +15,6 @@ use super::channel_items::{Items, ITEMS_MAX};
 use super::channel_window::Window;
 use crate::key::KeySource;
 use crate::model::{Channel, Durability};
-use crate::request::{DropChannel, ListChannels};
 use crate::{Collection, Error, ErrorKind, Operation, RequestType, Result, WriteConcern};
 
 const OFFSET_BYTES_MAX: usize = 4096;
@@ -31,17 +30,6 @@ impl<T> Collection<T> {
             limits: Limits { items: 1000, bytes: 1 << 20, in_flight: 4 },
             document: PhantomData,
         }
-    }
-
-    /// Lists the ingest channels with their offsets, and fences none.
-    pub fn list_channels(&self) -> ListChannels<Vec<Channel>> {
-        ListChannels(self.call(RequestType::ListChannels, |reply| reply.field("channels")))
-    }
-
-    /// Drops an ingest channel with its offset, and fences its writer. Returns whether it existed.
-    pub fn drop_channel(&self, name: &str) -> DropChannel<bool> {
-        let call = self.call(RequestType::DropChannel, |reply| reply.field("dropped"));
-        DropChannel(call.with("name", name))
     }
 }
 

@@ -10,17 +10,16 @@ use super::scope::Scope;
 use crate::exec::executor::Executor;
 use crate::key::KeySource;
 use crate::net::time::Deadline;
-use crate::request::{self, CreateDatabase, DropDatabase, ListCollections, ListDatabases};
 use crate::uri::suggestion;
-use crate::{lock, Collection, Document, Error, Options, Position, RequestType, Result};
-use crate::{TransactionBuilder, Value, Watch};
+use crate::{lock, request, Collection, Document, Error, Options, Position, RequestType, Result};
+use crate::{TransactionBuilder, Watch};
 
 /// A client of a node or a cluster.
 ///
 /// Create one and clone it: clones share the connections, which close when the last clone, handle
 /// and stream is dropped. A client runs its tasks on the Tokio runtime in which it was created.
 #[derive(Clone)]
-pub struct Client(Scope);
+pub struct Client(pub(super) Scope);
 
 impl Client {
     /// Creates a client from a connection string, and waits until a node can serve its reads.
@@ -61,19 +60,9 @@ impl Client {
         self.database(self.0.executor.router.default_database())
     }
 
-    /// Lists the names of the databases.
-    pub fn list_databases(&self) -> ListDatabases<Vec<String>> {
-        ListDatabases(self.0.call(RequestType::ListDatabases, |reply| reply.field("databases")))
-    }
-
     /// Checks that a node responds.
     pub fn ping(&self) -> request::Ping<()> {
         request::Ping(self.0.call(RequestType::Ping, Reply::ignore))
-    }
-
-    /// Returns the state and statistics of a node.
-    pub fn status(&self) -> request::Status<Document> {
-        request::Status(self.0.call(RequestType::Status, Reply::value))
     }
 
     /// Prepares a transaction; see [`TransactionBuilder::run`].
@@ -127,23 +116,6 @@ impl Database {
     /// Returns a collection with documents of type `T`. The first write creates it.
     pub fn collection<T: DeserializeOwned>(&self, name: &str) -> Collection<T> {
         Collection::new(self.0.clone(), name)
-    }
-
-    /// Lists the names of the collections.
-    pub fn list_collections(&self) -> ListCollections<Vec<String>> {
-        ListCollections(
-            self.0.call(RequestType::ListCollections, |reply| reply.field("collections")),
-        )
-    }
-
-    /// Creates the database.
-    pub fn create(&self) -> CreateDatabase<()> {
-        CreateDatabase(self.0.call(RequestType::CreateDatabase, Reply::ignore))
-    }
-
-    /// Drops the database with its collections.
-    pub fn drop(&self) -> DropDatabase<()> {
-        DropDatabase(self.0.call(RequestType::DropDatabase, Reply::ignore))
     }
 
     /// Prepares a stream of the changes in all collections.
@@ -208,14 +180,5 @@ fn command<R: DeserializeOwned>(
             }
         }
     }
-    let grants_nothing =
-        |grants: &Value| grants.as_document().is_none_or(|it| it.iter().len() == 0);
-    if given.get("databases").is_some_and(grants_nothing) {
-        // A node takes null for no restriction.
-        command.fields.fail(Error::invalid("databases must be a map of at least one grant"));
-    }
-    let operations = given["operations"].as_array().unwrap_or_default();
-    command.feature =
-        operations.iter().any(|it| it["filters"].as_document().is_some()).then_some("guard");
     request::Command(call)
 }

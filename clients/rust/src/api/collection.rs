@@ -10,10 +10,7 @@ use serde::Serialize;
 use super::call::{Call, Decoder, Reply};
 use super::scope::Scope;
 use crate::key::{self, KeySource};
-use crate::request::{
-    AlterCollection, Create, CreateCollection, Delete, DescribeCollection, DropCollection,
-    MultiRead, Read, RenameCollection, Update,
-};
+use crate::request::{Create, Delete, MultiRead, Read, Update};
 use crate::wire::types::response;
 use crate::wire::{codec, scan};
 use crate::{Document, Error, RequestType, Result, Watch};
@@ -75,31 +72,6 @@ impl<T> Collection<T> {
     /// borrows. Missing keys are still generated for `T`.
     pub fn write_only<U>(&self) -> Collection<U> {
         Collection { scope: self.scope.clone(), name: self.name.clone(), document: PhantomData }
-    }
-
-    /// Creates the collection. The first write does so too.
-    pub fn create(&self) -> CreateCollection<()> {
-        CreateCollection(self.call(RequestType::CreateCollection, Reply::ignore))
-    }
-
-    /// Returns the options of the collection, such as `validator`.
-    pub fn describe(&self) -> DescribeCollection<Document> {
-        DescribeCollection(self.call(RequestType::DescribeCollection, Reply::value))
-    }
-
-    /// Changes the validator or the before-images. Stored documents are not checked.
-    pub fn alter(&self) -> AlterCollection<()> {
-        AlterCollection(self.call(RequestType::AlterCollection, Reply::ignore))
-    }
-
-    /// Renames the collection atomically. This handle keeps the old name.
-    pub fn rename(&self, to: &str) -> RenameCollection<()> {
-        RenameCollection(self.call(RequestType::RenameCollection, Reply::ignore).with("to", to))
-    }
-
-    /// Drops the collection with its documents.
-    pub fn drop(&self) -> DropCollection<()> {
-        DropCollection(self.call(RequestType::DropCollection, Reply::ignore))
     }
 
     /// Deletes a document, and returns whether it existed.

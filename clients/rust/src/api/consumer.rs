@@ -7,28 +7,7 @@ use std::task::{Context, Poll};
 use super::call::{Reply, ResponseFuture};
 use super::client::Database;
 use super::scope::Scope;
-use crate::model::Consumer;
-use crate::request::{CreateConsumer, DropConsumer, ListConsumers};
-use crate::{Binary, RequestType, Result};
-
-impl Database {
-    /// Creates a named consumer unless it exists, and returns its resume token.
-    pub fn create_consumer(&self, name: &str) -> CreateConsumer<Binary> {
-        let call = self.0.call(RequestType::CreateConsumer, |reply| reply.field("resume_token"));
-        CreateConsumer(call.with("name", name))
-    }
-
-    /// Lists the named consumers with their positions and lag.
-    pub fn list_consumers(&self) -> ListConsumers<Vec<Consumer>> {
-        ListConsumers(self.0.call(RequestType::ListConsumers, |reply| reply.field("consumers")))
-    }
-
-    /// Drops a named consumer and releases the log that it retains. Returns whether it existed.
-    pub fn drop_consumer(&self, name: &str) -> DropConsumer<bool> {
-        let call = self.0.call(RequestType::DropConsumer, |reply| reply.field("dropped"));
-        DropConsumer(call.with("name", name))
-    }
-}
+use crate::{Binary, Result};
 
 /// The consumer of a change stream, and what the program has yet to acknowledge.
 pub struct NamedConsumer {
@@ -76,7 +55,7 @@ impl NamedConsumer {
     }
 
     fn advance(&self, token: &Binary) -> ResponseFuture<()> {
-        let call = self.scope.call(RequestType::AdvanceConsumer, Reply::ignore);
-        call.with("name", &self.name).with("resume_after", token).send()
+        let request = Database(self.scope.clone()).advance_consumer(&self.name);
+        request.resume_after(token.clone()).0.decoding(Reply::ignore).send()
     }
 }

@@ -2,7 +2,7 @@
 
 use super::call::Reply;
 use crate::model::{Index, IndexState};
-use crate::request::{AlterIndex, CreateIndex, DropIndex, ListIndexes};
+use crate::request::CreateIndex;
 use crate::{Collection, Document, Error, ErrorKind, RequestType, Result};
 
 impl<T> Collection<T> {
@@ -10,22 +10,6 @@ impl<T> Collection<T> {
     /// built. After a timeout the build continues, and the same request waits for it again.
     pub fn create_index(&self, keys: Document) -> CreateIndex<Index> {
         CreateIndex(self.call(RequestType::CreateIndex, built).with("keys", &keys))
-    }
-
-    /// Sets the TTL of an index on one field, in seconds, without rebuilding it.
-    pub fn alter_index(&self, name: &str, expire_after: u64) -> AlterIndex<()> {
-        let call = self.call(RequestType::AlterIndex, Reply::ignore);
-        AlterIndex(call.with("name", name).with("expire_after", &expire_after))
-    }
-
-    /// Drops an index.
-    pub fn drop_index(&self, name: &str) -> DropIndex<()> {
-        DropIndex(self.call(RequestType::DropIndex, Reply::ignore).with("name", name))
-    }
-
-    /// Lists the indexes with their states and statistics.
-    pub fn list_indexes(&self) -> ListIndexes<Vec<Index>> {
-        ListIndexes(self.call(RequestType::ListIndexes, |reply| reply.field("indexes")))
     }
 }
 

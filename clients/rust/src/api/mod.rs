@@ -5,6 +5,8 @@ pub mod bulk;
 pub mod bulk_write;
 pub mod by_filter;
 pub mod call;
+#[rustfmt::skip]
+mod calls;
 pub mod channel;
 mod channel_items;
 mod channel_window;

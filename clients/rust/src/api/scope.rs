@@ -11,7 +11,7 @@ use crate::key::KeySource;
 use crate::model::ReadConcern;
 use crate::net::time::{millis, Deadline};
 use crate::wire::table::Access;
-use crate::{RequestType, Result};
+use crate::{ReadPreference, RequestType, Result};
 
 #[derive(Clone)]
 pub struct Scope {
@@ -60,6 +60,13 @@ impl Scope {
 
     pub fn call<T>(&self, kind: RequestType, decode: Decoder<T>) -> Call<T> {
         Call { scope: self.clone(), command: self.command(kind), decode }
+    }
+
+    /// A call about the node that serves it, which is the leader whatever the client prefers.
+    pub fn call_leader<T>(&self, kind: RequestType, decode: Decoder<T>) -> Call<T> {
+        let mut call = self.call(kind, decode);
+        call.command.preference = Some(ReadPreference::Primary);
+        call
     }
 
     /// Runs a write that can fail between or after its requests. Any failure aborts a transaction.

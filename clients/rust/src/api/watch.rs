@@ -326,12 +326,6 @@ impl Subscription {
         self.fields.get("live").is_some_and(|it| matches!(codec::decode(it), Ok(true)))
     }
 
-    /// Whether the request has options that release 1.0 ignores.
-    fn needs_applied(&self) -> bool {
-        self.is_live()
-            || ["filters", "event_filters", "projection"].iter().any(|name| self.fields.has(name))
-    }
-
     /// Subscribes for the first time. The deadline covers every node that is asked.
     async fn open(&mut self, deadline: Deadline) -> Result<Binary> {
         let mut failures = 0;
@@ -433,14 +427,7 @@ impl Subscription {
             socket.receive(SILENCE_MAX).await.map(|frame| (socket, frame))
         };
         let (socket, frame) = deadline.limit(pin!(subscribing)).await?;
-        let body = frame.body()?;
-        let token = resume_token(body)?;
-        if self.needs_applied() && scan::field(body, "applied").is_none() {
-            return Err(Error::with_code(
-                "UNSUPPORTED",
-                "the node is too old for a change stream with a filter, a projection or live",
-            ));
-        }
+        let token = resume_token(frame.body()?)?;
         (self.socket, self.token) = (Some(socket), Some(token.clone()));
         Ok(token)
     }

@@ -114,9 +114,6 @@ impl Attempt {
             }
         };
         site.cluster.reroute_to_least_loaded(&mut route);
-        if !route.connection.greeting.grants("transactions") {
-            return Err(Error::with_code("UNSUPPORTED", "the node is too old for transactions"));
-        }
         let after = site.after(&route);
         let staleness = Some(millis(executor.options().max_staleness)).filter(|ms| *ms > 0);
         let mut fields = Fields::default();

@@ -11,7 +11,7 @@ use crate::wire::codec;
 use crate::wire::fields::{write_map, Fields};
 use crate::wire::frame::Frame;
 use crate::wire::table::Access;
-use crate::{Error, Position, ReadPreference, RequestType, Result};
+use crate::{Position, ReadPreference, RequestType, Result};
 
 /// The most time that is reserved for the response of a request that works until its time limit.
 const RESPONSE_MARGIN_MAX: Duration = Duration::from_secs(1);
@@ -45,8 +45,6 @@ pub struct Command {
     /// Overrides the client's read preference.
     pub preference: Option<ReadPreference>,
     pub traceparent: Option<String>,
-    /// A feature without which a node would ignore a part of the request.
-    pub feature: Option<&'static str>,
     /// Whether this is a change of many documents that is continued until it is done.
     pub is_resumable: bool,
     pub affinity: Option<Affinity>,
@@ -84,7 +82,6 @@ impl Command {
             timeout,
             preference: None,
             traceparent: None,
-            feature: None,
             is_resumable: false,
             affinity: None,
             site: HOME,
@@ -125,13 +122,8 @@ impl Command {
         connection: &std::sync::Arc<Connection>,
         envelope: Envelope,
     ) -> Result<Submitted> {
-        let needed = self.feature.or_else(|| self.fields.has("collation").then_some("collation"));
-        if let Some(feature) = needed.filter(|feature| !connection.greeting.grants(feature)) {
-            let message = format_args!("the node is too old: it lacks the feature {feature}");
-            return Err(Error::with_code("UNSUPPORTED", message));
-        }
         let mut extra = Vec::with_capacity(64);
-        let extra_count = self.write_envelope(&mut extra, connection, envelope);
+        let extra_count = self.write_envelope(&mut extra, envelope);
         let (kind, wants_position) = (self.kind, envelope.wants_position);
         let write_fields = |out: &mut Vec<u8>, omitted: &str| {
             write_map(out, self.fields.iter().filter(|(name, _)| *name != omitted), extra_count);
@@ -168,12 +160,7 @@ impl Command {
     }
 
     /// Appends the map entries of the envelope and returns their number.
-    fn write_envelope(
-        &self,
-        out: &mut Vec<u8>,
-        connection: &Connection,
-        envelope: Envelope,
-    ) -> usize {
+    fn write_envelope(&self, out: &mut Vec<u8>, envelope: Envelope) -> usize {
         let mut count = 0;
         let mut name = |out: &mut Vec<u8>, name: &str| {
             codec::put(out, name);
@@ -185,7 +172,7 @@ impl Command {
             name(out, "timeout_ms");
             codec::put(out, &millis(remaining.saturating_sub(self.response_margin())).max(1));
         }
-        if let Some(op_id) = envelope.op_id.filter(|_| connection.greeting.op_id_window.is_some()) {
+        if let Some(op_id) = envelope.op_id {
             name(out, "op_id");
             codec::put(out, &crate::Binary(op_id.to_vec()));
         }
@@ -197,9 +184,7 @@ impl Command {
             name(out, "stream");
             codec::put(out, &true);
         }
-        if let Some(parent) =
-            self.traceparent.as_deref().filter(|_| connection.greeting.grants("traceparent"))
-        {
+        if let Some(parent) = self.traceparent.as_deref() {
             name(out, "traceparent");
             codec::put(out, parent);
         }

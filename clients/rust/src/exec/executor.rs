@@ -184,9 +184,9 @@ impl Executor {
             } else if let Some(affinity) = &command.affinity {
                 site.cluster.reroute_by(affinity, &mut route);
             }
-            let window = route.connection.greeting.op_id_window.filter(|_| op_id.is_some());
-            if !is_repeatable && retry.in_doubt_since.is_some_and(|since| !since.is_within(window))
-            {
+            let window = route.connection.greeting.op_id_window;
+            let is_forgotten = |since: SentAt| op_id.is_none() || !since.is_within(window);
+            if !is_repeatable && retry.in_doubt_since.is_some_and(is_forgotten) {
                 return Err(lost("the node would not recognize a retry"));
             }
             let after =
@@ -230,7 +230,7 @@ impl Executor {
                 return Err(place.refusal.clone());
             }
             let (is_clustered, is_deduplicated) =
-                (route.is_clustered, is_repeatable || window.is_some());
+                (route.is_clustered, is_repeatable || op_id.is_some());
             let context = Context { options, is_clustered, is_deduplicated, sent_at };
             match retry.pause_after(&failure, &context) {
                 Some(pause) if deadline.allows(pause) => Box::pin(sleep(pause)).await,

@@ -45,9 +45,9 @@ impl SentAt {
     }
 
     /// Whether a node certainly still has the `op_id`. Half the window allows for clock changes.
-    pub fn is_within(self, window: Option<Duration>) -> bool {
+    pub fn is_within(self, window: Duration) -> bool {
         let age = self.0.elapsed().max(self.1.elapsed().unwrap_or_default());
-        window.is_some_and(|window| age < window / 2)
+        age < window / 2
     }
 }
 

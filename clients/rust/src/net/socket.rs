@@ -12,13 +12,12 @@ use super::resolver::Resolver;
 use super::time::Deadline;
 use crate::wire::fields::Fields;
 use crate::wire::frame::{Frame, Framing};
-use crate::{
-    Address, Credentials, Document, Error, ErrorKind, Options, RequestType, Result, Value,
-};
+use crate::wire::types::OLDEST_NODE;
+use crate::{Address, Credentials, Document, Error, ErrorKind, Options, RequestType, Result};
 
-const REQUIRED_FEATURES: [&str; 4] = ["request_id", "token", "stream", "compact"];
-const OPTIONAL_FEATURES: [&str; 6] =
-    ["duplicate", "op_id", "guard", "traceparent", "transactions", "collation"];
+/// Every node since [`OLDEST_NODE`] grants them.
+const FEATURES: &str =
+    "request_id token stream compact duplicate op_id guard traceparent transactions collation";
 const READ_BYTES: usize = 64 << 10;
 
 pub trait Io: AsyncRead + AsyncWrite + Send + Unpin {}
@@ -33,23 +32,21 @@ pub fn lost(cause: impl Display) -> Error {
 #[derive(Default)]
 pub struct Greeting {
     pub framing: Framing,
-    /// How long the node retains an `op_id`; `None` if it has no such feature.
-    pub op_id_window: Option<Duration>,
+    /// How long the node retains an `op_id`.
+    pub op_id_window: Duration,
     pub fields: Document,
 }
 
 impl Greeting {
     fn new(fields: Document, wants_lz4: bool) -> Result<Self> {
+        check_version(fields["version"].as_str().unwrap_or("unknown"))?;
         let mut this = Self { fields, ..Self::default() };
-        if let Some(feature) = REQUIRED_FEATURES.iter().find(|feature| !this.grants(feature)) {
-            return Err(Error::protocol(format_args!("the node lacks the feature {feature}")));
-        }
         if let Some(max_frame) = this.fields["max_frame"].as_u64() {
             this.framing.max_frame = max_frame.min(i32::MAX as u64) as usize;
         }
-        this.framing.lz4 = wants_lz4 && this.grants("lz4");
-        let window = this.fields["op_id_window_s"].as_u64().filter(|_| this.grants("op_id"));
-        this.op_id_window = window.map(Duration::from_secs);
+        this.framing.lz4 = wants_lz4;
+        this.op_id_window =
+            Duration::from_secs(this.fields["op_id_window_s"].as_u64().unwrap_or(0));
         Ok(this)
     }
 
@@ -57,11 +54,20 @@ impl Greeting {
     pub fn has_directory(&self) -> bool {
         self.fields["directory"].as_bool() == Some(true)
     }
+}
 
-    pub fn grants(&self, feature: &str) -> bool {
-        let granted = self.fields["features"].as_array().unwrap_or_default();
-        granted.iter().map(Value::as_str).any(|each| each == Some(feature))
+/// Refuses a node older than [`OLDEST_NODE`]. A suffix such as `-rc.1` does not count.
+fn check_version(version: &str) -> Result<()> {
+    let numbers = version.split(['.', '-', '+']).map_while(|part| part.parse::<u32>().ok());
+    if numbers.ge(OLDEST_NODE) {
+        return Ok(());
     }
+    let [major, minor, patch] = OLDEST_NODE;
+    let message = format!(
+        "the node has version {version}, and this client needs {major}.{minor}.{patch} or newer: \
+         upgrade the nodes first"
+    );
+    Err(Error::new(ErrorKind::Protocol, message))
 }
 
 /// A socket with its unparsed input.
@@ -112,7 +118,6 @@ pub struct Connector {
     resolver: Resolver,
     timeout: Duration,
     wants_lz4: bool,
-    is_verbatim: bool,
     #[cfg(feature = "tls")]
     tls: Option<super::tls::Tls>,
 }
@@ -122,8 +127,7 @@ impl Connector {
         if options.tls.is_some() && !cfg!(feature = "tls") {
             return Err(Error::configuration("TLS needs the feature `tls` of this crate"));
         }
-        let features = REQUIRED_FEATURES.into_iter().chain(OPTIONAL_FEATURES);
-        let features = features.chain(options.verbatim.then_some("verbatim"));
+        let features = FEATURES.split(' ').chain(options.verbatim.then_some("verbatim"));
         let mut login = Fields::default();
         login.set("client", options.app_name.as_deref().unwrap_or("nexadb-rust"));
         login.set("version", env!("CARGO_PKG_VERSION"));
@@ -144,7 +148,6 @@ impl Connector {
             resolver: Resolver::default(),
             timeout: options.connect_timeout,
             wants_lz4: options.compress,
-            is_verbatim: options.verbatim,
             #[cfg(feature = "tls")]
             tls: options.tls.as_ref().map(super::tls::Tls::new).transpose()?,
         })
@@ -157,9 +160,6 @@ impl Connector {
             socket.send(RequestType::Connect, None, &self.login).await?;
             socket.greeting =
                 Greeting::new(socket.receive(Duration::ZERO).await?.decode()?, self.wants_lz4)?;
-            if self.is_verbatim && !socket.greeting.grants("verbatim") {
-                return Err(Error::protocol("the node is too old for the option verbatim"));
-            }
             Ok(socket)
         };
         Deadline::after(self.timeout).limit(pin!(connecting)).await

@@ -113,6 +113,9 @@ impl Fields {
             self.fail(Error::invalid(format_args!("invalid {name}: {why}")));
         } else if matches!(self.values[start..], [0xA0 | 0xC0]) && NEVER_EMPTY.contains(&name) {
             self.fail(Error::invalid(format_args!("{name} must not be empty or null")));
+        } else if matches!(self.values[start..], [0x80 | 0xC0]) && name == "databases" {
+            // A node takes null for no restriction.
+            self.fail(Error::invalid("databases must be a map of at least one grant"));
         } else if name == "w" && is_below_one(&self.values[start..]) {
             // A node would take it for 1, which is weaker than its default.
             self.fail(Error::invalid("the write concern w must be at least 1"));

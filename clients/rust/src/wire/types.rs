@@ -4,6 +4,9 @@
 
 use super::table::{request_types, response_types, Access};
 
+/// The oldest release that the client connects to.
+pub const OLDEST_NODE: [u32; 3] = [1, 1, 0];
+
 request_types! {
     /// Inserts a document and returns it.
     Create = 0x02, Write, [
@@ -122,8 +125,8 @@ request_types! {
     /// Commits a batch together with the offset of its channel, exactly once.
     ChannelWrite = 0x53, Write, [
         "collection" "name" "owner" "sequence" "source_offset" "documents" "operations"
-        "dead_letters" "record_sizes" "rejected" "database" "durability" "w" "wtimeout_ms"
-        "timeout_ms"
+        "dead_letters" "all_errors" "record_sizes" "rejected" "database" "durability" "w"
+        "wtimeout_ms" "timeout_ms"
     ];
     /// Drops a channel with its offset, and fences its owner.
     DropChannel = 0x54, Write, [

@@ -4,10 +4,11 @@ use std::future::Future;
 use std::pin::Pin;
 
 use nexadb::model::BatchError;
-use nexadb::{doc, from_value, Binary, Client, Document, Error, Operation};
+use nexadb::{doc, from_value, Client, Document, Error, Operation};
 use nexadb::{BatchResult, BulkWriteError, BulkWriteResult, Collection, ErrorKind, WriteModel};
 use nexadb::{ChangeEvent, Result, Transaction, UpdateResult, Value, Vector};
 
+use crate::harness::hexadecimal;
 use crate::support::{client, conformance, unique};
 
 /// Replaces the notations of the file with the values that they stand for.
@@ -22,11 +23,10 @@ fn expand(value: &Value, saved: &Document) -> Value {
     };
     let (name, inner) = map.iter().next().unwrap_or(("", value));
     let (text, count) = (inner.as_str().unwrap_or_default(), inner.as_u64().unwrap_or_default());
-    let byte = |at: usize| u8::from_str_radix(&text[at..at + 2], 16).unwrap();
     match (name, inner.as_array()) {
         ("$int", _) => text.parse().map_or_else(|_| Value::UInt(text.parse().unwrap()), Value::Int),
         ("$float", _) => Value::Float(text.parse().unwrap()),
-        ("$bin", _) => Binary((0..text.len()).step_by(2).map(byte).collect()).into(),
+        ("$bin", _) => hexadecimal(inner).into(),
         ("$vector", _) => from_value::<Vector>(inner).unwrap().into(),
         ("$repeat", Some([Value::String(text), Value::Int(n)])) => text.repeat(*n as usize).into(),
         ("$nest", _) => (0..count).fold(Value::Int(1), |inner, _| doc! {"a": inner}.into()),
@@ -82,7 +82,7 @@ macro_rules! options {
     }};
 }
 
-fn map(value: &Value) -> Document {
+pub fn map(value: &Value) -> Document {
     value.as_document().cloned().unwrap_or_default()
 }
 
@@ -105,7 +105,7 @@ fn operation(fields: &Value) -> Operation {
 
 /// An error, and the partial result that it carries or null.
 #[derive(Debug)]
-struct Failure(Error, Value);
+pub struct Failure(pub Error, pub Value);
 
 impl From<Error> for Failure {
     fn from(error: Error) -> Self {
@@ -160,7 +160,7 @@ pub async fn bulk(c: &Collection, step: &Document) -> Result<Value> {
     writer.flush().await.map(|()| writer.acknowledged().into())
 }
 
-async fn perform(
+pub async fn perform(
     client: &Client,
     tx: Option<&Transaction>,
     mut step: Document,
@@ -174,7 +174,8 @@ async fn perform(
     let (op, name) =
         (step["op"].as_str().unwrap(), step["collection"].as_str().unwrap_or_default());
     let c = match (tx, step["database"].as_str()) {
-        (Some(tx), _) => tx.collection::<Document>(name),
+        (Some(tx), Some(database)) => tx.database(database).collection(name),
+        (Some(tx), None) => tx.collection::<Document>(name),
         (None, Some(database)) => client.database(database).collection(name),
         (None, None) => client.collection(name),
     };
@@ -273,6 +274,22 @@ async fn perform(
             )
             .into()
         }
+        "getMany" => {
+            let mut pipeline = c.pipeline();
+            step["keys"].as_array().unwrap().iter().for_each(|key| _ = pipeline.get(key));
+            pipeline.execute().await?.collect::<Result<Vec<_>>>()?.into()
+        }
+        "aggregate" => {
+            let stages = step["pipeline"].as_array().unwrap().iter().map(map);
+            c.aggregate::<Document>(stages).to_vec().await?.into()
+        }
+        "textSearch" => {
+            let found = c.text_search(step["text"].as_str().unwrap()).await?;
+            Vec::from_iter(found.into_iter().map(|it| it.id)).into()
+        }
+        "createIndex" => {
+            c.create_index(doc! {(step["field"].as_str().unwrap()): 1}).await?.name.into()
+        }
         "listCollections" => client.default_database().list_collections().await?.into(),
         "createCollection" => {
             options!(c.create(), step, "beforeImages" => before_images).await?;
@@ -294,7 +311,7 @@ async fn perform(
     })
 }
 
-fn event_fields(event: ChangeEvent<Document>) -> Document {
+pub fn event_fields(event: ChangeEvent<Document>) -> Document {
     let name = |variant: String| variant[..1].to_lowercase() + &variant[1..];
     let update = event.update.unwrap_or_default();
     let sizes = update.truncated_arrays.iter();

@@ -54,6 +54,8 @@ async fn an_ignored_failure_of_a_command_or_bulk_writer_aborts_its_transaction()
 #[tokio::test]
 async fn missing_grants_are_not_sent() {
     let (client, _, _) = scripted("").await;
+    let restricted = client.alter_user("ann").databases([].into());
+    fails(restricted.await, Validation, "at least one grant");
     for grants in [Value::Null, doc! {}.into()] {
         let fields = doc! {"username": "ann", "password": "correct horse", "databases": grants};
         fails(

@@ -1,7 +1,7 @@
 //! Lost and delayed responses, through a proxy in front of the shared node.
 
 use std::future::IntoFuture;
-use std::sync::atomic::{AtomicBool, AtomicU8, AtomicUsize, Ordering::SeqCst};
+use std::sync::atomic::{AtomicU8, AtomicUsize, Ordering::SeqCst};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -18,13 +18,11 @@ pub struct Faults {
     /// The connection is closed instead of forwarding it.
     lose_request: AtomicU8,
     /// The connection is closed when its response arrives.
-    pub lose_response: AtomicU8,
+    lose_response: AtomicU8,
     /// It is discarded, and so is every other of its type.
     swallow: AtomicU8,
     swallowed: AtomicUsize,
     connections: AtomicUsize,
-    /// New connections are closed at once.
-    pub refuses: AtomicBool,
 }
 
 pub async fn frame(from: &mut (impl AsyncReadExt + Unpin)) -> std::io::Result<Vec<u8>> {
@@ -35,9 +33,6 @@ pub async fn frame(from: &mut (impl AsyncReadExt + Unpin)) -> std::io::Result<Ve
 }
 
 async fn relay(mut client: TcpStream, address: &str, faults: &Faults) -> std::io::Result<()> {
-    if faults.refuses.load(SeqCst) {
-        return Ok(());
-    }
     let mut node = TcpStream::connect(address).await?;
     client.set_nodelay(true).and(node.set_nodelay(true))?;
     let ((mut requests, mut to_client), (mut responses, mut to_node)) =

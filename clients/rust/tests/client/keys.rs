@@ -7,8 +7,7 @@ use nexadb::{doc, Binary, Decimal, Document, ErrorKind, ObjectId, Operation};
 use nexadb::{Timestamp, Uuid, Value, WriteModel};
 use serde::{Deserialize, Serialize};
 
-use crate::scripted::scripted;
-use crate::support::{client, collection, eventually, fails, unique};
+use crate::support::{client, collection, fails, unique};
 
 /// A key as the methods by key take it.
 fn argument(key: &Value) -> Value {
@@ -213,7 +212,10 @@ async fn every_insert_and_upsert_generates_the_declared_key() {
     fails(refused, ErrorKind::Validation, "cannot be generated");
     numbered.update_one(doc! {"_id": {"$in": [1]}}, n(11)).upsert(true).await.unwrap();
     numbered.update_one(n(12), doc! {"$setOnInsert": {"_id": 2}}).upsert(true).await.unwrap();
-    assert_eq!(c.count(doc! {"_id": {"$in": [1, 2]}}).await.unwrap(), 2);
+    let either = |second: f64| numbered.update_one(doc! {"_id": {"$in": [7, 7, second]}}, n(13));
+    fails(either(7.5).upsert(true).await, ErrorKind::Validation, "cannot be generated");
+    either(7.0).upsert(true).await.unwrap();
+    assert_eq!(c.count(doc! {"_id": {"$in": [1, 2, 7]}}).await.unwrap(), 3);
 }
 
 #[tokio::test]
@@ -268,9 +270,6 @@ async fn a_verbatim_client_reads_what_it_wrote() {
     assert_eq!(c.get(key).await.unwrap(), Some(doc! {"_id": key, "n": 1}));
     let text = c.with_type::<Keyed<String>>().insert_and_get(&doc! {"n": 2}).await;
     assert!(text.unwrap()._id.is_some());
-
-    let (_, old, _) = scripted("verbatim=true&serverSelectionTimeoutMS=100").await;
-    eventually!(old.get("k").await.unwrap_err().to_string().contains("too old for the option"));
 }
 
 #[tokio::test]

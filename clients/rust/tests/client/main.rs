@@ -3,6 +3,8 @@
 
 mod access;
 mod bulk_write;
+#[rustfmt::skip]
+mod calls;
 mod cases;
 mod channels;
 mod cluster;
@@ -10,7 +12,9 @@ mod collation;
 mod documents;
 mod failures;
 mod faults;
+mod flattened;
 mod foreign;
+mod harness;
 mod hostile;
 mod isolation;
 mod keys;

@@ -59,7 +59,7 @@ fn setters() -> BTreeSet<(&'static str, &'static str)> {
 
 #[tokio::test]
 async fn every_option_of_every_call_changes_its_request_or_is_refused() {
-    let (client, c, script) = scripted("").await;
+    let (_, c, script) = scripted("").await;
     let mut cases: Vec<(&str, &str, &str, Sending, Sending)> = Vec::new();
     macro_rules! cases {
         ($builder:ident [$($call:expr),*] $setters:tt) => { $(cases!(@ $builder, $call, $setters);)* };
@@ -103,16 +103,13 @@ async fn every_option_of_every_call_changes_its_request_or_is_refused() {
             rank_constant(7), highlight(Default::default()), projection(n()), rev(true),
             include_vector(false)]);
     cases!(Explain[c.vector_search(v).explain()][check(true)]);
-    cases!(CreateCollection [c.create()] [dimensions(7), validator(n()), validation_level("strict"), before_images(true)]);
-    cases!(AlterCollection [c.alter()] [validator(n()), validation_level("strict"), before_images(true)]);
-    cases!(CreateConsumer [client.default_database().create_consumer("n")] [resume_after(Binary(vec![7])), live(true)]);
-    cases!(ListChannels[c.list_channels()][limit(7)]);
-    cases!(RenameCollection [c.rename("d")] [to_database("d"), drop_target(true)]);
     cases!(CreateIndex [c.create_index(n())]
         [name("i"), unique(true), sparse(true), filter(n()), expire_after(7),
             vector(Default::default()), text(Default::default()), collation(Default::default())]);
 
     let mut untested = setters();
+    untested
+        .retain(|(builder, _)| crate::calls::BUILDERS.split_whitespace().all(|it| it != *builder));
     assert!(untested.contains(&("Query", "limit")));
     for (builder, setter, call, plain, changed) in cases {
         untested.remove(&(builder, setter));

@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use nexadb::RequestType::{self, *};
-use nexadb::{doc, Binary, Client, Collection, Document, ErrorKind, Position, Value, WriteConcern};
+use nexadb::{doc, Client, Collection, Document, ErrorKind, Position, Value, WriteConcern};
 use tokio::io::AsyncWriteExt;
 use tokio::net::{TcpListener, TcpStream};
 
@@ -39,7 +39,7 @@ impl Script {
         let mut responses = self.responses.lock().unwrap();
         match responses.iter().position(|it| it.0 as u8 == kind) {
             Some(index) => responses.remove(index).unwrap().1,
-            None => greeting(&["op_id", "transactions", "traceparent", "collation", "guard"]),
+            None => greeting(),
         }
     }
 
@@ -65,9 +65,8 @@ impl Script {
     }
 }
 
-pub fn greeting(optional: &[&str]) -> Document {
-    let features = [&["request_id", "token", "stream", "compact"], optional].concat();
-    doc! {"features": features, "role_in_cluster": "leader", "op_id_window_s": 600}
+pub fn greeting() -> Document {
+    doc! {"version": "1.1.0", "role_in_cluster": "leader", "op_id_window_s": 600}
 }
 
 pub async fn scripted(options: &str) -> (Client, Collection, Arc<Script>) {
@@ -116,22 +115,6 @@ async fn the_requests_of_consumers_are_retried_without_an_op_id() {
 }
 
 #[tokio::test]
-async fn a_node_that_ignores_the_options_of_a_change_stream_is_refused() {
-    let (_, c, script) = scripted("").await;
-    script.respond(SubscribeChanges, vec![doc! {"resume_token": Binary(vec![7])}; 5]);
-    let n = || doc! {"n": 1};
-    for ignored in [
-        c.watch().filter(n()),
-        c.watch().event_filter(n()),
-        c.watch().projection(n()),
-        c.watch().live(true),
-    ] {
-        assert_eq!(fails(ignored.await, ErrorKind::Server, "too old").code(), Some("UNSUPPORTED"));
-    }
-    drop(c.watch().live(false).await.unwrap());
-}
-
-#[tokio::test]
 async fn a_node_that_seems_far_is_measured_again() {
     // Every sample exceeds this threshold. Regular polls would take 200 s.
     let (client, _, script) = scripted("localThresholdMS=0").await;
@@ -143,15 +126,12 @@ async fn a_node_that_seems_far_is_measured_again() {
 }
 
 #[tokio::test]
-async fn a_traceparent_is_sent_only_with_its_feature() {
+async fn a_traceparent_is_sent_and_a_staleness_of_zero_is_not() {
     let header = "00-0123456789abcdef0123456789abcdef-0123456789abcdef-01";
-    for (features, expected) in [(&["traceparent"][..], header.into()), (&[], Value::Null)] {
-        let (_, c, script) = scripted("maxStalenessSeconds=0").await;
-        script.respond(Connect, [greeting(features)]);
-        c.get("k").traceparent(header).await.unwrap();
-        assert_eq!(script.sent(Read, "traceparent"), [expected]);
-        assert_eq!(script.sent(Read, "max_staleness_ms"), [Value::Null]);
-    }
+    let (_, c, script) = scripted("maxStalenessSeconds=0").await;
+    c.get("k").traceparent(header).await.unwrap();
+    assert_eq!(script.sent(Read, "traceparent"), [header.into()]);
+    assert_eq!(script.sent(Read, "max_staleness_ms"), [Value::Null]);
 }
 
 #[tokio::test]
@@ -246,7 +226,7 @@ async fn only_an_operation_repeats_a_refused_login() {
     first.respond(Connect, [(); 9].map(|()| error("UNAUTHENTICATED")));
     fails(refused.ping().await, ErrorKind::Authentication, "");
     let (_pooled, _, second) = scripted("poolSize=2").await;
-    second.respond(Connect, [greeting(&[]), error("UNAUTHENTICATED")]);
+    second.respond(Connect, [greeting(), error("UNAUTHENTICATED")]);
     // The polls of the second client are the clock for both.
     eventually!(second.sent(Status, "").len() >= 3);
     assert_eq!([&first, &second].map(|script| script.sent(Connect, "").len()), [1, 2]);
