@@ -11,9 +11,11 @@ from pathlib import Path
 SOURCES = Path(__file__).resolve().parents[1] / "src/main/java/io/nexadb"
 MARKER = "by clients/java/tools/blocking.py. Do not edit.\n"
 METHOD = re.compile(r"^(    /\*\*(?:(?!\*/).)*\*/\n)    public (<\w> )?([^(\n]+) (\w+)\(\s*([^)]*)\) \{", re.M | re.S)
+IMPORT = re.compile(r"import ([\w.]+);\n")
 HAND_WRITTEN = {"sync", "transaction", "readOnlyTransaction"}
 # Any other method counts as a write, whose failure aborts a transaction.
-READ = re.compile(r"get\w*|find|findOne|query|page|count|distinct|aggregate|explain|\w+Search(Like)?|list\w+|describe|ping|status|watch")
+READ = re.compile(r"get\w*|find|findOne|query|page|count|distinct|aggregate|explain|\w+Search(Like)?|list\w+|describe|ping|status|watch"
+                  r"|stats|splitPoints|slowQueries|collectionLoad")
 PRIMITIVES = {"Void": "void", "Long": "long", "Boolean": "boolean"}
 WIDTH = 120
 
@@ -34,13 +36,21 @@ def blocking(comment: str, generic: str, result: str, name: str, parameters: str
     return f"\n{comment}{head}\n        {'' if result == 'void' else 'return '}{body};\n    }}\n"
 
 
+def with_imports(text: str, sources: str) -> str:
+    """Imports those classes of `text` and `sources` that `text` uses."""
+    used = set(re.findall(r"\w+", IMPORT.sub("", text)))
+    names = sorted({name for name in IMPORT.findall(text + sources) if name.rpartition(".")[2] in used})
+    return re.sub(f"(?:{IMPORT.pattern})+", "".join(f"import {name};\n" for name in names), text, count=1)
+
+
 def main() -> int:
     for kind in ("Database", "Collection"):
         target = SOURCES / f"Nexa{kind}.java"
-        methods = METHOD.findall((SOURCES / f"Async{kind}.java").read_text(encoding="utf-8"))
+        sources = "".join((SOURCES / name).read_text(encoding="utf-8") for name in (f"Async{kind}.java", f"{kind}Calls.java"))
+        methods = METHOD.findall(sources)
         current = target.read_text(encoding="utf-8")
         generated = "".join(blocking(*method) for method in methods if method[3] not in HAND_WRITTEN)
-        expected = current[: current.index(MARKER)] + MARKER + generated + "}\n"
+        expected = with_imports(current[: current.index(MARKER)] + MARKER + generated + "}\n", sources)
         if "--check" not in sys.argv:
             target.write_text(expected, encoding="utf-8")
         elif expected != current:

@@ -1,12 +1,13 @@
-"""The request types, option builders and exception classes of the Java client."""
+"""The request types, administrative calls, option builders and exception classes of the Java client."""
 
 from __future__ import annotations
 
 import html
 import re
 from collections.abc import Iterable
+from pathlib import Path
 
-from ..model import Definition, Field, Request, Table, Type
+from ..model import Call, Definition, Field, Request, Table, Type
 from ..text import NOTICE, camel, comma_lines, pascal, plain, summary, wrap
 
 FOLDER = "clients/java/src/main/java/io/nexadb"
@@ -16,10 +17,8 @@ MANAGED = {"op_id", "txn", "stream", "after", "max_staleness_ms", "read_concern"
 ARGUMENTS = {
     "database", "collection", "updates", "data", "documents", "operations", "return", "many", "page", "like", "vectors", "rev",
 }
-#: The requests that get an options class, with the optional fields that it lacks or gains.
+#: The requests besides the calls that get an options class, with the optional fields that it lacks or gains.
 OPTIONS: dict[str, tuple[set[str], set[str]]] = {
-    "ALTER_COLLECTION": (set(), set()),
-    "RENAME_COLLECTION": (set(), set()),
     "UPDATE": (set(), set()),
     "DELETE": (set(), set()),
     "BATCH_WRITE": (set(), set()),
@@ -35,12 +34,13 @@ OPTIONS: dict[str, tuple[set[str], set[str]]] = {
     "HYBRID_SEARCH": (set(), set()),
     "CREATE_INDEX": (set(), set()),
     "SUBSCRIBE_CHANGES": ({"heartbeat_ms"}, {"operations"}),
-    "CREATE_CONSUMER": (set(), set()),
 }
 #: Options that the client implements itself, with their types and descriptions.
 CLIENT_OPTIONS = {
     "SubscribeChangesOptions": [("consumer", "String", "Starts at this named consumer, which is created if it is new. Not with `resumeAfter`.")],
 }
+#: A method is named like its call, without the word for its scope, unless it is here.
+METHODS = {"create_collection": "declare"}
 SETTERS = {"filters": "filter", "wait": "waitForBuild"}
 SCALARS = {
     "bool": "boolean", "int": "long", "uint": "long", "float": "double", "string": "String", "key": "Object", "bytes": "byte[]",
@@ -89,6 +89,10 @@ def files(table: Table) -> dict[str, str]:
             fields = [field for field in request.fields if field.optional and field.name not in (MANAGED | ARGUMENTS | omitted) - added]
             name = f"{pascal(request.name)}Options"
             classes[f"options/{name}"] = builder(table, name, f"The optional fields of {request.name}.", fields, used)
+    for call in table.calls:
+        if call.options:
+            classes[f"options/{options_name(call)}"] = call_options(table, call, used)
+    classes |= {f"{kind}Calls": calls(table, kind, used) for kind in ("Database", "Collection")}
     while missing := sorted(name for name in used if f"options/{name}" not in classes):
         for name in missing:
             type = table.types[name]
@@ -96,16 +100,23 @@ def files(table: Table) -> dict[str, str]:
     return {f"{FOLDER}/{path}.java": source(path, body) for path, body in classes.items()}
 
 
+def call_sources(table: Table, root: Path) -> dict[str, str]:
+    return {call.name: "".join(methods(table, call, set())) + call_options(table, call, set()) for call in table.calls}
+
+
 def source(path: str, body: str) -> str:
     package = ".".join(["io.nexadb", *path.split("/")[:-1]])
     imports = [f"io.nexadb.errors.{name}" for name in sorted(set(re.findall(r"\w+Exception", body)))] if path == "ErrorCodes" else []
+    if path.endswith("Calls"):
+        imports = [f"io.nexadb.options.{name}" for name in sorted(set(re.findall(r"\b(\w+Options|Limits) \w+[,)]", body)))]
     imports += [f"java.util.{name}" for name in ("List", "Map", "Set") if re.search(rf"\b{name}[<.]", body)]
+    imports += ["java.util.concurrent.CompletableFuture"] * path.endswith("Calls")
     parts = [f"// {NOTICE}\npackage {package};", "\n".join(f"import {name};" for name in imports), body]
     return "\n\n".join(part for part in parts if part) + "\n"
 
 
 def javadoc(markdown: str, indent: str = "") -> str:
-    text = re.sub(r"`([^`]+)`", r"{@code \1}", html.escape(plain(markdown), quote=False))
+    text = re.sub(r"`([^`]+)`", r"{@code \1}", html.escape(" ".join(plain(markdown).split()), quote=False))
     line = f"{indent}/** {text} */"
     return line if len(line) <= 100 else f"{indent}/**\n{wrap(text, indent=indent + ' * ')}\n{indent} */"
 
@@ -120,9 +131,13 @@ def request_types(table: Table) -> str:
         return f'{javadoc(summary(request.help), "    ")}\n{head}\n            "{names}")'
 
     constants = ",\n".join(map(constant, table.client_requests))
+    oldest = ".".join(map(str, table.oldest_node))
     return f"""/** The requests of the NEXA protocol, for {{@link NexaDatabase#command}}. */
 public enum RequestType {{
 {constants};
+
+    /** The oldest release that the client connects to. */
+    static final String OLDEST_NODE = "{oldest}";
 
     /** Determines the common fields of a request. A retryable write takes an {{@code op_id}}. */
     enum Access {{ NONE, READ, WRITE, RETRYABLE_WRITE }}
@@ -234,10 +249,76 @@ def builder(table: Table, name: str, text: str, fields: Iterable[Field], used: s
     members = [f"    /** Creates options with the node's defaults. */\n    public {name}() {{\n    }}"]
     setters = [(field.name, type, field.help) for field in fields for type in java_types(table, field.type, used)]
     for option, type, description in setters + CLIENT_OPTIONS.get(name, []):
+        is_of_constants = any(type == f"Map<String, {each}>" for each in used)
         members.append(f"""{javadoc(description, "    ")}
     public {name} {SETTERS.get(option) or camel(option)}({type} value) {{
-        set("{option}", value);
+        set{"Each" * is_of_constants}("{option}", value);
         return this;
     }}""")
     body = "\n\n".join(members)
     return f"{javadoc(text)}\npublic final class {name} extends Options {{\n{body}\n}}"
+
+
+def options_name(call: Call) -> str:
+    return f"{pascal(call.name)}Options"
+
+
+def call_options(table: Table, call: Call, used: set[str]) -> str:
+    return builder(table, options_name(call), f"The optional fields of {call.request.name}.", call.options, used)
+
+
+def result(call: Call) -> tuple[str, str, str]:
+    """The type of the result, the function that decodes it, and a sentence about it. A record is a `Document`."""
+    fields = () if isinstance(call.result, Type) else call.result
+    if call.name == "create_consumer":
+        fields = tuple(field for field in fields if field.name == "resume_token")
+    if isinstance(call.result, Type):
+        return "Document", "Frame::document", ""
+    if len(fields) > 1:
+        return "Document", "Frame::document", f" The result has {', '.join(f'`{field.name}`' for field in fields)}."
+    if not fields:
+        return "Void", "frame -> null", ""
+    name, type, text = fields[0].name, fields[0].type, f" Returns `{fields[0].name}`: {fields[0].help}"
+    classes = {"bool": "Boolean", "string": "String", "bytes": "byte[]", "key": "Object"}
+    if type.name == "array":
+        element = classes.get(type.arguments[0].name, "Document")
+        return f"List<{element}>", f'frame -> Frame.list(frame.document().get("{name}"), each -> Frame.expect(each, {element}.class))', text
+    single = classes.get(type.name, "Document")
+    return single, f'frame -> Frame.expect(frame.document().get("{name}"), {single}.class)', text
+
+
+def methods(table: Table, call: Call, used: set[str]) -> list[str]:
+    """The method with options, and the one without them unless it would change nothing."""
+    name = METHODS.get(call.name) or camel("_".join(word for word in call.name.split("_") if word != call.scope))
+    type, decoder, about_result = result(call)
+    text = re.sub(r" `name` is a synonym.*", "", call.request.help)
+    parameters = [f"{java_types(table, field.type, used)[0]} {camel(field.name)}" for field in call.required]
+    values = {field.name: f'Arguments.present("{field.name}", {camel(field.name)}).toMap()' if field.type.name in table.types else camel(field.name)
+              for field in call.required}
+    appended = "".join(f'.append("{field}", {value})' for field, value in values.items())
+
+    def method(parameters: list[str], fields: str) -> str:
+        head = f"    public CompletableFuture<{type}> {name}("
+        rest = f"{', '.join(parameters)}) {{"
+        return f"""{javadoc(text + about_result, "    ")}
+{head}{rest if len(head + rest) <= 120 else chr(10) + " " * 12 + rest}
+        return call{"Leader" * (call.scope == "node")}(RequestType.{call.request.name},
+                () -> {fields}{appended},
+                {decoder});
+    }}"""
+
+    without = [method(parameters, "fields()")] * (not call.options or not call.name.startswith("alter_"))
+    return without + [method([*parameters, f"{options_name(call)} options"], "fields(options)")] * bool(call.options)
+
+
+def calls(table: Table, kind: str, used: set[str]) -> str:
+    own = [call for call in table.calls if (call.scope == "collection") == (kind == "Collection")]
+    body = "\n\n".join(text for call in own for text in methods(table, call, used))
+    return f"""/** The administrative calls of {{@link Async{kind}}}. */
+abstract class {kind}Calls extends Calls {{
+    {kind}Calls(Scope scope) {{
+        super(scope);
+    }}
+
+{body}
+}}"""

@@ -6,9 +6,11 @@ import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.Collection;
 import java.util.Comparator;
+import java.util.List;
 import java.util.Map;
 import java.util.regex.Pattern;
 import java.util.stream.IntStream;
+import java.util.stream.Stream;
 import org.msgpack.core.MessagePack;
 
 /** Checks of arguments. An empty or null name, key or filter never means a default, or all. */
@@ -35,6 +37,22 @@ final class Arguments {
             throw new ValidationException(what + " is null");
         }
         return value;
+    }
+
+    /** The node would ignore an unknown or null field, and treat an empty name as the default. */
+    static Document fields(RequestType type, Map<String, ?> fields) {
+        List<String> known = Stream.concat(type.required.stream(), type.optional.stream()).toList();
+        present("fields", fields).forEach((name, value) -> {
+            if (!known.contains(name)) {
+                throw new ValidationException(
+                        type + " takes no field '" + name + "'" + suggestion(String.valueOf(name), known));
+            } else if ("".equals(present(name, value)) && !name.equals("text")) {
+                throw new ValidationException(name + " is empty");
+            } else if (name.equals("databases") && value instanceof Map<?, ?> grants && grants.isEmpty()) {
+                throw new ValidationException("databases is empty: a restricted user needs at least one grant");
+            }
+        });
+        return new Document(fields);
     }
 
     /**

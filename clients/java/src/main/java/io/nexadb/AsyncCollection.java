@@ -16,7 +16,6 @@ import io.nexadb.options.HybridSearchOptions;
 import io.nexadb.options.MaterializeOptions;
 import io.nexadb.options.Options;
 import io.nexadb.options.QueryOptions;
-import io.nexadb.options.RenameCollectionOptions;
 import io.nexadb.options.Sort;
 import io.nexadb.options.SubscribeChangesOptions;
 import io.nexadb.options.TextSearchOptions;
@@ -38,10 +37,9 @@ import java.util.function.Supplier;
  *
  * @param <T> the type of the documents: {@link Document} or a record
  */
-public final class AsyncCollection<T> {
+public final class AsyncCollection<T> extends CollectionCalls {
     private static final int PIPELINE_KEYS_MAX = 10_000;
 
-    final Scope scope;
     private final String name;
     private final Class<T> type;
     /** Whether {@link #withRevisions} was called; {@link #wantsRevision} also covers the type. */
@@ -49,7 +47,7 @@ public final class AsyncCollection<T> {
     private final boolean wantsRevision;
 
     AsyncCollection(Scope scope, String name, Class<T> type, boolean alwaysWantsRevision) {
-        this.scope = scope;
+        super(scope);
         this.name = Arguments.name("collection", name);
         this.type = Mapper.checkDocumentType(type);
         this.alwaysWantsRevision = alwaysWantsRevision;
@@ -425,51 +423,9 @@ public final class AsyncCollection<T> {
         return index;
     }
 
-    /** Sets the TTL of an index on one field, in seconds, without rebuilding it. */
-    public CompletableFuture<Void> alterIndex(String indexName, long expireAfter) {
-        return scope.run(RequestType.ALTER_INDEX,
-                () -> fields().append("name", indexName).append("expire_after", expireAfter), frame -> null);
-    }
-
-    /** Drops an index. */
-    public CompletableFuture<Void> dropIndex(String indexName) {
-        return scope.run(RequestType.DROP_INDEX, () -> fields().append("name", indexName), frame -> null);
-    }
-
-    /** Returns the indexes with their options, state and statistics. */
-    public CompletableFuture<List<Document>> listIndexes() {
-        return scope.run(RequestType.LIST_INDEXES, this::fields,
-                frame -> Frame.list(frame.document().get("indexes"), index -> Frame.expect(index, Document.class)));
-    }
-
-    /** Creates the collection, which the first write does too. */
+    /** Creates the collection with the options that {@link #alter} takes. */
     public CompletableFuture<Void> declare(AlterCollectionOptions options) {
-        return scope.run(RequestType.CREATE_COLLECTION, () -> fields(options), frame -> null);
-    }
-
-    /** Returns the options of the collection, such as {@code validator}. */
-    public CompletableFuture<Document> describe() {
-        return scope.run(RequestType.DESCRIBE_COLLECTION, this::fields, Frame::document);
-    }
-
-    /** Changes the validator or the before-images. Stored documents are not checked. */
-    public CompletableFuture<Void> alter(AlterCollectionOptions options) {
-        return scope.run(RequestType.ALTER_COLLECTION, () -> fields(options), frame -> null);
-    }
-
-    /** Renames the collection atomically. This object keeps the old name. */
-    public CompletableFuture<Void> rename(String to) {
-        return rename(to, new RenameCollectionOptions());
-    }
-
-    /** Renames the collection atomically, for example in place of another one. */
-    public CompletableFuture<Void> rename(String to, RenameCollectionOptions options) {
-        return scope.run(RequestType.RENAME_COLLECTION, () -> fields(options).append("to", to), frame -> null);
-    }
-
-    /** Drops the collection with its documents and indexes. */
-    public CompletableFuture<Void> drop() {
-        return scope.run(RequestType.DROP_COLLECTION, this::fields, frame -> null);
+        return call(RequestType.CREATE_COLLECTION, () -> fields(options), frame -> null);
     }
 
     /** Opens a change stream, which includes every change committed after this call completes. */
@@ -484,18 +440,6 @@ public final class AsyncCollection<T> {
                     IgnoredOptions.error(RequestType.SUBSCRIBE_CHANGES, "withRevisions", "events have no revisions"));
         }
         return AsyncChangeStream.open(scope, () -> fields(options), this::convert);
-    }
-
-    /** Returns the ingest channels with their offsets, and fences none. */
-    public CompletableFuture<List<Document>> listChannels() {
-        return scope.run(RequestType.LIST_CHANNELS, this::fields,
-                frame -> Frame.list(frame.document().get("channels"), each -> Frame.expect(each, Document.class)));
-    }
-
-    /** Drops an ingest channel with its offset, and fences its writer. Returns whether it existed. */
-    public CompletableFuture<Boolean> dropChannel(String channel) {
-        return scope.run(RequestType.DROP_CHANNEL, () -> fields().append("name", channel),
-                frame -> Frame.expect(frame.document().get("dropped"), Boolean.class));
     }
 
     ChannelWriter<T> channel(String channel, ChannelOptions options) {
@@ -541,12 +485,14 @@ public final class AsyncCollection<T> {
         }));
     }
 
-    private Document fields() {
+    @Override
+    Document fields() {
         return Document.of("collection", name);
     }
 
-    private Document fields(Options options) {
-        return new Document(Arguments.present("options", options).toMap()).append("collection", name);
+    @Override
+    Document fields(Options options) {
+        return super.fields(options).append("collection", name);
     }
 
     private Document reading() {

@@ -1,37 +1,32 @@
 package io.nexadb;
 
 import io.nexadb.errors.ValidationException;
-import io.nexadb.options.CreateConsumerOptions;
 import io.nexadb.options.ReadConcern;
 import io.nexadb.options.ReadPreference;
 import io.nexadb.options.SubscribeChangesOptions;
 import io.nexadb.options.WriteConcern;
 import java.time.Duration;
 import java.util.EnumSet;
-import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
 import java.util.function.Function;
 import java.util.function.Supplier;
-import java.util.stream.Stream;
 
 /**
  * A database whose operations return futures. Immutable and thread-safe. Its collections and
  * transactions inherit its settings.
  */
-public final class AsyncDatabase {
+public final class AsyncDatabase extends DatabaseCalls {
     /** Requests that would corrupt the state of a shared connection. */
     private static final Set<RequestType> RESERVED = EnumSet.of(
             RequestType.CONNECT, RequestType.DISCONNECT, RequestType.BIND, RequestType.CANCEL,
             RequestType.CURSOR_CREDIT, RequestType.SUBSCRIBE_CHANGES, RequestType.UNSUBSCRIBE_CHANGES,
             RequestType.BEGIN, RequestType.COMMIT, RequestType.ABORT);
 
-    final Scope scope;
-
     AsyncDatabase(Scope scope) {
-        this.scope = scope;
+        super(scope);
     }
 
     /** Returns the blocking view of this database. */
@@ -91,50 +86,10 @@ public final class AsyncDatabase {
         return scope.run(RequestType.PING, Document::new, frame -> null);
     }
 
-    /** Returns the state and statistics of a node. */
-    public CompletableFuture<Document> status() {
-        return scope.run(RequestType.STATUS, Document::new, Frame::document);
-    }
-
-    /** Returns the names of the collections. */
-    public CompletableFuture<List<String>> listCollections() {
-        return scope.run(RequestType.LIST_COLLECTIONS, Document::new,
-                frame -> Frame.list(frame.document().get("collections"), name -> Frame.expect(name, String.class)));
-    }
-
-    /** Drops the database with its collections. */
-    public CompletableFuture<Void> drop() {
-        return scope.run(RequestType.DROP_DATABASE, () -> Document.of("database", name()), frame -> null);
-    }
-
     /** Opens a change stream over all collections. */
     public CompletableFuture<AsyncChangeStream<Document>> watch(SubscribeChangesOptions options) {
         return AsyncChangeStream.open(scope, () -> new Document(Arguments.present("options", options).toMap()),
                 document -> Frame.expect(document, Document.class));
-    }
-
-    /** Creates a named consumer that starts now, unless it exists. Returns its resume token. */
-    public CompletableFuture<byte[]> createConsumer(String name) {
-        return createConsumer(name, new CreateConsumerOptions());
-    }
-
-    /** Creates a named consumer unless it exists. Returns its resume token. */
-    public CompletableFuture<byte[]> createConsumer(String name, CreateConsumerOptions options) {
-        return scope.run(RequestType.CREATE_CONSUMER,
-                () -> new Document(Arguments.present("options", options).toMap()).append("name", name),
-                frame -> Frame.expect(frame.document().get("resume_token"), byte[].class));
-    }
-
-    /** Returns the named consumers with their positions and lag. */
-    public CompletableFuture<List<Document>> listConsumers() {
-        return scope.run(RequestType.LIST_CONSUMERS, Document::new,
-                frame -> Frame.list(frame.document().get("consumers"), each -> Frame.expect(each, Document.class)));
-    }
-
-    /** Drops a named consumer and releases the log that it retains. Returns whether it existed. */
-    public CompletableFuture<Boolean> dropConsumer(String name) {
-        return scope.run(RequestType.DROP_CONSUMER, () -> Document.of("name", name),
-                frame -> Frame.expect(frame.document().get("dropped"), Boolean.class));
     }
 
     /**
@@ -148,7 +103,7 @@ public final class AsyncDatabase {
             return Futures.failed(new ValidationException(type + " cannot be sent as a command"));
         }
         Supplier<CompletableFuture<Object>> request =
-                () -> scope.run(type, () -> checked(type, fields), frame -> response(type, frame));
+                () -> scope.run(type, () -> Arguments.fields(type, fields), frame -> response(type, frame));
         return type.isWrite() ? scope.hold(request) : request.get();
     }
 
@@ -160,22 +115,6 @@ public final class AsyncDatabase {
             ManyWrite.requireDone(Frame.expect(value, Document.class));
         }
         return value;
-    }
-
-    /** The node would ignore an unknown or null field, and treat an empty name as the default. */
-    private static Document checked(RequestType type, Map<String, ?> fields) {
-        List<String> known = Stream.concat(type.required.stream(), type.optional.stream()).toList();
-        Arguments.present("fields", fields).forEach((name, value) -> {
-            if (!known.contains(name)) {
-                throw new ValidationException(
-                        type + " takes no field '" + name + "'" + Arguments.suggestion(String.valueOf(name), known));
-            } else if ("".equals(Arguments.present(name, value)) && !name.equals("text")) {
-                throw new ValidationException(name + " is empty");
-            } else if (name.equals("databases") && value instanceof Map<?, ?> grants && grants.isEmpty()) {
-                throw new ValidationException("databases is empty: a restricted user needs at least one grant");
-            }
-        });
-        return new Document(fields);
     }
 
     /**

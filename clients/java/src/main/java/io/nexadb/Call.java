@@ -259,14 +259,14 @@ final class Call<R> extends CompletableFuture<R> {
                     : lastMoved == null ? 0 : Math.min(timeout / 4, MOVED_RESPONSE_MILLIS);
             extra.put("timeout_ms", timeout - reserved);
         }
-        if (settings.traceparent() != null && chosen.info.features().contains("traceparent")) {
+        if (settings.traceparent() != null) {
             extra.put("traceparent", settings.traceparent());
         }
         if (transaction != 0) {
             extra.put("txn", transaction);
         } else if (request.type.isWrite()) {
             extra.putAll(settings.writeConcern().toMap());
-            if (opId != null && chosen.info.features().contains("op_id")) {
+            if (opId != null) {
                 extra.put("op_id", opId);
             }
         } else if (isRead || isBegin) {
@@ -297,8 +297,7 @@ final class Call<R> extends CompletableFuture<R> {
      */
     synchronized boolean isRemembered(ServerInfo node) {
         long age = Math.max(Scheduler.now() - sentAt, System.currentTimeMillis() - sentAtWallClock);
-        return opId != null && node.features().contains("op_id")
-                && (node.opIdWindowMillis() == 0 || age < node.opIdWindowMillis() / 2);
+        return opId != null && age < node.opIdWindowMillis() / 2;
     }
 
     private boolean mayRepeatWrite(ServerInfo node) {

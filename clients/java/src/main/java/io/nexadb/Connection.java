@@ -87,7 +87,7 @@ final class Connection {
         if (response.type() != ResponseType.SUCCESS) {
             throw response.error();
         }
-        info = ServerInfo.of(response.document(), lz4, options.flag(Setting.VERBATIM));
+        info = ServerInfo.of(response.document(), lz4);
         new Scheduler.ClientThread("nexadb-writer-" + node.address, () -> run(() -> write(out))).start();
         ready.complete(this);
         while (!closed.isDone()) {

@@ -96,8 +96,7 @@ record Frame(int type, int flags, long id, Position position, byte[] bytes, int 
         try {
             Document fields = document();
             String code = type == ResponseType.DUPLICATE ? "DUPLICATE" : Objects.toString(fields.get("code"), "ERROR");
-            String hint = code.equals("UNKNOWN_TYPE") ? " (the node is too old for this request)" : "";
-            return ErrorCodes.exception(code, Objects.toString(fields.get("error"), code) + hint, fields);
+            return ErrorCodes.exception(code, Objects.toString(fields.get("error"), code), fields);
         } catch (ProtocolException e) {
             return e;
         }

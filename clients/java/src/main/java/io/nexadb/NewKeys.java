@@ -4,6 +4,8 @@ import io.nexadb.errors.ValidationException;
 import java.lang.reflect.Array;
 import java.lang.reflect.ParameterizedType;
 import java.lang.reflect.Type;
+import java.math.BigDecimal;
+import java.nio.ByteBuffer;
 import java.util.Collection;
 import java.util.List;
 import java.util.Map;
@@ -77,11 +79,22 @@ final class NewKeys {
         });
     }
 
-    /** Whether a condition is a value, an equality or a list of one value. */
+    /** Whether a condition is a value, an equality or a list of equal values. */
     private static boolean isOneValue(Object condition) {
         return isLiteral(condition) || condition instanceof Map<?, ?> map && (Keys.field(map, "$eq") != null
                 || Stream.of("$in", "$all").map(operator -> elements(Keys.field(map, operator)))
-                        .anyMatch(values -> values.size() == 1 && isLiteral(values.iterator().next())));
+                        .anyMatch(values -> values.stream().allMatch(NewKeys::isLiteral)
+                                && values.stream().map(NewKeys::identity).distinct().limit(2).count() == 1));
+    }
+
+    /** Returns an object that is equal for equal keys. Numbers are equal whatever their types. */
+    private static Object identity(Object key) {
+        if (key instanceof BigDecimal || Keys.isInteger(key)) {
+            return new BigDecimal(key.toString()).stripTrailingZeros();
+        } else if (key instanceof Number number && Double.isFinite(number.doubleValue())) {
+            return new BigDecimal(number.doubleValue()).stripTrailingZeros();
+        }
+        return ByteBuffer.wrap(Encoder.encode(key, 1));
     }
 
     private static boolean isLiteral(Object value) {

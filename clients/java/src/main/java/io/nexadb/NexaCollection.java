@@ -5,12 +5,15 @@ import io.nexadb.errors.IncompleteWriteException;
 import io.nexadb.options.AggregateOptions;
 import io.nexadb.options.AlterCollectionOptions;
 import io.nexadb.options.BatchWriteOptions;
+import io.nexadb.options.CollectionStatsOptions;
 import io.nexadb.options.CountOptions;
+import io.nexadb.options.CreateCollectionOptions;
 import io.nexadb.options.CreateIndexOptions;
 import io.nexadb.options.DeleteByFilterOptions;
 import io.nexadb.options.DeleteOptions;
 import io.nexadb.options.DistinctOptions;
 import io.nexadb.options.HybridSearchOptions;
+import io.nexadb.options.ListChannelsOptions;
 import io.nexadb.options.MaterializeOptions;
 import io.nexadb.options.QueryOptions;
 import io.nexadb.options.RenameCollectionOptions;
@@ -362,49 +365,9 @@ public final class NexaCollection<T> {
         return async.scope.await(true, () -> async.createIndex(keys, options));
     }
 
-    /** Sets the TTL of an index on one field, in seconds, without rebuilding it. */
-    public void alterIndex(String indexName, long expireAfter) {
-        async.scope.await(true, () -> async.alterIndex(indexName, expireAfter));
-    }
-
-    /** Drops an index. */
-    public void dropIndex(String indexName) {
-        async.scope.await(true, () -> async.dropIndex(indexName));
-    }
-
-    /** Returns the indexes with their options, state and statistics. */
-    public List<Document> listIndexes() {
-        return async.scope.await(false, () -> async.listIndexes());
-    }
-
-    /** Creates the collection, which the first write does too. */
+    /** Creates the collection with the options that {@link #alter} takes. */
     public void declare(AlterCollectionOptions options) {
         async.scope.await(true, () -> async.declare(options));
-    }
-
-    /** Returns the options of the collection, such as {@code validator}. */
-    public Document describe() {
-        return async.scope.await(false, () -> async.describe());
-    }
-
-    /** Changes the validator or the before-images. Stored documents are not checked. */
-    public void alter(AlterCollectionOptions options) {
-        async.scope.await(true, () -> async.alter(options));
-    }
-
-    /** Renames the collection atomically. This object keeps the old name. */
-    public void rename(String to) {
-        async.scope.await(true, () -> async.rename(to));
-    }
-
-    /** Renames the collection atomically, for example in place of another one. */
-    public void rename(String to, RenameCollectionOptions options) {
-        async.scope.await(true, () -> async.rename(to, options));
-    }
-
-    /** Drops the collection with its documents and indexes. */
-    public void drop() {
-        async.scope.await(true, () -> async.drop());
     }
 
     /** Opens a change stream, which includes every change committed after this call completes. */
@@ -417,13 +380,111 @@ public final class NexaCollection<T> {
         return new ChangeStream<>(async.scope.await(false, () -> async.watch(options)));
     }
 
-    /** Returns the ingest channels with their offsets, and fences none. */
+    /** Creates a collection. */
+    public void declare() {
+        async.scope.await(true, () -> async.declare());
+    }
+
+    /** Creates a collection. */
+    public void declare(CreateCollectionOptions options) {
+        async.scope.await(true, () -> async.declare(options));
+    }
+
+    /**
+     * Returns the options of a collection. The result has {@code dimensions}, {@code validator},
+     * {@code validation_level}, {@code before_images}.
+     */
+    public Document describe() {
+        return async.scope.await(false, () -> async.describe());
+    }
+
+    /**
+     * Changes the validator or the before-images of a collection. Stored documents are not checked.
+     */
+    public void alter(AlterCollectionOptions options) {
+        async.scope.await(true, () -> async.alter(options));
+    }
+
+    /** Renames a collection atomically. It keeps its documents, indexes and validator. */
+    public void rename(String to) {
+        async.scope.await(true, () -> async.rename(to));
+    }
+
+    /** Renames a collection atomically. It keeps its documents, indexes and validator. */
+    public void rename(String to, RenameCollectionOptions options) {
+        async.scope.await(true, () -> async.rename(to, options));
+    }
+
+    /** Drops a collection with its documents. */
+    public void drop() {
+        async.scope.await(true, () -> async.drop());
+    }
+
+    /**
+     * Returns the size of a collection. The result has {@code documents_count}, {@code
+     * storage_bytes}, {@code disk_bytes}, {@code index_disk_bytes}, {@code estimated_count}, {@code
+     * count_is_exact}.
+     */
+    public Document stats() {
+        return async.scope.await(false, () -> async.stats());
+    }
+
+    /**
+     * Returns the size of a collection. The result has {@code documents_count}, {@code
+     * storage_bytes}, {@code disk_bytes}, {@code index_disk_bytes}, {@code estimated_count}, {@code
+     * count_is_exact}.
+     */
+    public Document stats(CollectionStatsOptions options) {
+        return async.scope.await(false, () -> async.stats(options));
+    }
+
+    /**
+     * Returns keys that divide a collection into ranges of similar size, for a parallel scan with
+     * filters on {@code _id}. It estimates from the table indexes and does not scan. Ranges can
+     * differ by a factor of three, and by more while deleted documents await compaction or if a
+     * range is smaller than a table block. Returns {@code points}: At most {@code count - 1} keys
+     * in ascending order; none if the collection is empty or missing.
+     */
+    public List<Object> splitPoints(long count) {
+        return async.scope.await(false, () -> async.splitPoints(count));
+    }
+
+    /** Sets the TTL of an index on one field, without rebuilding it. */
+    public void alterIndex(String name, long expireAfter) {
+        async.scope.await(true, () -> async.alterIndex(name, expireAfter));
+    }
+
+    /** Drops an index. */
+    public void dropIndex(String name) {
+        async.scope.await(true, () -> async.dropIndex(name));
+    }
+
+    /** Lists the indexes of a collection. Returns {@code indexes}: The indexes. */
+    public List<Document> listIndexes() {
+        return async.scope.await(false, () -> async.listIndexes());
+    }
+
+    /**
+     * Drops a channel with its offset, and fences its owner. {@code write_data} suffices for those
+     * of the tools. Returns {@code dropped}: False if it did not exist.
+     */
+    public boolean dropChannel(String name) {
+        return async.scope.await(true, () -> async.dropChannel(name));
+    }
+
+    /**
+     * Lists channels with their offsets, and fences none. Returns {@code channels}: By collection,
+     * oldest first, and then by name.
+     */
     public List<Document> listChannels() {
         return async.scope.await(false, () -> async.listChannels());
     }
 
-    /** Drops an ingest channel with its offset, and fences its writer. Returns whether it existed. */
-    public boolean dropChannel(String channel) {
-        return async.scope.await(true, () -> async.dropChannel(channel));
+    /**
+     * Lists channels with their offsets, and fences none. Returns {@code channels}: By collection,
+     * oldest first, and then by name.
+     */
+    public List<Document> listChannels(ListChannelsOptions options) {
+        return async.scope.await(false, () -> async.listChannels(options));
     }
 }

@@ -3,7 +3,6 @@ package io.nexadb;
 import io.nexadb.errors.TooLargeException;
 import io.nexadb.errors.ValidationException;
 import java.nio.ByteBuffer;
-import java.util.Collection;
 import java.util.Map;
 import org.msgpack.core.MessagePack;
 
@@ -16,8 +15,6 @@ final class Request {
     final boolean isStream;
     /** Whether the node returns its progress at the timeout, and so needs time to respond. */
     final boolean reportsProgress;
-    private final boolean hasGuards;
-    private final boolean hasCollation;
     private final byte[] entries;
     private final int entryCount;
 
@@ -30,9 +27,6 @@ final class Request {
         this.type = type;
         this.isStream = fields.containsKey("stream");
         this.reportsProgress = type == RequestType.CREATE_INDEX || fields.containsKey("many");
-        this.hasGuards = fields.get("operations") instanceof Collection<?> operations
-                && operations.stream().anyMatch(each -> each instanceof Map<?, ?> map && map.containsKey("filters"));
-        this.hasCollation = fields.get("collation") != null;
         this.entries = Encoder.entries(fields);
         this.entryCount = fields.size();
     }
@@ -58,19 +52,8 @@ final class Request {
         return out.put(entries).put(appended).array();
     }
 
-    /**
-     * Returns the frame, unless the node would misread it or close the connection over its size.
-     */
+    /** Returns the frame, unless the node would close the connection over its size. */
     byte[] frame(ServerInfo node, Map<String, ?> extra, int flags) {
-        if (hasGuards) {
-            node.require("guard");
-        }
-        if (hasCollation) {
-            node.require("collation");
-        }
-        if (type == RequestType.BEGIN) {
-            node.require("transactions");
-        }
         byte[] payload = payload(extra);
         if (payload.length > node.maxFrame() - Integer.BYTES) {
             throw new TooLargeException(

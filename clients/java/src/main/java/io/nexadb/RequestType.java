@@ -84,7 +84,7 @@ public enum RequestType {
             "database"),
     /** Commits a batch together with the offset of its channel, exactly once. */
     CHANNEL_WRITE(0x53, Access.WRITE, "collection name owner sequence source_offset",
-            "documents operations dead_letters record_sizes rejected database"),
+            "documents operations dead_letters all_errors record_sizes rejected database"),
     /** Drops a channel with its offset, and fences its owner. */
     DROP_CHANNEL(0x54, Access.WRITE, "collection name",
             "database"),
@@ -230,6 +230,9 @@ public enum RequestType {
     /** Lists the consumers of a database, with their lag on this node. */
     LIST_CONSUMERS(0x4F, Access.READ, "",
             "database wait_ms");
+
+    /** The oldest release that the client connects to. */
+    static final String OLDEST_NODE = "1.1.0";
 
     /** Determines the common fields of a request. A retryable write takes an {@code op_id}. */
     enum Access { NONE, READ, WRITE, RETRYABLE_WRITE }

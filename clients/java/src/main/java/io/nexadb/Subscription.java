@@ -7,7 +7,6 @@ import io.nexadb.errors.NexaException;
 import io.nexadb.errors.NexaTimeoutException;
 import io.nexadb.errors.ProtocolException;
 import io.nexadb.errors.QueueFullException;
-import io.nexadb.errors.ServerException;
 import io.nexadb.errors.ServerSelectionException;
 import io.nexadb.errors.ValidationException;
 import io.nexadb.options.ReadPreference;
@@ -16,7 +15,6 @@ import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Function;
-import java.util.stream.Stream;
 
 /**
  * Feeds a change stream from a connection of its own, and resubscribes after the last event
@@ -40,8 +38,6 @@ final class Subscription<T> {
     private final Scope scope;
     private final Document fields;
     private final Function<Object, T> convert;
-    /** Whether the request has options that release 1.0 ignores. */
-    private final boolean needsApplied;
     /** The session of the cluster that has the next events; null for that of the owner. */
     private volatile Session cluster;
     private volatile byte[] receivedToken;
@@ -61,8 +57,6 @@ final class Subscription<T> {
         if (consumer != null && fields.containsKey("resume_after")) {
             throw new ValidationException("a change stream takes a consumer or resumeAfter, not both");
         }
-        this.needsApplied =
-                isLive(fields) || Stream.of("filters", "event_filters", "projection").anyMatch(fields::containsKey);
         this.fields = Request.snapshot(new Document(fields))
                 .append("database", scope.database()).append("heartbeat_ms", HEARTBEAT_MILLIS);
         this.convert = convert;
@@ -135,7 +129,7 @@ final class Subscription<T> {
             throw mismatch;
         }
         Document request = receivedToken == null ? fields : new Document(fields).append("resume_after", receivedToken);
-        String trace = own.info.features().contains("traceparent") ? scope.settings().traceparent() : null;
+        String trace = scope.settings().traceparent();
         byte[] frame = new Request(RequestType.SUBSCRIBE_CHANGES, request)
                 .frame(own.info, trace == null ? Map.of() : Map.of("traceparent", trace), 0);
         return own.send(new Exchange<Void>(frame, 1) {
@@ -148,12 +142,6 @@ final class Subscription<T> {
                 historyLost = null;
                 asked.clear();
                 try {
-                    if (needsApplied && response.type() == ResponseType.SUCCESS
-                            && !response.document().containsKey("applied")) {
-                        throw new ServerException("UNSUPPORTED",
-                                "the node is too old for a change stream with a filter, a projection or live",
-                                Map.of());
-                    }
                     own.isPaused = true;
                     events.awaitRoom(UNREAD_EVENTS_MAX);
                     own.isPaused = false;

@@ -79,17 +79,6 @@ public class ChangeStreamTest {
     }
 
     @Test
-    public void aNodeThatIgnoresOptionsIsRefused() {
-        for (SubscribeChangesOptions ignored : List.of(options().filter(Map.of("n", 1)), options().live(true),
-                options().eventFilters(Map.of("operationType", "insert")), options().projection(List.of("n")))) {
-            proxy.inject(Fault.IGNORE_OPTIONS, RequestType.SUBSCRIBE_CHANGES);
-            assertEquals("UNSUPPORTED", Support.fails(ServerException.class, "too old", () -> c.watch(ignored)).code());
-        }
-        proxy.inject(Fault.IGNORE_OPTIONS, RequestType.SUBSCRIBE_CHANGES);
-        c.watch(options().live(false)).close();
-    }
-
-    @Test
     public void invalidCallsCreateNoConsumer() {
         Support.fails(ValidationException.class, "not both",
                 () -> c.watch(options().consumer("billing").resumeAfter(new byte[33])));

@@ -17,6 +17,7 @@ import io.nexadb.options.Options;
 import io.nexadb.options.QueryOptions;
 import io.nexadb.options.Sort;
 import io.nexadb.options.SubscribeChangesOptions;
+import io.nexadb.options.TextSearchOptions;
 import io.nexadb.options.UpdateByFilterOptions;
 import io.nexadb.options.UpdateOptions;
 import io.nexadb.options.VectorIndex;
@@ -167,7 +168,7 @@ public class ConformanceTest {
         return events;
     }
 
-    private static Document next(ChangeStream<Document> changes) {
+    static Document next(ChangeStream<Document> changes) {
         ChangeEvent<Document> event = changes.poll(Duration.ofMinutes(2)).orElseThrow();
         Document sizes = new Document();
         event.truncatedArrays().forEach((path, size) -> sizes.put(path, size.longValue()));
@@ -179,7 +180,7 @@ public class ConformanceTest {
         return fields;
     }
 
-    private static Object run(NexaCollection<Document> c, String op, Document step) {
+    static Object run(NexaCollection<Document> c, String op, Document step) {
         Object key = step.get("key");
         Document data = step.get("data", Document.class);
         Document updates = step.get("updates", Document.class);
@@ -210,6 +211,13 @@ public class ConformanceTest {
             case "bulk" -> bulk(c, step);
             case "bulkWrite" -> counts(bulkWrite(c, step));
             case "vectorSearch" -> search(c, step).stream().map(Mapper::components).toList();
+            case "getMany" -> {
+                List<?> keys = (List<?>) step.get("keys");
+                yield IntStream.range(0, keys.size()).mapToObj(c.getPipelined(keys)::get).map(Optional::get).toList();
+            }
+            case "aggregate" -> c.aggregate(Support.documents(step.get("pipeline"))).toList();
+            case "textSearch" -> c.textSearch(step.get("text", String.class), new TextSearchOptions());
+            case "createIndex" -> c.createIndex(Sort.asc(step.get("field", String.class)));
             case "createVectorIndex" ->
                 c.createIndex(Sort.asc("vector"), new CreateIndexOptions().vector(fill(new VectorIndex(), step)));
             case "createCollection" -> {
@@ -225,7 +233,7 @@ public class ConformanceTest {
     }
 
     /** Calls each setter that is named like an argument of the step. */
-    private static <O extends Options> O fill(O options, Document step) {
+    static <O extends Options> O fill(O options, Document step) {
         for (Method setter : options.getClass().getDeclaredMethods()) {
             Object value = step.get(setter.getName().equals("filter") ? "filters" : setter.getName());
             if (value != null && setter.getParameterTypes()[0] != List.class) {
@@ -335,6 +343,6 @@ public class ConformanceTest {
     private static List<Hit<Document>> search(NexaCollection<Document> c, Document step) {
         VectorSearchOptions options = fill(new VectorSearchOptions(), step);
         return step.get("like") instanceof String key
-                ? c.vectorSearchLike(key, options) : c.vectorSearch((float[]) step.get("vector"), options);
+                ? c.vectorSearchLike(key, options) : c.vectorSearch(step.get("vector", float[].class), options);
     }
 }

@@ -119,12 +119,13 @@ public class KeysTest {
         counters.updateOne(Filters.in("_id", List.of(5)), updates, upsert);
         counters.updateOne(Map.of("_id", Map.of("$all", new int[] {6})), updates, upsert);
         counters.updateOne(Map.of("$or", new Object[] {Map.of("_id", 7)}), updates, upsert);
+        counters.updateOne(Filters.in("_id", List.of(10, 10L, 10.0)), updates, upsert);
         for (Object open : List.of(Map.of("$in", List.of(8, 9)), Pattern.compile("a"))) {
             Support.fails(ValidationException.class, "cannot be generated",
                     () -> counters.updateOne(Map.of("_id", open), updates, upsert));
         }
         counters.updateOne(Map.of("n", 4), updates, upsert.defaultKey(4));
-        assertEquals(List.of(1L, 2L, 3L, 4L, 5L, 6L, 7L),
+        assertEquals(List.of(1L, 2L, 3L, 4L, 5L, 6L, 7L, 10L),
                 counters.query(Map.of()).stream().map(Counter::id).toList());
     }
 

@@ -34,7 +34,9 @@ public class OptionsTest {
 
     @Test(timeout = 300_000)
     public void everyOptionOfEveryCallChangesItsRequest() throws Exception {
-        try (FaultyProxy proxy = new FaultyProxy(TestNode.shared());
+        // The calls create users and rename databases.
+        TestNode node = TestNode.create().start();
+        try (FaultyProxy proxy = new FaultyProxy(node);
                 NexaClient client = NexaClient.create(proxy.uri())) {
             NexaDatabase database = client.database(Support.uniqueName());
             NexaCollection<Document> collection = database.collection("c");
@@ -51,6 +53,8 @@ public class OptionsTest {
                 }
             }
             assertEquals("no call takes these", Set.of(), untested);
+        } finally {
+            node.kill();
         }
     }
 

@@ -23,6 +23,13 @@ public abstract class Options {
         fields.put(name, toWire(value));
     }
 
+    /** Sets a map whose values are constants of an enumeration. */
+    final void setEach(String name, Map<String, ? extends Enum<?>> constants) {
+        Map<String, Object> converted = constants == null ? null : new LinkedHashMap<>(constants);
+        set(name, converted);
+        converted.replaceAll((key, value) -> toWire(value));
+    }
+
     private static Object toWire(Object value) {
         if (value instanceof Enum<?> constant) {
             return constant.name().toLowerCase(Locale.ROOT);
@@ -41,6 +48,8 @@ public abstract class Options {
 
     @Override
     public final String toString() {
-        return getClass().getSimpleName() + fields;
+        Map<String, Object> shown = toMap();
+        shown.replace("new_password", "***");
+        return getClass().getSimpleName() + shown;
     }
 }
