@@ -18,7 +18,7 @@ public func fuzzClient(_ data: UnsafePointer<UInt8>, _ count: Int) -> CInt {
         _ = (try? reply(input).value()).map { "\($0)" }
         guard let document = try? Document(messagePack: input.packed) else { break }
         _ = ("\(document)", try? IndexDescription(document))
-    case "h": _ = try? ServerHello(reply(input).document())
+    case "h": _ = try? Handshake.welcome(reply(input), from: HostAddress(host: "h"))
     case "c": _ = try? ChangeEvent<Document>(reply(input))
     case "e": _ = reply(input).refusal
     default: return -1

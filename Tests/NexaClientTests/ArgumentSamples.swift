@@ -30,6 +30,8 @@ final class Arguments {
     var database: String? { self("database", "other") }
     var validator: Document? { self("validator", ["n": 1]) }
     var level: ValidationLevel? { self("validationLevel", .moderate) }
+    var limits: Limits? { self("limits", Limits(maxStreams: 7)) }
+    var beforeImages: Bool? { self("beforeImages", false) }
     var token: PageToken? { self("after", PageToken(bytes: [7])) }
 
     /// `options` with each property as an argument.
@@ -102,6 +104,7 @@ final class Arguments {
                 "operations": { $0.operations = ["insert"] }, "resumeAfter": { $0.resumeAfter = ResumeToken(bytes: [7]) },
                 "filter": { $0.filter = ["n": 1] }, "projection": { $0.projection = ["n": 1] }, "isLive": { $0.isLive = true },
                 "beforeImages": { $0.beforeImages = false }, "consumer": { ($0.consumer, $0.resumeAfter) = ("no name", nil) },
+                "eventFilter": { $0.eventFilter = ["n": 1] },
             ])
     }
 
@@ -255,15 +258,27 @@ enum ArgumentSamples {
                 TextIndexOptions(), ["language": { $0.language = "german" }, "weights": { $0.weights = ["t": 7] }])
             try await c.createIndex([.ascending("t")], IndexOptions(text: text))
         }
-        add("declare") { c, a in try await c.declare(validator: a.validator, validationLevel: a.level) }
-        add("declare") { c, a in try await c.declare(validator: a.validator, validationLevel: a.level, beforeImages: true) }
+        add("declare") { c, a in
+            try await c.declare(
+                dimensions: a("dimensions", 7), validator: a.validator, validationLevel: a.level, beforeImages: a.beforeImages)
+        }
+        add("stats") { c, a in _ = try await c.stats(scan: a("scan", false)) }
+        add("databaseStats") { c, a in _ = try await c.client.databaseStats(database: a.database, scan: a("scan", false)) }
+        add("renameDatabase") { c, a in
+            try await c.client.renameDatabase("absent", to: "d", swap: a.flag("swap"), moveGrants: a.flag("moveGrants"))
+        }
+        add("listChannels") { c, a in _ = try await c.listChannels(allDatabases: a.flag("allDatabases"), limit: a("limit", 7)) }
+        add("advanceConsumer") { c, a in
+            try await c.client.advanceConsumer(
+                "n", database: a.database, resumeAfter: a("resumeAfter", ResumeToken(bytes: [7])), toEnd: a.flag("toEnd"))
+        }
         add("createConsumer") { c, a in
             try await c.client.createConsumer(
                 "n", database: a.database, resumeAfter: a("resumeAfter", ResumeToken(bytes: [7])), isLive: a.flag("isLive"))
         }
         add("listConsumers") { c, a in _ = try await c.client.listConsumers(database: a.database) }
         add("dropConsumer") { c, a in try await c.client.dropConsumer("n", database: a.database) }
-        add("alter") { c, a in try await c.alter(validator: a.validator, validationLevel: a.level) }
+        add("alter") { c, a in try await c.alter(validator: a.validator, validationLevel: a.level, beforeImages: a.beforeImages) }
         add("rename") { c, a in
             try await c.rename(to: "d", toDatabase: a("toDatabase", "other"), dropTarget: a.flag("dropTarget"))
         }
@@ -283,15 +298,17 @@ enum ArgumentSamples {
         }
         add("createUser") { c, a in
             _ = try await c.client.createUser(
-                "no name", password: "p", role: a("role", .read, .admin), databases: a("databases", ["d": .read]),
-                apiKeyTTLSeconds: a("apiKeyTTLSeconds", 7))
+                "no name", password: "p", role: a("role", .admin), databases: a("databases", ["d": .read]),
+                apiKeyTTLSeconds: a("apiKeyTTLSeconds", 7), limits: a.limits)
         }
         add("renewAPIKey") { c, a in
             _ = try await c.client.renewAPIKey(of: "u", ttlSeconds: a("ttlSeconds", 7), overlapSeconds: a("overlapSeconds", 7))
         }
         add("alterUser") { c, a in
             try await c.client.alterUser(
-                "u", role: a("role", .admin), databases: a("databases", ["d": .read]), allDatabases: a.flag("allDatabases"))
+                "u", role: a("role", .admin), databases: a("databases", ["d": .read]), allDatabases: a.flag("allDatabases"),
+                newPassword: a("newPassword", "p"), newAPIKey: a.flag("newAPIKey"), apiKeyTTLSeconds: a("apiKeyTTLSeconds", 7),
+                apiKeyOverlapSeconds: a("apiKeyOverlapSeconds", 7), limits: a.limits)
         }
         return calls
     }

@@ -1,4 +1,5 @@
 import NexaClient
+import NexaRouting
 import NexaWire
 import Testing
 
@@ -187,9 +188,9 @@ import Testing
 
     @Test func onlyAChangeOfLeadershipMakesAWriteConcernErrorRetryable() {
         func isRetried(_ reason: String, hadOperationID: Bool) -> Bool {
-            var state = RetryState(isWrite: true, ClientConfiguration(hosts: [HostAddress(host: "h")]))
+            var state = OperationRetries(isWrite: true, ClientConfiguration(hosts: [HostAddress(host: "h")]))
             let error = NexaError(refusal: ["code": "WRITE_CONCERN_TIMEOUT", "error": .string(reason)])
-            guard case .findLeader = state.decide(.refused(error, hadOperationID: hadOperationID), random: 0) else {
+            guard case .findLeader? = try? state.decide(after: error, .refused, isRepeatable: hadOperationID) else {
                 return false
             }
             return state.isInDoubt
@@ -201,13 +202,9 @@ import Testing
 
     @Test(arguments: [("CORRUPTION", false, 0), ("CORRUPTION", true, 5), ("STALE_READ", false, 1), ("STALE_READ", true, 3)])
     func aFaultOfOneMemberIsRetriedAFewTimes(code: String, isClustered: Bool, retryCount: Int) {
-        var state = RetryState(isWrite: false, ClientConfiguration(hosts: [HostAddress(host: "h")]))
+        var state = OperationRetries(isWrite: false, ClientConfiguration(hosts: [HostAddress(host: "h")]))
         let error = NexaError(refusal: ["code": .string(code), "error": "no"])
-        let firstFailure = (0..<100).first { _ in
-            let decision = state.decide(.refused(error, hadOperationID: false), random: 0, isClustered: isClustered)
-            if case .fail = decision { return true }
-            return false
-        }
+        let firstFailure = (0..<100).first { _ in (try? state.decide(after: error, .refused, isClustered: isClustered)) == nil }
         #expect(firstFailure == retryCount)
     }
 }

@@ -8,7 +8,7 @@ final class NodeProcess: Sendable {
     private var address: String { "127.0.0.1:\(port)" }
 
     /// NEXADB_BIN, or the binary beside the test executable.
-    private static let binary: String =
+    static let binary: String =
         ProcessInfo.processInfo.environment["NEXADB_BIN"]
         ?? URL(fileURLWithPath: "/proc/self/exe").resolvingSymlinksInPath().deletingLastPathComponent().path + "/nexadb"
 

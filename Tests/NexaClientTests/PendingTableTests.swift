@@ -10,7 +10,7 @@ struct PendingTableTests {
     }
 
     @Test func answersFindTheirRequestsInAnyOrder() {
-        var table = Table(isOrdered: false)
+        var table = Table()
         let ids = (0..<10).map { table.insert($0, ticket: UInt64($0), deadline: .max) }
         for index in [7, 0, 9, 3] {
             #expect(waiter(table.owner(of: ids[index])) == index)
@@ -21,7 +21,7 @@ struct PendingTableTests {
     }
 
     @Test func anIDIsNotUsedAgainForTheNextRequestInItsSlot() {
-        var table = Table(isOrdered: false)
+        var table = Table()
         let first = table.insert(1, ticket: 1, deadline: .max)
         table.release(first)
         let second = table.insert(2, ticket: 2, deadline: .max)
@@ -31,7 +31,7 @@ struct PendingTableTests {
     }
 
     @Test func aRequestThatWasGivenUpLeavesATombstoneForItsAnswer() {
-        var table = Table(isOrdered: false)
+        var table = Table()
         let id = table.insert(1, ticket: 5, deadline: .max)
         #expect(table.giveUp(5)?.waiter == 1)
         #expect(table.giveUp(5) == nil)
@@ -43,28 +43,8 @@ struct PendingTableTests {
         #expect(table.count == 1 && table.tombstoneCount == 0)
     }
 
-    @Test func withoutIDsTheOrderStandsAndTombstonesKeepIt() {
-        var table = Table(isOrdered: true)
-        for number in 1...3 { _ = table.insert(number, ticket: UInt64(number), deadline: .max) }
-        _ = table.giveUp(1)
-        guard case .nobody(let id) = table.owner(of: nil) else {
-            Issue.record("the first answer did not go to the tombstone")
-            return
-        }
-        table.release(id)
-        for expected in 2...3 {
-            guard case .waiter(let waiter, let id) = table.owner(of: nil) else {
-                Issue.record("nobody for \(expected)")
-                return
-            }
-            #expect(waiter == expected)
-            table.release(id)
-        }
-        if case .unknown = table.owner(of: nil) {} else { Issue.record("an answer too many found somebody") }
-    }
-
     @Test func onlyWhatIsOverdueExpires() {
-        var table = Table(isOrdered: false)
+        var table = Table()
         _ = table.insert(1, ticket: 1, deadline: 100)
         let late = table.insert(2, ticket: 2, deadline: 300)
         _ = table.insert(3, ticket: 3, deadline: 200)
@@ -79,7 +59,7 @@ struct PendingTableTests {
     @Test func agreesWithAModel() {
         let seed = testSeed()
         var generator = SeededGenerator(seed: seed)
-        var table = Table(isOrdered: false)
+        var table = Table()
         var alive: [UInt32: Int] = [:]
         var buried: Set<UInt32> = []
         var next = 0

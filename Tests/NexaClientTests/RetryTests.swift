@@ -1,4 +1,5 @@
 import NexaClient
+import NexaRouting
 import NexaWire
 import Testing
 
@@ -11,53 +12,49 @@ struct RetryTests {
         NexaError(refusal: Document([("code", .string(code)), ("error", "no")] + more))
     }
 
-    private func error(_ decision: RetryState.Decision) -> NexaError.Kind? {
-        if case .fail(let error) = decision { error.kind } else { nil }
-    }
-
     @Test func aReadIsSentOnceMore() {
-        var state = RetryState(isWrite: false, configuration)
-        #expect(error(state.decide(.unanswered(lost, hadOperationID: false), random: 0)) == nil)
-        #expect(error(state.decide(.unanswered(lost, hadOperationID: false), random: 0)) == .connection)
+        var state = OperationRetries(isWrite: false, configuration)
+        #expect(state.error(after: lost, .unanswered)?.kind == nil)
+        #expect(state.error(after: lost, .unanswered)?.kind == .connection)
     }
 
     @Test func aWriteWithoutAnOperationIDIsNeverSentAgain() {
-        var state = RetryState(isWrite: true, configuration)
-        #expect(error(state.decide(.unanswered(lost, hadOperationID: false), random: 0)) == .unknownOutcome)
+        var state = OperationRetries(isWrite: true, configuration)
+        #expect(state.error(after: lost, .unanswered)?.kind == .unknownOutcome)
     }
 
     @Test func aWriteWithAnOperationIDIsSentAgainAFewTimes() {
-        var state = RetryState(isWrite: true, configuration)
-        for _ in 0..<5 { #expect(error(state.decide(.unanswered(lost, hadOperationID: true), random: 0)) == nil) }
-        #expect(error(state.decide(.unanswered(lost, hadOperationID: true), random: 0)) == .unknownOutcome)
+        var state = OperationRetries(isWrite: true, configuration)
+        for _ in 0..<5 { #expect(state.error(after: lost, .unanswered, isRepeatable: true)?.kind == nil) }
+        #expect(state.error(after: lost, .unanswered, isRepeatable: true)?.kind == .unknownOutcome)
     }
 
     /// A node that knows operation ids can't know of an attempt that had none.
     @Test func anAttemptWithoutIDForbidsLaterOnesWithID() {
-        var state = RetryState(isWrite: true, configuration)
-        _ = state.decide(.unanswered(lost, hadOperationID: false), random: 0)
-        #expect(error(state.decide(.unanswered(lost, hadOperationID: true), random: 0)) == .unknownOutcome)
+        var state = OperationRetries(isWrite: true, configuration)
+        _ = state.error(after: lost, .unanswered)
+        #expect(state.error(after: lost, .unanswered, isRepeatable: true)?.kind == .unknownOutcome)
     }
 
     @Test func retriesCanBeSwitchedOff() {
         var configuration = configuration
         configuration.retriesReads = false
         configuration.retriesWrites = false
-        var read = RetryState(isWrite: false, configuration)
-        #expect(error(read.decide(.unanswered(lost, hadOperationID: false), random: 0)) == .connection)
-        var write = RetryState(isWrite: true, configuration)
-        #expect(error(write.decide(.unanswered(lost, hadOperationID: true), random: 0)) == .unknownOutcome)
+        var read = OperationRetries(isWrite: false, configuration)
+        #expect(read.error(after: lost, .unanswered)?.kind == .connection)
+        var write = OperationRetries(isWrite: true, configuration)
+        #expect(write.error(after: lost, .unanswered, isRepeatable: true)?.kind == .unknownOutcome)
     }
 
     /// That a later attempt did nothing says nothing of the one that was lost.
     @Test(arguments: ["NOT_LEADER", "OVERLOADED", "SHUTTING_DOWN", "UNAUTHENTICATED"])
     func aRefusalAfterALossLeavesTheOutcomeUnknown(_ code: String) {
-        var state = RetryState(isWrite: true, configuration)
+        var state = OperationRetries(isWrite: true, configuration)
         #expect(!state.isInDoubt)
-        _ = state.decide(.unanswered(lost, hadOperationID: true), random: 0)
+        _ = state.error(after: lost, .unanswered, isRepeatable: true)
         #expect(state.isInDoubt)
         for _ in 0..<20 {
-            guard let kind = error(state.decide(.refused(refusal(code), hadOperationID: true), random: 0)) else { continue }
+            guard let kind = state.error(after: refusal(code), .refused, isRepeatable: true)?.kind else { continue }
             #expect(kind == .unknownOutcome)
             return
         }
@@ -65,23 +62,23 @@ struct RetryTests {
     }
 
     @Test func whatCouldNotBeSentAfterALossIsUnknownToo() {
-        var state = RetryState(isWrite: true, configuration)
-        _ = state.decide(.unanswered(lost, hadOperationID: true), random: 0)
-        #expect(error(state.decide(.notSent(NexaError(.queueFull, "")), random: 0)) == .unknownOutcome)
+        var state = OperationRetries(isWrite: true, configuration)
+        _ = state.error(after: lost, .unanswered, isRepeatable: true)
+        #expect(state.error(after: NexaError(.queueFull, ""), .notSent)?.kind == .unknownOutcome)
     }
 
     /// With its operation id the answer is that to the first attempt.
     @Test func anAnswerToTheRepetitionIsBelieved() {
-        var state = RetryState(isWrite: true, configuration)
-        _ = state.decide(.unanswered(lost, hadOperationID: true), random: 0)
-        #expect(error(state.decide(.refused(refusal("DUPLICATE"), hadOperationID: true), random: 0)) == .duplicateKey)
+        var state = OperationRetries(isWrite: true, configuration)
+        _ = state.error(after: lost, .unanswered, isRepeatable: true)
+        #expect(state.error(after: refusal("DUPLICATE"), .refused, isRepeatable: true)?.kind == .duplicateKey)
     }
 
     @Test func aReadIsNeverInDoubt() {
-        var state = RetryState(isWrite: false, configuration)
-        _ = state.decide(.unanswered(lost, hadOperationID: false), random: 0)
+        var state = OperationRetries(isWrite: false, configuration)
+        _ = state.error(after: lost, .unanswered)
         #expect(!state.isInDoubt)
-        #expect(error(state.decide(.notSent(NexaError(.queueFull, "")), random: 0)) == .queueFull)
+        #expect(state.error(after: NexaError(.queueFull, ""), .notSent)?.kind == .queueFull)
     }
 
     @Test func aReadAsksForThePositionWhereItMayHaveBeenGivenUp() {
@@ -95,60 +92,56 @@ struct RetryTests {
 
     @Test func whatNeverLeftIsSentAgainWhateverItIs() {
         for isWrite in [false, true] {
-            var state = RetryState(isWrite: isWrite, configuration)
-            for _ in 0..<10 { #expect(error(state.decide(.notSent(lost), random: 0)) == nil) }
-            #expect(error(state.decide(.notSent(lost), random: 0)) == .connection)
-            var full = RetryState(isWrite: isWrite, configuration)
-            #expect(error(full.decide(.notSent(NexaError(.queueFull, "")), random: 0)) == .queueFull)
+            var state = OperationRetries(isWrite: isWrite, configuration)
+            for _ in 0..<10 { #expect(state.error(after: lost, .notSent)?.kind == nil) }
+            #expect(state.error(after: lost, .notSent)?.kind == .connection)
+            var full = OperationRetries(isWrite: isWrite, configuration)
+            #expect(full.error(after: NexaError(.queueFull, ""), .notSent)?.kind == .queueFull)
         }
     }
 
     @Test func anotherProtocolIsNotTriedTwice() {
-        var state = RetryState(isWrite: false, configuration)
+        var state = OperationRetries(isWrite: false, configuration)
         let wrong = NexaError(.protocolViolation, "")
-        #expect(error(state.decide(.unanswered(wrong, hadOperationID: false), random: 0)) == .protocolViolation)
+        #expect(state.error(after: wrong, .unanswered)?.kind == .protocolViolation)
     }
 
     @Test func anOverloadedNodeIsAskedFourMoreTimesEachLater() {
-        var state = RetryState(isWrite: true, configuration)
+        var state = OperationRetries(isWrite: true, configuration)
         var delays: [Duration] = []
         for _ in 0..<4 {
-            if case .retry(let delay) = state.decide(.refused(refusal("OVERLOADED"), hadOperationID: false), random: 0.5) {
+            if case .retry(let delay)? = try? state.decide(after: refusal("OVERLOADED"), .refused, random: 0.5) {
                 delays.append(delay)
             }
         }
         #expect(delays == [.milliseconds(5), .milliseconds(10), .milliseconds(20), .milliseconds(40)])
-        #expect(error(state.decide(.refused(refusal("OVERLOADED"), hadOperationID: false), random: 0.5)) == .overloaded)
+        #expect(state.error(after: refusal("OVERLOADED"), .refused)?.kind == .overloaded)
     }
 
     @Test func theLeaderThatARefusalNamesIsFollowedAndNotForEver() {
-        var state = RetryState(isWrite: true, configuration)
+        var state = OperationRetries(isWrite: true, configuration)
         let moved = refusal("NOT_LEADER", ("leader", "other:7000"))
         for round in 0..<8 {
-            guard case .findLeader(let leader, let delay) = state.decide(.refused(moved, hadOperationID: false), random: 0.5)
-            else {
+            guard case .findLeader(let delay)? = try? state.decide(after: moved, .refused, random: 0.5) else {
                 Issue.record("round \(round) did not look for the leader")
                 return
             }
-            #expect(leader == HostAddress(host: "other", port: 7000))
+            #expect(moved.leaderHint == HostAddress(host: "other", port: 7000))
             #expect((delay == .zero) == (round == 0))
         }
-        #expect(error(state.decide(.refused(moved, hadOperationID: false), random: 0.5)) == .notLeader)
+        #expect(state.error(after: moved, .refused)?.kind == .notLeader)
     }
 
     @Test func aStaleReadAsksTheLeaderOnce() {
-        var state = RetryState(isWrite: false, configuration)
-        if case .askPrimary = state.decide(.refused(refusal("STALE_READ"), hadOperationID: false), random: 0) {
-        } else {
-            Issue.record("the leader was not asked")
-        }
-        #expect(error(state.decide(.refused(refusal("STALE_READ"), hadOperationID: false), random: 0)) == .staleRead)
+        var state = OperationRetries(isWrite: false, configuration)
+        #expect((try? state.decide(after: refusal("STALE_READ"), .refused)) == .askPrimary)
+        #expect(state.error(after: refusal("STALE_READ"), .refused)?.kind == .staleRead)
     }
 
     @Test func aWriteThatTheNodeGaveUpOnMayHaveHappened() {
-        var state = RetryState(isWrite: true, configuration)
-        guard case .fail(let error) = state.decide(.refused(refusal("TIMEOUT"), hadOperationID: false), random: 0) else { return }
-        #expect(error.kind == .unknownOutcome && error.isTimeout && error.code == "TIMEOUT")
+        var state = OperationRetries(isWrite: true, configuration)
+        let error: NexaError? = state.error(after: refusal("TIMEOUT"), .refused)
+        #expect(error?.kind == .unknownOutcome && error?.isTimeout == true && error?.code == "TIMEOUT")
     }
 
     @Test func everyOtherRefusalIsAnswered() {
@@ -158,8 +151,8 @@ struct RetryTests {
             ("UNAUTHENTICATED", .authentication), ("TOO_LARGE", .tooLarge), ("READ_ONLY", .readOnly), ("TOKEN_LOST", .staleRead),
             ("WRITE_CONCERN_TIMEOUT", .writeConcern), ("FROM_THE_FUTURE", .server),
         ] {
-            var state = RetryState(isWrite: true, configuration)
-            #expect(error(state.decide(.refused(refusal(code), hadOperationID: true), random: 0)) == kind)
+            var state = OperationRetries(isWrite: true, configuration)
+            #expect(state.error(after: refusal(code), .refused, isRepeatable: true)?.kind == kind)
         }
     }
 
@@ -169,5 +162,19 @@ struct RetryTests {
         #expect(backOff.delay(failures: 4, random: 0.5) == .milliseconds(80))
         #expect(backOff.delay(failures: 1000, random: 1) == .milliseconds(800))
         #expect(backOff.delay(failures: 1000, random: 0) == .zero)
+    }
+}
+
+extension OperationRetries {
+    /// The operation's error; nil if it is tried again.
+    fileprivate mutating func error(after error: NexaError, _ stage: FailedAttempt.Stage, isRepeatable: Bool = false)
+        -> NexaError?
+    {
+        do throws(NexaError) {
+            _ = try decide(after: error, stage, isRepeatable: isRepeatable)
+            return nil
+        } catch {
+            return error
+        }
     }
 }

@@ -1,4 +1,5 @@
 import NexaClient
+import NexaRouting
 import Testing
 
 /// Which nodes an operation may use.
@@ -37,6 +38,10 @@ struct ServerSelectionTests {
         #expect(eligible([leader, candidate], .read(.secondaryPreferred)) == [0])
         #expect(eligible([leader], .read(.secondary)).isEmpty)
         #expect(eligible([candidate], .read(.nearest)).isEmpty)
+    }
+
+    @Test(arguments: ReadPreference.allCases) func aStandaloneNodeServesEveryPreference(preference: ReadPreference) {
+        #expect(eligible([NodeView(role: .primary, isStandalone: true)], .read(preference)) == [0])
     }
 
     @Test func anUnknownLatencyIsNoReasonAgainstANode() {

@@ -17,13 +17,18 @@ import Testing
         }
     }
 
-    private static let policies: [(String, RetryPolicy)] = [
-        ("write", .request(isIdempotent: false)), ("idempotent", .request(isIdempotent: true)), ("stream", .changeStream),
-        ("import", .bulkWrite), ("backup", .backup), ("startup", .startup),
+    private static let operations: [(name: String, policy: RetryPolicy, isWrite: Bool, isRepeatable: Bool)] = [
+        ("write", .interactive, true, false), ("idempotent", .interactive, true, true), ("stream", .changeStream, false, true),
+        ("import", .bulkWrite, true, true), ("backup", .backup, false, true), ("startup", .startup, false, true),
     ]
 
     private static func retrying(_ error: ClientError, isClustered: Bool) -> String {
-        policies.filter { $1.decision(after: error, isClustered: isClustered) != .fail }.map(\.0).joined(separator: " ")
+        operations.filter { operation in
+            var retries: Retries = Retries(operation.policy, limit: .seconds(1), isWrite: operation.isWrite)
+            let decision: RetryDecision = retries.decide(
+                after: error, isRepeatable: operation.isRepeatable, isClustered: isClustered, canLogIn: false)
+            return decision.delay != nil
+        }.map(\.name).joined(separator: " ")
     }
 
     @Test(arguments: [
@@ -50,35 +55,41 @@ import Testing
 
     @Test func notLeaderPassesOnItsHint() {
         let hinted: ClientError = Self.refusal("NOT_LEADER", .init("leader", "10.0.0.7:6971"))
-        #expect(RetryPolicy.bulkWrite.decision(after: hinted) == .retry(leader: Endpoint(host: "10.0.0.7", port: 6971)))
-        #expect(RetryPolicy.bulkWrite.decision(after: Self.refusal("NOT_LEADER")) == .retry(leader: nil))
+        #expect(hinted.leaderHint == Endpoint(host: "10.0.0.7", port: 6971))
+        #expect(Self.refusal("NOT_LEADER").leaderHint == nil)
     }
 
     @Test func aLoginIsRepeatedOnlyWithCredentials() {
         for error in [Self.refusal("UNAUTHENTICATED"), Self.refusal("SUBSCRIPTION_LOST", .init("reason", "forbidden"))] {
-            #expect(RetryPolicy.changeStream.decision(after: error, isClustered: false, canLogIn: true) == .logIn)
-            #expect(RetryPolicy.changeStream.decision(after: error, isClustered: true, canLogIn: false) == .fail)
+            var retries: Retries = Retries(.changeStream, limit: .seconds(1))
+            #expect(retries.decide(after: error, isClustered: false, canLogIn: true) == .logInAgain)
+            #expect(retries.decide(after: error, isClustered: true, canLogIn: false) == .fail)
         }
     }
 
-    @Test func delaysDoubleUpToTheirMaximum() {
+    @Test func aRefusalAfterALostWriteLeavesItInDoubt() {
+        var retries: Retries = Retries(.interactive, limit: .seconds(1), isWrite: true)
+        #expect(retries.decide(after: Self.error(named: "disconnected"), isClustered: true, canLogIn: false).delay != nil)
+        #expect(retries.decide(after: Self.refusal("OVERLOADED"), isClustered: true, canLogIn: false) == .failInDoubt)
+    }
+
+    @Test(arguments: [("cannotConnect", [20, 40, 80, 160, 320, 640, 800, 800]), ("NOT_LEADER", [0, 20, 40, 80, 160, 250, 250])])
+    func delaysDoubleUpToTheirMaximum(failure: String, milliseconds: [Int]) {
         let now: ContinuousClock.Instant = .now
-        var backoff = Backoff(.bulkWrite, limit: .seconds(60))
-        #expect(
-            (0..<7).map { _ in backoff.nextDelay(now: now) } == [50, 100, 200, 400, 800, 1000, 1000].map { .milliseconds($0) })
-        backoff = Backoff(.changeStream, limit: .seconds(60))
-        #expect((0..<3).map { _ in backoff.nextDelay(now: now) } == [0, 50, 50].map { .milliseconds($0) })
+        var retries: Retries = Retries(.bulkWrite, limit: .seconds(60))
+        let delays: [Duration?] = milliseconds.map { _ in retries.nextDelay(after: Self.error(named: failure), now: now) }
+        #expect(delays == milliseconds.map { .milliseconds($0) })
     }
 
     @Test func theLimitCountsFromTheFirstFailureAfterASuccess() {
-        let start: ContinuousClock.Instant = .now
-        var backoff = Backoff(.bulkWrite, limit: .seconds(10))
-        #expect(backoff.nextDelay(now: start) == .milliseconds(50))
-        #expect(backoff.nextDelay(now: start + .seconds(9)) == .milliseconds(100))
-        #expect(backoff.nextDelay(now: start + .seconds(10)) == nil)
-        backoff.reset()
-        #expect(backoff.nextDelay(now: start + .seconds(20)) == .milliseconds(50))
-        #expect(backoff.deadline == start + .seconds(30))
+        let (start, error): (ContinuousClock.Instant, ClientError) = (.now, Self.error(named: "cannotConnect"))
+        var retries: Retries = Retries(.bulkWrite, limit: .seconds(10))
+        #expect(retries.nextDelay(after: error, now: start) == .milliseconds(20))
+        #expect(retries.nextDelay(after: error, now: start + .seconds(9)) == .milliseconds(40))
+        #expect(retries.nextDelay(after: error, now: start + .seconds(10)) == nil)
+        retries.reset()
+        #expect(retries.nextDelay(after: error, now: start + .seconds(20)) == .milliseconds(20))
+        #expect(retries.deadline == start + .seconds(30))
     }
 
     @Test(arguments: [("OVERLOADED", 60, 2), ("OVERLOADED", 0, 1), ("FORBIDDEN", 60, 1)])

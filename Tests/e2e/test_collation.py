@@ -1,10 +1,5 @@
 """Collations (docs/using/collation.md). The differential family `collation` compares results with MongoDB's."""
-import contextlib
 import json
-import socket
-import socketserver
-import threading
-import types
 import urllib.parse
 from concurrent.futures import ThreadPoolExecutor
 
@@ -14,7 +9,7 @@ from rig import manual, wire
 from rig.archive import Repository
 from rig.differential.mongodb import encode as bson
 from rig.gateway import Http
-from rig.node import ROOT, tool, tool_ok
+from rig.node import ROOT, tool_ok
 from rig.transaction_link import Link
 from rig.transfer import load
 
@@ -296,31 +291,3 @@ PROGRAMS = {"python": manual.Block("python", PYTHON, None), "javascript": manual
 @pytest.mark.parametrize("client", PROGRAMS)
 def test_a_client(node, tmp_path, client):
     assert manual.run(PROGRAMS[client], node, tmp_path).splitlines() == ["2 2 3", "A a B b c c", "3", "1 2", "2 1"]
-
-
-@pytest.fixture
-def older(node):
-    """The node behind a relay that hides the feature `collation` in each CONNECT."""
-    class Relay(socketserver.BaseRequestHandler):
-        def handle(self):
-            def copy(source, target):
-                with contextlib.suppress(OSError):
-                    while data := source.recv(65536):
-                        target.sendall(data.replace(b"\xa9collation", b"\xa9unknown.x"))
-                    target.shutdown(socket.SHUT_WR)
-
-            with socket.create_connection(("127.0.0.1", node.port)) as upstream:
-                threading.Thread(target=copy, args=(upstream, self.request), daemon=True).start()
-                copy(self.request, upstream)
-
-    with socketserver.ThreadingTCPServer(("127.0.0.1", 0), Relay) as relay:
-        relay.daemon_threads = True
-        threading.Thread(target=relay.serve_forever, daemon=True).start()
-        yield types.SimpleNamespace(port=relay.server_address[1], http_port=node.http_port, admin_port=node.admin_port)
-        relay.shutdown()
-
-
-def test_a_collation_is_not_sent_to_a_node_that_would_ignore_it(older, tmp_path):
-    assert [manual.run(program, older, tmp_path) for program in PROGRAMS.values()] == ["UNSUPPORTED\n"] * 2
-    ran = tool("shell", "--port", str(older.port), "-e", 'db.c.deleteMany({}, {collation: {locale: "en"}})')
-    assert ran.returncode != 0 and "too old for 'collation'" in ran.stderr

@@ -48,7 +48,7 @@ class Redirecting(socketserver.StreamRequestHandler):
     def handle(self) -> None:
         while header := self.rfile.read(12):
             self.rfile.read(struct.unpack(">I", header[8:])[0])
-            kind, value = wire.SUCCESS, {"features": []}
+            kind, value = wire.SUCCESS, {"version": self.server.version, "features": []}
             if header[5] != wire.CONNECT:
                 self.server.redirects += 1
                 kind, value = wire.ERROR, {"code": "MOVED", "error": "elsewhere", "database": "shop", "cluster": [address(self.server)], "generation": 0}
@@ -59,7 +59,7 @@ class Redirecting(socketserver.StreamRequestHandler):
 @pytest.fixture
 def circle():
     with socketserver.ThreadingTCPServer(("127.0.0.1", 0), Redirecting) as server:
-        server.port, server.redirects = server.server_address[1], 0
+        server.port, server.redirects, server.version = server.server_address[1], 0, "1.1.0"
         threading.Thread(target=server.serve_forever).start()
         yield server
         server.shutdown()
@@ -298,3 +298,10 @@ def test_the_shell_creates_a_new_second_database_beside_the_first(directory):
     assert write_both("ledger").returncode == 0
     assert shell(first, 'db.renameDatabase("store")').returncode == 0
     assert (names(first), names(second)) == ({"far"}, {"ledger", "store"})
+
+
+def test_a_node_before_the_oldest_release_gets_no_request(circle):
+    circle.version = "1.0.0"
+    ran = tool("shell", *at(circle), "-e", "db.items.count()")
+    assert ran.returncode != 0 and "has version 1.0.0, and this client needs 1.1.0" in ran.stderr, ran
+    assert circle.redirects == 0

@@ -1,3 +1,4 @@
+import NexaRouting
 import NexaWire
 
 /// An open transaction, pinned to the connection on which it began.
@@ -38,7 +39,6 @@ package final class BlockingTransaction {
 
     private static func begin(_ options: MessagePackValue, on cluster: FailoverConnection) throws(ClientError) -> ClientConnection
     {
-        // A node without transactions rejects BEGIN, so it never gets a `txn` that it would ignore.
         _ = try cluster.requestHere(.begin, options)
         return try cluster.usable()
     }
@@ -77,8 +77,7 @@ package final class BlockingTransaction {
         }
         if named != database, cluster !== failover, failover.owner(of: named) !== cluster {
             guard try failover.commonCluster(of: database, named, for: "A transaction") === cluster else {
-                let message: String = "Database '\(database)' has moved: repeat the transaction"
-                throw .refused(Refusal(payload: ["code": "TRANSACTION_LOST", "error": .string(message)]))
+                throw .refused(Refusal(code: "TRANSACTION_LOST", "Database '\(database)' has moved: repeat the transaction"))
             }
         }
         do throws(ClientError) {
@@ -87,7 +86,7 @@ package final class BlockingTransaction {
             guard let redirect = Redirect(error) else { throw error }
             guard redirect.database == database else { throw .spanningClusters("A transaction", database, redirect.database) }
             // For the user's next attempt, which reports it if that cluster cannot be reached.
-            try? failover.remember(redirect)
+            _ = try? failover.remember(redirect)
             throw error
         }
     }
@@ -99,14 +98,13 @@ package final class BlockingTransaction {
 
     /// Commits, and resolves an unknown outcome by `op_id`. If it throws, nothing was committed.
     package func commit(options: MessagePackValue) throws(ClientError) -> Outcome {
-        let isResolvable: Bool = !isReadOnly && connection.serverInfo["features"]?.arrayValue?.contains("op_id") == true
         let random: MessagePackValue = .binary((0..<24).map { _ in UInt8.random(in: .min ... .max) })
-        let operationID: MessagePackValue? = isResolvable ? options["op_id"] ?? random : .none
+        let operationID: MessagePackValue? = isReadOnly ? .none : options["op_id"] ?? random
         let payload: MessagePackValue = .map(
             (options.mapValue ?? []).filter { $0.key != "txn" && $0.key != "op_id" }
                 + (operationID.map { [.init("op_id", $0)] } ?? []))
         let wasBroken: Bool = connection.isBroken
-        let expiry: ContinuousClock.Instant = .now + .seconds(connection.serverInfo["op_id_window_s"]?.intValue ?? 0)
+        let expiry: ContinuousClock.Instant = .now + (connection.hello.operationIDWindow ?? .zero)
         do throws(ClientError) {
             return .committed(try send(.commit, payload).payload)
         } catch {
@@ -116,8 +114,8 @@ package final class BlockingTransaction {
                 throw error
             }
             // After the user's own `wtimeout_ms`, WRITE_CONCERN_TIMEOUT is the requested result.
-            let isRequested: Bool = FailureClass(error) == .writeConcernTimeout && options["wtimeout_ms"] != nil
-            guard isResolvable, !isRequested else { return .unknown(operationID: operationID, cause: error) }
+            let isRequested: Bool = error.code == "WRITE_CONCERN_TIMEOUT" && options["wtimeout_ms"] != nil
+            guard !isRequested else { return .unknown(operationID: operationID, cause: error) }
         }
         return try resolve(payload, before: expiry)
     }
@@ -139,7 +137,7 @@ package final class BlockingTransaction {
 
     private static func leavesOutcomeUnknown(_ error: ClientError) -> Bool {
         guard case .refused(let refusal) = error else { return true }
-        return refusal.payload["outcome"] == "unknown" || ["STORAGE_FAILED", "WRITE_CONCERN_TIMEOUT"].contains(refusal.code)
+        return FailureClass.leavesCommitInDoubt(code: refusal.code, outcome: refusal.payload["outcome"]?.stringValue)
     }
 
     /// The connection, set to stop waiting for a frozen leader once another node leads.

@@ -23,48 +23,31 @@ package struct CompactionProgress: Sendable {
 /// The running operations of the connected node. They exist only there, so these requests never fail over.
 extension ClientConnection {
     /// The response to LIST_OPERATIONS.
-    package func listOperations() throws(ClientError) -> MessagePackValue { try requestOperations(.listOperations, .map([])) }
+    package func listOperations() throws(ClientError) -> MessagePackValue { try request(.listOperations).payload }
 
     /// False if the node has no such operation.
     package func killOperation(_ id: UInt64) throws(ClientError) -> Bool {
-        try requestOperations(.killOperation, ["operation": .uint(id)])["killed"]?.boolValue == true
+        try request(.killOperation, ["operation": .uint(id)]).payload["killed"]?.boolValue == true
     }
 
     /// The response to SLOW_QUERIES.
     package func slowQueries(limit: Int) throws(ClientError) -> MessagePackValue {
-        try requestOperations(.slowQueries, ["limit": .int(Int64(limit))])
+        try request(.slowQueries, ["limit": .int(Int64(limit))]).payload
     }
 
     /// The response to COLLECTION_LOAD.
-    package func collectionLoad() throws(ClientError) -> MessagePackValue { try requestOperations(.collectionLoad, .map([])) }
+    package func collectionLoad() throws(ClientError) -> MessagePackValue { try request(.collectionLoad).payload }
 
     /// Joins a compaction of the same scope that is already running.
     package func startCompaction(database: String?, collection: String?) throws(ClientError) -> CompactionProgress {
         var entries: [MessagePackValue.Entry] = []
         if let database { entries.append(.init("database", .string(database))) }
         if let collection { entries.append(.init("collection", .string(collection))) }
-        return CompactionProgress(try requestOperations(.compact, .map(entries)))
+        return CompactionProgress(try request(.compact, .map(entries)).payload)
     }
 
     /// Throws the error of a compaction that has failed.
     package func compactionProgress(_ id: UInt64) throws(ClientError) -> CompactionProgress {
-        CompactionProgress(try requestOperations(.compact, ["operation": .uint(id)]))
-    }
-
-    private func requestOperations(_ type: MessageType, _ payload: MessagePackValue) throws(ClientError) -> MessagePackValue {
-        do throws(ClientError) {
-            return try request(type, payload).payload
-        } catch {
-            guard error.code == "UNKNOWN_TYPE" else { throw error }
-            let action: String =
-                switch type {
-                case .compact: "compact on request"
-                case .slowQueries: "log slow queries"
-                case .collectionLoad: "report its load by collection"
-                default: "list and kill operations"
-                }
-            let message: String = "The node \(endpoint) is too old to \(action): upgrade it"
-            throw .refused(Refusal(payload: ["code": "UNSUPPORTED", "error": .string(message)]))
-        }
+        CompactionProgress(try request(.compact, ["operation": .uint(id)]).payload)
     }
 }

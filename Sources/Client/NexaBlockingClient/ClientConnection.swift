@@ -1,3 +1,4 @@
+import NexaRouting
 import NexaTLS
 import NexaWire
 
@@ -18,8 +19,7 @@ package struct RawReply {
     fileprivate let requestID: UInt32?
 }
 
-/// A blocking connection to a node for the tools: by default in the plain dialect. Requests may be pipelined; answers come in
-/// their order.
+/// A blocking connection to a node for the tools. Requests may be pipelined; answers come in their order.
 ///
 /// Invariant: `owed` is the number of requests without an answer yet; answers are matched in order. After a time-out or a
 /// protocol violation that order is lost, so the connection refuses further use: an answer could be matched to the wrong
@@ -28,7 +28,6 @@ package struct RawReply {
 package final class ClientConnection {
     package struct Options: Sendable {
         package var clientName = "nexadb-tools"
-        package var dialect = "plain"
         package var username: String?
         package var password: String?
         /// How the user of this tool gives credentials, for the error when they are missing.
@@ -72,6 +71,7 @@ package final class ClientConnection {
     package private(set) var isCancelled = false
     /// The information about the node from its response to CONNECT.
     package private(set) var serverInfo: MessagePackValue = .null
+    private(set) var hello: ServerHello = ServerHello(.null)
     /// Largest frame that this client accepts; a node announces its own limit in CONNECT.
     private static let frameByteCountMax = 256 * 1024 * 1024
 
@@ -95,25 +95,24 @@ package final class ClientConnection {
         ClientConnection(socket: try options.connect(to: endpoint, timeout: options.timeout), timeout: options.timeout)
     }
 
-    /// Connects and sends CONNECT.
+    /// Connects and sends CONNECT. Refuses a node that is too old.
     package static func open(_ endpoint: Endpoint, _ options: Options = Options()) throws(ClientError) -> ClientConnection {
         let connectTimeout: Duration = min(options.timeout, options.connectTimeout ?? options.timeout)
         let socket: BlockingSocket = try options.connect(to: endpoint, timeout: connectTimeout)
         let connection = ClientConnection(socket: socket, timeout: connectTimeout)
-        var hello: [MessagePackValue.Entry] = [
-            .init("client", .string(options.clientName)), .init("version", "1"),
-            .init("dialect", .string(options.dialect)),
-            .init("features", .array(options.features.map { .string($0) } + ["collation"])),
+        var greeting: [MessagePackValue.Entry] = [
+            .init("client", .string(options.clientName)), .init("version", "1"), .init("dialect", "plain"),
+            .init("features", .array(options.features.map { .string($0) })),
         ]
-        if let username = options.username { hello.append(.init("username", .string(username))) }
-        if let password = options.password { hello.append(.init("password", .string(password))) }
-        if let purpose = options.purpose { hello.append(.init("purpose", .string(purpose))) }
+        if let username = options.username { greeting.append(.init("username", .string(username))) }
+        if let password = options.password { greeting.append(.init("password", .string(password))) }
+        if let purpose = options.purpose { greeting.append(.init("purpose", .string(purpose))) }
         do throws(ClientError) {
-            connection.serverInfo = try connection.request(.connect, .map(hello)).payload
+            connection.serverInfo = try connection.request(.connect, .map(greeting)).payload
         } catch .refused(let refusal) where refusal.isMissingCredentials {
             // The node's message names the fields of CONNECT, which the user of a tool never sees.
             let message: String = "\(endpoint) requires a user name and a password: \(options.credentialsHint)"
-            throw .refused(Refusal(payload: ["code": .string(refusal.code), "error": .string(message)]))
+            throw .refused(Refusal(code: refusal.code, message))
         } catch .disconnected(let operation, let reason) where options.tls != nil {
             // In TLS 1.3 the client's handshake is complete before the node has checked its certificate.
             throw .disconnected(
@@ -121,7 +120,11 @@ package final class ClientConnection {
                 reason: "\(reason), right after the TLS handshake. A node does that if the client certificate is missing, "
                     + "expired or from another CA, and logs the reason")
         }
-        if connection.serverInfo["features"]?.arrayValue?.contains("request_id") == true { connection.newestID = 0 }
+        connection.hello = ServerHello(connection.serverInfo)
+        if let reason = connection.hello.versionRefusal(of: endpoint.description) {
+            throw .refused(Refusal(code: "UNSUPPORTED", reason))
+        }
+        if connection.hello.features.contains("request_id") { connection.newestID = 0 }
         connection.timeout = options.timeout
         return connection
     }
@@ -137,10 +140,6 @@ package final class ClientConnection {
     func beginRequest(_ type: MessageType, _ payload: MessagePackValue) throws(ClientError) -> Reply {
         try expectUsable()
         precondition(owed == 0, "responses to pipelined requests are still pending")
-        // A node without the feature would ignore the field.
-        if payload["collation"] ?? .null != .null, serverInfo["features"]?.arrayValue?.contains("collation") != true {
-            throw .refused(Refusal(payload: ["code": "UNSUPPORTED", "error": "The node is too old for 'collation'"]))
-        }
         isCancelled = false
         enqueue(type, payload)
         awaitedID = newestID

@@ -14,6 +14,9 @@ package struct Refusal: Error, Sendable, Equatable, CustomStringConvertible {
         self.payload = payload
     }
 
+    /// An error that the client raises in the node's place.
+    init(code: String, _ message: String) { self.init(payload: ["code": .string(code), "error": .string(message)]) }
+
     var isMissingCredentials: Bool { code == "UNAUTHENTICATED" && payload["field"] == "username" }
 
     package var description: String { "\(code): \(message)" }
@@ -45,6 +48,12 @@ package enum ClientError: Error, Sendable, CustomStringConvertible {
 
     /// The code of an ERROR response; nil for other failures.
     package var code: String? { if case .refused(let refusal) = self { refusal.code } else { nil } }
+
+    /// The leader that a NOT_LEADER response names.
+    package var leaderHint: Endpoint? {
+        guard case .refused(let refusal) = self, refusal.code == "NOT_LEADER" else { return nil }
+        return Endpoint(reported: refusal.payload["leader"])
+    }
 
     /// The text of a system error number.
     package static func text(of errorNumber: Int32) -> String { String(cString: strerror(errorNumber)) }

@@ -1,3 +1,7 @@
+import NexaClientConfiguration
+import NexaRouting
+import NexaWire
+
 /// The address of a node, in the forms that users type: `HOST`, `HOST:PORT`, `[IPV6]:PORT` or `:PORT`.
 package struct Endpoint: Sendable, Equatable, CustomStringConvertible {
     package static let defaultHost = "127.0.0.1"
@@ -9,6 +13,15 @@ package struct Endpoint: Sendable, Equatable, CustomStringConvertible {
     package init(host: String = defaultHost, port: UInt16 = defaultPort) {
         self.host = host
         self.port = port
+    }
+
+    /// `address` was parsed, so its port is in range.
+    init(_ address: HostAddress) { self.init(host: address.host, port: UInt16(address.port)) }
+
+    /// An address that a node has named.
+    init?(reported address: MessagePackValue?) {
+        guard let address = HostAddress(reported: address?.stringValue) else { return nil }
+        self.init(address)
     }
 
     /// Reads `text`; nil when the port is not a number from 1 to 65,535 or a bracket is not closed. `port`: used if `text`

@@ -1,3 +1,4 @@
+import NexaRouting
 import NexaWire
 
 /// A connection for one request at a time that is opened again after a failure.
@@ -16,9 +17,9 @@ package final class FailoverConnection {
     /// 16 random bytes, which together with `writeCount` identify each write.
     private let name: [UInt8] = (0..<16).map { _ in UInt8.random(in: .min ... .max) }
     private var writeCount: UInt64 = 0
-    /// The connections to other clusters, and the databases that they have.
+    /// The connections to other clusters, and the databases that they have. Those are numbered from 1.
     var others: [FailoverConnection] = []
-    var owners: [String: FailoverConnection] = [:]
+    var owners: DatabaseOwners = DatabaseOwners()
     weak var lastUsed: FailoverConnection?
 
     /// - Parameter notify: Receives a line for the user when the connection waits for a leader or moves to one.
@@ -52,7 +53,7 @@ package final class FailoverConnection {
     package var endpoint: Endpoint { current.endpoint }
 
     /// Whether that node redirects the databases that it has never had.
-    package var hasDirectory: Bool { current.serverInfo["directory"] == true }
+    package var hasDirectory: Bool { current.hello.hasDirectory }
 
     /// The user has interrupted the last request.
     package var isCancelled: Bool { (lastUsed ?? self).current.isCancelled }
@@ -88,19 +89,7 @@ package final class FailoverConnection {
 
     /// Sends a request to this cluster, whichever database it names.
     func requestHere(_ type: MessageType, _ payload: MessagePackValue) throws(ClientError) -> Reply {
-        try retrying(payload, isRead: !type.isWrite) { connection throws(ClientError) in
-            if type == .batchWrite { try Self.checkGuards(payload, connection) }
-            return try connection.request(type, payload)
-        }
-    }
-
-    /// A node without the feature `guard` would ignore the filter of an operation and apply the write.
-    private static func checkGuards(_ batch: MessagePackValue, _ connection: ClientConnection) throws(ClientError) {
-        guard connection.serverInfo["features"]?.arrayValue?.contains("guard") != true,
-            batch["operations"]?.arrayValue?.contains(where: { $0["filters"] != nil }) == true
-        else { return }
-        let message: String = "The node \(connection.endpoint) is too old for 'filters' on an operation of a batch"
-        throw .refused(Refusal(payload: ["code": "UNSUPPORTED", "error": .string(message)]))
+        try retrying(payload, isRead: !type.isWrite) { connection throws(ClientError) in try connection.request(type, payload) }
     }
 
     /// Sends a QUERY or a similar search. Returns the number of documents that were passed to `body`.
@@ -132,7 +121,7 @@ package final class FailoverConnection {
 
     private func addingOperationID(_ type: MessageType, _ payload: MessagePackValue) -> MessagePackValue {
         guard topology.isClustered, type.takes(.opID), case .map(let entries) = payload, payload["op_id"] == nil,
-            current.serverInfo["features"]?.arrayValue?.contains("op_id") == true
+            current.hello.operationIDWindow != nil
         else { return payload }
         writeCount += 1
         return .map(entries + [.init("op_id", .binary(name + withUnsafeBytes(of: writeCount.bigEndian) { Array($0) }))])
@@ -154,14 +143,11 @@ package final class FailoverConnection {
     ) throws(ClientError) -> R {
         let isIdempotent: Bool = isRead || payload["op_id"] != nil
         let concernDeadline = Self.concernDeadline(payload)
-        let policy: RetryPolicy = .request(isIdempotent: isIdempotent)
-        var backoff = Backoff(policy, limit: limit)
-        var mayLogIn: Bool = topology.hasCredentials
+        var retries: Retries = Retries(.interactive, limit: limit, isWrite: !isRead)
         // Reported in preference to a later refusal, which would suggest that nothing was written.
         var unknownOutcome: ClientError?
         // After this the node may have forgotten the `op_id`, and would apply the write again.
-        let expiry: ContinuousClock.Instant? =
-            isRead ? nil : current.serverInfo["op_id_window_s"]?.intValue.map { .now + .seconds($0) }
+        let expiry: ContinuousClock.Instant? = isRead ? nil : current.hello.operationIDWindow.map { .now + $0 }
         var restartCount: Int = 0
         while true {
             let failure: ClientError
@@ -171,8 +157,7 @@ package final class FailoverConnection {
             do throws(ClientError) {
                 let connection: ClientConnection = try usable()
                 if isRead, readsFromLeader, connection.isClustered, !connection.isLeader {
-                    let message = "The node \(connection.endpoint) is not the leader"
-                    throw .refused(Refusal(payload: ["code": "NOT_LEADER", "error": .string(message)]))
+                    throw .refused(Refusal(code: "NOT_LEADER", "The node \(connection.endpoint) is not the leader"))
                 }
                 let check: (() -> Bool)? = isIdempotent ? topology.failoverCheck(for: connection) : nil
                 connection.shouldStopWaiting = check.map { check in
@@ -190,20 +175,22 @@ package final class FailoverConnection {
             // A read that ran for so long has met a new failure.
             if isRead, start.duration(to: .now) > limit * 2, restartCount < 3 {
                 restartCount += 1
-                backoff.reset()
+                retries.reset()
             }
-            switch policy.decision(after: failure, isClustered: topology.isClustered, canLogIn: mayLogIn && !current.isBroken) {
+            let decision: RetryDecision = retries.decide(
+                after: failure, isRepeatable: isIdempotent, isClustered: topology.isClustered,
+                canLogIn: topology.hasCredentials && !current.isBroken)
+            switch decision {
             case .fail: throw failure
-            case .logIn:
-                mayLogIn = false
-                move(to: try topology.open(current.endpoint, topology.options))
-            case .retry:
+            case .failInDoubt: throw unknownOutcome ?? failure
+            case .logInAgain: move(to: try topology.open(current.endpoint, topology.options))
+            case .retry, .reconnect, .findLeader, .askPrimary, .awaitFailover:
                 let isSlowRead = isRead && wasSent && !isFrozen
                 guard failoverHelps(failure, payload, isSlowRead: isSlowRead, concernDeadline: concernDeadline) else {
                     throw failure
                 }
                 if FailureClass(failure).isOutcomeUnknown { unknownOutcome = failure }
-                guard let deadline = backoff.wait(), try moveToLeader(until: deadline) else {
+                guard let deadline = retries.wait(for: decision), try moveToLeader(until: deadline) else {
                     if unknownOutcome != nil, let mismatch = topology.mismatch { notify(mismatch.description) }
                     throw unknownOutcome ?? topology.mismatch ?? failure
                 }
@@ -216,16 +203,14 @@ package final class FailoverConnection {
     private func failoverHelps(
         _ failure: ClientError, _ payload: MessagePackValue, isSlowRead: Bool, concernDeadline: ContinuousClock.Instant?
     ) -> Bool {
-        func anotherNodeLeads() -> Bool { topology.findLeader(otherThan: current.endpoint, nodeID: current.nodeID) != nil }
         if case .timedOut = failure, isSlowRead { return !topology.responds(current.endpoint) }
         switch FailureClass(failure) {
-        case .writeConcernTimeout: return concernDeadline.map { .now < $0 } ?? true
+        case .writeConcernTimeout, .leadershipChanged: return concernDeadline.map { .now < $0 } ?? true
         // With a bound on staleness the user asked for this error, unless the node has lost its leadership.
         case .staleRead:
             let isBounded = payload["after"] != nil || payload["max_staleness_ms"] != nil
-            return (current.isLeader || !isBounded) && anotherNodeLeads()
-        // A damaged leader transfers leadership within a heartbeat, if a healthy member can take it.
-        case .corruption: return poll(every: .milliseconds(50), until: .now + .seconds(3), anotherNodeLeads)
+            guard current.isLeader || !isBounded else { return false }
+            return topology.findLeader(otherThan: current.endpoint, nodeID: current.hello.nodeID) != nil
         default: return true
         }
     }

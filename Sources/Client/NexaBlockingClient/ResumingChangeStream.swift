@@ -1,3 +1,4 @@
+import NexaRouting
 import NexaWire
 
 /// A change stream that resumes on the leader when its node dies, freezes or is cut off from the
@@ -16,8 +17,7 @@ package final class ResumingChangeStream {
     private var connection: ClientConnection
     private var isSubscribed: Bool = false
     private var token: MessagePackValue?
-    private var backoff: Backoff
-    private var redirects: Backoff
+    private var retries: Retries
     /// The nodes that were asked for `token` in vain. One rebuilt from a snapshot has a shorter log.
     private var withoutHistory: [Endpoint] = []
 
@@ -29,8 +29,7 @@ package final class ResumingChangeStream {
         self.fields = fields + [.init("heartbeat_ms", .int(Self.heartbeatMilliseconds))]
         self.token = token.map { .binary($0) }
         self.notify = notify
-        backoff = Backoff(.changeStream, limit: topology.options.timeout)
-        redirects = Redirect.backoff(limit: topology.options.timeout)
+        retries = Retries(.changeStream, limit: topology.options.timeout)
         connection = try topology.connect()
     }
 
@@ -50,23 +49,18 @@ package final class ResumingChangeStream {
         connection.shouldStopWaiting = topology.failoverCheck(for: connection)
         let position: [MessagePackValue.Entry] = token.map { [.init("resume_after", $0)] } ?? []
         let response: MessagePackValue = try connection.request(.subscribeChanges, .map(fields + position)).payload
-        if response["applied"] == nil, let field = fields.first(where: { ["filters", "projection", "live"].contains($0.key) }) {
-            let message = "The node ignores '\(field.key.stringValue ?? "")' in a change stream: upgrade it"
-            throw .refused(Refusal(payload: ["code": "UNSUPPORTED", "error": .string(message)]))
-        }
         if token == nil { token = response["resume_token"] }
         (isSubscribed, withoutHistory) = (true, [])
-        redirects.reset()
     }
 
     /// Nil for a heartbeat, and for the response to the STATUS that each heartbeat triggers.
     private func receive() throws(ClientError) -> MessagePackValue? {
         let frame: Reply = try connection.receiveEvent()
-        backoff.reset()
+        retries.reset()
         guard frame.type == .changeEvent else {
             let staleness: Double = frame.payload["replication"]?["staleness_seconds"]?.doubleValue ?? .infinity
             if staleness > Self.stalenessSecondsMax,
-                let leader = topology.findLeader(otherThan: connection.endpoint, nodeID: connection.nodeID)
+                let leader = topology.findLeader(otherThan: connection.endpoint, nodeID: connection.hello.nodeID)
             {
                 move(to: leader)
             }
@@ -80,7 +74,8 @@ package final class ResumingChangeStream {
 
     private func reconnect(after failure: ClientError) throws(ClientError) {
         if let redirect = Redirect(failure) {
-            guard redirects.wait() != nil else { throw failure }
+            guard let delay = retries.nextRedirectDelay() else { throw failure }
+            sleep(for: delay)
             (topology, token, withoutHistory) = (redirect.topology(from: topology), redirect.resumeToken ?? token, [])
             return move(to: try topology.connectPreferringLeader())
         }
@@ -91,10 +86,10 @@ package final class ResumingChangeStream {
                 withoutHistory.append(endpoint)
             }
         }
-        let decision: RetryDecision = RetryPolicy.changeStream.decision(
+        let decision: RetryDecision = retries.decide(
             after: failure, isClustered: topology.isClustered, canLogIn: topology.hasCredentials)
-        guard decision != .fail, let deadline = backoff.wait() else { throw failure }
-        if decision == .logIn { return move(to: try topology.open(connection.endpoint, topology.options)) }
+        guard let deadline = retries.wait(for: decision) else { throw failure }
+        if decision == .logInAgain { return move(to: try topology.open(connection.endpoint, topology.options)) }
         guard let leader = try topology.waitForLeader(until: deadline, suspecting: connection.endpoint) else {
             throw topology.mismatch ?? failure
         }

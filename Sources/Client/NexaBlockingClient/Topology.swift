@@ -7,6 +7,7 @@
 
 import Glibc
 import NexaClientConfiguration
+import NexaRouting
 import NexaWire
 import Synchronization
 
@@ -54,6 +55,10 @@ package final class Topology: Sendable {
     /// Explains a failed search for the leader if a known address leads to another cluster.
     package var mismatch: ClientError? {
         state.withLock { $0.rejected }.map { .cannotConnect($0.endpoint, reason: $0.reason) }
+    }
+
+    func knows(anyOf hosts: [HostAddress]) -> Bool {
+        endpoints.contains { hosts.contains(HostAddress(host: $0.host, port: Int($0.port))) }
     }
 
     /// Adds a node that another one has named.
@@ -111,9 +116,7 @@ package final class Topology: Sendable {
     /// Connects to one node, unless it is outside the cluster.
     func open(_ endpoint: Endpoint, _ options: ClientConnection.Options) throws(ClientError) -> ClientConnection {
         let connection = try ClientConnection.open(endpoint, options)
-        let info = connection.serverInfo
-        let report = ClusterIdentity.Report(
-            role: info["role_in_cluster"]?.stringValue, clusterID: info["cluster_id"]?.stringValue)
+        let report: ClusterIdentity.Report = connection.hello.cluster
         let reason = state.withLock { state -> String? in
             state.identity.record(report, from: endpoint.description, now: .now)
             let reason = state.identity.mismatch(report, of: endpoint.description)
@@ -134,7 +137,7 @@ package final class Topology: Sendable {
             do throws(ClientError) {
                 return try open(endpoint, options)
             } catch {
-                if error.code != nil && FailureClass(error) != .unavailable { throw error }
+                if error.code != nil && FailureClass(error) != .shuttingDown { throw error }
                 failure = error
             }
         }
@@ -174,30 +177,32 @@ package final class Topology: Sendable {
     /// A leader other than the node of this endpoint and id.
     func findLeader(otherThan endpoint: Endpoint, nodeID: String?) -> ClientConnection? {
         guard let leader = try? findLeader(among: endpoints.filter { $0 != endpoint }) else { return nil }
-        return leader.nodeID == nodeID ? nil : leader
+        return leader.hello.nodeID == nodeID ? nil : leader
     }
 
     private func findLeader(among endpoints: [Endpoint]) throws(ClientError) -> ClientConnection? {
-        var leader: ClientConnection?
+        var members: [ClientConnection] = []
         var refusal: ClientError?
         for endpoint in endpoints {
             do throws(ClientError) {
                 let connection: ClientConnection = try probe(endpoint)
                 if let hint = connection.leaderHint { add(hint) }
-                if connection.isLeader, connection.epoch > leader?.epoch ?? -1 { leader = connection }
+                if connection.isClustered { members.append(connection) }
             } catch {
                 if FailureClass(error) == .unauthenticated { refusal = error }
             }
         }
-        if leader == nil, let refusal { throw refusal }
-        return leader
+        let views: [NodeView] = members.map { NodeView(role: $0.hello.role, epoch: $0.hello.epoch) }
+        if let leader = ServerSelection.eligible(views, for: .write, threshold: .zero).first { return members[leader] }
+        if let refusal { throw refusal }
+        return nil
     }
 
     /// For `ClientConnection.shouldStopWaiting`: true if the node does not respond to a new
     /// connection either and another node leads. A node that is merely slow keeps its request.
     package func failoverCheck(for connection: ClientConnection) -> (() -> Bool)? {
         guard connection.isClustered else { return nil }
-        let (endpoint, nodeID): (Endpoint, String?) = (connection.endpoint, connection.nodeID)
+        let (endpoint, nodeID): (Endpoint, String?) = (connection.endpoint, connection.hello.nodeID)
         return { [self] in !responds(endpoint) && findLeader(otherThan: endpoint, nodeID: nodeID) != nil }
     }
 

@@ -59,21 +59,6 @@ extension NexaClient {
         try await self.collection(collection).vectorSearch(vector, limit: limit, filter: filter)
     }
 
-    /// Names of the collections of a database; nil: the client's database.
-    public func listCollections(database: String? = nil) async throws(NexaError) -> [String] {
-        let answer = try await perform(.listCollections(database: database)).document()
-        return (answer["collections"]?.arrayValue ?? []).compactMap { $0.stringValue ?? $0.documentValue?["name"]?.stringValue }
-    }
-
-    /// Names of all databases.
-    public func listDatabases() async throws(NexaError) -> [String] {
-        let answer = try await perform(.listDatabases()).document()
-        return (answer["databases"]?.arrayValue ?? []).compactMap { $0.stringValue ?? $0.documentValue?["name"]?.stringValue }
-    }
-
-    /// The node's metrics, as `nexadb status` shows them.
-    public func status() async throws(NexaError) -> Document { try await perform(.status()).document() }
-
     /// Executes a write of documents. The answer DUPLICATE is thrown as an error.
     func write(_ request: Request, deadline: UInt64? = nil) async throws(NexaError) -> Reply {
         let reply = try await perform(request, deadline: deadline)

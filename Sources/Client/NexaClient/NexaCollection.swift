@@ -148,7 +148,6 @@ public struct NexaCollection<Element: Codable & Sendable>: Sendable {
     }
 
     /// Executes operations that can have conditions. An operation whose document does not meet them fails with `conflict`.
-    /// Nothing is sent to a node that is too old for guards: the error has the code `UNSUPPORTED`.
     @discardableResult
     public func batchWrite(
         guarded operations: [GuardedOperation], atomic: Bool = true, ordered: Bool = true
@@ -156,15 +155,9 @@ public struct NexaCollection<Element: Codable & Sendable>: Sendable {
         try checkOrder(atomic: atomic, ordered: ordered)
         do throws(NexaError) { for operation in operations { try operation.check() } } catch { throw client.failedWrite(error) }
         let items = EncodedValue(.array(operations.map { .document($0.document) }))
-        var request = Request.batchWrite(
+        let request = Request.batchWrite(
             database: database, collection: name, operations: items, atomic: atomic, ordered: ordered)
-        request.hasGuards = operations.contains { $0.filter != nil }
         return try await write(batch: request)
-    }
-
-    /// Drops the collection.
-    public func drop() async throws(NexaError) {
-        _ = try await client.perform(.dropCollection(database: database, collection: name))
     }
 
     private func write(batch request: Request) async throws(NexaError) -> BatchResult {

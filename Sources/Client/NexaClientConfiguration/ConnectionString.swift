@@ -1,3 +1,5 @@
+import NexaWire
+
 /// Parses `nexadb://user:password@host:port,host:port/database?option=value`, or `nexadbs://` for TLS. The rules are in
 /// docs/reference/connection-strings.md; clients/conformance/uris.json has the test cases.
 package struct ConnectionString: Sendable {
@@ -74,29 +76,10 @@ package struct ConnectionString: Sendable {
 
     /// Decodes percent escapes. A plus sign stays a plus sign.
     static func decode(_ text: Substring) throws(AddressError) -> String {
-        var bytes: [UInt8] = []
-        var rest = text.utf8[...]
-        while let byte = rest.popFirst() {
-            guard byte == 0x25 else {
-                bytes.append(byte)
-                continue
-            }
-            guard let high = rest.popFirst().flatMap(digit), let low = rest.popFirst().flatMap(digit) else {
-                throw AddressError("an escape must be % and two hexadecimal digits; write % itself as %25")
-            }
-            bytes.append(high << 4 | low)
+        guard let decoded = PercentCoding.decode(text) else {
+            throw AddressError("an escape must be % and two hexadecimal digits, and spell UTF-8; write % itself as %25")
         }
-        guard let decoded = String(validating: bytes, as: UTF8.self) else { throw AddressError("an escape that is not UTF-8") }
         return decoded
-    }
-
-    private static func digit(_ byte: UInt8) -> UInt8? {
-        switch byte {
-        case 0x30...0x39: byte - 0x30
-        case 0x41...0x46: byte - 0x41 + 10
-        case 0x61...0x66: byte - 0x61 + 10
-        default: nil
-        }
     }
 
     // MARK: Options

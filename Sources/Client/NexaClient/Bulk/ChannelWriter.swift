@@ -201,17 +201,4 @@ extension NexaCollection {
             .document()
         return try ChannelWriter(self, name, options, opened: opened)
     }
-
-    /// The channels of this collection, with their offsets.
-    public func listChannels() async throws(NexaError) -> [Document] {
-        try await client.perform(.listChannels(database: database, collection: name)).document()["channels"]?.arrayValue?
-            .compactMap(\.documentValue) ?? []
-    }
-
-    /// Drops a channel with its offset. Returns whether it existed.
-    @discardableResult
-    public func dropChannel(_ name: String) async throws(NexaError) -> Bool {
-        try await client.write(.dropChannel(database: database, collection: self.name, name: name)).document()["dropped"]?
-            .boolValue ?? false
-    }
 }

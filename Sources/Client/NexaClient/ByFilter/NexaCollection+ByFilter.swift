@@ -2,7 +2,7 @@ import NIOCore
 import NexaWire
 
 // Changes to the documents that match a filter, carried out by the node. An empty filter matches all documents. Operators and
-// plain fields are those of `update`. A node that is too old for such a request refuses it (`server`, code `UNKNOWN_TYPE`).
+// plain fields are those of `update`.
 
 extension NexaCollection {
     // MARK: The first document that matches, in the order of `sort`

@@ -26,8 +26,6 @@ extension NexaCollection {
         let request = Request.query(
             database: database, collection: name, filter, options, page: token.map { .binary($0.bytes) } ?? true)
         let reply = try await client.perform(request)
-        // An older node ignores the unknown field and answers with a plain list.
-        if reply.isList { throw NexaError(.server, "The node is too old for pages of a query", code: "UNKNOWN_TYPE") }
         return Page(
             documents: try reply.elements("documents", of: Element.self),
             next: reply.binary("next").map { PageToken(bytes: $0) })
@@ -83,8 +81,6 @@ public struct Pages<Element: Codable & Sendable>: AsyncSequence, Sendable {
 }
 
 extension Reply {
-    fileprivate var isList: Bool { payload.withUnsafeReadableBytes { MessagePackReader($0).nextKind == .array } }
-
     /// The binary value under `name` in a payload that was checked before.
     fileprivate func binary(_ name: String) -> [UInt8]? {
         payload.withUnsafeReadableBytes { raw in

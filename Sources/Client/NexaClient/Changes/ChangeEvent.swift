@@ -83,6 +83,8 @@ public struct WatchOptions: Sendable {
     public var bufferByteCount = 4 << 20
     /// On the new document of an insert or update, and on the old one of a delete.
     public var filter: Document?
+    /// On the fields of the event itself, such as `operationType` or `documentKey._id`.
+    public var eventFilter: Document?
     /// The fields of documents to include or exclude.
     public var projection: Document?
     /// A live query: the current matches of `filter` as inserts, `ready`, then the changes of that set.

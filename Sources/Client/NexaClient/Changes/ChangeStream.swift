@@ -21,6 +21,12 @@ public struct ChangeStream<Element: Codable & Sendable>: AsyncSequence, Sendable
 
         init(source: EventSource) { self.source = source }
 
+        /// Subscribes now, instead of at the first `next()`: the stream then has every later change.
+        public mutating func open() async throws(NexaError) {
+            _ = try await source.next(stopsWhenOpen: true)
+            if Task.isCancelled { throw .cancelled }
+        }
+
         public mutating func next(isolation actor: isolated (any Actor)?) async throws(NexaError) -> ChangeEvent<Element>? {
             guard let reply = try await source.next() else { return nil }
             return try ChangeEvent(reply, consumer: source.consumer)

@@ -1,4 +1,5 @@
 import NIOCore
+import NexaRouting
 import NexaWire
 import Synchronization
 
@@ -55,9 +56,11 @@ final class EventSource: @unchecked Sendable {
 
     deinit { leave() }
 
-    /// The next CHANGE_EVENT; nil when the task was cancelled.
-    func next() async throws(NexaError) -> Reply? {
+    /// The next CHANGE_EVENT; nil when the task was cancelled, and with `stopsWhenOpen` as soon as a
+    /// node has confirmed the subscription.
+    func next(stopsWhenOpen: Bool = false) async throws(NexaError) -> Reply? {
         while !Task.isCancelled {
+            if stopsWhenOpen, subscription?.number != nil { return nil }
             guard let current = subscription else {
                 try await subscribe()
                 continue
@@ -118,12 +121,6 @@ final class EventSource: @unchecked Sendable {
             return isHeartbeat ? nil : reply
         case .success:
             subscription?.number = document["subscription"]
-            if options.filter?.isEmpty == false || options.projection != nil || options.isLive, document["applied"] == nil {
-                leave()
-                throw NexaError(refusal: [
-                    "code": "UNSUPPORTED", "error": "This node has no filters, projections or live queries in change streams",
-                ])
-            }
             (historyLost, asked, redirects) = (nil, [], nil)
             openDeadline = .max
             return nil
@@ -155,9 +152,9 @@ final class EventSource: @unchecked Sendable {
                     await cluster.check(connection)
                 }
                 return nil
-            case "SUBSCRIPTION_LOST", "OVERLOADED", "SHUTTING_DOWN", "STALE_READ", "NOT_LEADER":
+            case _ where Self.isResumed(after: refusal):
                 if refusal.code == "NOT_LEADER", let connection {
-                    cluster.isNotLeader(connection.host, leader: ServerHello.address(document["leader"]?.stringValue))
+                    cluster.isNotLeader(connection.host, leader: refusal.leaderHint)
                 }
                 // The node has refused the subscription: its connection may have as many as one connection can have.
                 if refusal.code == "OVERLOADED", let connection {
@@ -179,6 +176,12 @@ final class EventSource: @unchecked Sendable {
         }
     }
 
+    /// A program's stream waits for a single node as it does for a cluster.
+    private static func isResumed(after refusal: NexaError) -> Bool {
+        let cause: FailureClass = FailureClass(code: refusal.code, message: refusal.message)
+        return cause != .unauthenticated && RetryPolicy.changeStream.retryCountMax(cause, isWrite: false, isClustered: true) > 0
+    }
+
     private func subscribe() async throws(NexaError) {
         guard client.scope == nil else { throw .unsupportedInTransaction("A change stream") }
         guard NIODeadline.now().uptimeNanoseconds < openDeadline else { throw notOpened }
@@ -197,15 +200,11 @@ final class EventSource: @unchecked Sendable {
             connection = try await client.router.acquire(
                 .read(preference), on: cluster, deadline: min(openDeadline, client.deadlineFromNow))
         }
-        guard connection.hello.hasRequestIDs else {
-            throw NexaError(
-                .validation, "\(connection.host) lacks request ids, which subscriptions on a shared connection need")
-        }
         let request = Request.subscribeChanges(
             database: database, collection: collection, operations: options.operations.map { .array($0.map { .string($0) }) },
             resumeAfter: resumeAfter?.bytes, heartbeatMilliseconds: 10_000, filters: options.filter ?? [:],
-            projection: options.projection.map(DocumentValue.document), beforeImages: options.beforeImages,
-            live: options.isLive ? true : nil)
+            eventFilters: options.eventFilter ?? [:], projection: options.projection.map(DocumentValue.document),
+            beforeImages: options.beforeImages, live: options.isLive ? true : nil)
         let stream = AnswerStream(subscriptionByteCountMax: options.bufferByteCount)
         let ticket = connection.nextTicket()
         if let refusal = connection.open(stream, request, Attempt(), StandingFields(), ticket: ticket, deadline: .max) {

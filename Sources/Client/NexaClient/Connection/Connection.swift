@@ -1,4 +1,5 @@
 import NIOCore
+import NexaRouting
 import NexaWire
 import Synchronization
 
@@ -129,9 +130,7 @@ package final class Connection: Sendable {
     private func encode(
         _ request: Request, _ attempt: Attempt, _ standing: StandingFields, hasAnswer: Bool, into output: OutputBytes
     ) -> Result<Int, NexaError> {
-        let mark = output.beginFrame(
-            request.type, requestID: hasAnswer && hello.hasRequestIDs ? 0 : nil,
-            flags: attempt.wantsToken && hello.hasTokens ? .token : .none)
+        let mark = output.beginFrame(request.type, requestID: hasAnswer ? 0 : nil, flags: attempt.wantsToken ? .token : .none)
         request.writePayload(attempt, standing, into: output)
         let length = output.payloadByteCount(since: mark)
         guard length <= hello.frameByteCountMax - FrameHeader.byteCount else {

@@ -1,4 +1,5 @@
 import NIOCore
+import NexaRouting
 import NexaWire
 import Synchronization
 
@@ -31,7 +32,7 @@ final class ConnectionHandler: ChannelInboundHandler, @unchecked Sendable {
     private var context: ChannelHandlerContext?
     private var parser: FrameParser
     private var inflater: FrameInflater?
-    private var table = PendingTable<Waiter>(isOrdered: false)
+    private var table = PendingTable<Waiter>()
     private var input: ByteBuffer?
     private var timer: (deadline: UInt64, task: Scheduled<Void>)?
     private var lastHeard = NIODeadline.now()
@@ -86,10 +87,8 @@ final class ConnectionHandler: ChannelInboundHandler, @unchecked Sendable {
         guard case .greeting = phase else { return }
         phase = .ready(connection)
         let hello = connection.hello
-        table = PendingTable(isOrdered: !hello.hasRequestIDs)
         parser.payloadByteCountMax = min(parser.payloadByteCountMax, hello.frameByteCountMax)
-        parser.acceptedFlags = [.slowDown, .token]
-        if hello.hasRequestIDs { parser.acceptedFlags.insert(.requestID) }
+        parser.acceptedFlags = [.slowDown, .token, .requestID]
         if hello.hasCompression { parser.acceptedFlags.insert(.compressed) }
         fetch()
         watchForSilence()
@@ -117,11 +116,11 @@ final class ConnectionHandler: ChannelInboundHandler, @unchecked Sendable {
 
     /// Sends all requests in the outbox.
     func fetch() {
-        guard case .ready(let connection) = phase, let context, let batch = outbox.take() else { return }
+        guard case .ready = phase, let context, let batch = outbox.take() else { return }
         for submission in batch.submissions {
             guard let waiter = submission.waiter else { continue }
             let id = table.insert(waiter, ticket: submission.ticket, deadline: submission.deadline)
-            if connection.hello.hasRequestIDs { batch.bytes.storeBE(id, at: submission.offset + FrameHeader.byteCount) }
+            batch.bytes.storeBE(id, at: submission.offset + FrameHeader.byteCount)
         }
         write(batch.bytes.bytes, context)
         outbox.recycle(batch)
@@ -260,7 +259,7 @@ final class ConnectionHandler: ChannelInboundHandler, @unchecked Sendable {
     private func welcome(_ reply: Reply) {
         guard case .greeting = phase else { return violated("a response before any request") }
         do throws(NexaError) {
-            ready.succeed(try Handshake.welcome(reply, to: greeting))
+            ready.succeed(try Handshake.welcome(reply, from: host))
         } catch {
             fail(error)
         }
@@ -284,7 +283,7 @@ final class ConnectionHandler: ChannelInboundHandler, @unchecked Sendable {
 
     /// Asks the node to cancel the request `id`.
     private func cancel(_ id: UInt32) {
-        guard case .ready(let connection) = phase, connection.hello.hasRequestIDs, let context else { return }
+        guard case .ready(let connection) = phase, let context else { return }
         guard table.tombstoneCount <= Self.tombstoneCountMax else {
             return fail(NexaError(.connection, "\(host) has not responded to \(table.tombstoneCount) abandoned requests"))
         }
@@ -331,7 +330,7 @@ final class ConnectionHandler: ChannelInboundHandler, @unchecked Sendable {
                 return fail(NexaError(.connection, "The connection to \(host) was replaced"))
             }
             let now = NIODeadline.now()
-            if connection.hello.hasRequestIDs, table.count > 0, now - lastHeard >= Self.silenceMax {
+            if table.count > 0, now - lastHeard >= Self.silenceMax {
                 if probed == nil { probe(connection, context) }
                 let unanswered = now - (probed ?? now)
                 if unanswered >= Self.unansweredMax {

@@ -1,6 +1,7 @@
 import NIOCore
 import NIOPosix
 import NexaResolver
+import NexaRouting
 import NexaWire
 
 /// Opens connections: connects the socket, sets up TLS if configured, and exchanges CONNECT. One time limit covers all of it.

@@ -4,8 +4,7 @@
 //
 // Invariant: an answer reaches the request it belongs to, or is dropped. A request that was cancelled or has timed out keeps
 // its slot without a waiter (a tombstone) until its answer has come. Only then the slot is free again, with a new generation,
-// so that no answer can reach a later request in the same slot. On connections to older servers without request ids, answers
-// are matched in the order of sending, and the tombstones keep that order right.
+// so that no answer can reach a later request in the same slot.
 
 /// The waiters, by slot. Pure: no clock, no I/O. Used only on the event loop of its connection.
 package struct PendingTable<Waiter> {
@@ -34,16 +33,13 @@ package struct PendingTable<Waiter> {
 
     private var slots: [Slot] = []
     private var free: [UInt32] = []
-    /// Ids in the order of sending, on connections without request ids; nil on others.
-    private var order: [UInt32]?
-    private var orderHead = 0
     /// Slots that are taken, tombstones included.
     package private(set) var count = 0
     package private(set) var tombstoneCount = 0
     /// No request has an earlier deadline; `.max`: none has a deadline.
     package private(set) var earliestDeadline: UInt64 = .max
 
-    package init(isOrdered: Bool) { order = isOrdered ? [] : nil }
+    package init() {}
 
     /// Takes a slot. One has to be free: `count < slotCountMax`.
     package mutating func insert(_ waiter: Waiter, ticket: Ticket, deadline: UInt64) -> UInt32 {
@@ -61,22 +57,14 @@ package struct PendingTable<Waiter> {
         slots[Int(index)].deadline = deadline
         earliestDeadline = min(earliestDeadline, deadline)
         count += 1
-        let id = slots[Int(index)].generation << Self.slotBits | index
-        order?.append(id)
-        return id
+        return slots[Int(index)].generation << Self.slotBits | index
     }
 
-    /// The request that the answer with `id` belongs to; nil for `id`: the oldest request. The slot stays taken until
-    /// `release`.
+    /// The request that the answer with `id` belongs to. The slot stays taken until `release`.
     package func owner(of id: UInt32?) -> Owner {
-        guard let id = id ?? oldest, let index = index(of: id) else { return .unknown }
+        guard let id, let index = index(of: id) else { return .unknown }
         guard let waiter = slots[index].waiter else { return .nobody(id: id) }
         return .waiter(waiter, id: id)
-    }
-
-    private var oldest: UInt32? {
-        guard let order, orderHead < order.count else { return nil }
-        return order[orderHead]
     }
 
     /// Frees the slot after the last frame of the answer.
@@ -88,13 +76,6 @@ package struct PendingTable<Waiter> {
         slots[index].generation = (slots[index].generation + 1) & 0xFFF
         free.append(UInt32(index))
         count -= 1
-        if order != nil {
-            orderHead += 1
-            if orderHead > 1024, orderHead * 2 > order!.count {
-                order!.removeFirst(orderHead)
-                orderHead = 0
-            }
-        }
     }
 
     private func index(of id: UInt32) -> Int? {
@@ -135,7 +116,7 @@ package struct PendingTable<Waiter> {
     /// Empties the table when the connection has ended; answers all remaining waiters.
     package mutating func removeAll() -> [Waiter] {
         let waiters = slots.compactMap { $0.isTaken ? $0.waiter : nil }
-        self = PendingTable(isOrdered: order != nil)
+        self = PendingTable()
         return waiters
     }
 }

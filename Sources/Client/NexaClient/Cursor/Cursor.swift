@@ -1,4 +1,5 @@
 import NIOCore
+import NexaRouting
 import NexaWire
 
 /// The documents of a query, delivered one by one.
@@ -61,7 +62,7 @@ final class ChunkSource: @unchecked Sendable {
     private var phase = Phase.idle
     private var cluster: Topology
     private var redirects: Redirects = Redirects()
-    private var retries: RetryState
+    private var retries: OperationRetries
     private var need: Need
     private var hasDelivered = false
     private var followsRead = false
@@ -76,7 +77,7 @@ final class ChunkSource: @unchecked Sendable {
         cluster = client.router.owner(of: request.database)
         let budget = isList ? client.configuration.timeout : nil
         deadline = budget.map { NIODeadline.now().uptimeNanoseconds &+ UInt64($0.nanoseconds) } ?? .max
-        retries = RetryState(isWrite: false, client.configuration)
+        retries = OperationRetries(isWrite: false, client.configuration)
         need = .read(client.configuration.readPreference)
     }
 
@@ -112,7 +113,7 @@ final class ChunkSource: @unchecked Sendable {
                 giveUp()
                 guard let error else { return nil }
                 if let place, error.kind == .timeout { throw place.refusal }
-                try await again(.unanswered(error, hadOperationID: false), on: connection)
+                try await again(after: error, .unanswered, on: connection)
             case .reply(let reply):
                 switch reply.type {
                 case .streamStart:
@@ -143,7 +144,7 @@ final class ChunkSource: @unchecked Sendable {
                     {
                         try await redirects.wait(after: refusal, deadline: deadline(from: began))
                         (cluster, place, phase) = (owner, nil, .idle)
-                        retries = RetryState(isWrite: false, client.configuration)
+                        retries = OperationRetries(isWrite: false, client.configuration)
                         continue
                     }
                     if refusal.isStreamLimit, scope == nil, !hasDelivered {
@@ -152,7 +153,7 @@ final class ChunkSource: @unchecked Sendable {
                         phase = .idle
                         continue
                     }
-                    try await again(.refused(refusal, hadOperationID: false), on: connection)
+                    try await again(after: refusal, .refused, on: connection)
                 default:
                     giveUp()
                     throw NexaError(.protocolViolation, "\(reply.type.name) in response to QUERY")
@@ -163,21 +164,12 @@ final class ChunkSource: @unchecked Sendable {
 
     /// Runs the query again after a failure if a read may be repeated and no document was delivered yet; otherwise throws the
     /// error.
-    private func again(_ failure: RetryState.Failure, on connection: Connection) async throws(NexaError) {
-        if let scope { throw scope.failed(failure.error, on: connection) }
-        if hasDelivered { throw failure.error }
-        switch retries.decide(failure, random: .random(in: 0..<1), isClustered: connection.hello.isInCluster) {
-        case .fail(let error): throw error
-        case .retry(let delay):
-            do { try await Task.sleep(for: delay) } catch { throw .cancelled }
-        case .askPrimary: need = .read(.primary)
-        case .logInAgain: cluster.logInAgain(connection)
-        case .awaitFailover(let delay):
-            need = .read(.primary)
-            cluster.refreshRoles()
-            do { try await Task.sleep(for: delay) } catch { throw .cancelled }
-        case .findLeader(let leader, _): cluster.isNotLeader(connection.host, leader: leader)
-        }
+    private func again(after error: NexaError, _ stage: FailedAttempt.Stage, on connection: Connection) async throws(NexaError) {
+        if let scope { throw scope.failed(error, on: connection) }
+        if hasDelivered { throw error }
+        let decision: RetryDecision = try retries.decide(after: error, stage, isClustered: connection.hello.isInCluster)
+        let delay: Duration = cluster.apply(decision, after: error, on: connection, need: &need)
+        do { try await Task.sleep(for: delay) } catch { throw .cancelled }
         phase = .idle
     }
 
@@ -211,16 +203,14 @@ final class ChunkSource: @unchecked Sendable {
                 try await client.router.acquire(need, on: cluster, deadline: deadline)
             }
         if isQueued { connection = cluster.leastLoaded(beside: connection) }
-        if let error: NexaError = request.refusal(by: connection) { throw error }
         request.traceparent = client.telemetry.traceparent(of: nil)
         var attempt = Attempt()
-        attempt.sendsTraceparent = connection.hello.takesTraceparent
         if configuration.readsOwnWrites, scope == nil { cluster.position.require(in: &attempt, on: connection) }
         (followsRead, after) = (attempt.followsRead, attempt.after)
         let stream = AnswerStream()
         let ticket = connection.nextTicket()
         if let refusal = connection.open(stream, request, attempt, client.readFields, ticket: ticket, deadline: .max) {
-            return try await again(.notSent(refusal), on: connection)
+            return try await again(after: refusal, .notSent, on: connection)
         }
         scope?.adopt(stream, ticket: ticket)
         phase = .streaming(connection, stream, ticket: ticket, stream: nil)

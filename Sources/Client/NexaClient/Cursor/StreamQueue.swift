@@ -1,5 +1,6 @@
 import NIOConcurrencyHelpers
 import NIOCore
+import NexaRouting
 
 /// The reads that a node refused because a connection has `max-streams` open streams, in FIFO order.
 ///

@@ -39,9 +39,9 @@ extension DocumentValue {
 
 extension Request {
     /// Adds `filters`. An empty filter is sent only if `isRequired`.
-    mutating func add(filter: Document, isRequired: Bool = false) {
+    mutating func add(_ name: StaticString, filter: Document, isRequired: Bool = false) {
         refusal = refusal ?? OmittedField.refusal(filter.omittedFields)
-        if isRequired || !filter.isEmpty { add("filters", .document(filter)) }
+        if isRequired || !filter.isEmpty { add(name, .document(filter)) }
     }
 
     mutating func add(pipeline: [Document]) {

@@ -7,13 +7,8 @@ extension NexaCollection {
     public func createIndex(
         _ keys: [QueryOptions.Order], _ options: IndexOptions = IndexOptions(), waits: Bool = true
     ) async throws(NexaError) -> IndexDescription {
-        guard var keys = keys.value else {
+        guard let keys = keys.value else {
             throw client.failedWrite(NexaError(.validation, "An index must have at least one field"))
-        }
-        if options.text != nil {
-            // A node without text indexes ignores the option `text`, but refuses `{title: "text"}`.
-            let paths: [String] = (keys.arrayValue ?? []).compactMap { $0.arrayValue?.first?.stringValue }
-            keys = .document(Document(paths.map { ($0, "text") }))
         }
         return try await createIndex(value: keys, options, waits: waits)
     }
@@ -41,18 +36,6 @@ extension NexaCollection {
             let index = try IndexDescription(await client.write(request).document())
             if index.state != .building || !waits { return index }
         }
-    }
-
-    public func dropIndex(_ index: String) async throws(NexaError) {
-        do throws(NexaError) { try Request.check(text: index, "name") } catch { throw client.failedWrite(error) }
-        _ = try await client.write(.dropIndex(database: database, collection: name, name: index))
-    }
-
-    public func listIndexes() async throws(NexaError) -> [IndexDescription] {
-        let reply = try await client.perform(.listIndexes(database: database, collection: name))
-        var indexes: [IndexDescription] = []
-        for document in try reply.elements("indexes", of: Document.self) { indexes.append(try IndexDescription(document)) }
-        return indexes
     }
 
     /// Runs a query and answers its costs instead of its documents: `plan`, `documents_examined` and more.

@@ -32,13 +32,6 @@ extension Request {
             "numeric_ordering": .bool(collation.numericOrdering),
         ]
         request.add("collation", .document(fields))
-        request.hasCollation = true
         return request
-    }
-
-    /// UNSUPPORTED if the node would ignore the collation.
-    func refusal(by connection: Connection) -> NexaError? {
-        guard hasCollation, !connection.hello.hasCollation else { return nil }
-        return NexaError(.server, "The node \(connection.host) is too old for a collation", code: "UNSUPPORTED")
     }
 }

@@ -1,4 +1,5 @@
 import NIOCore
+import NexaRouting
 import NexaWire
 
 extension NexaClient {
@@ -46,9 +47,7 @@ extension NexaClient {
     private func carryOut(_ request: Request, began: UInt64, deadline: UInt64) async throws(NexaError) -> Reply {
         let need = request.isWrite ? Need.write : .read(configuration.readPreference)
         let cluster: Topology = router.cluster(for: request)
-        guard scope == nil, !request.hasGuards, !request.hasCollation, let connection = cluster.choose(need),
-            !request.isWrite || !connection.slowDown.isAsked
-        else {
+        guard scope == nil, let connection = cluster.choose(need), !request.isWrite || !connection.slowDown.isAsked else {
             return try await tryRepeatedly(request, on: cluster, began: began, deadline: deadline, first: nil)
         }
         let attempt = prepare(request, for: connection, in: cluster, now: began, deadline: deadline, operationID: nil)
@@ -69,15 +68,12 @@ extension NexaClient {
         operationID: OperationID?
     ) -> Attempt {
         var attempt = Attempt()
-        attempt.sendsTraceparent = connection.hello.takesTraceparent
         if deadline != .max {
             let left = Int((deadline &- min(now, deadline)) / 1_000_000) + 1
             attempt.timeoutMilliseconds = max(1, left - request.answerMilliseconds)
         }
         if request.isWrite {
-            if connection.hello.hasOperationIDs, request.takesOperationID {
-                attempt.operationID = operationID ?? operationIDs.next()
-            }
+            if request.takesOperationID { attempt.operationID = operationID ?? operationIDs.next() }
             attempt.wantsToken = configuration.readsOwnWrites
         } else if configuration.readsOwnWrites {
             cluster.position.require(in: &attempt, on: connection)
@@ -104,7 +100,7 @@ extension NexaClient {
         var (request, cluster, redirects): (Request, Topology, Redirects) = (request, cluster, Redirects())
         var now = began
         var made = first
-        var retries: RetryState?
+        var retries: OperationRetries?
         var operationID: OperationID?
         while true {
             let connection: Connection
@@ -123,17 +119,9 @@ extension NexaClient {
             if made == nil, request.isWrite {
                 let pause = connection.slowDown.pause
                 if pause > .zero { try await rest(pause, deadline: deadline, isInDoubt: retries?.isInDoubt == true) }
-                if let retries, retries.isInDoubt, !request.isIdempotent, !connection.takesForRepetition(since: began) {
+                if let retries, retries.isInDoubt, !request.isIdempotent, !connection.hello.remembersOperation(since: began) {
                     throw .inDoubt(NexaError(.connection, "\(connection.host) would not recognize a retry"))
                 }
-                if request.hasGuards, !connection.hello.hasGuards {
-                    let message: String = "The node \(connection.host) is too old for a guard on an operation of a batch"
-                    let error = NexaError(.server, message, code: "UNSUPPORTED")
-                    throw retries?.isInDoubt == true ? .inDoubt(error) : error
-                }
-            }
-            if let error: NexaError = request.refusal(by: connection) {
-                throw retries?.isInDoubt == true ? .inDoubt(error) : error
             }
             let attempt =
                 made?.attempt
@@ -149,13 +137,14 @@ extension NexaClient {
             made = nil
             // The node remembers operation ids only for a limited time: after that it would execute a repeated request as a new
             // write.
-            let isRemembered = request.isIdempotent || (attempt.operationID != nil && connection.takesForRepetition(since: began))
-            let failure: RetryState.Failure
+            let isRemembered =
+                request.isIdempotent || (attempt.operationID != nil && connection.hello.remembersOperation(since: began))
+            let failure: (error: NexaError, stage: FailedAttempt.Stage)
             switch outcome {
             case .reply(let reply):
                 heard(reply, of: connection, in: cluster, isWrite: request.isWrite)
                 guard reply.type == .error else { return reply }
-                let refusal = reply.refusal.naming(request.type)
+                let refusal = reply.refusal
                 if refusal.code == "TOKEN_LOST" {
                     cluster.position.forget(attempt.after)
                     if attempt.followsRead { continue }
@@ -170,31 +159,21 @@ extension NexaClient {
                     request.answerMilliseconds = max(request.answerMilliseconds, Redirects.responseMilliseconds)
                     continue
                 }
-                failure = .refused(refusal, hadOperationID: isRemembered)
-            case .notSent(let error): failure = .notSent(error)
-            case .unanswered(let error): failure = .unanswered(error, hadOperationID: isRemembered)
+                failure = (refusal, .refused)
+            case .notSent(let error): failure = (error, .notSent)
+            case .unanswered(let error): failure = (error, .unanswered)
             case .timedOut(let sent):
                 let isInDoubt = request.isWrite && (sent || retries?.isInDoubt == true)
                 throw timeOver(isInDoubt: isInDoubt, connection.host.description)
             case .cancelled(let sent):
                 throw request.isWrite && (sent || retries?.isInDoubt == true) ? .cancelledWrite : .cancelled
             }
-            var state = retries ?? RetryState(isWrite: request.isWrite, configuration)
-            let decision = state.decide(failure, random: .random(in: 0..<1), isClustered: connection.hello.isInCluster)
+            var state: OperationRetries = retries ?? OperationRetries(isWrite: request.isWrite, configuration)
+            let decision: RetryDecision = try state.decide(
+                after: failure.error, failure.stage, isRepeatable: isRemembered, isClustered: connection.hello.isInCluster)
             retries = state
-            switch decision {
-            case .fail(let error): throw error
-            case .retry(let delay): try await rest(delay, deadline: deadline, isInDoubt: state.isInDoubt)
-            case .askPrimary: need = .read(.primary)
-            case .logInAgain: cluster.logInAgain(connection)
-            case .awaitFailover(let delay):
-                if !request.isWrite { need = .read(.primary) }
-                cluster.refreshRoles()
-                try await rest(delay, deadline: deadline, isInDoubt: state.isInDoubt)
-            case .findLeader(let leader, let delay):
-                cluster.isNotLeader(connection.host, leader: leader)
-                try await rest(delay, deadline: deadline, isInDoubt: state.isInDoubt)
-            }
+            let delay: Duration = cluster.apply(decision, after: failure.error, on: connection, need: &need)
+            try await rest(delay, deadline: deadline, isInDoubt: state.isInDoubt)
             now = NIODeadline.now().uptimeNanoseconds
         }
     }
@@ -216,18 +195,12 @@ extension NexaClient {
     }
 }
 
-extension NexaError {
-    /// The same error; if the node does not know `type`, the message says so.
-    func naming(_ type: MessageType) -> NexaError {
-        guard code == "UNKNOWN_TYPE" else { return self }
-        return NexaError(kind, "The node is too old for this call: it lacks \(type.name)", code: code, details: details)
-    }
-}
-
-extension Connection {
-    /// Whether the node would still recognise, by its operation id, a repetition of a write that was first sent at
-    /// `nanoseconds` or later.
-    fileprivate func takesForRepetition(since nanoseconds: UInt64) -> Bool {
-        hello.hasOperationIDs && hello.remembersOperation(since: nanoseconds)
+extension SessionPosition {
+    /// The role is the one from the answer to CONNECT: a node that rolls back records ends its connections.
+    func require(in attempt: inout Attempt, on connection: Connection) {
+        let leads: Bool = if case .primary = connection.hello.role { true } else { false }
+        guard let token = needed(on: connection.host, leads: leads) else { return }
+        attempt.after = token
+        attempt.followsRead = isFromRead(token)
     }
 }

@@ -83,7 +83,7 @@ extension Request {
         rev: Bool? = nil, includeVector: Bool? = nil, collation: DocumentValue? = nil, anyOrder: Bool? = nil
     ) -> Request {
         var request = Request(.updateByFilter, isWrite: true, database: database, collection: collection)
-        request.add(filter: filters, isRequired: true)
+        request.add("filters", filter: filters, isRequired: true)
         request.add("sort", sort)
         request.add("upsert", scalar: upsert)
         request.add("default_key", defaultKey)
@@ -108,7 +108,7 @@ extension Request {
         rev: Bool? = nil, includeVector: Bool? = nil, collation: DocumentValue? = nil, anyOrder: Bool? = nil
     ) -> Request {
         var request = Request(.deleteByFilter, isWrite: true, database: database, collection: collection)
-        request.add(filter: filters, isRequired: true)
+        request.add("filters", filter: filters, isRequired: true)
         request.add("sort", sort)
         request.add("hint", scalar: hint)
         request.add("return", scalar: returning)
@@ -130,7 +130,7 @@ extension Request {
         includeVector: Bool? = nil, collation: DocumentValue? = nil
     ) -> Request {
         var request = Request(.query, database: database, collection: collection)
-        request.add(filter: filters)
+        request.add("filters", filter: filters)
         request.add("sort", sort)
         request.add("limit", scalar: limit)
         request.add("skip", scalar: skip)
@@ -151,7 +151,7 @@ extension Request {
         collation: DocumentValue? = nil
     ) -> Request {
         var request = Request(.count, database: database, collection: collection)
-        request.add(filter: filters)
+        request.add("filters", filter: filters)
         request.add("hint", scalar: hint)
         request.add("collation", collation)
         return request
@@ -164,7 +164,7 @@ extension Request {
     ) -> Request {
         var request = Request(.distinct, database: database, collection: collection)
         request.add("field", scalar: field)
-        request.add(filter: filters)
+        request.add("filters", filter: filters)
         request.add("limit", scalar: limit)
         request.add("hint", scalar: hint)
         request.add("collation", collation)
@@ -212,7 +212,7 @@ extension Request {
         request.add("vectors", vectors)
         request.add("limit", scalar: limit)
         request.add("skip", scalar: skip)
-        request.add(filter: filters)
+        request.add("filters", filter: filters)
         request.add("field", scalar: field)
         request.add("metric", scalar: metric)
         request.add("min_score", scalar: minScore)
@@ -234,7 +234,7 @@ extension Request {
         request.add("text", scalar: text)
         request.add("limit", scalar: limit)
         request.add("skip", scalar: skip)
-        request.add(filter: filters)
+        request.add("filters", filter: filters)
         request.add("match", scalar: match)
         request.add("min_score", scalar: minScore)
         request.add("highlight", highlight)
@@ -257,7 +257,7 @@ extension Request {
         request.add("vector", vector)
         request.add("limit", scalar: limit)
         request.add("skip", scalar: skip)
-        request.add(filter: filters)
+        request.add("filters", filter: filters)
         request.add("match", scalar: match)
         request.add("field", scalar: field)
         request.add("metric", scalar: metric)
@@ -284,7 +284,7 @@ extension Request {
         anyOrder: Bool? = nil
     ) -> Request {
         var request = Request(.explain, database: database, collection: collection)
-        request.add(filter: filters)
+        request.add("filters", filter: filters)
         request.add("sort", sort)
         request.add("limit", scalar: limit)
         request.add("skip", scalar: skip)
@@ -365,7 +365,7 @@ extension Request {
     static func channelWrite(
         database: String? = nil, collection: String, name: String, owner: Int, sequence: Int, sourceOffset: String,
         documents: EncodedValue? = nil, operations: EncodedValue? = nil, deadLetters: String? = nil,
-        recordSizes: DocumentValue? = nil, rejected: DocumentValue? = nil
+        allErrors: Bool? = nil, recordSizes: DocumentValue? = nil, rejected: DocumentValue? = nil
     ) -> Request {
         var request = Request(.channelWrite, isWrite: true, database: database, collection: collection)
         request.add("name", scalar: name)
@@ -375,6 +375,7 @@ extension Request {
         request.add("documents", encoded: documents)
         request.add("operations", encoded: operations)
         request.add("dead_letters", scalar: deadLetters)
+        request.add("all_errors", scalar: allErrors)
         request.add("record_sizes", recordSizes)
         request.add("rejected", rejected)
         return request
@@ -514,7 +515,7 @@ extension Request {
         request.add("name", scalar: name)
         request.add("unique", scalar: unique)
         request.add("sparse", scalar: sparse)
-        request.add(filter: filters)
+        request.add("filters", filter: filters)
         request.add("expire_after", scalar: expireAfter)
         request.add("vector", vector)
         request.add("text", text)
@@ -725,8 +726,8 @@ extension Request {
         request.add("after", after)
         request.add("heartbeat_ms", scalar: heartbeatMilliseconds)
         request.add("include_vector", scalar: includeVector)
-        request.add(filter: filters)
-        request.add(filter: eventFilters)
+        request.add("filters", filter: filters)
+        request.add("event_filters", filter: eventFilters)
         request.add("projection", projection)
         request.add("before_images", scalar: beforeImages)
         request.add("live", scalar: live)

@@ -35,9 +35,9 @@ extension Request {
         }
     }
 
-    /// Checks the name of a user, or another text that must not be empty.
-    static func check(text: String, _ what: String) throws(NexaError) {
-        guard !text.isEmpty else { throw missing(what) }
+    /// Makes `checkNames` fail if `text`, such as the name of a user, is empty.
+    mutating func require(_ text: String, _ field: String) {
+        if text.isEmpty, refusal == nil { refusal = Self.missing("'\(field)'") }
     }
 
     static func check(_ name: String, isName what: String) throws(NexaError) {

@@ -25,10 +25,6 @@ package struct Request: Sendable {
     /// For requests to which the node answers how far it has come when its time is over: it gets this much less time than the
     /// client waits, so that the answer arrives before the client's deadline.
     package var answerMilliseconds = 0
-    /// Whether an operation of this batch has a guard. Only a node that checks guards may receive it.
-    package var hasGuards = false
-    /// Likewise for `collation`.
-    var hasCollation: Bool = false
     /// False if the caller handles MOVED.
     var followsRedirects: Bool = true
     /// The caller's W3C trace context.
@@ -101,8 +97,6 @@ package struct Attempt: Sendable {
     package var operationID: OperationID?
     /// Whether the answer should contain the node's position.
     package var wantsToken = false
-    /// Whether the node takes the request's `traceparent`.
-    package var sendsTraceparent: Bool = false
 
     package init() {}
 }
@@ -153,7 +147,6 @@ extension Request {
         if attempt.timeoutMilliseconds > 0 { count += 1 }
         if attempt.after != nil { count += 1 }
         if attempt.operationID != nil { count += 1 }
-        let traceparent: String? = attempt.sendsTraceparent ? traceparent : nil
         if traceparent != nil { count += 1 }
         output.writeMapHeader(count)
         if let database {
@@ -192,6 +185,11 @@ extension Request {
 }
 
 extension Duration {
+    package var nanoseconds: Int64 {
+        let (seconds, attoseconds) = components
+        return seconds &* 1_000_000_000 &+ attoseconds / 1_000_000_000
+    }
+
     /// Whole milliseconds, rounded up, so that a positive duration never becomes 0.
     package var milliseconds: Int64 {
         let (seconds, attoseconds) = components

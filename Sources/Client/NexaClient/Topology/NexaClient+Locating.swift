@@ -1,3 +1,4 @@
+import NexaRouting
 import NexaWire
 
 // Transactions and renames with two databases. Without a directory, only the configured cluster is
@@ -30,9 +31,10 @@ extension NexaClient {
         return router.owner(of: database)
     }
 
-    /// Executes a rename into the database `destination`, unless that is on another cluster.
-    func rename(_ request: Request, into destination: String) async throws(NexaError) {
-        let (source, deadline): (String, UInt64) = (router.name(of: request.database), deadlineFromNow)
+    /// Executes a rename into the database `destination`, unless that is on another cluster. Nil: the client's.
+    func rename(_ request: Request, into destination: String?) async throws(NexaError) {
+        let (source, destination): (String, String) = (router.name(of: request.database), router.name(of: destination))
+        let deadline: UInt64 = deadlineFromNow
         var (request, redirects): (Request, Redirects) = (request, Redirects())
         request.followsRedirects = false
         while true {
@@ -54,7 +56,6 @@ extension NexaClient {
 
 extension NexaError {
     static func spanningClusters(_ what: String, _ database: String, _ other: String) -> NexaError {
-        let message: String = "\(what) cannot span clusters: '\(database)' and '\(other)' are on different ones"
-        return NexaError(.server, message, code: "UNSUPPORTED")
+        NexaError(.server, DatabaseOwners.spanningMessage(what, database, other), code: "UNSUPPORTED")
     }
 }

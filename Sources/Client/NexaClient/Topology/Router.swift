@@ -1,4 +1,5 @@
 import NIOConcurrencyHelpers
+import NexaRouting
 import NexaWire
 import Synchronization
 
@@ -8,22 +9,21 @@ import Synchronization
 /// position. Until the first MOVED, routing costs one atomic load.
 final class Router: Sendable {
     private struct State {
-        var others: [Topology] = []
-        var owners: [String: (cluster: Topology, generation: Int)] = [:]
+        /// By their numbers in `owners`.
+        var clusters: [Topology]
+        var owners: DatabaseOwners = DatabaseOwners()
         var isClosed: Bool = false
     }
-
-    /// Limits on what nodes can make a client keep.
-    private static let clusterCountMax: Int = 256
-    private static let databaseCountMax: Int = 100_000
-    private static let addressCountMax: Int = 128
 
     /// The cluster of the client's configuration.
     let configured: Topology
     private let hasOwners: Synchronization.Atomic<Bool> = .init(false)
-    private let state: Mutex<State> = Mutex(State())
+    private let state: Mutex<State>
 
-    init(_ configured: Topology) { self.configured = configured }
+    init(_ configured: Topology) {
+        self.configured = configured
+        state = Mutex(State(clusters: [configured]))
+    }
 
     /// The database that a request with this field addresses.
     func name(of database: String?) -> String { database ?? configured.configuration.database ?? "default" }
@@ -32,7 +32,7 @@ final class Router: Sendable {
     func owner(of database: String?) -> Topology {
         guard hasOwners.load(ordering: .acquiring) else { return configured }
         let name: String = name(of: database)
-        return state.withLock { $0.owners[name]?.cluster } ?? configured
+        return state.withLock { $0.clusters[$0.owners.owner(of: name)] }
     }
 
     /// The cluster on which a request starts.
@@ -52,69 +52,60 @@ final class Router: Sendable {
             return try await cluster.acquire(need, deadline: deadline)
         } catch {
             if cluster !== configured, error.kind != .cancelled, cluster.connectionCount == 0 {
-                state.withLock { $0.owners = $0.owners.filter { $0.value.cluster !== cluster } }
+                state.withLock { state in
+                    if let number = state.clusters.firstIndex(where: { $0 === cluster }) { state.owners.forget(cluster: number) }
+                }
             }
             throw error
         }
     }
 
     /// The next request for the database asks the configured cluster.
-    func forget(_ database: String) { state.withLock { $0.owners[database] = nil } }
+    func forget(_ database: String) { state.withLock { $0.owners.forget(database) } }
 
     /// Learns from MOVED, and returns the cluster that it names; nil if it cannot be followed.
     /// - Parameter sender: Nil if the news may be old, as at the end of a change stream.
     @discardableResult
     func learn(_ moved: NexaError, from sender: HostAddress?) -> Topology? {
-        guard let details = moved.details, let database = moved.movedDatabase else { return nil }
-        let hosts: [HostAddress] = (details["cluster"]?.arrayValue ?? []).prefix(Self.addressCountMax)
-            .compactMap { ServerHello.address($0.stringValue) }
-        guard let cluster = cluster(at: hosts) else { return nil }
+        guard moved.code == "MOVED", let details = moved.details, let payload = try? MessagePackValue(decoding: details.bytes),
+            let redirect = Redirect(payload: payload), let (number, cluster) = cluster(at: redirect.hosts)
+        else { return nil }
         if cluster !== configured {
             cluster.start()
-            for host in hosts { cluster.learn(host) }
+            for host in redirect.hosts { cluster.learn(host) }
         }
-        guard details["history"]?.boolValue != true else { return cluster }
+        guard !redirect.isHistory else { return cluster }
         // Before the owner is published, so that no read goes there without this position.
-        if let epoch = details["epoch"]?.intValue, let lsn = details["lsn"]?.intValue {
-            cluster.position.advance(to: PositionToken(epoch: UInt64(clamping: epoch), lsn: UInt64(clamping: lsn)), by: nil)
-        }
-        let generation: Int = details["generation"]?.intValue ?? 0
+        if let position = redirect.position { cluster.position.advance(to: position, by: nil) }
         state.withLock { state in
-            if let known = state.owners[database] {
-                // Older news counts only if the leader of the supposed owner tells it.
-                guard generation >= known.generation || known.cluster.isLed(by: sender) else { return }
-            } else if state.owners.count >= Self.databaseCountMax {
-                state.owners.remove(at: state.owners.startIndex)
-            }
-            state.owners[database] = (cluster, generation)
+            let isFromOwner: Bool = state.clusters[state.owners.owner(of: redirect.database)].isLed(by: sender)
+            state.owners.learn(redirect, naming: number, isFromOwner: isFromOwner)
         }
         hasOwners.store(true, ordering: .releasing)
         return cluster
     }
 
     /// The known cluster that shares an address with `hosts`, or else a new one.
-    private func cluster(at hosts: [HostAddress]) -> Topology? {
-        state.withLock { state -> Topology? in
-            guard !hosts.isEmpty, !state.isClosed else { return nil }
-            if let known = ([configured] + state.others).first(where: { $0.knows(anyOf: hosts) }) { return known }
-            guard state.others.count < Self.clusterCountMax else { return nil }
+    private func cluster(at hosts: [HostAddress]) -> (number: Int, cluster: Topology)? {
+        state.withLock { state -> (number: Int, cluster: Topology)? in
+            guard !state.isClosed else { return nil }
+            if let known = state.clusters.firstIndex(where: { $0.knows(anyOf: hosts) }) { return (known, state.clusters[known]) }
+            guard state.clusters.count <= DatabaseOwners.clusterCountMax else { return nil }
             var configuration: ClientConfiguration = configured.configuration
-            configuration.hosts = []
-            for host in hosts where !configuration.hosts.contains(host) { configuration.hosts.append(host) }
+            configuration.hosts = hosts
             let cluster = Topology(configuration, group: configured.group, home: configured.home, logger: configured.logger)
-            state.others.append(cluster)
-            return cluster
+            state.clusters.append(cluster)
+            return (state.clusters.count - 1, cluster)
         }
     }
 
     /// Closes the connections to all clusters.
     func close() {
-        let others: [Topology] = state.withLock { state in
+        let clusters: [Topology] = state.withLock { state in
             state.isClosed = true
-            return state.others
+            return state.clusters
         }
-        configured.close()
-        for cluster in others { cluster.close() }
+        for cluster in clusters { cluster.close() }
     }
 }
 

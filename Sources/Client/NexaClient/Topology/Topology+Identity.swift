@@ -1,4 +1,5 @@
 import NIOConcurrencyHelpers
+import NexaRouting
 
 // Keeps the client on one cluster. Invariant: no connection in `State.nodes` leads to a node that
 // `ClusterIdentity` rejects.

@@ -1,5 +1,6 @@
 import NIOConcurrencyHelpers
 import NIOCore
+import NexaRouting
 import NexaWire
 import Synchronization
 
@@ -99,17 +100,17 @@ extension Topology {
         guard reply.type == .success, let status = try? reply.document() else { return }
         let replication = status["replication"]?.documentValue
         // An id is tentative in epoch 0.
-        if connection.hello.reportsClusterID, let id = replication?["cluster_id"]?.stringValue, id.contains(where: { $0 != "0" }),
+        if let id = replication?["cluster_id"]?.stringValue, id.contains(where: { $0 != "0" }),
             replication?["epoch"]?.intValue != 0
         {
             let rejected = rejectingForeignNodes { $0.record(.cluster(id), from: connection.host) }
             if rejected.contains(connection.host) { return }
         }
         setRole(
-            ServerHello.role(status["role_in_cluster"]?.stringValue), epoch: replication?["epoch"]?.intValue, of: connection.host)
-        if let leader = ServerHello.address(replication?["leader"]?.stringValue) { learn(leader) }
+            ServerHello.Role(status["role_in_cluster"]?.stringValue), epoch: replication?["epoch"]?.intValue, of: connection.host)
+        if let leader = HostAddress(reported: replication?["leader"]?.stringValue) { learn(leader) }
         func addresses(_ name: String) -> [HostAddress] {
-            (replication?[name]?.arrayValue ?? []).compactMap { ServerHello.address($0.documentValue?["address"]?.stringValue) }
+            (replication?[name]?.arrayValue ?? []).compactMap { HostAddress(reported: $0.documentValue?["address"]?.stringValue) }
         }
         learn(members: addresses("members"), replicas: addresses("replicas"), from: connection.host)
     }

@@ -1,6 +1,7 @@
 import Logging
 import NIOConcurrencyHelpers
 import NIOCore
+import NexaRouting
 import NexaWire
 import Synchronization
 
@@ -89,7 +90,7 @@ package final class Topology: Sendable {
             state.isInUse = true
             if need.acceptsFollower { state.usesReplicas = true }
             // The usual case, handled without allocating a list: one known node with one connection.
-            if state.nodes.count == 1, state.nodes[0].role == .primary, need.acceptsPrimary,
+            if state.nodes.count == 1, case .primary = state.nodes[0].role, need.acceptsPrimary,
                 min(state.nodes[0].connections.count, configuration.poolSize + state.nodes[0].furtherCount) == 1
             {
                 return state.nodes[0].connections[0]
@@ -105,7 +106,8 @@ package final class Topology: Sendable {
             let node = state.nodes[index]
             return NodeView(
                 role: node.role, epoch: node.epoch, latencyNanoseconds: node.latency.nanoseconds,
-                inFlight: node.connections.reduce(0) { $0 + $1.inFlightCount } / node.connections.count)
+                inFlight: node.connections.reduce(0) { $0 + $1.inFlightCount } / node.connections.count,
+                isStandalone: !node.connections[0].hello.isInCluster)
         }
         let eligible = ServerSelection.eligible(views, for: need, threshold: configuration.localThreshold)
         state.rotation &+= 0x9E37_79B9_7F4A_7C15
@@ -472,15 +474,6 @@ extension Need {
         switch self {
         case .read(.secondary): false
         default: true
-        }
-    }
-}
-
-extension Need: CustomStringConvertible {
-    package var description: String {
-        switch self {
-        case .write: "a write"
-        case .read(let preference): "a read (\(preference.rawValue))"
         }
     }
 }

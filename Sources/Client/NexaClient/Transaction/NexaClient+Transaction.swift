@@ -1,4 +1,5 @@
 import NIOCore
+import NexaRouting
 import NexaWire
 
 extension NexaClient {

@@ -1,6 +1,7 @@
 import Logging
 import NIOConcurrencyHelpers
 import NIOCore
+import NexaRouting
 import NexaWire
 import Synchronization
 
@@ -54,7 +55,6 @@ final class TransactionScope: Sendable {
         defer { leave() }
         do throws(NexaError) {
             let connection = try await connect(for: request.database)
-            if let error: NexaError = request.refusal(by: connection) { throw error }
             let reply = try await exchange(request, on: connection, deadline: min(deadline, plan.deadline))
             if request.isWrite, reply.type == .duplicate { fail(reply.refusal) }
             return reply
@@ -119,16 +119,13 @@ final class TransactionScope: Sendable {
         let chosen: Connection
         do throws(NexaError) {
             chosen = cluster.leastLoaded(beside: try await client.router.acquire(plan.need, on: cluster, deadline: plan.deadline))
-            guard chosen.hello.hasTransactions else {
-                throw NexaError(.server, "The node \(chosen.host) is too old for transactions", code: "UNSUPPORTED")
-            }
             let pause = chosen.slowDown.pause
             if !plan.isReadOnly, pause > .zero { try await client.rest(pause, deadline: plan.deadline, isInDoubt: false) }
         } catch {
             fail(error)
             throw error
         }
-        var attempt = try prepare(for: chosen, deadline: plan.deadline)
+        var attempt = try prepare(deadline: plan.deadline)
         if client.configuration.readsOwnWrites { cluster.position.require(in: &attempt, on: chosen) }
         let staleness = plan.isReadOnly ? client.configuration.staleness : nil
         let begin = Request.begin(
@@ -167,17 +164,16 @@ final class TransactionScope: Sendable {
         throw error
     }
 
-    private func prepare(for connection: Connection, deadline: UInt64) throws(NexaError) -> Attempt {
+    private func prepare(deadline: UInt64) throws(NexaError) -> Attempt {
         let now = NIODeadline.now().uptimeNanoseconds
         guard now < deadline else { throw .transactionOutOfTime }
         var attempt = Attempt()
-        attempt.sendsTraceparent = connection.hello.takesTraceparent
         if deadline != .max { attempt.timeoutMilliseconds = Int((deadline - now) / 1_000_000) + 1 }
         return attempt
     }
 
     private func exchange(_ request: Request, on connection: Connection, deadline: UInt64) async throws(NexaError) -> Reply {
-        let attempt = try prepare(for: connection, deadline: deadline)
+        let attempt = try prepare(deadline: deadline)
         switch await connection.send(request, attempt, StandingFields(), deadline: deadline) {
         case .reply(let reply) where !reply.isError: return reply
         case .reply(let reply): throw failed(reply.refusal, on: connection)
@@ -216,8 +212,7 @@ final class TransactionScope: Sendable {
     /// Updates the topology and the session position.
     private func observe(_ error: NexaError, on connection: Connection) {
         switch error.code {
-        case "NOT_LEADER":
-            cluster.isNotLeader(connection.host, leader: ServerHello.address(error.details?["leader"]?.stringValue))
+        case "NOT_LEADER": cluster.isNotLeader(connection.host, leader: error.leaderHint)
         case "WRITE_CONCERN_TIMEOUT", "STALE_READ", "STORAGE_FAILED": cluster.refreshRoles()
         case "UNAUTHENTICATED" where client.configuration.hasCredentials: cluster.logInAgain(connection)
         case "OVERLOADED" where error.isStreamLimit: cluster.overflow(connection.host)
@@ -263,7 +258,7 @@ final class TransactionScope: Sendable {
         case .reply(let reply) where !reply.isError: return
         case .reply(let reply):
             doubt = reply.refusal
-            let isUnknown = doubt.details?["outcome"] == "unknown" || doubt.code == "STORAGE_FAILED" || doubt.kind == .timeout
+            let isUnknown = FailureClass.leavesCommitInDoubt(code: doubt.code, outcome: doubt.details?["outcome"]?.stringValue)
             guard isUnknown else { throw failed(doubt, on: connection) }
             observe(doubt, on: connection)
         case .notSent(let error): throw failed(error, on: connection)
@@ -280,7 +275,7 @@ final class TransactionScope: Sendable {
     private func sendCommit(
         _ request: Request, _ operationID: OperationID?, on connection: Connection
     ) async throws(NexaError) -> Outcome {
-        var attempt = try prepare(for: connection, deadline: plan.deadline)
+        var attempt = try prepare(deadline: plan.deadline)
         (attempt.operationID, attempt.wantsToken) = (operationID, client.configuration.readsOwnWrites)
         var request = request
         request.traceparent = client.telemetry.traceparent(of: nil)

@@ -30,7 +30,6 @@ extension NexaCollection {
         try await client.perform(request(options, vector: vector).explained(check: check)).document()
     }
 
-    /// Options at their defaults are omitted, because older nodes do not know them.
     private func request(
         _ options: VectorSearchOptions, vector: Vector? = nil, like key: DocumentValue? = nil, vectors: [Vector]? = nil
     ) -> Request {

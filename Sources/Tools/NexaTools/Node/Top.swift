@@ -37,10 +37,6 @@ struct Top: ParsableCommand {
         try ToolExit.guarded {
             let connection: ClientConnection = try node.connectForOperations()
             var previous: MessagePackValue = try connection.collectionLoad()
-            if byDatabase, previous["databases"] == nil {
-                Console.complain("--by-database needs a node of release 1.1.0 or later")
-                throw ToolExit.failed
-            }
             for index in 0..<(count ?? .max) {
                 usleep(useconds_t(interval * 1_000_000))
                 let current: MessagePackValue = try connection.collectionLoad()

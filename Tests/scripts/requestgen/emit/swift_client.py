@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+from pathlib import Path
+
 from ..model import Field, Request, Table
 from ..text import SWIFT_HEADER, comma_lines, summary, swift_name, wrap
+from . import swift_calls
 
 #: `Request` stores these unencoded, and its initializer takes them in this order.
 STORED = ("database", "collection", "key")
@@ -13,7 +16,11 @@ SCALARS = {"bool": "Bool", "int": "Int", "uint": "Int", "float": "Double", "stri
 def files(table: Table) -> dict[str, str]:
     builders = "\n\n".join(builder(table, request) for request in table.client_requests)
     text = f"{SWIFT_HEADER}\nimport NexaWire\n\n// A nil argument omits its field.\nextension Request {{\n{builders}\n}}\n"
-    return {"Sources/Client/NexaClient/Operation/Request+Builders.swift": text}
+    return {"Sources/Client/NexaClient/Operation/Request+Builders.swift": text} | swift_calls.files(table)
+
+
+def call_sources(table: Table, root: Path) -> dict[str, str]:
+    return {call.name: swift_calls.method(call) for call in table.calls}
 
 
 def parameter(table: Table, field: Field) -> tuple[str, str]:
@@ -21,7 +28,7 @@ def parameter(table: Table, field: Field) -> tuple[str, str]:
     name, kind = swift_name(field.name), field.type.name
     if kind == "filter":
         default, required = (" = [:]", "") if field.optional else ("", ", isRequired: true")
-        return f"{name}: Document{default}", f"request.add(filter: {name}{required})"
+        return f"{name}: Document{default}", f'request.add("{field.name}", filter: {name}{required})'
     if kind == "Pipeline":
         return f"{name}: [Document]", f"request.add(pipeline: {name})"
     if kind in table.types and table.types[kind].values:

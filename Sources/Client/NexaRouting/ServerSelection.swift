@@ -1,5 +1,7 @@
 // Decides which nodes may serve an operation. Pure: the nodes' state and a random number are arguments.
 
+import NexaClientConfiguration
+
 /// What an operation needs.
 package enum Need: Sendable, Hashable {
     case write
@@ -12,12 +14,17 @@ package struct NodeView: Sendable {
     package var epoch: Int
     package var latencyNanoseconds: Double?
     package var inFlight: Int
+    /// A node without a cluster serves every read preference.
+    package var isStandalone: Bool
 
-    package init(role: ServerHello.Role, epoch: Int = 0, latencyNanoseconds: Double? = nil, inFlight: Int = 0) {
+    package init(
+        role: ServerHello.Role, epoch: Int = 0, latencyNanoseconds: Double? = nil, inFlight: Int = 0, isStandalone: Bool = false
+    ) {
         self.role = role
         self.epoch = epoch
         self.latencyNanoseconds = latencyNanoseconds
         self.inFlight = inFlight
+        self.isStandalone = isStandalone
     }
 }
 
@@ -36,14 +43,14 @@ package enum ServerSelection {
             let primaries = all(.primary)
             if !primaries.isEmpty { return primaries }
             candidates = all(.secondary)
-        case .read(.secondary): candidates = all(.secondary)
+        case .read(.secondary): candidates = all(.secondary) + all(.primary).filter { nodes[$0].isStandalone }
         case .read(.secondaryPreferred):
             let secondaries = all(.secondary)
             candidates = secondaries.isEmpty ? all(.primary) : secondaries
         case .read(.nearest): candidates = all(.primary) + all(.secondary)
         }
         guard let fastest = candidates.compactMap({ nodes[$0].latencyNanoseconds }).min() else { return candidates }
-        let limit = fastest + Double(threshold.nanoseconds)
+        let limit = fastest + threshold / .nanoseconds(1)
         return candidates.filter { (nodes[$0].latencyNanoseconds ?? fastest) <= limit }
     }
 
@@ -58,9 +65,11 @@ package enum ServerSelection {
     }
 }
 
-extension Duration {
-    package var nanoseconds: Int64 {
-        let (seconds, attoseconds) = components
-        return seconds &* 1_000_000_000 &+ attoseconds / 1_000_000_000
+extension Need: CustomStringConvertible {
+    package var description: String {
+        switch self {
+        case .write: "a write"
+        case .read(let preference): "a read (\(preference.rawValue))"
+        }
     }
 }

@@ -1,4 +1,5 @@
 import NIOConcurrencyHelpers
+import NexaClientConfiguration
 import NexaWire
 
 /// The newest log position that this client has seen: from its writes, and from its reads if these may go to followers. A read
@@ -31,12 +32,8 @@ package final class SessionPosition: Sendable {
         state.withLockedValue { $0.host == host && leads ? nil : $0.token }
     }
 
-    /// The role is the one from the answer to CONNECT: a node that rolls back records ends its connections.
-    func require(in attempt: inout Attempt, on connection: Connection) {
-        guard let token = needed(on: connection.host, leads: connection.hello.role == .primary) else { return }
-        attempt.after = token
-        attempt.followsRead = state.withLockedValue { $0.written != token }
-    }
+    /// Whether only a read has returned `token`, so that its loss need not be reported.
+    package func isFromRead(_ token: PositionToken) -> Bool { state.withLockedValue { $0.written != token } }
 
     /// Forgets a position that a failover rolled back. Any other stays required: the error may arrive
     /// after the response to a newer write.

@@ -18,7 +18,7 @@ package struct BackOff: Sendable {
     /// Between attempts of an operation that the leader cannot serve, while it hands over its leadership.
     package static let failover = BackOff(base: .milliseconds(250), limit: .milliseconds(1500))
     /// Between attempts of the first read in a `StreamQueue`, unless a stream ends sooner.
-    static let streams = BackOff(base: .milliseconds(20), limit: .seconds(1))
+    package static let streams = BackOff(base: .milliseconds(20), limit: .seconds(1))
     /// Between attempts of a transaction.
     package static let transaction = BackOff(base: .milliseconds(1), limit: .milliseconds(50))
 

@@ -1,5 +1,3 @@
-import NexaWire
-
 /// The slow-query log of one node. The entries have the fields that the request reference lists
 /// under `SlowQuery` and `SlowQueryShape`.
 public struct SlowQueryLog: Sendable {
@@ -12,6 +10,13 @@ public struct SlowQueryLog: Sendable {
     public let queries: [Document]
     /// Totals by query shape, the longest total time first.
     public let shapes: [Document]
+
+    init(_ response: Document, node: HostAddress) {
+        self.node = node
+        threshold = response.duration("threshold_ms", unit: .milliseconds(1))
+        total = response["total"]?.intValue ?? 0
+        (queries, shapes) = (response.entries("queries"), response.entries("shapes"))
+    }
 }
 
 /// The request counters of one node since it started.
@@ -21,26 +26,13 @@ public struct CollectionLoad: Sendable {
     /// The busiest first, each with `database`, `collection`, `reads`, `writes`, `queries`,
     /// `documents_examined` and `busy_ms`.
     public let collections: [Document]
-}
+    /// The same by database.
+    public let databases: [Document]
 
-extension NexaClient {
-    /// The slow-query log of `node`, a node of the cluster; nil: the leader. Admins see all entries,
-    /// other users their own.
-    ///
-    /// - Parameter limit: The maximum number of queries, and of shapes; nil: 100.
-    public func slowQueries(limit: Int? = nil, on node: HostAddress? = nil) async throws(NexaError) -> SlowQueryLog {
-        let (response, host) = try await send(.slowQueries(limit: limit), to: node)
-        return SlowQueryLog(
-            node: host, threshold: response.duration("threshold_ms", unit: .milliseconds(1)),
-            total: response["total"]?.intValue ?? 0, queries: response.entries("queries"), shapes: response.entries("shapes"))
-    }
-
-    /// The counters by collection of `node` (nil: the leader), for the databases that the user may read.
-    public func collectionLoad(on node: HostAddress? = nil) async throws(NexaError) -> CollectionLoad {
-        let (response, host) = try await send(.collectionLoad(), to: node)
-        return CollectionLoad(
-            node: host, uptime: response.duration("uptime_seconds", unit: .seconds(1)) ?? .zero,
-            collections: response.entries("collections"))
+    init(_ response: Document, node: HostAddress) {
+        self.node = node
+        uptime = response.duration("uptime_seconds", unit: .seconds(1)) ?? .zero
+        (collections, databases) = (response.entries("collections"), response.entries("databases"))
     }
 }
 

@@ -6,12 +6,12 @@ package struct ClusterIdentity: Sendable {
     /// What a node says about its cluster.
     package enum Report: Sendable, Equatable {
         case standalone
-        /// A node without an id yet, or an older server.
+        /// A node without an id yet.
         case unknown
         case cluster(String)
 
         /// From the fields `role_in_cluster` and `cluster_id` of CONNECT.
-        package init(role: String?, clusterID: String?) {
+        init(role: String?, clusterID: String?) {
             self = role ?? "single" == "single" ? .standalone : clusterID.map(Self.cluster) ?? .unknown
         }
 
