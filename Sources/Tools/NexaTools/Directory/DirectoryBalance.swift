@@ -1,5 +1,4 @@
 import ArgumentParser
-import NexaBackup
 import NexaBlockingClient
 import NexaDirectory
 import NexaWire

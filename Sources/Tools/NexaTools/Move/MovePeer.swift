@@ -3,56 +3,22 @@ import NexaDocumentModel
 import NexaDocuments
 import NexaWire
 
-package enum MoveError: Error, CustomStringConvertible {
-    /// The request that failed was for the `source` or the `target`.
-    case node(ClientError, side: String)
-    case refused(String)
-    case interrupted
-
-    package var description: String {
-        switch self {
-        case .node(let error, let side): "the \(side): \(error)"
-        case .refused(let reason): reason
-        case .interrupted: "interrupted"
-        }
-    }
-
-    /// The code of the node's response, and for a CONFLICT its reason.
-    var cause: String? {
-        guard case .node(.refused(let refusal), _) = self else { return nil }
-        return refusal.code == "CONFLICT" ? refusal.payload["reason"]?.stringValue : refusal.code
-    }
-
-    var isTransient: Bool {
-        guard case .node(let error, _) = self else { return false }
-        // A leader returns the last two while it steps down, in a switchover or after a disk error.
-        if ["phase", "READ_ONLY", "STORAGE_FAILED"].contains(cause) { return true }
-        return [.unavailable, .notLeader, .connectionLost, .writeConcernTimeout, .overloaded].contains(FailureClass(error))
-    }
-
-    /// Decodes a response.
-    static func reading<Value>(_ body: () throws(DocumentError) -> Value) throws(MoveError) -> Value {
-        do throws(DocumentError) { return try body() } catch { throw .refused("a response cannot be read: \(error.message)") }
-    }
-}
-
 /// The leader of the source or the target of a move. A request is sent once, and is acknowledged by a
 /// majority. After a failure the next one looks for the leader again.
-package final class MovePeer {
-    private let type: MessageType
+final class MovePeer<Step: RawRepresentable<String>> {
+    private let side: MoveSide
     private let database: String
     private let topology: Topology
     private var connection: ClientConnection?
     private var suspect: Endpoint?
     private var hasConnected: Bool = false
 
-    private var side: String { type == .moveOut ? "source" : "target" }
-
-    package init(source topology: Topology, database: String) {
-        (type, self.topology, self.database) = (.moveOut, topology, database)
+    init(source topology: Topology, database: String) where Step == MoveOutStep {
+        (side, self.topology, self.database) = (.source, topology, database)
     }
-    package init(target topology: Topology, database: String) {
-        (type, self.topology, self.database) = (.moveIn, topology, database)
+
+    init(target topology: Topology, database: String) where Step == MoveInStep {
+        (side, self.topology, self.database) = (.target, topology, database)
     }
 
     /// Those that were given, and those of the members.
@@ -62,14 +28,14 @@ package final class MovePeer {
     var frameByteCountMax: Int { Int(connection?.serverInfo["max_frame"]?.intValue ?? 16 << 20) }
 
     @discardableResult
-    func run(_ step: String, _ arguments: MessagePackValue = [:], entries: ArraySlice<UInt8>? = nil) throws(MoveError)
+    func run(_ step: Step, _ arguments: MessagePackValue = [:], entries: ArraySlice<UInt8>? = nil) throws(MoveError)
         -> MoveFields
     {
         let request: MessagePackValue = [
-            "database": .string(database), "step": .string(step), "arguments": arguments, "w": "majority",
+            "database": .string(database), "step": .string(step.rawValue), "arguments": arguments, "w": "majority",
             "entries": entries.map { .binary(Array($0)) } ?? .null,
         ]
-        return try send(type, request)
+        return try send(side == .source ? .moveOut : .moveIn, request)
     }
 
     func adopt(secret: String) throws(MoveError) {
@@ -84,9 +50,10 @@ package final class MovePeer {
             guard reply.type == .success else { throw .refused(Refusal(payload: reply.payload)) }
             return MoveFields(reply.payload)
         } catch {
-            if error.code == "UNKNOWN_TYPE" { throw .refused("the \(side) runs a release before 1.1: upgrade it first") }
             let failure: MoveError = .node(error, side: side)
-            if failure.isTransient, failure.cause != "phase" { (suspect, connection) = (connection?.endpoint ?? suspect, nil) }
+            if failure.isTransient, failure.cause != .wrongPhase {
+                (suspect, connection) = (connection?.endpoint ?? suspect, nil)
+            }
             throw failure
         }
     }

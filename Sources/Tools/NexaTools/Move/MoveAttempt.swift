@@ -17,8 +17,8 @@ struct MoveAttempt {
     /// Between two chunks of the copy. A source that writes faster is caught up with afterwards.
     private static let logChunkCountMax: Int = 4
 
-    let source: MovePeer
-    let target: MovePeer
+    let source: MovePeer<MoveOutStep>
+    let target: MovePeer<MoveInStep>
     let ticket: UInt64
     let mergesUsers: Bool
     let report: (Mover.Stage, MoveProgress) throws(MoveError) -> Void
@@ -31,7 +31,8 @@ struct MoveAttempt {
     private var retainedAt: ContinuousClock.Instant?
 
     init(
-        _ source: MovePeer, _ target: MovePeer, ticket: UInt64, from progress: MoveProgress, restarts: Bool, mergesUsers: Bool,
+        _ source: MovePeer<MoveOutStep>, _ target: MovePeer<MoveInStep>, ticket: UInt64, from progress: MoveProgress,
+        restarts: Bool, mergesUsers: Bool,
         report: @escaping (Mover.Stage, MoveProgress) throws(MoveError) -> Void
     ) {
         (self.source, self.target, self.ticket, self.progress) = (source, target, ticket, progress)
@@ -47,10 +48,10 @@ struct MoveAttempt {
                 try prepare()
                 let interrupts: Bool = busySince.map { .now - $0 > Self.busyMax } ?? false
                 fencedAt = .now
-                fenced = try source.run("fence", ["ticket": .uint(ticket), "digest": digest, "interrupts": .bool(interrupts)])
+                fenced = try source.run(.fence, ["ticket": .uint(ticket), "digest": digest, "interrupts": .bool(interrupts)])
             } catch {
-                guard error.cause == "schema" || error.cause == "busy" else { throw error }
-                if error.cause == "busy" {
+                guard error.cause == .schemaChanged || error.cause == .busy else { throw error }
+                if error.cause == .busy {
                     busySince = busySince ?? .now
                     usleep(10_000)
                 }
@@ -62,7 +63,7 @@ struct MoveAttempt {
 
     /// Brings the target close to the source, for one schema.
     private mutating func prepare() throws(MoveError) {
-        let described: MoveFields = try source.run("schema", ["ticket": .uint(ticket)])
+        let described: MoveFields = try source.run(.schema, ["ticket": .uint(ticket)])
         (schema, digest) = (described["schema"], described["digest"])
         progress.consistentLSN = max(progress.consistentLSN, try described.count("lsn"))
         // The entries of a record depend on the schema.
@@ -96,7 +97,7 @@ struct MoveAttempt {
         let fence: LSN = try fenced.count("lsn")
         try follow(through: fence, .cuttingOver)
         let ready: MoveFields = try target.run(
-            "ready",
+            .ready,
             [
                 "ticket": .uint(ticket), "schema": schema, "fence": .uint(fence), "consumers": fenced["consumers"],
                 "merges_users": .bool(mergesUsers),
@@ -104,7 +105,7 @@ struct MoveAttempt {
         let arguments: MessagePackValue = [
             "ticket": .uint(ticket), "digest": digest, "target": ready["placement"], "position": ready["position"],
         ]
-        guard let released = try source.run("release", arguments).placement() else { throw .refused("the source has no release") }
+        guard let released = try source.run(.release, arguments).placement() else { throw .refused("the source has no release") }
         return released
     }
 
@@ -112,7 +113,7 @@ struct MoveAttempt {
     @discardableResult
     private mutating func synchronize() throws(MoveError) -> UInt64 {
         let response: MoveFields = try target.run(
-            "schema",
+            .schema,
             [
                 "ticket": .uint(ticket), "schema": schema, "progress": progress.value, "restarts": .bool(restarts),
                 "merges_users": .bool(mergesUsers),
@@ -129,7 +130,7 @@ struct MoveAttempt {
     }
 
     private mutating func copyChunk() throws(MoveError) {
-        let chunk: MoveFields = try source.run("scan", range(progress.uncopied))
+        let chunk: MoveFields = try source.run(.scan, range(progress.uncopied))
         progress.uncopied.advance(to: try chunk.nextKey())
         progress.consistentLSN = max(progress.consistentLSN, try chunk.count("lsn"))
         progress.copiedCount += try chunk.count("count")
@@ -140,9 +141,9 @@ struct MoveAttempt {
     private mutating func verifyChunk() throws(MoveError) {
         try report(.verifying, progress)
         let range: MessagePackValue = range(progress.unverified, hashes: true)
-        let original: MoveFields = try source.run("scan", range)
+        let original: MoveFields = try source.run(.scan, range)
         try follow(through: try original.count("lsn"), .verifying)
-        guard try target.run("hash", range)["hash"] == original["hash"] else {
+        guard try target.run(.hash, range)["hash"] == original["hash"] else {
             throw .refused("the copy of the collection '\(progress.unverified.names[0])' differs: abort the move and repeat it")
         }
         progress.unverified.advance(to: try original.nextKey())
@@ -163,7 +164,7 @@ struct MoveAttempt {
         let retains: Bool = retainedAt.map { .now - $0 >= .seconds(1) } ?? true
         if retains { retainedAt = .now }
         let chunk: MoveFields = try source.run(
-            "log",
+            .log,
             [
                 "ticket": .uint(ticket), "digest": digest, "position": progress.position.token, "offset": .uint(progress.offset),
                 "through": lsn.map { .uint($0) } ?? .null, "retains": .bool(retains),
@@ -184,7 +185,7 @@ struct MoveAttempt {
                 "ticket": .uint(ticket), "staged": .int(Int64(part.startIndex)),
                 "progress": rest.isEmpty ? progress.value : .null,
             ]
-            try target.run("write", arguments, entries: part)
+            try target.run(.write, arguments, entries: part)
         } while !rest.isEmpty
     }
 }

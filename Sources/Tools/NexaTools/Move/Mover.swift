@@ -6,72 +6,74 @@ import NexaWire
 
 /// Moves a database between two clusters (docs/internals/moves.md). It has no state of its own: after
 /// a failure it begins again from what the two logs say.
-package struct Mover {
-    package enum Stage: String {
+struct Mover {
+    enum Stage: String {
         case copying, following, indexing, verifying
         /// The source has written faster than the target for a while.
         case lagging = "waiting for the source to write less"
         case cuttingOver = "cutting over"
     }
 
-    package struct Status {
-        package let placement: Placement?
+    struct Status {
+        let placement: Placement?
         /// The source has the database, or a copy of it.
-        package let exists: Bool
-        package let documentCount: UInt64
+        let exists: Bool
+        let documentCount: UInt64
     }
 
-    package struct Outcome {
-        package let released: Placement
+    struct Outcome {
+        let released: Placement
         /// From the fence to the new owner; nil if an earlier mover had released the database.
-        package let pause: Duration?
+        let pause: Duration?
     }
 
     private static let copyCountMax: Int = 3
 
-    private let source: MovePeer
+    private let source: MovePeer<MoveOutStep>
     /// For how long failures in a row are retried.
     private let patience: Duration
     private let notify: (String) -> Void
     private let isInterrupted: () -> Bool
 
-    package init(_ source: MovePeer, patience: Duration, notify: @escaping (String) -> Void, isInterrupted: @escaping () -> Bool)
-    {
+    init(
+        _ source: MovePeer<MoveOutStep>, patience: Duration, notify: @escaping (String) -> Void,
+        isInterrupted: @escaping () -> Bool
+    ) {
         (self.source, self.patience, self.notify, self.isInterrupted) = (source, patience, notify, isInterrupted)
     }
 
-    package func status(retries: Bool = true) throws(MoveError) -> Status {
-        let response: MoveFields = try retries ? read("status", from: source) : source.run("status")
+    func status(retries: Bool = true) throws(MoveError) -> Status {
+        let response: MoveFields = try retries ? read(.status, from: source) : source.run(.status)
         return Status(
             placement: try response.placement(), exists: response.flag("exists"), documentCount: try response.count("documents"))
     }
 
-    package func move(
-        to target: MovePeer, mergesUsers: Bool, skipsUserCheck: Bool, report: @escaping (Stage, MoveProgress) -> Void
+    func move(
+        to target: MovePeer<MoveInStep>, mergesUsers: Bool, skipsUserCheck: Bool, report: @escaping (Stage, MoveProgress) -> Void
     ) throws(MoveError)
         -> Outcome
     {
-        let status: MoveFields = try read("status", from: source)
+        let status: MoveFields = try read(.status, from: source)
         if let known = try status.placement(), known.phase == .released {
             guard
                 known.peerSecret.isEmpty == false
                     || target.addresses.arrayValue?.contains(where: { known.peer.contains($0.stringValue ?? "") }) == true
             else { throw .refused("the database has moved to \(known.peer.joined(separator: ",")): give that cluster as --host") }
         } else {
-            _ = try read("check", from: target, ["source": status.map, "skips_users": .bool(skipsUserCheck)])
+            _ = try read(.check, from: target, ["source": status.map, "skips_users": .bool(skipsUserCheck)])
         }
         var (copyCount, restarts, hasAdvanced) = (1, false, false)
         var (released, fencedAt): (Placement?, ContinuousClock.Instant?)
         func takeAdvance() -> Bool { exchange(&hasAdvanced, with: false) }
         try retrying(hasAdvanced: takeAdvance) { () throws(MoveError) -> Bool in
-            let begun: MoveFields = try source.run("begin", ["cluster": target.addresses])
+            let begun: MoveFields = try source.run(.begin, ["cluster": target.addresses])
             guard let placement = try begun.placement(), placement.phase == .moving else {
                 released = try begun.placement()
                 return true
             }
             fencedAt = nil
             let stored: MoveProgress? =
-                try target.run("begin", ["source": placement.value, "cluster": source.addresses]).progress()
+                try target.run(.begin, ["source": placement.value, "cluster": source.addresses]).progress()
             let (resumed, fresh) = (restarts ? nil : stored, MoveProgress(at: try begun.position()))
             var attempt = MoveAttempt(
                 source, target, ticket: placement.ticket, from: resumed ?? fresh,
@@ -86,8 +88,8 @@ package struct Mover {
                 (released, fencedAt) = try attempt.run()
                 return true
             } catch {
-                if error.cause == "schema" { return false }
-                guard ["HISTORY_LOST", "TOKEN_LOST", "DUPLICATE"].contains(error.cause), copyCount < Self.copyCountMax else {
+                if error.cause == .schemaChanged { return false }
+                guard error.cause == .copyUnusable, copyCount < Self.copyCountMax else {
                     throw error
                 }
                 notify("copying again: \(error)")
@@ -101,10 +103,10 @@ package struct Mover {
     }
 
     /// Returns the source's state. If that is a release, the move has been completed instead.
-    package func abort(target: MovePeer) throws(MoveError) -> Placement? {
+    func abort(target: MovePeer<MoveInStep>) throws(MoveError) -> Placement? {
         var state: Placement?
         try retrying { () throws(MoveError) -> Bool in
-            state = try source.run("abort").placement()
+            state = try source.run(.abort).placement()
             return true
         }
         guard let state else { return nil }
@@ -113,29 +115,29 @@ package struct Mover {
             return state
         }
         notify("the source has ended the move")
-        try retrying { () throws(MoveError) -> Bool in try target.run("discard", ["source": state.value]).has("lsn") }
+        try retrying { () throws(MoveError) -> Bool in try target.run(.discard, ["source": state.value]).has("lsn") }
         return state
     }
 
     /// Drops the source's copy, once the target is known to own the database.
     /// - Parameter forgets: the source stops redirecting, too.
-    package func dropCopy(_ released: Placement, target: MovePeer, forgets: Bool) throws(MoveError) {
+    func dropCopy(_ released: Placement, target: MovePeer<MoveInStep>, forgets: Bool) throws(MoveError) {
         try adopt(released, on: target)
         try drop(released, forgets: forgets)
     }
 
     /// As `dropCopy`, for a target that is gone.
-    package func forget(_ released: Placement) throws(MoveError) { try drop(released, forgets: true) }
+    func forget(_ released: Placement) throws(MoveError) { try drop(released, forgets: true) }
 
     private func drop(_ released: Placement, forgets: Bool) throws(MoveError) {
         var attemptCount: Int = 0
         try retrying { () throws(MoveError) -> Bool in
             attemptCount += 1
             do throws(MoveError) {
-                try source.run("drop", ["ticket": .uint(released.ticket), "forgets": .bool(forgets)])
+                try source.run(.drop, ["ticket": .uint(released.ticket), "forgets": .bool(forgets)])
             } catch {
                 // An attempt whose response was lost has removed the placement.
-                guard forgets, attemptCount > 1, error.cause == "superseded" else { throw error }
+                guard forgets, attemptCount > 1, error.cause == .superseded else { throw error }
             }
             return true
         }
@@ -143,7 +145,9 @@ package struct Mover {
 
     /// A step that changes nothing. It fails at once for a cluster that was never reached, whose
     /// address may be mistyped.
-    private func read(_ step: String, from peer: MovePeer, _ arguments: MessagePackValue = [:]) throws(MoveError) -> MoveFields {
+    private func read<Step>(_ step: Step, from peer: MovePeer<Step>, _ arguments: MessagePackValue = [:]) throws(MoveError)
+        -> MoveFields
+    {
         var response = MoveFields([:])
         func wasReached() -> Bool { peer.wasReached }
         try retrying(while: wasReached) { () throws(MoveError) -> Bool in
@@ -155,14 +159,14 @@ package struct Mover {
 
     /// Returns when the target became the owner.
     @discardableResult
-    private func adopt(_ released: Placement, on target: MovePeer) throws(MoveError) -> ContinuousClock.Instant {
+    private func adopt(_ released: Placement, on target: MovePeer<MoveInStep>) throws(MoveError) -> ContinuousClock.Instant {
         guard !released.peerSecret.isEmpty else { return .now }
         try retrying { () throws(MoveError) -> Bool in
             try target.adopt(secret: released.peerSecret)
             return true
         }
         let adoptedAt: ContinuousClock.Instant = .now
-        try retrying { () throws(MoveError) -> Bool in try source.run("confirm", ["ticket": .uint(released.ticket)]).has("lsn") }
+        try retrying { () throws(MoveError) -> Bool in try source.run(.confirm, ["ticket": .uint(released.ticket)]).has("lsn") }
         return adoptedAt
     }
 

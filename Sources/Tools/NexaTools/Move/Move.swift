@@ -1,5 +1,4 @@
 import ArgumentParser
-import NexaBackup
 import NexaBlockingClient
 import NexaDocuments
 import NexaWire
@@ -68,7 +67,7 @@ struct Move: ParsableCommand {
             try run(mover, options, line)
         } catch let error as MoveError {
             Console.complain(error.description)
-            if case .node(let cause, "target") = error, cause.code == "UNAUTHENTICATED", toPasswordFile == nil {
+            if case .node(let cause, .target) = error, cause.code == "UNAUTHENTICATED", toPasswordFile == nil {
                 Console.note("if the target has other credentials than the source, pass --to-user and --to-password-file")
             }
             if to != nil, !abort, let placement = try? mover.status(retries: false).placement { explainRemainder(placement) }
