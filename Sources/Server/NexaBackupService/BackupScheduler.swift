@@ -134,7 +134,7 @@ struct BackupScheduler {
     private func audit(_ event: String, _ details: [MessagePackValue.Entry]) {
         var record = AuditRecord(event)
         record.details = details
-        state.node.audit?.write(record)
+        state.node.telemetry.audit?.write(record)
     }
 
     /// Under the repository's lock. False if this second's name is taken.
@@ -142,7 +142,7 @@ struct BackupScheduler {
         let (state, now): (SharedState, Int64) = (state, state.now)
         var options = BackupCreation.Options(
             name: BackupName(scheduledAt: now / 1_000_000), createdAt: now,
-            source: configuration.nodeName ?? state.node.identity.id)
+            source: configuration.nodeName ?? state.node.membership.identity.id)
         options.verifies = true
         guard try !opened.names().contains(options.name) else { return false }
         try repository.requireSpace()

@@ -120,11 +120,12 @@ final class SharedState: Sendable {
         }
     }
 
-    /// Whether this node may date backups and heads. A follower's clock needs the others' consent;
-    /// those of an older version never give it.
+    /// Whether this node may date backups and heads. A follower's clock needs the others' consent.
     var hasAgreedClock: Bool {
         guard !node.isLeader(), let status = node.replicationState.status else { return true }
-        if status.clockOffsets.isEmpty { return MonotonicClock.nanoseconds() - node.startedNanoseconds > 10_000_000_000 }
+        if status.clockOffsets.isEmpty {
+            return MonotonicClock.nanoseconds() - node.telemetry.startedNanoseconds > 10_000_000_000
+        }
         return !status.problems.contains { if case .clockSkew = $0 { true } else { false } }
     }
 

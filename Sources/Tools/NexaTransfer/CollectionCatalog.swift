@@ -27,8 +27,7 @@ package struct CollectionCatalog: Sendable {
         }
         var options: MessagePackValue = [:]
         do throws(ClientError) { options = try request(.describeCollection, .map(target)) } catch {
-            // UNKNOWN_TYPE: the node's version has no validators.
-            guard ["NO_SUCH_COLLECTION", "NO_SUCH_DATABASE", "UNKNOWN_TYPE"].contains(error.code) else { throw error }
+            guard ["NO_SUCH_COLLECTION", "NO_SUCH_DATABASE"].contains(error.code) else { throw error }
         }
         let validator = (options.mapValue ?? []).filter { $0.key == "validator" || $0.key == "validation_level" }
         validation = options["validator"] == nil ? nil : .map(target + validator)

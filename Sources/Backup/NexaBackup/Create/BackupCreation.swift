@@ -190,7 +190,7 @@ package struct BackupCreation {
 
     /// Reconnects after a lost connection, with backoff, for up to `patience`.
     private mutating func resume(_ id: UInt64, after failure: ClientError) throws(BackupError) -> SnapshotManifest {
-        guard RetryPolicy.backup.decision(after: failure) != .fail else { throw .node(failure) }
+        guard RetryPolicy.backup.retries(failure) else { throw .node(failure) }
         let snapshot: SnapshotManifest?
         do throws(ClientError) {
             snapshot = try RetryPolicy.backup.run(for: options.patience) { () throws(ClientError) in

@@ -37,7 +37,7 @@ package struct NodeHistory: Sendable {
             return EpochStart(epoch: numbers.first ?? 0, firstLSN: numbers.last ?? 0)
         }
         guard let epochs = starts.flatMap(EpochHistory.init) else {
-            throw .refused("\(connection.endpoint) runs an older version: upgrade it, or use the nexadb of that version")
+            throw .node(.protocolViolation("\(connection.endpoint) does not report its history"))
         }
         let (store, cluster) = (halves(history?["store"]), halves(connection.serverInfo["cluster_id"]))
         self.epochs = epochs

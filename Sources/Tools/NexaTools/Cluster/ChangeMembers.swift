@@ -130,7 +130,7 @@ private struct MemberRequest {
             .changeMembers, ["action": .string(action), "name": .string(name), "address": .string(address)]
         ).payload
         if response["ok"] == .bool(true) { return nil }
-        let reason: String = response["reason"]?.stringValue ?? "the leader does not support this change: upgrade it"
+        let reason: String = response["reason"]?.stringValue ?? "the leader gave no reason"
         if response["again"] == .bool(true) { return reason }
         guard reason.hasSuffix(Self.leaderRefusal) else {
             Console.complain(reason)

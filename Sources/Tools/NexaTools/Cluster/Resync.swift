@@ -34,7 +34,6 @@ struct Resync: ParsableCommand {
             guard status["role_in_cluster"] != "single" else {
                 try fail("is in no cluster, so no other node has its data; see `nexadb backup restore`")
             }
-            guard status["integrity"] != nil else { try fail("runs a version without resync; upgrade it first") }
             let before: UInt64
             do throws(ClientError) {
                 before = try node.administer(timeout: 10).request(.resync, .map([])).payload["repairs"]?.number ?? 0

@@ -42,7 +42,7 @@ struct Status: ParsableCommand {
     }
 
     /// The first channels with their `age_seconds`, and the number of all. STATUS leaves them out,
-    /// because clients poll it. An earlier release, a witness and a node that refuses reads have none.
+    /// because clients poll it. A witness and a node that refuses reads have none.
     private static func channels(_ connection: ClientConnection) throws(ClientError) -> ([MessagePackValue], Int64) {
         let listed: MessagePackValue
         do throws(ClientError) {
@@ -50,7 +50,7 @@ struct Status: ParsableCommand {
                 .listChannels, ["all_databases": true, "limit": .int(channelCountMax), "read_concern": "local"]
             ).payload
         } catch {
-            guard ["UNKNOWN_TYPE", "UNSUPPORTED", "STALE_READ", "FORBIDDEN"].contains(error.code) else { throw error }
+            guard ["UNSUPPORTED", "STALE_READ", "FORBIDDEN"].contains(error.code) else { throw error }
             return ([], 0)
         }
         let now = Double(time(nil))

@@ -139,13 +139,9 @@ extension ShellSession {
             do {
                 answer = try send(type, fields + (next.map { [.init("start_after", $0)] } ?? []))
             } catch ClientError.refused(let refusal) {
-                guard refusal.code == "UNKNOWN_TYPE" else {
-                    // The batches before the failure were written.
-                    count(refusal.payload)
-                    throw ClientError.refused(refusal)
-                }
-                throw Failure.usage(
-                    "the node is older than changes by filter: it changes one document by its key, as in update(\"KEY\", ...)")
+                // The batches before the failure were written.
+                count(refusal.payload)
+                throw ClientError.refused(refusal)
             }
             count(answer)
             hasMatched = hasMatched || answer["matched"]?.intValue ?? 0 > 0

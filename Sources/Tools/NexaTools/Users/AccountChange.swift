@@ -39,7 +39,6 @@ enum AccountChange {
         func map(_ databases: [String: Role]) -> MessagePackValue {
             .map(databases.map { .init($0.key, .string($0.value.rawValue)) })
         }
-        // Absent unless given, because an older node refuses the field.
         func adding(_ seconds: KeyValuePairs<String, Int64?>, to request: MessagePackValue) -> MessagePackValue {
             .map((request.mapValue ?? []) + seconds.compactMap { name, value in value.map { .init(name, .int($0)) } })
         }
