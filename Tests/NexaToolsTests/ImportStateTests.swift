@@ -21,7 +21,7 @@ struct ImportStateTests {
         outcome.rejects = [reject(1)]
         #expect(ledger.settle(0, end: end(0), outcome).map(\.record) == [1, 3])
         #expect(ledger.position == end(2))
-        #expect(ledger.counts == ImportCounts(written: 15, present: 0, rejected: 2))
+        #expect(ledger.counts == ImportCounts(written: 15, rejected: 2))
     }
 
     @Test func rejectsComeInTheOrderOfTheInput() {
@@ -35,15 +35,18 @@ struct ImportStateTests {
         byteCount: 5, modifiedNanoseconds: 1_795_651_200_123_456_789, prefixByteCount: 5, prefixHash: .max)
 
     private var state: ImportState {
-        ImportState(
+        var state = ImportState(
             id: ImportID(text: "0123456789abcdef0123456789abcdef")!, input: identity, settings: ["--mode": "insert"],
             position: ImportPosition(batch: 3, offset: 1 << 40, record: 9),
-            counts: ImportCounts(written: 1, present: 2, rejected: 4),
-            mayBeSent: 7,
+            counts: ImportCounts(written: 1, rejected: 4),
             rejects: .init(path: "/a", records: .init(inode: .max, byteCount: 6), reasons: .init(inode: 8, byteCount: 10)))
+        state.channels.addLanes(count: 2)
+        state.channels[Lane(index: 1, count: 2)] = 9
+        state.refusals = [9: "it exists", 12: "it is \"invalid\""]
+        return state
     }
 
-    @Test(arguments: ["batch", "offset", "record", "written", "present", "rejected", "may_be_sent"], [Int64.max, .min, 1 << 62])
+    @Test(arguments: ["batch", "offset", "record", "written", "rejected"], [Int64.max, .min, 1 << 62])
     func aNumberThatNoImportReachesIsNoState(name: String, value: Int64) throws {
         let edited = state.text.replacing(try Regex("\"\(name)\": [0-9]+"), with: "\"\(name)\": \(value)")
         #expect(edited != state.text && ImportState(text: edited) == nil)
@@ -56,14 +59,14 @@ struct ImportStateTests {
         pipe.input = InputIdentity(byteCount: nil, modifiedNanoseconds: nil, prefixByteCount: 5, prefixHash: 1)
         pipe.rejects = nil
         #expect(ImportState(text: pipe.text) == pipe)
-        #expect(ImportState(text: state.text.replacing("\"version\": 2", with: "\"version\": 1")) == nil)
+        #expect(ImportState(text: state.text.replacing("\"version\": 3", with: "\"version\": 1")) == nil)
         #expect(ImportState(text: "") == nil)
         #expect(state.objection(identity, [("--mode", "insert")]) == nil)
         #expect(state.objection(identity, [("--mode", "upsert")]) != nil)
         #expect(state.objection(pipe.input, [("--mode", "insert")]) != nil)
     }
 
-    @Test func madeIDsSortByRecordAndAreKnownAgain() throws {
+    @Test func madeIDsSortByRecord() throws {
         let id = ImportID()
         #expect(ImportID(text: id.text) == id)
         func made(_ number: UInt64) throws -> String {
@@ -73,8 +76,18 @@ struct ImportStateTests {
         }
         let keys = try [1, 2, 31, 32, 33, 1 << 20, 1 << 39].map(made)
         #expect(keys == keys.sorted() && Set(keys).count == keys.count)
-        #expect(keys.allSatisfy { key in Array(key.utf8).withUnsafeBytes { id.made($0) } })
-        #expect(!Array(keys[0].utf8).withUnsafeBytes { ImportID(text: String(repeating: "0", count: 32))!.made($0) })
+    }
+
+    @Test func aBatchIsCommittedAsFarAsAChannelOfAnyRunSays() {
+        var channels = ImportChannels()
+        channels.addLanes(count: 2)
+        channels[Lane(index: 1, count: 2)] = 41
+        #expect((0..<4).map(channels.committedEnd(in:)) == [0, 41, 0, 41])
+        channels.addLanes(count: 3)
+        channels.addLanes(count: 2)
+        channels[Lane(index: 0, count: 3)] = 35
+        #expect(channels.lanes.count == 5)
+        #expect((0..<4).map(channels.committedEnd(in:)) == [35, 41, 0, 41])
     }
 
     @Test func aNodeThatAsksForPatienceGetsIt() {

@@ -10,17 +10,22 @@ struct ImporterTests {
         ["index": .int(index), "code": "DUPLICATE", "error": "it exists"]
     }
 
+    private static func refusal(_ errors: MessagePackValue) -> MessagePackValue {
+        ["code": "BAD_REQUEST", "error": "rejected items", "errors": errors]
+    }
+
     /// None of them says what became of each of two documents.
     static let misfits: [MessagePackValue] = [
-        ["count": -1], ["count": .int(.max)], ["count": 0], ["count": 1], ["count": 3], [:],
-        ["count": 2, "errors": [failure(0)]], ["count": 1, "errors": [failure(2)]], ["count": 1, "errors": [failure(-1)]],
-        ["count": 0, "errors": [failure(1), failure(1)]], ["count": 3, "errors": [failure(0)]], ["count": 1, "errors": "none"],
-        ["count": -1, "errors": [failure(0), failure(1), failure(0)]],
+        ["sequence": 1, "written": -1], ["sequence": 1, "written": .int(.max)], ["sequence": 1, "written": 0],
+        ["sequence": 1, "written": 1], ["sequence": 1, "written": 3], ["sequence": 0, "written": 2],
+        ["sequence": 2, "written": 2], ["sequence": .int(.min), "written": .int(.min)], [:],
+        refusal([]), refusal("none"), refusal([failure(2)]), refusal([failure(-1)]), refusal([failure(1), failure(1)]),
+        refusal([failure(1), failure(0)]),
     ]
 
-    private func load(_ node: StandInNode, _ directory: URL, first: String = "{\"n\": 1}") throws -> ImportSummary {
+    private func load(_ node: StandInNode, _ directory: URL) throws -> ImportSummary {
         let file = directory.appendingPathComponent("in.jsonl")
-        try "\(first)\n{\"n\": 2}\n".write(to: file, atomically: false, encoding: .utf8)
+        try "{\"n\": 1}\n{\"n\": 2}\n".write(to: file, atomically: false, encoding: .utf8)
         var plan = ImportPlan(input: InputPlan(path: file.path, format: .jsonl), collection: "c")
         plan.statePath = file.path + ".import-state"
         plan.connections = 1
@@ -37,7 +42,7 @@ struct ImporterTests {
 
     @Test(arguments: misfits)
     func anAnswerThatDoesNotAccountForEachDocumentIsNotTakenForOne(answer: MessagePackValue) throws {
-        let node = StandInNode(.answersBatch(answer))
+        let node = StandInNode(.answersPair(answer["errors"] == nil ? .success : .error, answer))
         defer { node.stop() }
         try withDirectory { directory in
             let summary = try load(node, directory)
@@ -51,20 +56,21 @@ struct ImporterTests {
         }
     }
 
-    /// The stand-in does not grant the feature `import`.
-    @Test(arguments: ["_created_at", "_updated_at", "_collection_init", "_nexadb_collection_marker"])
-    func aFieldThatAnOlderNodeWouldNotStoreRejectsItsRecord(field: String) throws {
-        let node = StandInNode(.answersBatch(["count": 1]))
+    @Test func aNodeWithoutTheFeatureImportIsRefused() throws {
+        let node = StandInNode(.grantsNothing)
         defer { node.stop() }
         try withDirectory { directory in
-            let summary = try load(node, directory, first: "{\"\(field)\": true}")
-            #expect(summary.progress.counts == ImportCounts(written: 1, rejected: 1))
-            #expect(summary.rejects.first?.reason.contains("cannot store its \(field)") == true)
+            let summary = try load(node, directory)
+            guard case .failed(.client(let error)) = summary.end else {
+                Issue.record("it ended as \(summary.end)")
+                return
+            }
+            #expect(error.description.contains("upgrade the nodes first") && !summary.isResumable)
         }
     }
 
     @Test func anAnswerThatAccountsForEachDocumentIsTaken() throws {
-        let node = StandInNode(.answersBatch(["count": 1, "errors": [Self.failure(0)]]))
+        let node = StandInNode(.answersPair(.error, Self.refusal([Self.failure(0)])))
         defer { node.stop() }
         try withDirectory { directory in
             let summary = try load(node, directory)

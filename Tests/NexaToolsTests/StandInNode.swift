@@ -17,8 +17,10 @@ final class StandInNode: Sendable {
         case requiresLogIn
         /// QUERY answers what answers no QUERY.
         case answersQuery(MessageType, MessagePackValue)
-        /// BATCH_WRITE answers this, whatever was sent.
-        case answersBatch(MessagePackValue)
+        /// A CHANNEL_WRITE of two documents answers this.
+        case answersPair(MessageType, MessagePackValue)
+        /// CONNECT grants no feature.
+        case grantsNothing
         /// PING answers what is no MessagePack.
         case answersRubbish
         /// The connection closes after this many requests.
@@ -135,7 +137,16 @@ final class StandInNode: Sendable {
         }
         let key = payload["key"]?.stringValue ?? ""
         switch type {
-        case .connect: reply(.success, ["status": "connected", "server": "stand-in", "version": "0"])
+        case .connect:
+            var features: MessagePackValue = ["import"]
+            if case .grantsNothing = fault { features = [] }
+            reply(.success, ["status": "connected", "server": "stand-in", "version": "1.1.0", "features": features])
+        case .openChannel: reply(.success, ["owner": 7, "written": 0])
+        case .dropChannel: reply(.success, ["dropped": true])
+        case .channelWrite:
+            let count: Int = payload["documents"]?.arrayValue?.count ?? 0
+            if count == 2, case .answersPair(let type, let value) = fault { return reply(type, value) }
+            reply(.success, ["sequence": payload["sequence"] ?? .null, "written": .int(Int64(count))])
         case .ping:
             guard case .answersRubbish = fault else { return reply(.pong, ["status": "ok"]) }
             let mark = output.beginFrame(.pong)
@@ -147,7 +158,6 @@ final class StandInNode: Sendable {
             let isNew = withDocuments { $0.updateValue(document, forKey: id) == nil }
             reply(isNew ? .success : .duplicate, isNew ? document : ["id": .string(id), "error": "Duplicate key"])
         case .batchWrite:
-            if case .answersBatch(let value) = fault { return reply(.success, value) }
             let batch = payload["documents"]?.arrayValue ?? []
             let ids = batch.compactMap { $0["_id"]?.stringValue }
             withDocuments { all in for (id, document) in zip(ids, batch) { all[id] = document } }

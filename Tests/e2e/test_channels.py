@@ -119,6 +119,26 @@ def test_without_dead_letters_a_rejected_item_fails_its_batch(link, name):
 
 
 @pytest.mark.parametrize("padding", [0, 500])
+def test_all_errors_lists_every_rejected_item_and_writes_nothing(link, name, padding):
+    channel, others = Channel(link, name), [{"n": n} for n in range(padding)]
+    channel.write("1", documents=[{"_id": "a"}])
+    refused = channel.ask("2", all_errors=True, documents=[{"_id": "a"}, {"_id": "b"}, 7, {"_id": "b"}, *others])
+    assert refused.code == "BAD_REQUEST" and [each["index"] for each in refused.value["errors"]] == [0, 2, 3]
+    assert refused.value["errors"][0]["code"] == "DUPLICATE"
+    assert offsets(link, collection=name) == {"main": "1"} and len(rows(link, name)) == 1
+    assert channel.ask("2", all_errors=True, dead_letters=name + "_dead").value["field"] == "all_errors"
+    assert channel.write("2", all_errors=True, documents=[{"_id": "b"}, *others])["written"] == 2 + padding
+
+
+def test_a_collection_keeps_the_most_recently_written_channels_of_the_tools(link, name):
+    names = ["main", *(f"nexadb_tool.{n}" for n in range(1_000))]
+    opened = [Channel(link, name, each, durability="os") for each in names]
+    opened[1].write("1")
+    Channel(link, name, "nexadb_tool.new")
+    assert set(offsets(link, collection=name)) == {*names, "nexadb_tool.new"} - {"nexadb_tool.1"}
+
+
+@pytest.mark.parametrize("padding", [0, 500])
 @pytest.mark.parametrize("kind", ["documents", "operations"])
 def test_dead_letters_commit_with_their_batch(node, link, name, kind, padding):
     dead = name + "_dead"

@@ -1,10 +1,12 @@
-"""`nexadb import` with repeated ids, and what it leaves unchanged when it fails."""
+"""`nexadb import` with repeated ids and lost responses, and what it leaves unchanged when it fails."""
 import contextlib
 import gzip
 import json
 import socket
 import subprocess
 import threading
+from collections import Counter
+from pathlib import Path
 
 import msgpack
 import pytest
@@ -12,7 +14,7 @@ import pytest
 from rig import wire
 from rig.node import BINARY, environment
 from rig.plain import PlainClient
-from rig.transfer import dump, load, summary
+from rig.transfer import channels, dump, load, summary
 
 
 def versions(file, ids, count, **more):
@@ -20,8 +22,11 @@ def versions(file, ids, count, **more):
     return file
 
 
+LOSE: str = "lose"
+
+
 class Proxy:
-    """Forwards to a node. `hook(batch, part, request)` may change a BATCH_WRITE, or return True to have it refused."""
+    """Forwards to a node. `hook(request)` sees each CHANNEL_WRITE. True has it refused, and LOSE loses its response."""
 
     def __init__(self, node, hook):
         self.node, self.hook = node, hook
@@ -39,14 +44,14 @@ class Proxy:
             requests, responses = near.makefile("rb"), far.makefile("rb")
             while len(head := requests.read(12)) == 12:
                 payload = requests.read(int.from_bytes(head[8:], "big"))
-                if head[5] == wire.BATCH_WRITE:
-                    request = msgpack.unpackb(payload)
-                    if self.hook(*divmod(int.from_bytes(request["op_id"][16:], "big"), 1 << 20), request):
-                        near.sendall(wire.request(wire.ERROR, {"code": "OVERLOADED", "error": "busy"}))
-                        continue
-                    payload = wire.pack(request)
-                far.sendall(head[:8] + len(payload).to_bytes(4, "big") + payload)
+                verdict = head[5] == wire.CHANNEL_WRITE and self.hook(msgpack.unpackb(payload))
+                if verdict is True:
+                    near.sendall(wire.request(wire.ERROR, {"code": "OVERLOADED", "error": "busy"}))
+                    continue
+                far.sendall(head + payload)
                 head = responses.read(12)
+                if verdict == LOSE:
+                    return near.shutdown(socket.SHUT_RDWR)
                 near.sendall(head + responses.read(int.from_bytes(head[8:], "big")))
 
 
@@ -57,12 +62,16 @@ def proxy(node, hook):
         yield way
 
 
+def is_first(request: dict) -> bool:
+    return request["name"].endswith(".0") and request["sequence"] == 1
+
+
 def refusing_first_part_once():
     attempts = []
 
-    def hook(batch, part, _):
-        attempts.append((batch, part))
-        return (batch, part) == (0, 0) and attempts.count((0, 0)) == 1
+    def hook(request):
+        attempts.append(is_first(request))
+        return is_first(request) and attempts.count(True) == 1
     return hook
 
 
@@ -85,43 +94,71 @@ def test_the_parts_of_a_large_batch_keep_their_order(node, name, tmp_path):
 def test_batches_without_a_common_id_do_not_wait_for_each_other(node, name, tmp_path):
     file, seen = versions(tmp_path / "in.jsonl", 100, 1), set()
 
-    def refuse_first_until_last_came(batch, *_):
-        seen.add(batch)
-        return batch == 0 and len(seen) < 5
+    def refuse_first_until_last_came(request):
+        seen.add(request["name"])
+        return is_first(request) and len(seen) < 4
 
     with proxy(node, refuse_first_until_last_came) as way:
         assert summary(way, name, file, "--mode", "upsert", "--batch-size", 10, "--retry-for", 20)["written"] == 100
 
 
-def test_the_last_record_wins_in_a_resumed_import_when_the_node_remembers_only_the_later_batch(node, name, tmp_path):
-    file, state, saved = tmp_path / "in.jsonl", tmp_path / "in.jsonl.import-state", []
-    file.write_text('{"_id": "a", "v": 0}\n{"_id": "a", "v": 1}\n{"_id": "b", "v": 0}\n')
+def test_lost_responses_change_neither_the_counts_nor_the_rejects(node, name, tmp_path):
+    file, rejects, attempts = tmp_path / "in.jsonl", tmp_path / "bad.jsonl", Counter()
+    lines = [json.dumps({"_id": 0, "n": n} if n % 7 == 0 else {"n": n}) for n in range(100)]
+    file.write_text("\n".join(lines))
 
-    def disguise_first(batch, _, request):
-        if batch == 0:
-            saved.append(state.read_text())
-            request["op_id"] = request["op_id"][:16] + b"\xff" * 8
+    def lose_each_first_response(request):
+        key = request["name"], request["sequence"], len(request["documents"])
+        attempts[key] += 1
+        return attempts[key] == 1 and LOSE
 
+    with proxy(node, lose_each_first_response) as way:
+        result = summary(way, name, file, "--batch-size", 10, "--rejects", rejects, code=1)
+    assert (result["state"], result["written"], result["rejected"]) == ("complete", 86, 14)
+    assert rejects.read_text().splitlines() == lines[7::7]
+    assert sorted(d["n"] for d in dump(node, name)) == [n for n in range(100) if n % 7 or n == 0]
+    assert channels(node, name) == []
+
+
+def cut_off(node, file: Path, *options: object) -> None:
+    """Imports an array without an end. The checkpoint is as a kill leaves it: the last one before the last batch."""
+    state, saved = Path(f"{file}.import-state"), []
+    with proxy(node, lambda _: saved.append(state.read_text())) as way:
+        load(way, *options, code=2)
+    state.write_text(saved[-1])
+
+
+def unfinished(file: Path, records: list) -> Path:
+    file.write_text("[" + ",\n".join(map(json.dumps, records)) + " oops")
+    return file
+
+
+@pytest.mark.parametrize("connections", [1, 3, 4])
+def test_a_resumed_import_writes_no_committed_batch_again(node, name, tmp_path, connections):
+    file = unfinished(tmp_path / "in.json", [{"_id": "a", "v": 0}, {"_id": "a", "v": 1}, {"_id": "b", "v": 0}])
     options = [name, file, "--mode", "replace", "--batch-size", 1]
-    with proxy(node, disguise_first) as way:
-        load(way, *options)
-    state.write_text(saved[0])
+    cut_off(node, file, *options)
     with PlainClient(node.port) as client:
         client.update(name, "b", {"v": 7})
-    assert summary(node, *options)["written"] == 3
-    assert dump(node, name) == [{"_id": "a", "v": 1}, {"_id": "b", "v": 7}], "a batch without a repeated id is written once"
+    assert summary(node, *options, "--connections", connections, code=2)["written"] == 3
+    assert dump(node, name) == [{"_id": "a", "v": 1}, {"_id": "b", "v": 7}]
 
 
-def test_the_last_record_wins_when_a_resumed_import_stops_among_the_batches_that_it_resends(node, name, tmp_path):
-    file, state, saved = versions(tmp_path / "in.jsonl", 1, 3), tmp_path / "in.jsonl.import-state", []
-    options = [name, file, "--mode", "upsert", "--batch-size", 1]
-    with proxy(node, lambda *_: saved.append(state.read_text())) as way:
-        load(way, *options)
-    state.write_text(saved[0])
-    with proxy(node, lambda batch, *_: batch == 2) as way:
+def test_a_resumed_import_reports_what_was_rejected_in_committed_batches(node, name, tmp_path):
+    file, rejects = unfinished(tmp_path / "in.json", [{"_id": "a"}, 5, {"_id": "a", "n": 1}, {"_id": "b"}]), tmp_path / "bad.json"
+    options = [name, file, "--rejects", rejects]
+    cut_off(node, file, *options)
+    result = summary(node, *options, code=2)
+    assert (result["written"], result["rejected"]) == (2, 2)
+    assert rejects.read_text() == '5\n{"_id": "a", "n": 1}\n' and dump(node, name) == [{"_id": "a"}, {"_id": "b"}]
+
+
+def test_the_last_record_wins_when_an_import_stops_between_records_with_one_id(node, name, tmp_path):
+    options = [name, versions(tmp_path / "in.jsonl", 1, 3), "--mode", "upsert", "--batch-size", 1]
+    with proxy(node, lambda request: request["source_offset"] == "4") as way:
         assert summary(way, *options, "--retry-for", 0, code=5)["written"] == 2
-    assert summary(node, *options)["written"] == 3
-    assert dump(node, name) == [{"_id": "k0", "v": 2}]
+    assert summary(node, *options, "--connections", 2)["written"] == 3
+    assert dump(node, name) == [{"_id": "k0", "v": 2}] and channels(node, name) == []
 
 
 def test_a_refused_record_does_not_stop_the_waiting_batches_before_it(node, name, tmp_path):

@@ -1,7 +1,6 @@
 """`nexadb import` and `nexadb export` when something stops: every record once through kills of either side, and one writer a file.
 
 NEXA_IMPORT_DOCUMENTS=5000000 NEXA_IMPORT_KILLS=10 makes the kill tests as large as the promise."""
-import contextlib
 import fcntl
 import json
 import os
@@ -9,11 +8,9 @@ import pty
 import re
 import select
 import signal
-import socket
 import struct
 import subprocess
 import termios
-import threading
 import time
 
 import pytest
@@ -23,7 +20,8 @@ from rig.faults import needs_strace
 from rig.node import BINARY, environment, tool
 from rig.plain import PlainClient
 from rig.ports import free_ports
-from rig.transfer import Running, dump, forget, load, numbers, position, summary, write_lines
+from rig.tenants import PASSWORD, add_user, secure
+from rig.transfer import Running, channels, dump, load, numbers, position, summary, write_lines
 from rig.waiting import wait_until
 
 DOCUMENTS = int(os.environ.get("NEXA_IMPORT_DOCUMENTS", "200000"))
@@ -66,17 +64,15 @@ def test_an_import_that_is_killed_goes_on_and_has_every_line_once(make_node, thr
     code, out, err = Running(node, *options).wait()
     assert code == 0, err
     result = json.loads(out)
-    assert result["written"] + result["present"] == DOCUMENTS and result["rejected"] == 0, result
+    assert (result["written"], result["present"], result["rejected"]) == (DOCUMENTS, 0, 0), result
     assert result["documents_this_run"] < DOCUMENTS * 0.8, "it began anew"
     numbers(node, name, DOCUMENTS)
-    assert not state.exists()
+    assert not state.exists() and channels(node, name) == []
     report(f"import: {DOCUMENTS} documents, killed {kills} times, each is there once; the last run wrote {result['documents_this_run']} "
            f"in {time.monotonic() - began:.1f} s")
 
 
-def test_repeats_beyond_the_memory_of_the_node_double_nothing(make_node, throttled, name, tmp_path, rng):
-    """The node has forgotten the names of the batches when the import goes on; somebody else's document is told from our own."""
-    node = make_node("node", "--op-id-window", "1s").start()
+def test_a_killed_import_tells_another_writers_document_from_its_own(node, throttled, name, tmp_path, rng):
     file = tmp_path / "in.jsonl"
     count = 240_000
     write_lines(file, count)
@@ -86,15 +82,14 @@ def test_repeats_beyond_the_memory_of_the_node_double_nothing(make_node, throttl
     running = Running(throttled(node), *options)
     assert running.reaches(tmp_path / "in.jsonl.import-state", 0)
     assert running.kill_after(rng.uniform(0.02, 0.1))
-    forget(node)
     result = summary(node, *options, code=1)
-    assert result["rejected"] == 1 and result["written"] + result["present"] == count - 1 and result["present"] > 0, result
+    assert result["rejected"] == 1 and result["written"] == count - 1, result
     found = [d["n"] for d in dump(node, name)]
     assert sorted(n for n in found if n != "somebody else's") == [n for n in range(count) if n != count - 3]
 
 
 def test_what_a_refused_record_stood_beside_is_not_written_twice(node, name, tmp_path):
-    """The node wrote the other records of the batch: whoever goes on behind the refused one gets them once."""
+    """Whoever goes on behind the refused record gets the others of its batch once."""
     file = tmp_path / "in.jsonl"
     with PlainClient(node.port) as client:
         client.create(name, {"_id": "taken", "n": -1})
@@ -105,55 +100,15 @@ def test_what_a_refused_record_stood_beside_is_not_written_twice(node, name, tmp
     assert sorted(d["n"] for d in dump(node, name)) == list(range(-1, 51))
 
 
-class HangsUpAtRead:
-    """A way to a node on which the first READ of a client ends the connection, once."""
-
-    def __init__(self, port):
-        self.port_behind, self.has_hung_up = port, False
-        self.listener = socket.create_server(("127.0.0.1", 0))
-        self.port = self.listener.getsockname()[1]
-        threading.Thread(target=self.serve, daemon=True).start()
-
-    def serve(self):
-        with contextlib.suppress(OSError):
-            while True:
-                near, _ = self.listener.accept()
-                far = socket.create_connection(("127.0.0.1", self.port_behind))
-                threading.Thread(target=self.answers, args=(far, near), daemon=True).start()
-                threading.Thread(target=self.requests, args=(near, far), daemon=True).start()
-
-    @staticmethod
-    def answers(far, near):
-        with contextlib.suppress(OSError):
-            while data := far.recv(65536):
-                near.sendall(data)
-        near.close()
-
-    def requests(self, near, far):
-        stream = near.makefile("rb")
-        with contextlib.suppress(OSError):
-            while len(head := stream.read(12)) == 12:
-                if head[5] == wire.READ and not self.has_hung_up:
-                    self.has_hung_up = True
-                    near.shutdown(socket.SHUT_RDWR)
-                    break
-                far.sendall(head + stream.read(int.from_bytes(head[8:12], "big")))
-        far.shutdown(socket.SHUT_RDWR)
-
-
-def test_a_connection_that_is_lost_while_doubts_are_resolved_loses_no_batch(make_node, name, tmp_path):
-    node = make_node("node", "--op-id-window", "1s").start()
-    file = tmp_path / "in.jsonl"
-    with PlainClient(node.port) as client:
-        client.create(name, {"_id": "own7", "n": "somebody else's"})
-    file.write_text("".join(f'{{"_id": "own{n}", "n": {n}}}\n' for n in range(20)))
-    load(node, name, file, code=1)
-    forget(node)
-    way = HangsUpAtRead(node.port)
-    # Without the check of the target, whose READ would come first.
-    result = summary(way, name, file, "--on-error", "continue", "--force-resume", timeout=60, code=1)
-    assert way.has_hung_up
-    assert (result["state"], result["present"], result["rejected"]) == ("complete", 19, 1), result
+def test_the_role_write_data_on_one_collection_imports_and_leaves_no_channel(make_node, tmp_path):
+    node, file = make_node().start(), tmp_path / "in.jsonl"
+    file.write_text('{"_id": 1}\n{"_id": 1}\n{"_id": 2}\n')
+    with secure(node) as admin:
+        add_user(admin, "app", databases={"shop/orders": "write_data"})
+        ran = load(node, "orders", file, "--database", "shop", "--on-error", "continue", code=1,
+                   env={"NEXADB_USER": "app", "NEXADB_PASSWORD": PASSWORD})
+        assert "complete: 2 documents written, 1 rejected" in ran.stdout and "warning" not in ran.stderr
+        assert admin.ok(wire.LIST_CHANNELS, database="shop")["channels"] == []
 
 
 def test_a_node_that_was_away_while_the_input_paused_is_waited_for(make_node, name):
@@ -273,10 +228,25 @@ def test_other_settings_are_refused(node, stopped):
 def test_a_state_that_cannot_be_read_is_left_behind_by_a_restart(node, stopped, tmp_path):
     file, options = stopped
     state = tmp_path / "in.jsonl.import-state"
-    state.write_text(state.read_text().replace('"version": 2', '"version": 3'))
+    state.write_text(state.read_text().replace('"version": 3', '"version": 4'))
     assert "--restart" in load(node, *options, code=2).stderr
     assert "record 1001" in load(node, *options, "--restart", code=1).stderr
     assert json.loads(state.read_text())["position"]["batch"] > 0
+
+
+def test_a_restart_drops_the_channels_of_the_import_that_it_replaces(node, name, stopped):
+    _, options = stopped
+    assert channels(node, name)
+    assert summary(node, *options, "--restart", "--on-error", "continue", code=1)["state"] == "complete"
+    assert channels(node, name) == []
+
+
+def test_an_import_whose_channel_has_lost_batches_is_refused(node, name, stopped):
+    _, options = stopped
+    with PlainClient(node.port) as client:
+        client.call(wire.DROP_CHANNEL, {"collection": name, "name": channels(node, name)[0]})
+    assert "lacks batches" in load(node, *options, "--on-error", "continue", code=2).stderr
+    assert summary(node, *options, "--on-error", "continue", "--force-resume", code=1)["written"] == 1001
 
 
 def test_a_rejects_file_continues_with_its_import(node, stopped, tmp_path):

@@ -65,14 +65,24 @@ def test_a_collection_that_lost_documents_is_refused(node, name, tmp_path):
     assert summary(node, *options, "--force-resume", code=1)["state"] == "complete" and len(dump(node, name)) == 31
 
 
-def test_batches_that_the_node_only_remembers_do_not_complete_an_import(node, name, tmp_path):
+def test_a_dropped_collection_is_filled_again_if_the_checkpoint_has_passed_nothing(node, name, tmp_path):
     """As after a kill before the first position was saved."""
     file, state = written(tmp_path / "in.csv", "_id\na\nb\na\n"), tmp_path / "in.csv.import-state"
-    load(node, name, file, code=1)
-    state.write_text(json.dumps({key: value for key, value in json.loads(state.read_text()).items() if key != "target"}))
+    options = [name, file, "--batch-size", 2, "--connections", 1]
+    load(node, *options, code=1)
+    first = {"position": {"batch": 0, "offset": 4, "record": 2, "line": 2}, "counts": {"written": 0, "rejected": 0}, "channels": [[None]]}
+    state.write_text(json.dumps(json.loads(state.read_text()) | first | {"target": {}}))
     drop(node, name)
-    result = summary(node, name, file, "--on-error", "continue", code=2)
-    assert result["state"] == "failed" and "--restart" in result["error"]
+    result = summary(node, *options, "--on-error", "continue", code=1)
+    assert (result["written"], result["rejected"]) == (2, 1) and dump(node, name) == [{"_id": "a"}, {"_id": "b"}]
+
+
+def test_other_options_cannot_read_batches_again_that_have_skipped_records(node, name, tmp_path):
+    options, state = interrupted(node, name, tmp_path)
+    first = {"position": {"batch": 0, "offset": 6, "record": 2, "line": 2}, "counts": {"written": 0, "rejected": 0}}
+    state.write_text(json.dumps(json.loads(state.read_text()) | first | {"skips_rejects": True}))
+    assert "only with its own options" in load(node, *options, "--skip-rows", 22, code=2).stderr
+    assert summary(node, *options, code=1)["written"] == len(dump(node, name)) == 21
 
 
 def test_a_state_without_a_target_resumes(node, name, tmp_path):

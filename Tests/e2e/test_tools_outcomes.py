@@ -231,7 +231,7 @@ def test_watch_gives_up_on_a_node_that_does_not_open_the_stream():
     def serve(listener: socket.socket) -> None:
         with listener.accept()[0] as peer:
             peer.recv(65536)
-            peer.sendall(wire_format.frame(wire.SUCCESS, {"status": "connected"}))
+            peer.sendall(wire_format.frame(wire.SUCCESS, {"status": "connected", "version": "1.1.0"}))
             while peer.recv(65536):
                 pass
 

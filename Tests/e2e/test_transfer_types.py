@@ -178,7 +178,7 @@ def test_no_field_name_has_a_side_effect(node, name, tmp_path, mode):
     assert others == [{"_id": "a", "id": "a"}, *records[1:4]] and generated["id"] == "a" != generated["_id"]
 
 
-def test_a_batch_is_resent_although_its_matches_have_changed(node, name, tmp_path):
+def test_a_committed_batch_is_not_resent_although_its_matches_have_changed(node, name, tmp_path):
     insert(node, name, [{"_id": 1}, {"_id": 2}])
     file, state = written(tmp_path / "in.csv", b"_id,n\n1,a\n2,b\nshort\n"), tmp_path / "in.csv.import-state"
     options = [name, file, "--mode", "upsert", "--batch-size", 2, "--connections", 1]
@@ -190,7 +190,7 @@ def test_a_batch_is_resent_although_its_matches_have_changed(node, name, tmp_pat
     with PlainClient(node.port) as client:
         client.delete(name, 2)
     assert "2 documents written, 1 rejected" in load(node, *options, "--on-error", "continue", "--force-resume", code=1).stdout
-    assert dump(node, name) == [{"_id": 1, "n": "a"}, {"_id": "2", "n": "b"}]
+    assert dump(node, name) == [{"_id": 1, "n": "a"}]
 
 
 # Export

@@ -2,9 +2,7 @@
 import csv
 import io
 import json
-import os
 import subprocess
-import time
 
 import msgpack
 
@@ -85,12 +83,9 @@ def position(state):
     return json.loads(text)["position"]["offset"] if text else 0
 
 
-def forget(node):
-    """Has a node with `--op-id-window 1s` forget the names of batches: two turns of its memory, each by the first write behind a window."""
+def channels(node, collection: str) -> list[str]:
     with PlainClient(node.port) as client:
-        for _ in range(2):
-            time.sleep(1.1)
-            client.create("turn", {}, op_id=os.urandom(24))
+        return [each["name"] for each in client.call(wire.LIST_CHANNELS, {"collection": collection})["channels"]]
 
 
 def numbers(node, collection, count):

@@ -12,7 +12,8 @@ import NexaWire
 ///
 /// A new collection is filled under a staging name and renamed when it is complete. That name
 /// identifies the target and the restored position, so a repeated command resumes it, and one for
-/// another position drops it.
+/// another position drops it. Documents go through an ingest channel, whose offset counts the
+/// entries of the restored collection.
 package struct CollectionCopy {
     package struct Skipped: Sendable {
         package var collection: String
@@ -39,6 +40,8 @@ package struct CollectionCopy {
 
     private static let batchByteCount: Int = 1 << 20
     private static let batchCount: Int = 2_000
+    private static let retryLimit: Duration = .seconds(60)
+    private static let channelName: String = ToolChannel.prefix + "restore"
     private static let skippedCountMax: Int = 100
 
     private let source: Selection
@@ -48,9 +51,6 @@ package struct CollectionCopy {
     private let connection: FailoverConnection
     /// The target may exist. Only documents that it lacks are written, and its indexes stay as they are.
     private let addsMissing: Bool
-    /// The start of each batch's `op_id`.
-    private let client: [UInt8] = (0..<16).map { _ in UInt8.random(in: .min ... .max) }
-    private var batchNumber: UInt64 = 0
     package var createsTTLIndexes: Bool = true
     /// The time of the restored state, in microseconds. A document that had expired by then is not
     /// part of it, even if its delete was still to come. Nil copies all.
@@ -149,6 +149,7 @@ package struct CollectionCopy {
             if let count, try request(.count, staging)["count"]?.intValue != Int64(count) {
                 throw .conflict("\(staging) has changed during the restore: is another one running?")
             }
+            try Self.onNode { () throws(ClientError) in try makeWriter(Self.channelName, of: staging).drop() }
             _ = try request(.renameCollection, staging, [.init("to", .string(name))])
         }
         if source.collection == nil, let limits = store.catalog.view.limits(of: source.database) { try copy(limits) }
@@ -172,7 +173,19 @@ package struct CollectionCopy {
         _ collection: Collection, for name: String, _ engine: Engine, _ poll: (Outcome) throws(BackupError) -> Void
     ) throws(BackupError) -> UInt64? {
         let (staging, before): (String, UInt64) = (stagingName(of: name), outcome.documentCount)
-        try copyDocuments(of: collection, to: staging, engine, poll)
+        let writer: BlockingChannelWriter = makeWriter(Self.channelName, of: staging)
+        try Self.onNode { () throws(ClientError) in try writer.open() }
+        // The offset is of use only if no entry before it was rejected or left out, or is gone.
+        if let offset = writer.offset, case let stored = try request(.count, staging)["count"]?.intValue,
+            writer.writtenCount != offset || writer.writtenCount != stored
+        {
+            try Self.onNode { () throws(ClientError) in
+                try writer.drop()
+                try writer.open()
+            }
+        }
+        outcome.documentCount += writer.offset ?? 0
+        try copyDocuments(of: collection, to: staging, engine, writer, poll)
         var count: UInt64? = outcome.documentCount - before
         for index in Self.indexes(of: collection) {
             let fields: MessagePackValue = .map(index)
@@ -214,7 +227,7 @@ package struct CollectionCopy {
         var channels: [(String, offset: String)] = []
         try BackupError.inDocuments { () throws(DocumentError) in
             try ChannelScan(engine).each(of: collection.id, at: engine.appliedLSN) { _, name, record in
-                if let offset = record.offset { channels.append((name, offset)) }
+                if let offset = record.offset, !ToolChannel.isName(name.utf8) { channels.append((name, offset)) }
             }
         }
         return channels
@@ -223,7 +236,17 @@ package struct CollectionCopy {
     private mutating func add(
         _ collection: Collection, to name: String, _ engine: Engine, _ poll: (Outcome) throws(BackupError) -> Void
     ) throws(BackupError) {
-        try copyDocuments(of: collection, to: name, engine, poll)
+        // A repeated command must look at every document again, so no other run shares this channel.
+        let channel: String = Self.channelName + "." + Hex.string(UInt64.random(in: .min ... .max))
+        let writer: BlockingChannelWriter = makeWriter(channel, of: name)
+        try Self.onNode { () throws(ClientError) in try writer.open() }
+        do throws(BackupError) {
+            try copyDocuments(of: collection, to: name, engine, writer, poll)
+        } catch .interrupted {
+            try Self.onNode { () throws(ClientError) in try writer.drop() }
+            throw .interrupted
+        }
+        try Self.onNode { () throws(ClientError) in try writer.drop() }
         if try !Self.channels(of: collection, engine).isEmpty {
             outcome.notes.append(
                 "\(name) had ingest channels then; --missing-only neither creates them nor changes their offsets")
@@ -243,25 +266,35 @@ package struct CollectionCopy {
         collection.listedIndexes.filter { $0.isKept }.map { $0.definitionFields }
     }
 
+    private func makeWriter(_ channel: String, of name: String) -> BlockingChannelWriter {
+        let leader = LeaderConnection(beside: connection.owner(of: target.database), limit: Self.retryLimit)
+        let fields: [MessagePackValue.Entry] = [
+            .init("database", .string(target.database)), .init("collection", .string(name)), .init("w", writeConcern),
+        ]
+        return BlockingChannelWriter(leader, name: channel, target: fields, kind: .operations)
+    }
+
+    /// Sends the entries after the writer's offset.
     private mutating func copyDocuments(
-        of collection: Collection, to name: String, _ engine: Engine, _ poll: (Outcome) throws(BackupError) -> Void
+        of collection: Collection, to name: String, _ engine: Engine, _ writer: BlockingChannelWriter,
+        _ poll: (Outcome) throws(BackupError) -> Void
     ) throws(BackupError) {
         let reader: Reader = engine.makeReader()
         let entries: EngineIterator = reader.makeIterator(
             lowerBound: collection.keySpace.lower, upperBound: collection.keySpace.upper, at: engine.appliedLSN)
-        try BackupError.storing { () throws(StorageError) in try entries.seekToFirst() }
-        let frameByteCountMax: Int
-        do throws(ClientError) {
-            frameByteCountMax = Int(
-                try connection.owner(of: target.database).usable().serverInfo["max_frame"]?.intValue ?? 16 << 20)
-        } catch {
-            throw .node(error)
+        var offset: UInt64 = writer.offset ?? 0
+        try BackupError.storing { () throws(StorageError) in
+            try entries.seekToFirst()
+            for _ in 0..<offset where entries.isValid { try entries.next() }
         }
+        let frameByteCountMax: Int = try Self.onNode { () throws(ClientError) in try writer.leader.frameByteCountMax() }
         let ttl = expiryTime.flatMap { TTLFilter(of: collection, at: $0) }
+        let operations: OutputBytes = OutputBytes()
         while entries.isValid {
-            var (operations, ids, byteCount): ([MessagePackValue], [String], Int) = ([], [], 0)
-            while entries.isValid, operations.count < Self.batchCount,
-                operations.isEmpty || byteCount + entries.value.count <= min(Self.batchByteCount, frameByteCountMax / 2)
+            var ids: [String] = []
+            operations.removeAll()
+            while entries.isValid, ids.count < Self.batchCount,
+                ids.isEmpty || operations.byteCount + entries.value.count <= min(Self.batchByteCount, frameByteCountMax / 2)
             {
                 let key: UnsafeRawBufferPointer = DocumentWorker.documentKey(entries.key)
                 guard let document = DocumentView(key: key, value: entries.value, lsn: 0) else {
@@ -271,40 +304,43 @@ package struct CollectionCopy {
                 if isLive, document.bytes.count > frameByteCountMax {
                     skip(key.idText, of: collection, "it has \(document.bytes.count) bytes, more than the node's max-frame")
                 } else if isLive {
-                    operations.append(["op": "create", "stored": .binary(Array(document.bytes))])
+                    let operation: MessagePackValue = ["op": "create", "stored": .binary(Array(document.bytes))]
+                    operation.encode(into: operations)
                     ids.append(key.idText)
-                    byteCount += entries.value.count
                 }
+                offset += 1
                 try BackupError.storing { () throws(StorageError) in try entries.next() }
             }
-            if !operations.isEmpty { try write(operations, ids, of: collection, to: name) }
+            if !ids.isEmpty {
+                try Self.onNode { () throws(ClientError) in try writer.send(operations.bytes, count: ids.count, offset: offset) }
+                try commit(ids, of: collection, to: name, writer)
+            }
             try poll(outcome)
         }
     }
 
-    private mutating func write(
-        _ operations: [MessagePackValue], _ ids: [String], of collection: Collection, to name: String
+    /// Waits for the batch with these ids, and counts its documents.
+    private mutating func commit(
+        _ ids: [String], of collection: Collection, to name: String, _ writer: BlockingChannelWriter
     ) throws(BackupError) {
-        batchNumber += 1
-        let fields: [MessagePackValue.Entry] = [
-            .init("operations", .array(operations)), .init("atomic", false), .init("ordered", false),
-            .init("op_id", .binary(client + withUnsafeBytes(of: batchNumber.bigEndian) { Array($0) })),
-        ]
-        let errors: [MessagePackValue] = try request(.batchWrite, name, fields)["errors"]?.arrayValue ?? []
-        outcome.documentCount += UInt64(operations.count - errors.count)
-        for error in errors {
-            if error["code"] == "DUPLICATE", error["index_name"] == nil {
-                // In a staging collection it is from an earlier run.
-                if isOwnStaging(name) { outcome.documentCount += 1 } else { outcome.presentCount += 1 }
-                continue
+        var ids: [String] = ids
+        while case .rejected(let rejections) = try Self.onNode({ () throws(ClientError) in try writer.receive() }) {
+            for rejection in rejections {
+                let reason: Refusal = rejection.reason
+                if reason.code == "DUPLICATE", reason.payload["index_name"] == nil {
+                    // In a staging collection it is from an earlier run.
+                    if isOwnStaging(name) { outcome.documentCount += 1 } else { outcome.presentCount += 1 }
+                    continue
+                }
+                // Other errors are not the document's fault.
+                guard ["DUPLICATE", "BAD_REQUEST", "TOO_LARGE"].contains(reason.code) else { throw .node(.refused(reason)) }
+                if reason.code == "DUPLICATE" { outcome.duplicateCount += 1 }
+                skip(ids[rejection.index], of: collection, reason.message)
             }
-            // Other errors are not the document's fault.
-            guard ["DUPLICATE", "BAD_REQUEST", "TOO_LARGE"].contains(error["code"]?.stringValue),
-                let index = error["index"]?.intValue, ids.indices.contains(Int(index))
-            else { throw .node(.refused(Refusal(payload: error))) }
-            if error["code"] == "DUPLICATE" { outcome.duplicateCount += 1 }
-            skip(ids[Int(index)], of: collection, error["error"]?.stringValue ?? "")
+            let rejected: Set<Int> = Set(rejections.map(\.index))
+            ids = ids.indices.filter { !rejected.contains($0) }.map { ids[$0] }
         }
+        outcome.documentCount += UInt64(ids.count)
     }
 
     private mutating func skip(_ id: String, of collection: Collection, _ reason: String) {
@@ -319,16 +355,15 @@ package struct CollectionCopy {
         let names: [MessagePackValue.Entry] =
             [.init("database", .string(target.database))] + (collection.map { [.init("collection", .string($0))] } ?? [])
             + (type.isWrite ? [.init("w", writeConcern)] : [])
-        do throws(ClientError) {
-            // A batch has an `op_id`, so it can also wait out an overload or a restart.
-            let reply: Reply = try RetryPolicy.bulkWrite.run(for: type == .batchWrite ? .seconds(60) : .zero) {
-                () throws(ClientError) in try connection.request(type, .map(names + fields))
-            }
+        return try Self.onNode { () throws(ClientError) in
+            let reply: Reply = try connection.request(type, .map(names + fields))
             // DUPLICATE is a response, not an error.
             guard reply.type == .success else { throw .refused(Refusal(payload: reply.payload)) }
             return reply.payload
-        } catch {
-            throw .node(error)
         }
+    }
+
+    private static func onNode<R>(_ body: () throws(ClientError) -> R) throws(BackupError) -> R {
+        do throws(ClientError) { return try body() } catch { throw .node(error) }
     }
 }

@@ -130,7 +130,7 @@ extension MessageType {
             MessageRow("CHANNEL_WRITE", .writeData, .loop, isWrite: true, fields: [
                 .collection, .name, .documents, .operations, .database, .durability, .writeConcern,
                 .writeTimeoutMilliseconds, .timeoutMilliseconds
-            ], others: "owner sequence source_offset dead_letters record_sizes rejected")
+            ], others: "owner sequence source_offset dead_letters all_errors record_sizes rejected")
         case .dropChannel:
             MessageRow("DROP_CHANNEL", .write, .pool, isWrite: true, fields: [
                 .collection, .name, .database, .durability, .writeConcern, .writeTimeoutMilliseconds,

@@ -755,6 +755,9 @@ enum RequestHelp {
             dead_letters?: string
                 The collection that receives rejected items. Without it, a rejected item
                 fails the batch.
+            all_errors?: bool
+                Without dead_letters: the error of a batch lists all its rejected items,
+                in errors.
             record_sizes?: array<uint>
                 The number of items of each record of the source, in order. A record is
                 rejected as a whole. Default: one each.
@@ -766,7 +769,8 @@ enum RequestHelp {
         case "DROP_CHANNEL":
             #"""
             DROP_CHANNEL {"collection": "users", "name": "partition-0"}
-                Drops a channel with its offset, and fences its owner.
+                Drops a channel with its offset, and fences its owner. write_data suffices
+                for those of the tools.
             collection: string
                 The collection.
             name: string

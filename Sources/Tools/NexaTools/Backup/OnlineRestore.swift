@@ -45,8 +45,8 @@ struct OnlineRestore: ParsableArguments {
     }
 
     func topology() throws -> Topology {
-        var options: ClientConnection.Options = try node.clientOptions(name: "nexadb-restore", features: ["op_id", "restore"])
-        options.dialect = "envelope"
+        let features: [String] = ["op_id", "restore", "import"]
+        let options: ClientConnection.Options = try node.clientOptions(name: "nexadb-restore", features: features)
         return Topology([try node.endpoint()], options)
     }
 

@@ -204,11 +204,9 @@ struct Import: ParsableCommand {
     ) throws(TransferError) {
         if replaces && counts.rejected > 0 { throw .incomplete("--drop-collection needs an input without rejected records") }
         guard !catalog.indexes.isEmpty || catalog.validator != nil else { return try importer.checkReplacement(counts) }
-        var options: ClientConnection.Options = importer.topology.options
-        options.dialect = "plain"
         let connection: FailoverConnection
         do throws(ClientError) {
-            connection = try FailoverConnection(Topology(importer.topology, options), readsFromLeader: true)
+            connection = try FailoverConnection(importer.topology, readsFromLeader: true)
         } catch {
             throw .client(error)
         }

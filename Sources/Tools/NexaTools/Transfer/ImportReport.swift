@@ -28,7 +28,6 @@ struct ImportReport {
     var text: String {
         let counts = summary.progress.counts
         var parts = ["\(state): \(Console.counted(counts.written, "document")) \(isDryRun ? "good" : "written")"]
-        if counts.present > 0 { parts.append("\(Console.grouped(counts.present)) found already there on repeating") }
         parts.append("\(Console.grouped(counts.rejected)) rejected")
         let thisRun = summary.progress.countsBefore == ImportCounts() ? "" : "this run "
         return parts.joined(separator: ", ")
@@ -39,7 +38,7 @@ struct ImportReport {
         let counts = summary.progress.counts
         var fields: [MessagePackValue.Entry] = [
             .init("state", .string(state)), .init("written", .int(Int64(counts.written))),
-            .init("present", .int(Int64(counts.present))), .init("rejected", .int(Int64(counts.rejected))),
+            .init("present", 0), .init("rejected", .int(Int64(counts.rejected))),
             .init("bytes", .int(Int64(summary.progress.bytesDone))),
             .init("documents_this_run", .int(Int64(summary.progress.documentsThisRun))),
             .init("seconds", .double(seconds)), .init("documents_per_second", .double(rate.rounded())),

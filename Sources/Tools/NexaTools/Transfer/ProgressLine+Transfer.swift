@@ -26,7 +26,7 @@ extension ProgressLine {
         let counts = progress.counts
         let rate = Double(progress.documentsThisRun) / max(seconds, 0.001)
         var parts = [
-            Console.counted(counts.written + counts.present, "document"), "\(Console.grouped(UInt64(rate)))/s",
+            Console.counted(counts.written, "document"), "\(Console.grouped(UInt64(rate)))/s",
         ]
         if counts.rejected > 0 { parts.append("\(Console.grouped(counts.rejected)) rejected") }
         if let share = share(progress), let total = progress.bytesTotal {

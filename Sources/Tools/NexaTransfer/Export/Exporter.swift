@@ -1,4 +1,3 @@
-import CSupport
 import NexaBlockingClient
 import NexaWire
 
@@ -45,8 +44,8 @@ package struct Exporter {
         _ tick: (UInt64, Duration) -> Bool
     ) throws(TransferError) -> ExportSummary {
         var options = options
-        options.dialect = "envelope"
-        options.features = ["stream"]
+        // With `import`, the node also returns a document that exceeds its max-frame.
+        options.features = ["stream", "import"]
         let topology = Topology([endpoint], options)
         var hasOutput: Bool = false
         let result: Result<ExportSummary, TransferError>
@@ -108,7 +107,8 @@ package struct Exporter {
                 return true
             case .streamStart: credit = ["stream": try Self.stream(reply.payload), "credit": 1]
             case .streamChunk:
-                try write(reply.payload, to: file)
+                guard let list = RecordEncoder.find("documents", in: reply.payload) else { throw Self.unreadable }
+                try write(list, to: file)
                 guard goOn(documents) else { return false }
                 guard let credit else { throw Self.unreadable }
                 try client { () throws(ClientError) in try connection.sendUnanswered(.cursorCredit, credit) }
@@ -148,10 +148,8 @@ package struct Exporter {
         return stream
     }
 
-    private mutating func write(_ payload: UnsafeRawBufferPointer, to file: ExportFile) throws(TransferError) {
-        let name: StaticString = "documents"
-        let list = nexa_mp_map_find(payload.baseAddress, payload.count, name.utf8Start, name.utf8CodeUnitCount)
-        var reader = MessagePackReader(UnsafeRawBufferPointer(start: list.ptr, count: list.len))
+    private mutating func write(_ list: UnsafeRawBufferPointer, to file: ExportFile) throws(TransferError) {
+        var reader = MessagePackReader(list)
         do throws(MessagePackError) {
             for _ in 0..<(try reader.readArrayHeader()) {
                 let document = try reader.readRawValue()
@@ -161,7 +159,7 @@ package struct Exporter {
         } catch {
             throw Self.unreadable
         }
-        try spool?.append(payload)
+        try spool?.append(list)
         try file.flushIfFull()
     }
 

@@ -19,28 +19,16 @@ struct BatchOrder {
         var clearedBefore: UInt64 = 0
     }
 
-    /// Limits `firstResent` to about 32 MiB.
-    private static let resentCountMax = 1_000_000
-
-    /// The batches that senders have taken and not finished, in ascending order.
+    /// The batches that were read and are not finished, in ascending order.
     private var pending: [Pending] = []
-    /// The first batch with each id, among those that an earlier run may have sent.
-    private var firstResent: [UInt64: UInt64] = [:]
-    private var hasTooManyResent = false
 
     init() {}
 
     /// Batches begin in ascending order.
     mutating func begin(_ number: UInt64) { pending.append(Pending(number: number)) }
 
-    /// `ids`: sorted. `isResent`: the batch counts for `followsResent`.
-    mutating func declare(_ number: UInt64, ids: [UInt64], isResent: Bool) {
-        pending[index(number)].ids = ids
-        guard isResent else { return }
-        hasTooManyResent = hasTooManyResent || firstResent.count + ids.count > Self.resentCountMax
-        if hasTooManyResent { return }
-        for id in ids { firstResent[id] = min(number, firstResent[id] ?? .max) }
-    }
+    /// `ids`: sorted.
+    mutating func declare(_ number: UInt64, ids: [UInt64]) { pending[index(number)].ids = ids }
 
     mutating func finish(_ number: UInt64) { pending.remove(at: index(number)) }
 
@@ -54,11 +42,6 @@ struct BatchOrder {
             pending[own].clearedBefore = pending[earlier].number + 1
         }
         return .now
-    }
-
-    /// Whether a batch whose turn has come may share an id with an earlier one that is resent.
-    func followsResent(_ number: UInt64) -> Bool {
-        pending[index(number)].ids?.contains { hasTooManyResent || firstResent[$0] ?? .max < number } ?? false
     }
 
     private func index(_ number: UInt64) -> Int { pending.firstIndex { $0.number == number }! }

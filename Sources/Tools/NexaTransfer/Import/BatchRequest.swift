@@ -1,9 +1,6 @@
 import NexaWire
 
-/// Writes the BATCH_WRITE requests for a batch: its documents, in parts that are much smaller than the largest frame.
-///
-/// Invariant: the parts depend only on the batch, its matched ids, the plan and the node's largest
-/// frame, so a part has the same bytes whenever it is sent with the same `op_id`. Used by one
+/// Encodes the items of a batch, in parts that are much smaller than the largest frame. Used by one
 /// thread.
 struct BatchRequest {
     /// The limit of a part, unless it consists of one document.
@@ -12,12 +9,8 @@ struct BatchRequest {
     /// That of `NameRules`.
     private static let keyByteCountMax: Int = 1_024
 
-    /// A node without the feature `import` replaces the times, and discards a document with a marker.
-    private static let reservedFields: [String] = ["_created_at", "_updated_at", "_collection_init", "_nexadb_collection_marker"]
-
     /// A part whose content is in `documents`.
     struct Part {
-        let number: Int
         /// The index in the batch of each document's record.
         var records: ContiguousArray<UInt32> = []
         /// The hashes of the ids that its records bring.
@@ -31,10 +24,7 @@ struct BatchRequest {
     }
 
     private let plan: ImportPlan
-    private let importID: ImportID
     private let isDryRun: Bool
-    /// Takes the place of `importID` in the `op_id`s of a batch that is rewritten.
-    private let rewriteID = ImportID()
     private let encoder: RecordEncoder
     /// The elements of the list to send, without its header.
     private let documents = OutputBytes(capacity: 128 << 10)
@@ -43,20 +33,17 @@ struct BatchRequest {
     init(_ plan: ImportPlan, columns: [String], importID: ImportID, isDryRun: Bool = false) {
         self.isDryRun = isDryRun
         self.plan = plan
-        self.importID = importID
         encoder = RecordEncoder(
             plan.input, columns: columns, idField: plan.idField, importID: plan.mode == .insert ? importID : nil,
             depthMax: plan.mode.documentDepthMax)
     }
 
     /// Prepares the part after `last` and rejects invalid records. A part without documents is the last one and is not sent.
-    /// `checksIDs`: the collection has keys of format 2. `storesAllFields`: the node has granted the
-    /// feature `import`. A batch is prepared again for each connection, so this holds after a failover.
+    /// `checksIDs`: the collection has keys of format 2.
     func prepare(
-        _ batch: RecordBatch, after last: Part?, documentByteCountMax: Int, matching types: IDTypes = [], checksIDs: Bool = false,
-        storesAllFields: Bool = true
+        _ batch: RecordBatch, after last: Part?, documentByteCountMax: Int, matching types: IDTypes = [], checksIDs: Bool = false
     ) -> Part {
-        var part = Part(number: last.map { $0.number + 1 } ?? 0, next: last?.next ?? 0)
+        var part = Part(next: last?.next ?? 0)
         documents.removeAll()
         let partByteCountMax = min(Self.partByteCount, documentByteCountMax)
         while part.next < batch.records.count {
@@ -88,11 +75,6 @@ struct BatchRequest {
                         throw error
                     }
                 }
-                if !storesAllFields, let name = Self.reservedFields.first(where: { RecordEncoder.find($0, in: document) != nil })
-                {
-                    documents.truncate(to: start)
-                    throw RecordProblem("the node's release cannot store its \(name): upgrade the node, or remove the field")
-                }
                 // Otherwise the node checks the key.
                 if isDryRun && id != nil {
                     let length: Int = RecordEncoder.key(of: document)?.bytes.count ?? 0
@@ -102,30 +84,25 @@ struct BatchRequest {
                     }
                     part.idRecords.append(index)
                 }
-                part.records.append(UInt32(index))
                 encoder.count(index, of: batch)
+                guard batch.firstRecord + UInt64(index) >= batch.committedEnd else {
+                    documents.truncate(to: start)
+                    batch.outcome.written += 1
+                    continue
+                }
+                part.records.append(UInt32(index))
                 guard let id else { continue }
                 part.ids.append(id)
                 if let candidate = IDMatching.candidate(index, document: document, among: types) {
                     part.candidates.append(candidate)
                 }
             } catch {
-                reject(index, of: batch, error)
+                encoder.reject(index, of: batch, error)
             }
         }
         batch.outcome.findings.dateColumns = encoder.dateColumns
         batch.outcome.findings.matchedIDCount = batch.matchedIDs.count
         return part
-    }
-
-    /// A wrong quote makes one record of all lines up to the next quote, so the reason names them.
-    private func reject(_ index: Int, of batch: RecordBatch, _ problem: RecordProblem) {
-        guard let fault = encoder.quoteFault(in: batch.record(index)) else {
-            return batch.reject(index, problem.reason, at: problem.offset)
-        }
-        let count: Int = batch.lineCount(of: index)
-        let lines: String = batch.line(of: index).map { "lines \($0) to \($0 + UInt64(count) - 1)" } ?? "\(count) lines"
-        batch.reject(index, fault.reason + (count > 1 ? "; \(lines) were read as this one record" : ""))
     }
 
     /// The sorted hashes of the ids in a batch whose first part is `first`, and its candidates. The
@@ -182,37 +159,10 @@ struct BatchRequest {
         return id
     }
 
-    /// Appends the payload of the part that `prepare` has just made.
-    func write(_ part: Part, of batch: RecordBatch, into output: OutputBytes) {
-        output.writeMapHeader(6 + (plan.durability == nil ? 0 : 1) + (plan.writeConcern == nil ? 0 : 1))
-        output.writeString("database")
-        output.writeString(plan.database)
-        output.writeString("collection")
-        output.writeString(plan.collection)
-        output.writeString("op_id")
-        (batch.rewrite == .underway ? rewriteID : importID).varied(forMatched: batch.matchedIDs.keys)
-            .writeOperationID(batch: batch.number, part: part.number, into: output)
-        output.writeString("atomic")
-        output.writeBool(false)
-        output.writeString("ordered")
-        output.writeBool(false)
-        if let durability = plan.durability {
-            output.writeString("durability")
-            output.writeString(durability)
-        }
-        if let writeConcern = plan.writeConcern {
-            output.writeString("w")
-            switch writeConcern {
-            case .nodes(let count): output.writeInt(count)
-            case .majority: output.writeString("majority")
-            }
-        }
-        output.writeString(plan.mode == .insert ? "documents" : "operations")
-        output.writeArrayHeader(part.records.count)
-        output.writeRaw(documents.bytes)
-    }
+    /// The items of the part that `prepare` has just made.
+    var items: UnsafeRawBufferPointer { documents.bytes }
 
-    /// The document of a record, to compare it with the stored one.
+    /// The document of a record.
     func document(_ index: Int, of batch: RecordBatch) -> MessagePackValue? {
         scratch.removeAll()
         // After an error `scratch` is empty, which is no value.

@@ -19,7 +19,7 @@ struct DryRun {
     /// Runs until there are no more batches, or the import stops.
     func run() {
         do throws(TransferError) {
-            while let batch = exchange.take(waits: true) {
+            while let batch = exchange.take(for: Lane(index: 0, count: 1), waits: true) {
                 var last: BatchRequest.Part?
                 repeat {
                     let part = request.prepare(batch, after: last, documentByteCountMax: Self.documentByteCountMax)

@@ -43,7 +43,7 @@ struct IDMatching {
     let plan: ImportPlan
 
     /// The types of stored ids that a record's id may stand for.
-    private var lostTypes: IDTypes {
+    var lostTypes: IDTypes {
         if plan.hasExactIDs { return [] }
         switch plan.input.kind {
         case .csv, .tsv, .npy, .fvecs: return [.integer, .string, .uuid, .objectID, .format2]
@@ -84,15 +84,10 @@ struct IDMatching {
     /// asks for the next id of any type, because a range within one type may scan the other types.
     func storedTypes(_ connection: ClientConnection) throws(ClientError) -> IDTypes {
         var (stored, reached): (IDTypes, [UInt8]) = ([], [])
-        for bound in Self.smallestIDs.compactMap({ DocumentKey($0) })
-        where !lostTypes.isEmpty && reached.lexicographicallyPrecedes(bound.bytes) {
-            do throws(ClientError) {
-                guard let next = try ids(bound.filter("$gte"), limit: 1, connection).first else { break }
-                stored.insert(.of(next))
-                reached = next.bytes
-            } catch .refused(let refusal) where refusal.code == "BAD_FILTER" {
-                // The node's version does not know this type.
-            }
+        for bound in Self.smallestIDs.compactMap({ DocumentKey($0) }) where reached.lexicographicallyPrecedes(bound.bytes) {
+            guard let next = try ids(bound.filter("$gte"), limit: 1, connection).first else { break }
+            stored.insert(.of(next))
+            reached = next.bytes
         }
         return stored.intersection(lostTypes)
     }
@@ -118,7 +113,7 @@ struct IDMatching {
             "database": .string(plan.database), "collection": .string(plan.collection), "filters": filter,
             "projection": ["_id"], "limit": .int(Int64(limit)),
         ]
-        let documents = try connection.request(.query, query).payload["documents"]?.arrayValue ?? []
+        let documents = try connection.request(.query, query).payload.arrayValue ?? []
         return Set(documents.compactMap { $0["_id"].flatMap { DocumentKey($0) } })
     }
 }

@@ -20,12 +20,15 @@ final class ImportExchange: @unchecked Sendable {
     /// The first batch that a sender has left unfinished.
     private var firstAbandoned = UInt64.max
     private let rejects: RejectsFile?
-    private let keepsOnError: Bool
+    /// Those of `ImportState`.
+    private var channels: ImportChannels
+    private var refusals: [UInt64: String]
+    /// The batch after the last one that a sender has taken.
+    private var takenEnd: UInt64 = 0
     private var samples: [Reject] = []
     private var cells = CellCensus()
     private var found = InputFindings()
     private var writtenID: DocumentKey?
-    private var idTypes: IDTypes?
     private var failure: TransferError?
     private var isClosed = false
     private var stopping = false
@@ -35,11 +38,13 @@ final class ImportExchange: @unchecked Sendable {
     /// Number of rejects that are shown to the user.
     static let sampleCountMax = 10
 
-    init(batchCount: Int, ledger: ImportLedger, rejects: RejectsFile?, keepsOnError: Bool) {
+    init(batchCount: Int, from state: ImportState, rejects: RejectsFile?) {
         free = (0..<batchCount).map { _ in RecordBatch() }
-        self.ledger = ledger
+        ledger = ImportLedger(position: state.position, counts: state.counts)
+        channels = state.channels
+        refusals = state.refusals
+        writtenID = state.target.sampleID
         self.rejects = rejects
-        self.keepsOnError = keepsOnError
     }
 
     // MARK: The reader's side
@@ -65,6 +70,7 @@ final class ImportExchange: @unchecked Sendable {
     func push(_ batch: RecordBatch) {
         condition.withLock {
             ready.append(batch)
+            order.begin(batch.number)
             condition.broadcast()
         }
     }
@@ -85,14 +91,28 @@ final class ImportExchange: @unchecked Sendable {
         }
     }
 
-    /// The completed position, its counts and the length of the rejects file. With `syncing` the rejects are on disk.
-    func standing(syncing: Bool) throws(TransferError) -> (ImportPosition, ImportCounts, RejectsFile.Mark?) {
+    /// The completed position and its counts.
+    var standing: (position: ImportPosition, counts: ImportCounts) { condition.withLock { (ledger.position, ledger.counts) } }
+
+    /// Brings `state` up to date, and syncs the rejects that it counts.
+    func update(_ state: inout ImportState) throws(TransferError) {
         try condition.withLock { () throws(TransferError) in
-            if syncing { try rejects?.sync() }
-            return (ledger.position, ledger.counts, rejects?.mark)
+            try rejects?.sync()
+            let position: ImportPosition = ledger.position
+            refusals = refusals.filter { $0.key >= position.record }
+            state.position = position
+            state.counts = ledger.counts
+            state.rejects = rejects?.mark
+            state.channels = channels
+            state.refusals = refusals
+            state.target.sampleID = writtenID
         }
     }
 
+    func syncRejects() throws(TransferError) { try condition.withLock { () throws(TransferError) in try rejects?.sync() } }
+
+    /// The lanes whose channels are known to exist.
+    var openedLanes: [Lane] { condition.withLock { channels.lanes.filter { channels[$0] != nil } } }
     var sampledRejects: [Reject] { condition.withLock { samples } }
     var census: CellCensus { condition.withLock { cells } }
     var findings: InputFindings { condition.withLock { found } }
@@ -111,20 +131,27 @@ final class ImportExchange: @unchecked Sendable {
         }
     }
 
-    /// The next batch to send. Nil if there is none; with `waits` only if there will be no more.
-    func take(waits: Bool) -> RecordBatch? {
-        condition.withLock {
-            while waits && ready.isEmpty && !isClosed && !stopping { condition.wait() }
-            if stopping || ready.isEmpty { return nil }
-            order.begin(ready[0].number)
-            return ready.removeFirst()
+    /// The lane's next batch. Nil if there is none; with `waits` only if there will be no more. After
+    /// a stop, the lanes still catch up with the one that is ahead, so that the position can pass its
+    /// batches.
+    func take(for lane: Lane, waits: Bool) -> RecordBatch? {
+        condition.withLock { () -> RecordBatch? in
+            while true {
+                if let place = ready.firstIndex(where: { lane.carries($0.number) }) {
+                    if stopping && ready[place].number >= takenEnd { return nil }
+                    takenEnd = max(takenEnd, ready[place].number + 1)
+                    return ready.remove(at: place)
+                }
+                if !waits || isClosed || stopping { return nil }
+                condition.wait()
+            }
         }
     }
 
     /// Tells the other senders the sorted hashes of a batch's ids.
     func declare(_ batch: RecordBatch, ids: [UInt64]) {
         condition.withLock {
-            order.declare(batch.number, ids: ids, isResent: batch.isResentUpdate)
+            order.declare(batch.number, ids: ids)
             condition.broadcast()
         }
     }
@@ -136,13 +163,11 @@ final class ImportExchange: @unchecked Sendable {
         return condition.withLock { () -> Bool? in
             while true {
                 let turn = order.turn(of: batch.number)
-                if turn == .now { break }
+                if turn == .now { return true }
                 if firstAbandoned < batch.number { return nil }
                 if !isIdle && (turn == .blocked || ContinuousClock.now >= deadline) { return false }
                 if isIdle { condition.wait() } else { _ = condition.wait(nanoseconds: 5_000_000) }
             }
-            if batch.isResentUpdate && batch.rewrite == .none && order.followsResent(batch.number) { batch.rewrite = .due }
-            return true
         }
     }
 
@@ -156,7 +181,6 @@ final class ImportExchange: @unchecked Sendable {
     /// Records the outcome of a batch and makes the batch free again.
     func settle(_ batch: RecordBatch) throws(TransferError) {
         try condition.withLock { () throws(TransferError) in
-            if !keepsOnError, let first = batch.outcome.rejects.min(by: { $0.record < $1.record }) { throw .refused(first) }
             let passed = ledger.settle(batch.number, end: batch.end, batch.outcome)
             order.finish(batch.number)
             samples += passed.prefix(Self.sampleCountMax - samples.count)
@@ -173,21 +197,22 @@ final class ImportExchange: @unchecked Sendable {
 
     func noteWriting() { condition.withLock { isTouched = true } }
 
-    /// The `_id` of one of the first documents that this run has written.
+    /// The `_id` of one of the first documents that were written.
     var sampleID: DocumentKey? { condition.withLock { writtenID } }
 
     func noteWritten(id: DocumentKey) { condition.withLock { writtenID = writtenID ?? id } }
 
-    /// The result of `IDMatching.storedTypes` before the first write; nil until it is known.
-    var storedIDTypes: IDTypes? { condition.withLock { idTypes } }
+    func note(offset: UInt64, of lane: Lane) { condition.withLock { channels[lane] = offset } }
 
-    func noteStored(_ types: IDTypes?) { condition.withLock { idTypes = idTypes ?? types } }
+    func note(refusals: [UInt64: String]) { condition.withLock { self.refusals.merge(refusals) { first, _ in first } } }
 
     // MARK: Stopping
 
-    /// Stops the import: requests in flight are completed, but nothing else is sent.
+    /// Stops the import: the batches that are under way are completed. Of several rejected records the
+    /// first in the input is reported.
     func stop(_ error: TransferError? = nil) {
         condition.withLock {
+            if case .refused(let new)? = error, case .refused(let old)? = failure, new.record < old.record { failure = error }
             if failure == nil { failure = error }
             stopping = true
             condition.broadcast()

@@ -1,9 +1,8 @@
-import CSupport
 import Glibc
 import NexaWire
 
-/// Identifies an import, also when it is resumed. The `op_id`s and the ids of documents without one are derived from it, so
-/// that data that is sent twice is written once.
+/// Identifies an import, also when it is resumed. The names of its channels and the ids of documents
+/// without one are derived from it.
 ///
 ///     [48 bits]  milliseconds since 1970 when it began
 ///     [80 bits]  random
@@ -40,22 +39,6 @@ package struct ImportID: Equatable, Sendable {
         documentIDPrefix = digits(0..<6, count: 9) + digits(6..<9, count: 5)
     }
 
-    /// The id for the `op_id`s of a batch in which these records have matched ids. The node refuses
-    /// an `op_id` with other bytes than before, and the matches may differ when a batch is resent.
-    func varied(forMatched records: some Collection<Int>) -> ImportID {
-        guard !records.isEmpty else { return self }
-        let hash = records.sorted().withUnsafeBytes { nexa_xxh3($0.baseAddress, $0.count, 0) }
-        return ImportID(bytes: bytes[..<8] + withUnsafeBytes(of: hash) { zip(bytes[8...], $0).map { $0 ^ $1 } })
-    }
-
-    /// Writes the `op_id` of a part of a batch. A batch has fewer than 2^20 parts, because each part has at least one document.
-    func writeOperationID(batch: UInt64, part: Int, into output: OutputBytes) {
-        output.appendU8(0xC4)
-        output.appendU8(24)
-        output.append(bytes)
-        output.appendBE(batch << 20 | UInt64(part))
-    }
-
     /// Length of a derived document id. These ids sort by the time of the import, then by the number of the record.
     ///
     ///     0........9....14.....21       Crockford base32, lower case, as the ids that a node makes
@@ -69,11 +52,6 @@ package struct ImportID: Equatable, Sendable {
         output.append(count: 8) { room in
             for index in 0..<8 { room[index] = Self.digit(of: number, place: 7 - index) }
         }
-    }
-
-    /// Whether `writeDocumentID` made this key. Then the stored document with this key comes from this import.
-    package func made(_ key: UnsafeRawBufferPointer) -> Bool {
-        key.count == Self.documentIDByteCount && key.starts(with: documentIDPrefix)
     }
 
     /// `place` 0 is the least significant digit.

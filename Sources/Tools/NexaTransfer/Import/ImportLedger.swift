@@ -5,8 +5,7 @@ package struct ImportPosition: Equatable, Sendable {
     package var offset: UInt64
     /// Number of the record that begins here.
     package var record: UInt64
-    /// The line on which it begins; nil if the format has no lines, or if an earlier version without line counts saved the
-    /// position.
+    /// The line on which it begins; nil if the format has no lines.
     package var line: UInt64?
 
     package init(batch: UInt64, offset: UInt64, record: UInt64, line: UInt64? = nil) {
@@ -20,13 +19,10 @@ package struct ImportPosition: Equatable, Sendable {
 /// Number of documents by result.
 package struct ImportCounts: Equatable, Sendable {
     package var written: UInt64 = 0
-    /// Documents that were already stored when a batch was sent again.
-    package var present: UInt64 = 0
     package var rejected: UInt64 = 0
 
-    package init(written: UInt64 = 0, present: UInt64 = 0, rejected: UInt64 = 0) {
+    package init(written: UInt64 = 0, rejected: UInt64 = 0) {
         self.written = written
-        self.present = present
         self.rejected = rejected
     }
 }
@@ -61,7 +57,6 @@ package struct ImportLedger {
         while let next = early.removeValue(forKey: position.batch) {
             position = next.end
             counts.written += UInt64(next.outcome.written)
-            counts.present += UInt64(next.outcome.present)
             counts.rejected += UInt64(next.outcome.rejects.count)
             // Rejects by the node are known later than those of the parser, so they have to be sorted.
             rejects += next.outcome.rejects.sorted { $0.record < $1.record }

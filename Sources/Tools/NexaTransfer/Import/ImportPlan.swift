@@ -123,6 +123,14 @@ package struct ImportPlan: Sendable {
         self.collection = collection
     }
 
+    /// The fields of each request about the import's channels.
+    var writeFields: [MessagePackValue.Entry] {
+        var fields: [MessagePackValue.Entry] = [.init("database", .string(database)), .init("collection", .string(collection))]
+        if let durability { fields.append(.init("durability", .string(durability))) }
+        if let writeConcern { fields.append(.init("w", writeConcern.value)) }
+        return fields
+    }
+
     /// Settings that may be added when an import is resumed. Without them, values that need them are refused, so no earlier
     /// record was read differently.
     static let settingsThatMayCome: Set<String> = ["--date-order"]

@@ -1,62 +1,58 @@
 import NexaBlockingClient
 import NexaWire
 
-/// Parses batches and sends them over one connection, with two in flight, so that it can parse while the node works.
+/// Parses the batches of one lane and writes them to its channel, with two requests in flight, so
+/// that it can parse while the node works.
 ///
-/// Invariant: a batch is finished when all its parts were answered. If an answer is lost, the batch is sent again with the same
-/// `op_id`s and without other batches in flight, so that documents from the first attempt are recognised. A batch waits for
-/// earlier ones with the same ids (`BatchOrder`). Used by one thread.
+/// Invariant: it sends its batches in order and ends at the first that it cannot finish, so the
+/// channel's offset passes no record that is neither written nor rejected. A batch waits for earlier
+/// ones with the same ids (`BatchOrder`). Used by one thread.
 final class ImportSender {
     private struct Sent {
-        let part: BatchRequest.Part
         let batch: RecordBatch
-        let isLast: Bool
+        /// The index in the batch of each document's record.
+        var records: ContiguousArray<UInt32>
+        var isLast: Bool = false
     }
 
-    private static let batchesInFlightMax = 2
+    private static let inFlightCountMax: Int = 2
     /// The part of a frame that is reserved for the fields around the documents.
-    private static let frameReserve = 4096
+    private static let frameReserve: Int = 4096
 
     private let plan: ImportPlan
-    private let importID: ImportID
+    private let lane: Lane
+    /// What earlier runs have left.
+    private let start: ImportState
     private let exchange: ImportExchange
+    private let checkpoint: ImportCheckpoint
     private let request: BatchRequest
     private let matching: IDMatching
-    /// Changes only with a MOVED to this sender: no other cluster knows the `op_id`s of its
-    /// batches.
-    private var topology: Topology
-    /// The node of the last connection, and the failure that ended it.
-    private var endpoint: Endpoint
-    private var lastFailure: ClientError?
-    private var connection: ClientConnection?
-    private var documentByteCountMax = 0
-    private var storesAllFields: Bool = true
+    private let writer: BlockingChannelWriter
+    private var storedIDTypes: IDTypes?
     private var sent: [Sent] = []
     /// The numbers of the batches that were taken and are not settled.
     private var unsettled: [UInt64] = []
-    /// Batches that have to be sent again.
-    private var repeats: [RecordBatch] = []
-    /// Records of the current batch whose ids exist already: from an earlier attempt to send it, or as documents of another
-    /// source.
-    private var doubts: [Int] = []
     private var hasNotedID: Bool = false
     private var pace = SendPace()
-    private var backoff: Backoff
-    private var redirects: Backoff
 
     init(
-        _ plan: ImportPlan, columns: [String], importID: ImportID, _ exchange: ImportExchange, _ topology: Topology,
-        leader: Endpoint
+        _ plan: ImportPlan, columns: [String], lane: Lane, from start: ImportState, _ exchange: ImportExchange,
+        _ checkpoint: ImportCheckpoint, _ topology: Topology, leader endpoint: Endpoint
     ) {
         self.plan = plan
-        self.importID = importID
+        self.lane = lane
+        self.start = start
         self.exchange = exchange
-        self.topology = topology
-        endpoint = leader
-        backoff = Backoff(.bulkWrite, limit: .seconds(plan.retrySeconds))
-        redirects = Redirect.backoff(limit: .seconds(plan.retrySeconds))
+        self.checkpoint = checkpoint
         matching = IDMatching(plan: plan)
-        request = BatchRequest(plan, columns: columns, importID: importID)
+        request = BatchRequest(plan, columns: columns, importID: start.id)
+        let leader = LeaderConnection(topology, leader: endpoint, limit: .seconds(plan.retrySeconds)) { delay in
+            exchange.pause(nanoseconds: UInt64(delay / .nanoseconds(1)))
+            return !exchange.isStopping
+        }
+        writer = BlockingChannelWriter(
+            leader, name: lane.channelName(of: start.id), target: plan.writeFields,
+            kind: plan.mode == .insert ? .documents : .operations)
     }
 
     /// Runs until there are no more batches, or the import stops.
@@ -64,98 +60,142 @@ final class ImportSender {
         do throws(TransferError) {
             while try step() {}
         } catch {
-            exchange.stop(error)
-            takeOutstandingAnswers()
+            stop(because: error)
+            do throws(TransferError) { try drain() } catch { stop(because: error) }
         }
+        if writer.mayHaveWritten { exchange.noteWriting() }
         exchange.leave(abandoning: unsettled.min())
     }
 
-    /// When the import ends because of a rejected record, receives the answers to the requests in flight.
-    private func takeOutstandingAnswers() {
-        do throws(TransferError) {
-            while !sent.isEmpty { try receive() }
-        } catch {
-            exchange.noteWriting()
+    private func stop(because error: TransferError) {
+        switch error {
+        case .interrupted: return
+        // A stop cuts retries short.
+        case .client where exchange.isStopping: return
+        default: exchange.stop(error)
         }
     }
 
-    /// Sends a batch or receives an answer; false when there is nothing left to do.
+    /// Sends a batch or receives a response; false when there is nothing left to do.
     private func step() throws(TransferError) -> Bool {
-        let batch = nextBatch()
-        if batch == nil && sent.isEmpty { return false }
-        do throws(TransferError) {
-            if let batch { try send(batch) } else { try receive() }
-        } catch {
-            guard case .client(let failure) = error else { throw error }
-            try recover(from: failure, batch)
-        }
-        return true
-    }
-
-    /// The batch to send now: one to be repeated if no other is in flight, otherwise a new one if there are not too many in
-    /// flight.
-    private func nextBatch() -> RecordBatch? {
-        if repeats.isEmpty, !(sent.first?.batch.isRepeat ?? false), sent.count(where: \.isLast) < Self.batchesInFlightMax,
-            let batch = exchange.take(waits: sent.isEmpty)
-        {
+        if sent.count < Self.inFlightCountMax, let batch = exchange.take(for: lane, waits: sent.isEmpty) {
             unsettled.append(batch.number)
-            if !batch.isRepeat { return batch }
-            repeats.append(batch)
+            try send(batch)
+            return true
         }
-        return sent.isEmpty && !repeats.isEmpty && !exchange.isStopping ? repeats.removeFirst() : nil
+        guard !sent.isEmpty else { return false }
+        try receive()
+        return true
     }
 
     // MARK: Sending
 
     private func send(_ batch: RecordBatch) throws(TransferError) {
         if pace.nanoseconds > 0 { exchange.pause(nanoseconds: pace.nanoseconds) }
-        let connection = try connected()
-        doubts.removeAll()
-        var (part, ids) = try prepareFirst(batch, connection)
+        batch.committedEnd = start.channels.committedEnd(in: batch.number)
+        for index in start.refusals.isEmpty ? 0..<0 : batch.records.indices {
+            if let reason = start.refusals[batch.firstRecord + UInt64(index)] { batch.notes[index] = .refused(reason) }
+        }
+        var (part, ids) = try prepareFirst(batch)
         if part.records.isEmpty { return try settle(batch) }
-        if ids.isEmpty { batch.rewrite = .none }
         exchange.declare(batch, ids: ids)
         while true {
-            guard let isTurn = exchange.awaitTurn(batch, isIdle: sent.isEmpty) else { return }
+            guard let isTurn = exchange.awaitTurn(batch, isIdle: sent.isEmpty) else { throw .interrupted }
             if isTurn { break }
             try receive()
         }
-        while true {
-            connection.enqueue(.batchWrite) { request.write(part, of: batch, into: $0) }
-            let next = try following(part, of: batch)
-            let isLast = next?.records.isEmpty ?? true
-            sent.append(Sent(part: part, batch: batch, isLast: isLast))
-            try client { () throws(ClientError) in try connection.flush() }
-            guard !isLast, let next else { return }
-            // The node may refuse a part and execute the next one, so parts that may share an id are not pipelined.
-            if zip(ids, ids.dropFirst()).contains(where: { $0 == $1 }) {
-                while !sent.isEmpty { try receive() }
-            }
-            part = next
+        if !writer.isOpen {
+            try client { () throws(ClientError) in try writer.open() }
+            exchange.note(offset: writer.offset ?? 0, of: lane)
         }
+        repeat {
+            while sent.count >= Self.inFlightCountMax { try receive() }
+            let end: UInt64 = batch.firstRecord + UInt64(part.next)
+            try client { () throws(ClientError) in try writer.send(request.items, count: part.records.count, offset: end) }
+            sent.append(Sent(batch: batch, records: part.records))
+            guard part.next < batch.records.count else { break }
+            part = try prepare(batch, after: part)
+        } while !part.records.isEmpty
+        sent[sent.count - 1].isLast = true
     }
 
     /// The first part of a batch, and the hashes of its ids. A batch costs a query only if it has
     /// candidates for `IDMatching`, and is parsed again only if one of them matches.
-    private func prepareFirst(_ batch: RecordBatch, _ connection: ClientConnection) throws(TransferError) -> (
-        BatchRequest.Part, [UInt64]
-    ) {
-        // The first sender to learn these types does so before any sender writes.
-        if exchange.storedIDTypes == nil {
-            exchange.noteStored(try client { () throws(ClientError) in try matching.storedTypes(connection) })
-        }
-        var types = exchange.storedIDTypes ?? []
-        batch.matchedIDs.removeAll()
+    private func prepareFirst(_ batch: RecordBatch) throws(TransferError) -> (BatchRequest.Part, [UInt64]) {
+        if storedIDTypes == nil { storedIDTypes = try findStoredIDTypes() }
+        var types: IDTypes = storedIDTypes ?? []
         while true {
             batch.outcome = BatchOutcome()
             let part = try prepare(batch, after: nil, matching: types)
             let (ids, candidates) = request.ids(of: batch, first: part, matching: types)
             if candidates.isEmpty { return (part, ids) }
-            while !sent.isEmpty { try receive() }
-            batch.matchedIDs = try client { () throws(ClientError) in try matching.matches(candidates, connection) }
+            try drain()
+            batch.matchedIDs = try ask { connection throws(ClientError) in try matching.matches(candidates, connection) }
             if batch.matchedIDs.isEmpty { return (part, ids) }
             types = []
         }
+    }
+
+    private func findStoredIDTypes() throws(TransferError) -> IDTypes {
+        if matching.lostTypes.isEmpty { return [] }
+        if let known = checkpoint.idTypes { return known }
+        return try checkpoint.agree(on: try ask { connection throws(ClientError) in try matching.storedTypes(connection) })
+    }
+
+    private func prepare(_ batch: RecordBatch, after last: BatchRequest.Part?, matching types: IDTypes = []) throws(TransferError)
+        -> BatchRequest.Part
+    {
+        let frameByteCountMax: Int = try client { () throws(ClientError) in try writer.leader.frameByteCountMax() }
+        let part = request.prepare(
+            batch, after: last, documentByteCountMax: max(0, frameByteCountMax - Self.frameReserve), matching: types,
+            checksIDs: storedIDTypes?.contains(.format2) == true)
+        if plan.onError == .stop, let first = batch.outcome.rejects.first { throw .refused(first) }
+        return part
+    }
+
+    // MARK: Responses
+
+    private func drain() throws(TransferError) {
+        while !sent.isEmpty { try receive() }
+    }
+
+    private func receive() throws(TransferError) {
+        switch try client({ () throws(ClientError) in try writer.receive() }) {
+        case .committed(let isSlowDown):
+            pace.heard(isSlowDown: isSlowDown)
+            try noteCommitted(sent.removeFirst())
+        case .rejected(let rejections):
+            do throws(TransferError) { try reject(rejections) } catch {
+                // Another `receive` would commit the batch without these records.
+                sent.removeAll()
+                throw error
+            }
+        }
+    }
+
+    private func noteCommitted(_ part: Sent) throws(TransferError) {
+        part.batch.outcome.written += part.records.count
+        exchange.note(offset: writer.offset ?? 0, of: lane)
+        if !hasNotedID, let first = part.records.first,
+            let id = request.document(Int(first), of: part.batch)?["_id"].flatMap({ DocumentKey($0) })
+        {
+            exchange.noteWritten(id: id)
+            hasNotedID = true
+        }
+        if part.isLast { try settle(part.batch) }
+    }
+
+    private func reject(_ rejections: [BlockingChannelWriter.Rejection]) throws(TransferError) {
+        let (batch, records) = (sent[0].batch, sent[0].records)
+        var refusals: [UInt64: String] = [:]
+        for rejection in rejections {
+            let index: Int = Int(records[rejection.index])
+            batch.reject(index, rejection.reason.message)
+            if plan.onError == .stop, let reject = batch.outcome.rejects.last { throw .refused(reject) }
+            refusals[batch.firstRecord + UInt64(index)] = rejection.reason.message
+        }
+        try checkpoint.save(refusals: refusals)
+        sent[0].records.removeAll { refusals[batch.firstRecord + UInt64($0)] != nil }
     }
 
     private func settle(_ batch: RecordBatch) throws(TransferError) {
@@ -165,183 +205,23 @@ final class ImportSender {
         unsettled.removeAll { $0 == number }
     }
 
-    /// Prepares the next part after `part` was sent. If that fails, documents may have been written.
-    private func following(_ part: BatchRequest.Part, of batch: RecordBatch) throws(TransferError) -> BatchRequest.Part? {
-        guard part.next < batch.records.count else { return nil }
-        do throws(TransferError) {
-            return try prepare(batch, after: part)
-        } catch {
-            exchange.noteWriting()
-            throw error
-        }
-    }
-
-    private func prepare(_ batch: RecordBatch, after last: BatchRequest.Part?, matching types: IDTypes = []) throws(TransferError)
-        -> BatchRequest.Part
-    {
-        let part = request.prepare(
-            batch, after: last, documentByteCountMax: documentByteCountMax, matching: types,
-            checksIDs: exchange.storedIDTypes?.contains(.format2) == true, storesAllFields: storesAllFields)
-        if plan.onError == .stop, let first = batch.outcome.rejects.first { throw .refused(first) }
-        return part
-    }
-
-    private func connected() throws(TransferError) -> ClientConnection {
-        if let connection { return connection }
-        let opened = try client { () throws(ClientError) in try connect() }
-        opened.shouldStopWaiting = topology.failoverCheck(for: opened)
-        endpoint = opened.endpoint
-        documentByteCountMax = Self.documentByteCountMax(of: opened)
-        storesAllFields = opened.serverInfo["features"]?.arrayValue?.contains("import") == true
-        connection = opened
-        return opened
-    }
-
-    private static func documentByteCountMax(of connection: ClientConnection) -> Int {
-        max(0, Int(connection.serverInfo["max_frame"]?.intValue ?? 16 << 20) - frameReserve)
-    }
-
-    private func connect() throws(ClientError) -> ClientConnection {
-        guard topology.isClustered else { return try topology.connectPreferringLeader() }
-        guard let lastFailure else { return try topology.probe(endpoint) }
-        guard let leader = try topology.findLeader(suspecting: endpoint) else { throw topology.mismatch ?? lastFailure }
-        return leader
-    }
-
-    // MARK: Answers
-
-    private func receive() throws(TransferError) {
-        guard let connection else { preconditionFailure("what was sent went over a connection") }
-        let reply = try client { () throws(ClientError) in try connection.receiveRaw() }
-        pace.heard(isSlowDown: reply.isSlowDown)
-        let answered = sent[0]
-        switch reply.type {
-        case .success: try read(reply.payload, answered)
-        case .error:
-            guard let payload = try? MessagePackValue(decoding: reply.payload) else { throw Self.unreadable }
-            throw .client(.refused(Refusal(payload: payload)))
-        default: throw .client(.protocolViolation("\(reply.type.name) in response to BATCH_WRITE"))
-        }
-        backoff.reset()
-        redirects.reset()
-        // Until this is done the batch counts as sent, so that it is sent again if the connection is lost.
-        if answered.isLast && !doubts.isEmpty { try resolveDoubts(answered.batch, connection) }
-        sent.removeFirst()
-        guard answered.isLast else { return }
-        guard answered.batch.rewrite == .due else { return try settle(answered.batch) }
-        answered.batch.rewrite = .underway
-        repeats.insert(answered.batch, at: 0)
-    }
-
-    private static var unreadable: TransferError { .client(.protocolViolation("malformed response")) }
-
-    /// Counts the written documents and rejects the others. The answer has to account for every document of the part.
-    private func read(_ payload: UnsafeRawBufferPointer, _ answered: Sent) throws(TransferError) {
-        let records = answered.part.records
-        guard
-            let count = RecordEncoder.find("count", in: payload).flatMap({ bytes in
-                var reader = MessagePackReader(bytes)
-                return try? reader.readInt64()
-            })
-        else { throw Self.unreadable }
-        let errors = try Self.errors(in: payload)
-        let places = errors.compactMap { $0["index"]?.intValue.flatMap { Int(exactly: $0) } }.filter(records.indices.contains)
-        let failed: Set<Int> = Set(places)
-        guard (0...Int64(records.count)).contains(count), Int(count) + errors.count == records.count,
-            failed.count == errors.count
-        else {
-            throw .client(.protocolViolation("the batch response does not account for each of its \(records.count) documents"))
-        }
-        let batch = answered.batch
-        batch.outcome.written += Int(count)
-        if count > 0 { exchange.noteWriting() }
-        if !hasNotedID, let place = records.indices.first(where: { !failed.contains($0) }),
-            let id = request.document(Int(records[place]), of: batch)?["_id"].flatMap({ DocumentKey($0) })
-        {
-            exchange.noteWritten(id: id)
-            hasNotedID = true
-        }
-        for (place, error) in zip(places, errors) {
-            let index = Int(records[place])
-            if batch.isRepeat && plan.mode == .insert && error["code"]?.stringValue == "DUPLICATE" {
-                doubts.append(index)
-            } else {
-                batch.reject(index, error["error"]?.stringValue ?? "the node gave no reason")
-            }
-        }
-    }
-
-    private static func errors(in payload: UnsafeRawBufferPointer) throws(TransferError) -> [MessagePackValue] {
-        guard let list = RecordEncoder.find("errors", in: payload) else { return [] }
-        guard let errors = try? MessagePackValue(decoding: list).arrayValue else { throw unreadable }
-        return errors
-    }
-
-    // MARK: Doubts
-
-    /// Decides about ids that existed when their batch was sent again. The document comes from this import if the import
-    /// generated the id, or if it equals the record. Otherwise the record is rejected.
-    private func resolveDoubts(_ batch: RecordBatch, _ connection: ClientConnection) throws(TransferError) {
-        for index in doubts {
-            guard let document = request.document(index, of: batch), let key = document["_id"].flatMap({ DocumentKey($0) }) else {
-                continue
-            }
-            var isOurs = key.bytes.withUnsafeBytes { importID.made($0) }
-            if !isOurs {
-                let question: MessagePackValue = [
-                    "database": .string(plan.database), "collection": .string(plan.collection), "key": key.value,
-                    "include_vector": true,
-                ]
-                let reply = try client { () throws(ClientError) in try connection.request(.read, question) }
-                isOurs = reply.payload["document"].map { Self.fields($0) == Self.fields(document) } ?? false
-            }
-            if isOurs { batch.outcome.present += 1 } else { batch.reject(index, "a document with the _id '\(key)' exists") }
-        }
-    }
-
-    /// The encoded fields of a document without those that the node adds.
-    private static func fields(_ document: MessagePackValue) -> [UInt8] {
-        let kept = (document.mapValue ?? []).filter { entry in
-            !["_id", "_created_at", "_updated_at"].contains(entry.key.stringValue)
-        }
-        return MessagePackValue.map(kept).encoded()
-    }
-
     // MARK: Failures
 
+    /// No batch may be in flight.
+    private func ask<R>(_ body: (ClientConnection) throws(ClientError) -> R) throws(TransferError) -> R {
+        try client { () throws(ClientError) in try writer.leader.perform(body) }
+    }
+
+    /// An error here has outlasted its retries, so the batches in flight are given up.
     private func client<R>(_ body: () throws(ClientError) -> R) throws(TransferError) -> R {
-        do throws(ClientError) { return try body() } catch { throw .client(error) }
-    }
-
-    /// How many requests the error answers: a final refusal is an answer, all other errors are not.
-    private static func answerCount(_ error: ClientError) -> Int {
-        if case .refused = error, RetryPolicy.bulkWrite.decision(after: error) == .fail { 1 } else { 0 }
-    }
-
-    /// Closes the connection. Batches without an answer are sent again, unless that cannot help or the failures have lasted too
-    /// long.
-    private func recover(from error: ClientError, _ batch: RecordBatch?) throws(TransferError) {
-        // A new connection logs in if the node has begun to require it. A refused CONNECT is final.
-        let decision: RetryDecision = RetryPolicy.bulkWrite.decision(
-            after: error, canLogIn: connection != nil && topology.hasCredentials)
-        connection = nil
-        lastFailure = error
-        if sent.count > Self.answerCount(error) { exchange.noteWriting() }
-        var unanswered: [RecordBatch] = []
-        for each in sent.map(\.batch) + (batch.map { [$0] } ?? []) where unanswered.last !== each { unanswered.append(each) }
-        sent.removeAll()
-        for each in unanswered { each.isRepeat = true }
-        repeats = unanswered + repeats
-        if let redirect = Redirect(error), let delay = redirects.nextDelay(now: .now) {
-            // The parts of a batch that the source has written arrive as duplicates: see
-            // `resolveDoubts`.
-            topology = redirect.topology(from: topology)
-            backoff.reset()
-            exchange.pause(nanoseconds: UInt64(delay / .nanoseconds(1)))
-            return
+        do throws(ClientError) {
+            return try body()
+        } catch {
+            sent.removeAll()
+            guard error.code == "CHANNEL_FENCED" || error.code == "CHANNEL_GAP" else { throw .client(error) }
+            throw .incomplete(
+                "\(plan.collection) was dropped or renamed meanwhile, or a failover has rolled back acknowledged batches, which "
+                    + "--write-concern majority prevents (\(error))")
         }
-        guard decision != .fail, let delay = backoff.nextDelay(now: .now) else { throw .client(error) }
-        if case .retry(let leader?) = decision { topology.add(leader) }
-        exchange.pause(nanoseconds: UInt64(delay / .nanoseconds(1)))
     }
 }

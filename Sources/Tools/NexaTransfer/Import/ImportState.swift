@@ -2,28 +2,28 @@ import NexaWire
 
 /// The content of a state file: the id of an import, its input and settings, and the completed position.
 ///
-/// Invariant: all records before `position` are in the collection or among the rejects, and no batch from `mayBeSent` on was
-/// ever sent. The batches in between may have been sent: they are sent again, and documents that exist already are counted and
-/// not duplicated.
+/// Invariant: all records before `position` are in the collection or among the rejects. Which later
+/// ones are in the collection only the import's channels know. A later record that a channel has
+/// passed without writing it is in `refusals`, or fails again when it is parsed.
 package struct ImportState: Equatable, Sendable {
-    /// Rises when the same file and options give other documents, which one import must not mix.
-    static let version: Int64 = 2
+    /// Rises when this version could not continue an earlier one's import exactly.
+    static let version: Int64 = 3
+    static let beginning: String = "{\n  \"version\": \(version),\n  \"import_id\""
     /// No number of an import is larger. A larger one means that the file was edited, and sums could overflow.
     private static let numberMax: UInt64 = 1 << 53
-    /// An `op_id` has 44 bits for the number of a batch.
-    private static let batchMax: UInt64 = 1 << 43
 
     package var id: ImportID
     package var input: InputIdentity
     package var settings: [String: String]
     package var position: ImportPosition
     package var counts = ImportCounts()
-    /// Number of the first batch that no run has sent.
-    package var mayBeSent: UInt64
     package var rejects: RejectsFile.Mark?
-    /// A resumed run may have executed batches before `position` again, and so undone updates by the batches from there to this
-    /// number. Those have to be rewritten (`RecordBatch.Rewrite`).
-    var rewriteBefore: UInt64 = 0
+    /// As last acknowledged. The node's offsets may be larger; if one is smaller, it has lost batches.
+    package var channels: ImportChannels = ImportChannels()
+    /// Why the node has rejected records from `position` on, by their numbers.
+    package var refusals: [UInt64: String] = [:]
+    /// Whether a run has continued after rejected records.
+    var skipsRejects: Bool = false
     var target = ImportTarget()
 
     /// The state as readable JSON.
@@ -40,17 +40,12 @@ package struct ImportState: Equatable, Sendable {
                 "batch": number(position.batch), "offset": number(position.offset), "record": number(position.record),
                 "line": position.line.map(number) ?? .null,
             ],
-            "counts": [
-                "written": number(counts.written), "present": number(counts.present), "rejected": number(counts.rejected),
-            ],
-            "may_be_sent": number(mayBeSent),
+            "counts": ["written": number(counts.written), "rejected": number(counts.rejected)],
+            "channels": .array(channels.offsets.map { each in .array(each.map { $0.map(number) ?? .null }) }),
+            "refusals": .array(refusals.map { [number($0.key), .string($0.value)] }), "skips_rejects": .bool(skipsRejects),
         ]
-        if rewriteBefore > position.batch, case .map(let entries) = fields {
-            fields = .map(entries + [.init("rewrite_before", number(rewriteBefore))])
-        }
         if target != ImportTarget(), case .map(let entries) = fields {
             let value: MessagePackValue = [
-                "server_ids": .array(target.serverIDs.map { .string($0) }),
                 "sample_id": target.sampleID?.value ?? .null,
                 "id_types": target.idTypes.map { .int(Int64($0.rawValue)) } ?? .null,
             ]
@@ -70,15 +65,13 @@ package struct ImportState: Equatable, Sendable {
 
     package init(
         id: ImportID, input: InputIdentity, settings: [String: String], position: ImportPosition,
-        counts: ImportCounts = ImportCounts(),
-        mayBeSent: UInt64, rejects: RejectsFile.Mark? = nil
+        counts: ImportCounts = ImportCounts(), rejects: RejectsFile.Mark? = nil
     ) {
         self.id = id
         self.input = input
         self.settings = settings
         self.position = position
         self.counts = counts
-        self.mayBeSent = mayBeSent
         self.rejects = rejects
     }
 
@@ -99,15 +92,14 @@ package struct ImportState: Equatable, Sendable {
         func number(_ path: String..., max: UInt64 = Self.numberMax) -> UInt64? {
             var value: MessagePackValue? = fields
             for name in path { value = value?[name] }
-            return value?.intValue.flatMap { UInt64(exactly: $0) }.flatMap { $0 <= max ? $0 : nil }
+            return Self.number(value, max: max)
         }
         guard fields["version"]?.intValue == Self.version, let id = Self.importID(fields),
             let prefixByteCount = number("input", "prefix_bytes"), let hash = fields["input"]?["prefix_hash"],
-            let batch = number("position", "batch", max: Self.batchMax), let offset = number("position", "offset"),
+            let batch = number("position", "batch"), let offset = number("position", "offset"),
             let record = number("position", "record"), let written = number("counts", "written"),
-            let present = number("counts", "present"), let rejected = number("counts", "rejected"),
-            let mayBeSent = number("may_be_sent", max: Self.batchMax), mayBeSent >= batch,
-            let settings = fields["settings"]?.mapValue
+            let rejected = number("counts", "rejected"), let settings = fields["settings"]?.mapValue,
+            let offsets = fields["channels"]?.arrayValue, let refused = fields["refusals"]?.arrayValue
         else { return nil }
         self.id = id
         input = InputIdentity(
@@ -116,10 +108,17 @@ package struct ImportState: Equatable, Sendable {
         self.settings = [:]
         for entry in settings { self.settings[entry.key.stringValue ?? ""] = entry.value.stringValue ?? "" }
         position = ImportPosition(batch: batch, offset: offset, record: record, line: number("position", "line"))
-        counts = ImportCounts(written: written, present: present, rejected: rejected)
-        self.mayBeSent = mayBeSent
-        rewriteBefore = number("rewrite_before") ?? 0
-        target.serverIDs = fields["target"]?["server_ids"]?.arrayValue?.compactMap(\.stringValue) ?? []
+        counts = ImportCounts(written: written, rejected: rejected)
+        for each in offsets {
+            guard let lanes = each.arrayValue, !lanes.isEmpty else { return nil }
+            channels.offsets.append(lanes.map { Self.number($0) })
+        }
+        for each in refused {
+            guard let pair = each.arrayValue, pair.count == 2, let record = Self.number(pair[0]), let reason = pair[1].stringValue
+            else { return nil }
+            refusals[record] = reason
+        }
+        skipsRejects = fields["skips_rejects"] == true
         target.sampleID = fields["target"]?["sample_id"].flatMap { DocumentKey($0) }
         target.idTypes = number("target", "id_types", max: 255).map { IDTypes(rawValue: UInt8($0)) }
         func part(_ name: String) -> RejectsFile.Mark.Part? {
@@ -131,6 +130,10 @@ package struct ImportState: Equatable, Sendable {
         if let path = fields["rejects"]?["path"]?.stringValue, let records = part("records"), let reasons = part("reasons") {
             rejects = RejectsFile.Mark(path: path, records: records, reasons: reasons)
         }
+    }
+
+    private static func number(_ value: MessagePackValue?, max: UInt64 = numberMax) -> UInt64? {
+        value?.intValue.flatMap { UInt64(exactly: $0) }.flatMap { $0 <= max ? $0 : nil }
     }
 
     private static func unsigned(_ value: MessagePackValue) -> UInt64 {

@@ -19,7 +19,7 @@ package struct ImportProgress: Sendable {
 
     /// Documents that were processed in this run.
     package var documentsThisRun: UInt64 {
-        counts.written + counts.present + counts.rejected - countsBefore.written - countsBefore.present - countsBefore.rejected
+        counts.written + counts.rejected - countsBefore.written - countsBefore.rejected
     }
 }
 
@@ -45,9 +45,8 @@ package struct ImportSummary: Sendable {
 
 /// Runs an import. The calling thread reads the input and divides it into batches; other threads parse and send them.
 package final class Importer {
-    /// How often the position is saved, and the largest number of batches that may be sent between two saves.
+    /// How often the position is saved. A resumed run parses the batches after it again.
     private static let recordNanoseconds: UInt64 = 200_000_000
-    private static let leaseBatchCount: UInt64 = 1_024
     private static let tickNanoseconds: UInt64 = 100_000_000
 
     /// Names the collection that is written, which is the staging one if there is a `replacement`.
@@ -60,13 +59,15 @@ package final class Importer {
 
     private let source: BatchSource
     private let stateFile: StateFile?
+    /// As this run has found it, with the node's offsets once it has begun.
     private var state: ImportState
-    /// An earlier run may have sent the batches before this one.
-    private let doubtful: UInt64
-    /// That of the earlier run's state.
-    private let rewriteBefore: UInt64
+    /// The state of an earlier run.
+    private let earlier: ImportState?
+    private let checkpoint: ImportCheckpoint
+    /// Why channels that are no longer needed could not be dropped.
+    private var dropFailure: ClientError?
     /// The position at which an earlier run ended; nil: this run begins the import.
-    package let resumed: ImportPosition?
+    package var resumed: ImportPosition? { earlier?.position }
     /// Remarks for the user about unusual properties of the input; empty if there are none.
     package var remarks: [String] { source.remarks }
     private let countsBefore: ImportCounts
@@ -96,8 +97,10 @@ package final class Importer {
         var numeric = source.numericColumns
         if findings.matchedIDCount > 0 { numeric.columns.removeAll { $0.name == "_id" } }
         let hasStored = isDryRun || exchange.mayHaveWritten
-        return exchange.census.warnings(columns: source.columns) + findings.warnings
-            + (hasStored ? numeric.warning.map { [$0] } ?? [] : [])
+        var warnings: [String] = exchange.census.warnings(columns: source.columns) + findings.warnings
+        if hasStored, let warning = numeric.warning { warnings.append(warning) }
+        if let dropFailure { warnings.append("warning: the import's channels could not be dropped: \(dropFailure)") }
+        return warnings
     }
 
     /// The columns of a sheet in which this run found a date cell.
@@ -109,7 +112,6 @@ package final class Importer {
     ) throws(TransferError) {
         let file: InputFile = try InputFile(path: plan.input.path)
         var options = options
-        options.dialect = "envelope"
         options.features = ["op_id", "import"]
         self.endpoint = endpoint
         topology = Topology([endpoint], options)
@@ -125,25 +127,23 @@ package final class Importer {
             throw .unusable("\(plan.statePath ?? ""): \(objection); --restart starts over")
         }
         let settings = Dictionary(uniqueKeysWithValues: plan.fixedSettings.map { ($0.name, $0.value) })
-        let begun = ImportState(
-            id: ImportID(), input: source.identity, settings: settings, position: source.position,
-            mayBeSent: source.position.batch)
-        state = earlier ?? begun
+        var state: ImportState =
+            earlier ?? ImportState(id: ImportID(), input: source.identity, settings: settings, position: source.position)
+        state.settings = settings
+        state.skipsRejects = state.skipsRejects || plan.onError == .continue
+        state.channels.addLanes(count: plan.connections)
+        self.state = state
+        self.earlier = earlier
         replacement = plan.dropsCollection && !isDryRun ? Replacement(plan, id: state.id) : nil
         if let replacement { plan.collection = replacement.staging }
         self.plan = plan
-        resumed = earlier?.position
-        doubtful = state.mayBeSent
-        rewriteBefore = state.rewriteBefore
         countsBefore = state.counts
         file.forgetBeginning()
         try source.resume(at: state.position)
         began = (.now, state.position)
         let rejects = try Self.rejectsFile(plan, source, stateFile, earlier)
-        exchange = ImportExchange(
-            batchCount: plan.connections * 4 + 2, ledger: ImportLedger(position: state.position, counts: state.counts),
-            rejects: rejects, keepsOnError: plan.onError == .continue || isDryRun)
-        exchange.noteStored(state.target.idTypes)
+        exchange = ImportExchange(batchCount: plan.connections * 4 + 2, from: state, rejects: rejects)
+        checkpoint = ImportCheckpoint(state, stateFile, exchange)
     }
 
     private static func stateFile(_ plan: ImportPlan, _ source: BatchSource) throws(TransferError) -> StateFile? {
@@ -173,10 +173,10 @@ package final class Importer {
             } catch {
                 var end = ImportSummary.End.failed(error)
                 if case .interrupted = error { end = .stopped }
-                return ImportSummary(end: end, progress: try progress(), rejects: [], isResumable: false, endedInCheck: true)
+                return ImportSummary(end: end, progress: progress(), rejects: [], isResumable: false, endedInCheck: true)
             }
             leader = try begin()
-            try record(sending: max(state.mayBeSent, state.position.batch + Self.leaseBatchCount))
+            try checkpoint.save()
         }
         let threads = startSenders(leader)
         var failure: TransferError?
@@ -184,38 +184,93 @@ package final class Importer {
         do throws(TransferError) { reachedEnd = try read(tick) } catch { failure = error }
         exchange.close()
         while !exchange.isDone(nanoseconds: Self.tickNanoseconds) {
-            if !report(tick) { exchange.stop() }
+            if !tick(progress()) { exchange.stop() }
         }
         for thread in threads { thread.join() }
         failure = exchange.firstFailure ?? failure
-        let progress = try progress()
-        let position = try exchange.standing(syncing: false).0
-        var isWhole = reachedEnd && failure == nil && position == source.position
-        // The node may have answered a resent batch from its memory of a collection that was dropped since.
-        if isWhole, resumed != nil, replacement == nil {
-            do throws(TransferError) { try checkTarget(written: progress.counts.written) } catch {
-                (failure, isWhole) = (error, false)
-            }
-        }
+        let position: ImportPosition = exchange.standing.position
+        let isWhole: Bool = reachedEnd && failure == nil && position == source.position
         // If nothing was done, there is nothing to resume.
         let isUntouched = resumed == nil && position == began.position && !exchange.mayHaveWritten
         var isResumable = stateFile != nil && (isWhole ? replacement != nil : !isUntouched)
         do throws(TransferError) {
-            if isResumable { try record(sending: state.mayBeSent) } else { try forget(restoring: !isWhole && replacement == nil) }
+            if isResumable { try checkpoint.save() } else { try forget(isWhole: isWhole, after: failure) }
+            if isWhole || isResumable { dropReplacedChannels(after: failure) }
         } catch {
             failure = failure ?? error
             isResumable = stateFile != nil
         }
         return ImportSummary(
-            end: failure.map { .failed($0) } ?? (isWhole ? .complete : .stopped), progress: progress,
+            end: failure.map { .failed($0) } ?? (isWhole ? .complete : .stopped), progress: progress(),
             rejects: exchange.sampledRejects, isResumable: isResumable)
     }
 
-    /// Ends an import that need not be resumed: syncs the rejects and removes the state file. `restoring`: this run has changed
-    /// nothing, so the state that --restart has replaced is valid again.
-    private func forget(restoring: Bool) throws(TransferError) {
-        _ = try exchange.standing(syncing: true)
-        if restoring, let replaced = stateFile?.forgotten { try stateFile?.write(replaced) } else { stateFile?.remove() }
+    /// Ends an import that need not be resumed: syncs the rejects, and removes its channels and state file.
+    private func forget(isWhole: Bool, after failure: TransferError?) throws(TransferError) {
+        try exchange.syncRejects()
+        if replacement == nil {
+            let lanes: [Lane] = exchange.openedLanes
+            if isWhole && !lanes.isEmpty {
+                // If this run is killed, the next one has nothing to send, and must not miss the channels.
+                for lane in lanes { exchange.note(offset: 0, of: lane) }
+                try checkpoint.save()
+            }
+            drop(lanes, of: state.id, in: plan, after: failure)
+        }
+        // Unless it is whole, this run has changed nothing, so the state that --restart has replaced is valid again.
+        if !isWhole, replacement == nil, let replaced = stateFile?.forgotten {
+            try stateFile?.write(replaced)
+        } else {
+            stateFile?.remove()
+        }
+    }
+
+    // MARK: Channels
+
+    /// Opens the channels of earlier runs, which fences their requests, and learns what they have committed.
+    private func reclaimChannels(of earlier: ImportState, at leader: Endpoint) throws(TransferError) {
+        let connection = LeaderConnection(topology, leader: leader, limit: .seconds(plan.retrySeconds))
+        let lanes: [Lane] = earlier.channels.lanes
+        for lane in lanes {
+            let writer = BlockingChannelWriter(connection, name: lane.channelName(of: state.id), target: plan.writeFields)
+            try client { () throws(ClientError) in try writer.open() }
+            state.channels[lane] = writer.offset ?? 0
+            exchange.note(offset: writer.offset ?? 0, of: lane)
+        }
+        if !plan.forcesResume, lanes.contains(where: { state.channels[$0] ?? 0 < earlier.channels[$0] ?? 0 }) {
+            drop(lanes.filter { state.channels[$0] == 0 }, of: state.id, in: plan)
+            throw notResumable(
+                "the collection lacks batches of the earlier run: it wrote to another node or cluster, they were rolled back, "
+                    + "or its channels were dropped")
+        }
+        // Other options may accept a record that a channel has passed as rejected.
+        if earlier.skipsRejects, earlier.settings != state.settings,
+            lanes.contains(where: { state.channels[$0] ?? 0 > earlier.position.record })
+        {
+            throw .unusable(
+                "\(plan.statePath ?? ""): the earlier run was cut off, so it can be resumed only with its own options")
+        }
+    }
+
+    /// Those of the import that --restart has replaced.
+    private func dropReplacedChannels(after failure: TransferError?) {
+        guard let replaced = stateFile?.forgotten, replacement == nil,
+            ["--database", "the collection"].allSatisfy({ replaced.settings[$0] == state.settings[$0] })
+        else { return }
+        drop(replaced.channels.lanes, of: replaced.id, in: plan, after: failure)
+    }
+
+    /// The outcome of the import does not depend on this, since the node bounds the channels that remain.
+    private func drop(_ lanes: [Lane], of id: ImportID, in plan: ImportPlan, after failure: TransferError? = nil) {
+        if case .client(let error)? = failure, FailureClass(error) != .permanent { return }
+        let connection = LeaderConnection(topology, limit: .seconds(plan.retrySeconds))
+        do throws(ClientError) {
+            for lane in lanes {
+                try BlockingChannelWriter(connection, name: lane.channelName(of: id), target: plan.writeFields).drop()
+            }
+        } catch {
+            dropFailure = error
+        }
     }
 
     // MARK: Replacing the collection
@@ -223,8 +278,8 @@ package final class Importer {
     /// Throws unless the staging collection has what a complete run has written.
     package func checkReplacement(_ counts: ImportCounts) throws(TransferError) {
         guard let replacement else { return }
-        try checkTarget(written: counts.written + counts.present)
-        guard counts.written + counts.present == 0 else { return }
+        try checkTarget(written: counts.written)
+        guard counts.written == 0 else { return }
         // An empty input is mostly the output of a command that failed.
         let connection: FailoverConnection = try connect()
         if try client({ () throws(ClientError) in try replacement.oldDocumentCount(over: connection) }) > 0 {
@@ -247,6 +302,7 @@ package final class Importer {
         }
         stateFile?.remove()
         mayHaveReplaced = true
+        drop(exchange.openedLanes, of: state.id, in: replacement.plan)
         try client { () throws(ClientError) in try replacement.removeMarker(over: connection) }
         return old
     }
@@ -265,8 +321,8 @@ package final class Importer {
         stateFile?.remove()
         summary.isResumable = false
         if !mayHaveReplaced {
-            summary.progress.counts = ImportCounts(written: 0, present: 0, rejected: summary.progress.counts.rejected)
-            summary.progress.countsBefore = ImportCounts(written: 0, present: 0, rejected: countsBefore.rejected)
+            summary.progress.counts = ImportCounts(written: 0, rejected: summary.progress.counts.rejected)
+            summary.progress.countsBefore = ImportCounts(written: 0, rejected: countsBefore.rejected)
         }
         let connection: FailoverConnection = try connect()
         try client { () throws(ClientError) in try replacement.discard(over: connection) }
@@ -283,12 +339,16 @@ package final class Importer {
         guard !plan.forcesResume else { return }
         let connection: FailoverConnection = try connect()
         var target: ImportTarget = state.target
-        target.sampleID = target.sampleID ?? exchange.sampleID
+        target.sampleID = exchange.sampleID
         guard let objection = try client({ () throws(ClientError) in try target.objection(plan, written: written, connection) })
         else { return }
         guard resumed != nil else { throw .incomplete("\(objection): does another command write to \(plan.collection)?") }
+        throw notResumable(objection)
+    }
+
+    private func notResumable(_ objection: String) -> TransferError {
         let force: String = replacement == nil ? ", --force-resume continues without the missing documents" : ""
-        throw .unusable("\(plan.statePath ?? ""): \(objection); --restart starts over\(force)")
+        return .unusable("\(plan.statePath ?? ""): \(objection); --restart starts over\(force)")
     }
 
     /// Connects without retries, so that a wrong address fails at once.
@@ -318,7 +378,7 @@ package final class Importer {
 
     /// Returns the first fault of the text.
     private func readAhead(checksText: Bool, _ tick: (ImportProgress) -> Bool) throws(TransferError) -> String? {
-        var progress: ImportProgress = try progress()
+        var progress: ImportProgress = self.progress()
         var lastTick: ContinuousClock.Instant = .now
         let window: InputWindow = try InputWindow(try InputFile(rereading: source.file), plan.input)
         var check = TextCheck(source.form, line: 1)
@@ -343,27 +403,27 @@ package final class Importer {
     /// Returns the leader if it is known, otherwise the node.
     private func begin() throws(TransferError) -> Endpoint {
         let connection = try connect()
-        if stateFile != nil {
-            state.target.serverIDs = try client { () throws(ClientError) in try ImportTarget.serverIDs(connection) }
-        }
         try client { () throws(ClientError) in try replacement?.begin(over: connection) }
         let node = try client { () throws(ClientError) in try connection.usable() }
-        return node.isLeader ? node.endpoint : node.leaderHint ?? node.endpoint
+        let leader: Endpoint = node.isLeader ? node.endpoint : node.leaderHint ?? node.endpoint
+        if let earlier { try reclaimChannels(of: earlier, at: leader) }
+        return leader
     }
 
     // MARK: Batches
 
     private func startSenders(_ leader: Endpoint) -> [NexaThread] {
         let columns = source.columns
-        let id = state.id
         let seen: SeenIDs? = isDryRun && plan.mode == .insert ? SeenIDs() : nil
-        return (0..<plan.connections).map { _ in
+        return (0..<plan.connections).map { index in
             exchange.enter()
-            return NexaThread(name: "import") { [plan, exchange, topology, isDryRun] in
+            return NexaThread(name: "import") { [plan, state, exchange, checkpoint, topology, isDryRun] in
                 if isDryRun {
-                    DryRun(plan, columns: columns, importID: id, exchange, seen: seen).run()
+                    DryRun(plan, columns: columns, importID: state.id, exchange, seen: seen).run()
                 } else {
-                    ImportSender(plan, columns: columns, importID: id, exchange, topology, leader: leader).run()
+                    let lane = Lane(index: index, count: plan.connections)
+                    ImportSender(plan, columns: columns, lane: lane, from: state, exchange, checkpoint, topology, leader: leader)
+                        .run()
                 }
             }
         }
@@ -375,7 +435,7 @@ package final class Importer {
         while true {
             if ContinuousClock.now - lastTick >= .nanoseconds(Int64(Self.tickNanoseconds)) {
                 lastTick = .now
-                if !report(tick) {
+                if !tick(progress()) {
                     exchange.stop()
                     return false
                 }
@@ -385,46 +445,24 @@ package final class Importer {
             case .none: continue
             case .batch(let batch):
                 do throws(TransferError) {
-                    guard try source.next(batch, while: { report(tick) }) else { return true }
+                    guard try source.next(batch, while: { tick(progress()) }) else { return true }
                 } catch .interrupted {
                     exchange.stop()
                     return false
                 }
-                batch.isRepeat = batch.number < doubtful
-                batch.isResentUpdate = batch.isRepeat && plan.mode != .insert
-                if batch.number < rewriteBefore { batch.rewrite = .due }
-                if stateFile != nil { try recordInTime(batch.number) }
                 exchange.push(batch)
+                if ContinuousClock.now - lastRecorded >= .nanoseconds(Int64(Self.recordNanoseconds)) {
+                    try checkpoint.save()
+                    lastRecorded = .now
+                }
             }
         }
     }
 
-    /// Saves the position if it is due, and always before a batch is sent that the saved state does not cover.
-    private func recordInTime(_ batch: UInt64) throws(TransferError) {
-        let isDue = ContinuousClock.now - lastRecorded >= .nanoseconds(Int64(Self.recordNanoseconds))
-        if isDue || batch >= state.mayBeSent { try record(sending: max(state.mayBeSent, batch + Self.leaseBatchCount)) }
-    }
-
-    private func record(sending mayBeSent: UInt64) throws(TransferError) {
-        guard let stateFile else { return }
-        (state.position, state.counts, state.rejects) = try exchange.standing(syncing: true)
-        state.mayBeSent = max(mayBeSent, state.position.batch)
-        state.target.sampleID = state.target.sampleID ?? exchange.sampleID
-        state.target.idTypes = exchange.storedIDTypes
-        if plan.mode != .insert && state.position.batch > began.position.batch { state.rewriteBefore = doubtful }
-        try stateFile.write(state)
-        lastRecorded = .now
-    }
-
-    private func progress() throws(TransferError) -> ImportProgress {
-        let (position, counts, _) = try exchange.standing(syncing: false)
+    private func progress() -> ImportProgress {
+        let (position, counts) = exchange.standing
         return ImportProgress(
             counts: counts, bytesDone: position.offset, bytesTotal: bytesTotal, elapsed: .now - began.time,
             countsBefore: countsBefore, bytesBefore: resumed?.offset ?? 0)
-    }
-
-    private func report(_ tick: (ImportProgress) -> Bool) -> Bool {
-        guard let progress = try? progress() else { return true }
-        return tick(progress)
     }
 }

@@ -10,14 +10,15 @@ import NexaWire
 /// staging name identifies the collection and the import, so a resumed run finds its documents, and
 /// another import of that collection finds those that were abandoned.
 ///
-/// If the staging collection is dropped or swapped away, the next batch creates another one with its
-/// name. An ingest channel tells the two apart: it is opened only in the first, and stays with it
-/// through failovers and moves.
+/// If the staging collection is dropped or swapped away, a sender that opens its channel creates
+/// another one with its name. A marker channel tells the two apart: it is opened only in the first,
+/// and stays with it through failovers and moves.
 struct Replacement {
     private static let marker: MessagePackValue = "nexadb-import"
 
     let staging: String
-    private let plan: ImportPlan
+    /// Names the collection that is replaced.
+    let plan: ImportPlan
     /// Shared by all imports that replace this collection.
     private let prefix: String
 

@@ -5,7 +5,7 @@ import NexaSystem
 /// one. It is locked from before it is read until the import ends. An empty file belongs to an import that has not begun. A
 /// file that no import has written is refused.
 final class StateFile {
-    /// More than the longest settings need.
+    /// Of a file that does not begin as a state does. A state grows with the refusals of the batches in flight.
     private static let byteCountMax = 4 << 20
 
     private let path: String
@@ -44,7 +44,7 @@ final class StateFile {
         guard let state = ImportState(text: text) else {
             throw .unusable(
                 "\(path) is not an import checkpoint that this version can read: finish the import with the version of "
-                    + "nexadb that began it; --restart starts over")
+                    + "nexadb that began it; --restart starts over, and writes the records so far once more")
         }
         return state
     }
@@ -57,7 +57,7 @@ final class StateFile {
             guard count >= 0 else { throw .system("cannot read \(path): \(describeErrno(errno))") }
             if count == 0 { return bytes }
             bytes += chunk[..<count]
-            guard bytes.count <= Self.byteCountMax else { throw foreign }
+            guard bytes.count <= Self.byteCountMax || bytes.starts(with: ImportState.beginning.utf8) else { throw foreign }
         }
     }
 

@@ -2,8 +2,6 @@
 package struct BatchOutcome: Sendable {
     /// Documents that the node wrote.
     package var written = 0
-    /// Documents that were written when the same batch was sent before.
-    package var present = 0
     package var rejects: [Reject] = []
     var cells = CellCensus()
     var findings = InputFindings()

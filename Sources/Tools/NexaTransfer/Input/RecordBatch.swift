@@ -19,10 +19,6 @@ final class RecordBatch: @unchecked Sendable {
         case refused(String)
     }
 
-    /// A resumed run resends batches with their old `op_id`s. The node may have forgotten an earlier batch, and execute it again,
-    /// but still remember and skip a later one with the same id. So the later one is then written again with a new `op_id`.
-    enum Rewrite { case none, due, underway }
-
     private(set) var start = ImportPosition(batch: 0, offset: 0, record: 1)
     /// The start of the next batch.
     private(set) var end = ImportPosition(batch: 1, offset: 0, record: 1)
@@ -37,11 +33,8 @@ final class RecordBatch: @unchecked Sendable {
     private var lineEnd: UInt8 = 0x0A
     /// Whether the batch begins at the start of a line.
     var beginsLine = true
-    /// Whether the batch may have been sent before: by an interrupted run, or on a lost connection.
-    var isRepeat = false
-    /// Whether an interrupted run may have sent the batch, and it overwrites documents.
-    var isResentUpdate = false
-    var rewrite = Rewrite.none
+    /// An earlier run has committed its valid records before this number, so they are only counted.
+    var committedEnd: UInt64 = 0
     /// The results for its records so far.
     var outcome = BatchOutcome()
 
@@ -58,9 +51,7 @@ final class RecordBatch: @unchecked Sendable {
         notes.removeAll()
         matchedIDs.removeAll()
         storage.removeAll(keepingCapacity: storage.capacityByteCount <= 8 << 20)
-        isRepeat = false
-        isResentUpdate = false
-        rewrite = .none
+        committedEnd = 0
         outcome = BatchOutcome()
     }
 

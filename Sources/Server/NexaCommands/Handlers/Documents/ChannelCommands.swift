@@ -10,6 +10,7 @@ import NexaWire
 /// harm, so none takes an `op_id`.
 struct ChannelCommands: RequestHandler {
     let executor: Executor
+    let tenants: TenantLimiter
 
     private static let missingCollection: StaticString = "Missing 'collection' field"
     /// An empty MessagePack array, which is never freed or changed.
@@ -21,20 +22,31 @@ struct ChannelCommands: RequestHandler {
 
     func open(_ call: inout Call, _ session: Session) throws(DocumentError) -> Reply {
         let name: String = try channelName()
-        try replicationState.requireFormatsOf11(for: "A channel")
-        try call.applyWriteConcern(fields, node)
+        try call.applyWriteConcern(fields, policy)
         let options: WriteOptions = try writeOptions(call, session)
         guard let collection = try collection(call, session, create: true, missing: Self.missingCollection) else {
             preconditionFailure("the work pool creates a collection")
         }
+        if ToolChannel.isName(name.utf8) { try evictToolChannels(of: collection, for: name, options) }
         let opened: ChannelWriter.Result = try ChannelWriter(worker).open(name, of: collection, options)
         let entries: [MessagePackValue.Entry] = Self.describe(name, of: collection, opened.record)
         return Reply(.map(entries + [.init("owner", .uint(opened.record.owner))]), committedAt: opened.lsn)
     }
 
+    /// Makes room for `name` by dropping the tools' channels that were written least recently.
+    private func evictToolChannels(of collection: Collection, for name: String, _ options: WriteOptions) throws(DocumentError) {
+        var others: [(updatedAt: Int64, name: String)] = []
+        try ChannelScan(engine).each(of: collection.id, at: engine.appliedLSN) { _, other, record in
+            if ToolChannel.isName(other.utf8), other != name { others.append((record.updatedAt, other)) }
+        }
+        for other in others.sorted(by: { $0.updatedAt > $1.updatedAt }).dropFirst(ToolChannel.countMax - 1) {
+            _ = try ChannelWriter(worker).drop(other.name, of: collection, options)
+        }
+    }
+
     func drop(_ call: inout Call, _ session: Session) throws(DocumentError) -> Reply {
         let name: String = try channelName()
-        try call.applyWriteConcern(fields, node)
+        try call.applyWriteConcern(fields, policy)
         let options: WriteOptions = try writeOptions(call, session)
         var lsn: LSN?
         if let collection = try collection(call, session, create: false, missing: Self.missingCollection) {
@@ -51,14 +63,13 @@ struct ChannelCommands: RequestHandler {
     func write(_ call: inout Call, _ payload: Bytes, _ session: Session, _ output: OutputBytes) throws(DocumentError) -> Outcome {
         if !mayBlock && payload.count > BatchWriteCommand.inlineBatchByteCountMax { throw .mustOffload }
         try checkPressure()
-        if session.features.contains(.restore), replicationState.hasOlderNode { throw BatchWriteCommand.restoreNeedsUpgrade }
         let batch: ChannelBatch = try batch(in: payload)
         let (documents, operations) = (try array(.documents), try array(.operations))
         guard documents == nil || operations == nil else {
             throw DocumentError.badField(.operations, "A batch takes 'documents' or 'operations', not both")
         }
         let collection: Collection? = try collection(call, session, create: false, missing: Self.missingCollection)
-        try call.applyWriteConcern(fields, node)
+        try call.applyWriteConcern(fields, policy)
         let database = Array(fields.requestedNames(session).database.utf8)
         let result: ChannelWriter.Result = try database.span.withUnsafeBytes { database throws(DocumentError) in
             var request = BatchRequest(
@@ -99,7 +110,7 @@ struct ChannelCommands: RequestHandler {
                 .listChannels, session.principal, needs: .read,
                 in: name.isEmpty ? .anyCollection(of: database) : .collection(database, name))
         }
-        if !isAll, session.hasLimits { try node.countConnection(session, in: fields.requestedNames(session).database) }
+        if !isAll, session.hasLimits { try tenants.countConnection(session, in: fields.requestedNames(session).database) }
         let (limit, lsn): (Int, LSN) = (try fields.count(.limit) ?? .max, try readPosition(&call))
         var only: UInt32?
         if fields.raw(.collection) != nil {
@@ -116,7 +127,7 @@ struct ChannelCommands: RequestHandler {
             guard channels.count < limit else { return }
             channels.append(.map(Self.describe(name, of: collection, record)))
             byteCount += channels[channels.count - 1].encoded().count
-            if byteCount + 64 > node.limits.frameByteCountMax { throw .resultTooLarge(node.limits.frameByteCountMax) }
+            if byteCount + 64 > policy.frameByteCountMax { throw .resultTooLarge(policy.frameByteCountMax) }
         }
         return Reply(["channels": .array(channels), "count": .int(Int64(count))], at: lsn, hold: lsn)
     }
@@ -155,6 +166,7 @@ struct ChannelCommands: RequestHandler {
         var (owner, sequence, offset, deadLetters, rejected): (UInt64?, UInt64?, Bytes?, Bytes?, Bytes) =
             (nil, nil, nil, nil, .none)
         var recordSizes: Bytes = .none
+        var reportsAllErrors: Bool = false
         try fields.eachOther(in: payload) { (name, value) throws(DocumentError) in
             var reader = MessagePackReader(value)
             if reader.readNilIfPresent() { return }
@@ -169,6 +181,9 @@ struct ChannelCommands: RequestHandler {
                 guard deadLetters.map(NameRules.isValidName) == true else {
                     throw bad("dead_letters", "must be the name of a collection")
                 }
+            } else if name.isEqual(to: "all_errors") {
+                guard let flag = try? reader.readBool() else { throw bad("all_errors", "must be a boolean") }
+                reportsAllErrors = flag
             } else if name.isEqual(to: "record_sizes") {
                 guard reader.nextKind == .array else { throw bad("record_sizes", "must be an array of numbers") }
                 recordSizes = value
@@ -185,10 +200,12 @@ struct ChannelCommands: RequestHandler {
             throw bad("source_offset", "must be a string of at most \(ChannelRecord.offsetByteCountMax) bytes")
         }
         if !rejected.isEmpty, deadLetters == nil { throw bad("rejected", "does not apply without 'dead_letters'") }
+        if reportsAllErrors, deadLetters != nil { throw bad("all_errors", "does not apply with 'dead_letters'") }
         var batch = ChannelBatch(
             name: try channelName(), owner: owner, sequence: sequence, offset: offset.text, deadLetters: deadLetters?.text,
             rejected: rejected)
         batch.recordSizes = recordSizes
+        batch.reportsAllErrors = reportsAllErrors
         return batch
     }
 }
