@@ -20,7 +20,7 @@ public func fuzzHTTP(_ data: UnsafePointer<UInt8>, _ count: Int) -> CInt {
     switch input.letter {
     case "p":
         for method in [HTTPRequest.Method.get, .post, .put, .delete] { _ = try? Route(path: input.text, method: method) }
-        precondition(PercentCoding.decode(PercentCoding.encode(input.text)[...].utf8) == input.text)
+        precondition(PercentCoding.decode(PercentCoding.encode(input.text)[...]) == input.text)
     case "m":
         let parser = RequestParser()
         for read in input.array.split(separator: UInt8(ascii: "|")) {
@@ -43,7 +43,7 @@ public func fuzzHTTP(_ data: UnsafePointer<UInt8>, _ count: Int) -> CInt {
     case "i":
         _ = (IDType.allCases.map { $0.key(input.text) }, AmbiguousID(input.text))
     case "c":
-        for text in [input.text, Base64URL.encode(input.bytes)] {
+        for text in [input.text, Base64.encode(Array(input.bytes), as: .url)] {
             if let cursor = PageCursor(text) { precondition(PageCursor(cursor.text) == cursor) }
         }
     case "r":

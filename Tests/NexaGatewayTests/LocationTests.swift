@@ -27,14 +27,14 @@ import Testing
     }
 
     @Test func theNextPageIsTheSameRequestWithAnotherCursor() {
-        let cursor = PageCursor.after(count: 2)
-        #expect(Location.page("/collections/users", query: nil, cursor: cursor, database: nil) == "/collections/users?cursor=bjI")
+        let cursor = PageCursor.behind(key: "2")
+        #expect(Location.page("/collections/users", query: nil, cursor: cursor, database: nil) == "/collections/users?cursor=azI")
         #expect(
             Location.page("/collections/users", query: "limit=2&cursor=x&%63ursor=y&a=%26", cursor: cursor, database: "own")
-                == "/collections/users?limit=2&a=%26&database=own&cursor=bjI")
+                == "/collections/users?limit=2&a=%26&database=own&cursor=azI")
         #expect(
             Location.page("/c", query: "filter={\"a\":{\"$gt\":\"<é>\"}}", cursor: cursor, database: nil)
-                == "/c?filter=%7B%22a%22:%7B%22$gt%22:%22%3C%C3%A9%3E%22%7D%7D&cursor=bjI")
+                == "/c?filter=%7B%22a%22:%7B%22$gt%22:%22%3C%C3%A9%3E%22%7D%7D&cursor=azI")
     }
 
     @Test func pagesKnowWhenTheyFollowKeys() {

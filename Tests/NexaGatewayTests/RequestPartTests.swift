@@ -63,7 +63,7 @@ import Testing
     }
 
     @Test func cursorsAreReadBack() {
-        for cursor in [PageCursor.behind(key: "a/b?ü"), .behind(key: ""), .after(count: 0), .after(count: 12345)] {
+        for cursor in [PageCursor.behind(key: "a/b?ü"), .behind(key: ""), .page(token: []), .page(token: [1, 255])] {
             #expect(PageCursor(cursor.text) == cursor)
             #expect(cursor.text.utf8.allSatisfy { $0 != UInt8(ascii: "+") && $0 != UInt8(ascii: "/") && $0 != UInt8(ascii: "=") })
         }

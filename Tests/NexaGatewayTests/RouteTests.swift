@@ -1,5 +1,6 @@
 import HTTPTypes
 import NexaGateway
+import NexaWire
 import Testing
 
 @Suite struct RouteTests {
@@ -69,7 +70,7 @@ import Testing
 
     @Test func encodingIsReadBack() {
         for text in ["", "a/b", "100%", "ü😀", "~-._", "\u{0}", "a+b c"] {
-            #expect(PercentCoding.decode(PercentCoding.encode(text)[...].utf8) == text)
+            #expect(PercentCoding.decode(PercentCoding.encode(text)[...]) == text)
         }
     }
 }

@@ -145,6 +145,19 @@ struct JSONTests {
         #expect(Timestamp(seconds: .max, nanoseconds: 999_999_999).text.hasPrefix("+"))
     }
 
+    @Test func base64VariantsHaveNoPadding() {
+        #expect(Base64.encode([0xFB, 0xFF], as: .url) == "-_8")
+        #expect(Base64.encode([0xFB, 0xFF], as: .unpadded) == "+/8")
+        for count in 0...4 {
+            let bytes = [UInt8](repeating: 0xFE, count: count)
+            for variant in [Base64.Variant.url, .unpadded] {
+                #expect(Base64.decode(Base64.encode(bytes, as: variant), as: variant) == bytes)
+            }
+        }
+        #expect(Base64.decode("+/8=", as: .url) == [0xFB, 0xFF])
+        for bad in ["A", "-_8", "+/8="] { #expect(Base64.decode(bad, as: .unpadded) == nil, "\(bad)") }
+    }
+
     @Test func base64IsStrict() {
         func decode(_ text: String) -> [UInt8]? { Array(text.utf8).withUnsafeBytes { Base64.decode($0) } }
         #expect(decode("") == [])

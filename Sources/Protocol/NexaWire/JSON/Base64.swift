@@ -1,9 +1,27 @@
-// Base64 with padding (RFC 4648, section 4), for bin values in JSON text.
+// Base64 (RFC 4648). Unless a `Variant` is named, it is that of section 4, with padding.
 
 package enum Base64 {
-    private static let alphabet: StaticString = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/"
+    /// The forms without padding.
+    package enum Variant: Sendable {
+        /// The standard alphabet, as in password hashes.
+        case unpadded
+        /// The alphabet of section 5, as in cursors, tokens and API keys. Decoding also takes the
+        /// standard form, in which `nexadb watch` prints the same tokens.
+        case url
+    }
 
-    package static func encode(_ bytes: UnsafeRawBufferPointer) -> [UInt8] {
+    private static let standardAlphabet: StaticString = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/"
+    private static let urlAlphabet: StaticString = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
+
+    package static func encode(_ bytes: UnsafeRawBufferPointer) -> [UInt8] { encode(bytes, alphabet: standardAlphabet) }
+
+    package static func encode(_ bytes: [UInt8], as variant: Variant) -> String {
+        let text: [UInt8] = bytes.withUnsafeBytes { encode($0, alphabet: variant == .url ? urlAlphabet : standardAlphabet) }
+        return String(decoding: text.prefix((bytes.count * 4 + 2) / 3), as: UTF8.self)
+    }
+
+    @inline(__always)
+    private static func encode(_ bytes: UnsafeRawBufferPointer, alphabet: StaticString) -> [UInt8] {
         var output: [UInt8] = []
         output.reserveCapacity((bytes.count + 2) / 3 * 4)
         var index = 0
@@ -33,6 +51,20 @@ package enum Base64 {
     package static func decode(_ text: String) -> [UInt8]? {
         var text = text
         return text.withUTF8 { decode(UnsafeRawBufferPointer($0)) }
+    }
+
+    /// nil when `text` is not well-formed in that variant.
+    package static func decode(_ text: String, as variant: Variant) -> [UInt8]? {
+        guard variant == .url || !text.utf8.contains(UInt8(ascii: "=")) else { return nil }
+        var padded: [UInt8] = text.utf8.map { (byte: UInt8) -> UInt8 in
+            switch byte {
+            case UInt8(ascii: "-") where variant == .url: UInt8(ascii: "+")
+            case UInt8(ascii: "_") where variant == .url: UInt8(ascii: "/")
+            default: byte
+            }
+        }
+        while padded.count % 4 != 0 { padded.append(UInt8(ascii: "=")) }
+        return padded.withUnsafeBytes { decode($0) }
     }
 
     /// nil when `text` is not well-formed padded base64.

@@ -33,11 +33,15 @@ package enum Location {
     /// named.
     package static func page(_ path: String, query: String?, cursor: PageCursor, database: String?) -> String {
         var parts = (query ?? "").split(separator: "&").filter { part in
-            PercentCoding.decode(part.prefix { $0 != "=" }.utf8, plusIsSpace: true) != "cursor"
-        }.map { PercentCoding.encodeRest($0) }
+            PercentCoding.decode(part.prefix { $0 != "=" }, plusIsSpace: true) != "cursor"
+        }.map { escaped(String($0)) }
         if let database { parts.append("database=\(PercentCoding.encode(database))") }
-        return PercentCoding.encodeRest(path[...]) + "?" + (parts + ["cursor=\(cursor.text)"]).joined(separator: "&")
+        return escaped(path) + "?" + (parts + ["cursor=\(cursor.text)"]).joined(separator: "&")
     }
+
+    /// Encodes only the characters that are not allowed in a URL, such as quotes, brackets and non-ASCII letters, which some
+    /// clients send unencoded. Existing escapes are kept.
+    private static func escaped(_ text: String) -> String { PercentCoding.encode(text, keeping: "!$&'()*+,;=:@/?%") }
 
     private static func parameter(_ database: String?) -> String {
         database.map { "?database=\(PercentCoding.encode($0))" } ?? ""

@@ -59,7 +59,7 @@ extension Exchange {
         // A browser that reconnects repeats the URL, so the header takes precedence over its position.
         let lastEventID: String? = self.request.headers[.lastEventID].flatMap { $0.isEmpty ? nil : $0 }
         if let text = lastEventID ?? parameters.text("resume_after") {
-            guard let token = Base64URL.decode(text) else {
+            guard let token = Base64.decode(text, as: .url) else {
                 if lastEventID == nil { throw QueryParameters.bad("resume_after", "must be a resume_token") }
                 throw Problem(
                     .badRequest, "Last-Event-ID must be the id of an event", details: [.init("header", "Last-Event-ID")])
@@ -138,7 +138,7 @@ extension Exchange {
 
     static func text(ofToken token: MessagePackValue) -> MessagePackValue {
         guard case .binary(let bytes) = token else { return token }
-        return .string(bytes.withUnsafeBytes(Base64URL.encode))
+        return .string(Base64.encode(bytes, as: .url))
     }
 }
 
@@ -150,7 +150,7 @@ extension JSONBody {
             var token = MessagePackReader(findValue("resume_token", in: event) ?? .none)
             guard let bytes = try? token.readBinBytes() else { return .failure(Self.unreadable) }
             append("id: ")
-            output.append(Array(Base64URL.encode(bytes).utf8))
+            output.append(string: Base64.encode(Array(bytes), as: .url))
             let isHeartbeat: Bool = findValue("operationType", in: event)?.textBytes?.equals("heartbeat") == true
             append(isHeartbeat ? "\nevent: heartbeat\ndata: " : "\ndata: ")
             return .success(())
@@ -173,7 +173,7 @@ extension JSONBody {
                 JSONText.writeString(name, into: output)
                 append(":")
                 if name.equals("resume_token") {
-                    appendString(Base64URL.encode(try reader.readBinBytes()))
+                    appendString(Base64.encode(Array(try reader.readBinBytes()), as: .url))
                 } else {
                     try JSONText.write(try reader.readRawValue(), into: output, style: style)
                 }

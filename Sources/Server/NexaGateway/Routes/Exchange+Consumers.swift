@@ -24,7 +24,7 @@ extension Exchange {
         if let isLive = try map.flag("live") { change.add("live", isLive) }
         if let skips = try map.flag("to_end") { change.add("to_end", skips) }
         if let text = try map.text("resume_after") {
-            guard let token = Base64URL.decode(text) else {
+            guard let token = Base64.decode(text, as: .url) else {
                 throw Problem(.badRequest, "'resume_after' must be a resume_token", details: [.init("field", "resume_after")])
             }
             change.add("resume_after", binary: token)
