@@ -55,7 +55,7 @@ enum Identity: Hashable, Sendable {
     func connect() -> OutputBytes {
         var request = NodeRequest(.connect)
         request.add("client", "http")
-        request.add("dialect", "envelope")
+        request.add("dialect", "plain")
         request.add("features") { output in
             let features: [StaticString] = ["token", "stream", "op_id"]
             output.writeArrayHeader(features.count)

@@ -105,16 +105,13 @@ struct QueryDescription {
             skip = 0
             request.add("page", binary: token)
             addFilter(to: &request)
-        case .after(let count):
-            skip = count
-            addFilter(to: &request)
         case nil: addFilter(to: &request)
         }
         if let sort { sort.withUnsafeBytes { request.add("sort", raw: $0) } }
         if let projection { projection.withUnsafeBytes { request.add("projection", raw: $0) } }
         if let limit { request.add("limit", limit) }
         if skip > 0 { request.add("skip", skip) }
-        request.add("include_vector", includesVector)
+        if !includesVector { request.add("include_vector", false) }
         if showsRevision { request.add("rev", true) }
         request.add("hint", optional: hint)
         addCollation(to: &request)

@@ -35,7 +35,7 @@ extension Exchange {
         throw try await work(on: response.payload.readableBytes) { () throws(Problem) -> Problem in
             let result: MessagePackValue? = response.payload.withUnsafeReadableBytes { try? MessagePackValue(decoding: $0) }
             guard let count = result?["count"]?.intValue, let errors = result?["errors"]?.arrayValue,
-                let ids = result?["document_ids"]
+                let ids = result?["ids"]
             else { throw JSONBody.unreadable }
             var problem: Problem = .rejection(count: Int(count), errorCount: errors.count, errors: errors)
             problem.details.append(.init("document_ids", ids))
@@ -44,8 +44,13 @@ extension Exchange {
     }
 
     /// An error with the fields of a response, which say how far the request has come.
-    func unfinished(_ kind: Problem.Kind, _ detail: String, _ response: LocalFrame) -> Problem {
+    func unfinished(_ kind: Problem.Kind, _ detail: String, _ response: LocalFrame, in target: Target? = nil) -> Problem {
+        var details: [MessagePackValue.Entry] = []
+        if let target {
+            details = [.init("database", .string(databaseName(of: target))), .init("collection", .string(target.collection))]
+        }
         let result: MessagePackValue? = response.payload.withUnsafeReadableBytes { try? MessagePackValue(decoding: $0) }
-        return Problem(kind, detail, details: result?.mapValue ?? []).noting(response.token, isSlowDown: response.isSlowDown)
+        details += result?.mapValue ?? []
+        return Problem(kind, detail, details: details).noting(response.token, isSlowDown: response.isSlowDown)
     }
 }

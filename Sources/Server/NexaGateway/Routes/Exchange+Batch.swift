@@ -19,7 +19,7 @@ extension Exchange {
         let response: LocalFrame = try await ask(frame, isWrite: true)
         try await checkAllWritten(response)
         let result: OutputBytes = try await work(on: response.payload.readableBytes) { () throws(Problem) in
-            try batchResult(try RequestMap(Array(buffer: response.payload)))
+            try batchResult(response)
         }
         return finish(Answer(status: 200, json: result), response)
     }
@@ -43,15 +43,12 @@ extension Exchange {
             details: [.init("field", "ordered")])
     }
 
-    /// `{status, document_ids, count}`. The node's `message` speaks of inserts only.
-    private func batchResult(_ response: RequestMap) throws(Problem) -> OutputBytes {
+    /// `{status, document_ids, count}`
+    private func batchResult(_ response: LocalFrame) throws(Problem) -> OutputBytes {
         let body = JSONBody(style: style)
         body.append("{\"status\":\"success\"")
-        for name: StaticString in ["document_ids", "count"] {
-            guard let value = response.value("\(name)") else { continue }
-            body.append(string: ",\"\(name)\":")
-            let isWritten: Bool = value.withUnsafeBytes { (try? body.append(raw: $0)) != nil }
-            guard isWritten else { throw JSONBody.unreadable }
+        _ = try response.payload.withMessagePack { (reader: inout MessagePackReader) throws(MessagePackError) in
+            try body.appendBatch(&reader)
         }
         body.append("}")
         return body.output

@@ -31,7 +31,11 @@ extension Exchange {
         let frame = try await work(on: text.readableBytes) { () throws(Problem) in try batchFrame(target, text) }
         let response: LocalFrame = try await ask(frame, isWrite: true)
         try await checkAllWritten(response)
-        return try await success(response, status: 201)
+        return try await result(response, in: target, status: 201) {
+            (body: JSONBody, reader: inout MessagePackReader) throws(MessagePackError) in
+            let count: Int = try body.appendBatch(&reader)
+            body.append(string: ",\"message\":\"Inserted \(count) documents\"")
+        }
     }
 
     private func batchFrame(_ target: Target, _ text: ByteBuffer) throws(Problem) -> OutputBytes {

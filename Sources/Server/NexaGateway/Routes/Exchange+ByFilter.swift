@@ -23,7 +23,7 @@ extension Exchange {
         var change = NodeRequest(type)
         change.add(target, self)
         change.add(map, renaming: ["update": "updates", "fields": "projection"])
-        change.add("include_vector", try parameters.flag("include_vector") ?? true)
+        if try parameters.flag("include_vector") == false { change.add("include_vector", false) }
         if try parameters.flag("rev") == true { change.add("rev", true) }
         try change.addWriteOptions(self)
         let response: LocalFrame = try await ask(change.frame(), isWrite: true)
@@ -32,8 +32,8 @@ extension Exchange {
                 .incomplete,
                 "The change was interrupted by its time limit (request-timeout or timeout_ms), by overload or by a failover. "
                     + "The documents up to 'next' stay changed: to do the rest, repeat the request "
-                    + "with 'next' as 'start_after' and another Idempotency-Key, if it has one", response)
+                    + "with 'next' as 'start_after' and another Idempotency-Key, if it has one", response, in: target)
         }
-        return try await success(response)
+        return try await fields(of: response, in: target)
     }
 }

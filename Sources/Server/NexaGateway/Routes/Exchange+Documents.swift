@@ -21,12 +21,15 @@ extension Exchange {
         var create = nodeRequest(.create, capacity: text.readableBytes + 256)
         create.add(target, self)
         try create.addDocument("data", text)
+        create.addReturnsID()
         try create.addWriteOptions(self)
         return create.frame()
     }
 
     private func created(_ frame: LocalFrame, _ target: Target, _ preference: Preference?) async throws(Problem) -> Answer {
-        let id: DocumentKey = try frame.payload.createdID()
+        let id: DocumentKey = try frame.payload.withMessagePack { (reader: inout MessagePackReader) throws(MessagePackError) in
+            try reader.readKey()
+        }
         var answer: Answer
         if preference == .minimal {
             answer = finish(Answer(status: 201), frame)
@@ -36,7 +39,7 @@ extension Exchange {
             answer.fields[.preferenceApplied] = Preference.representation.applied
         } else {
             // The document is stored, even if reading it back fails.
-            answer = try await success(frame, status: 201)
+            answer = try self.id(of: frame, in: target, "Document inserted", status: 201)
         }
         answer.fields[.location] = Location.document(id, in: target, database: database)
         if let token = frame.token { answer.revision = token.lsn }
@@ -72,7 +75,7 @@ extension Exchange {
         let isBare = try parameters.flag("bare") ?? false
         let showsRevision = try parameters.flag("rev") ?? false
         let (text, revision) = try await work(on: frame.payload.readableBytes) { () throws(Problem) in
-            try json(of: frame, isBare: isBare, showsRevision: showsRevision)
+            try json(of: frame, in: target, isBare: isBare, showsRevision: showsRevision)
         }
         var answer = finish(Answer(status: status, json: text), frame)
         answer.revision = revision
@@ -80,26 +83,17 @@ extension Exchange {
     }
 
     private func json(
-        of frame: LocalFrame, isBare: Bool, showsRevision: Bool
+        of frame: LocalFrame, in target: Target, isBare: Bool, showsRevision: Bool
     ) throws(Problem) -> (text: OutputBytes, revision: UInt64?) {
-        let body = jsonBody(capacity: frame.payload.readableBytes * 2 + 64)
-        let revision = try frame.payload.withMessagePack { (reader: inout MessagePackReader) throws(MessagePackError) in
-            var revision: UInt64?
-            let count = try reader.readMapHeader()
-            if !isBare { body.append("{\"status\":\"success\"") }
-            for _ in 0..<count {
-                let name = isBare ? try reader.readStringBytes() : try body.appendName(&reader)
-                if name.equals("document") {
-                    revision = try body.appendDocument(&reader, showsRevision: showsRevision)
-                } else if isBare {
-                    try reader.skipValue()
-                } else {
-                    try JSONText.write(try reader.readRawValue(), into: body.output, style: style)
-                }
-            }
-            if !isBare { body.append("}") }
-            return revision
+        let body = jsonBody(capacity: frame.payload.readableBytes * 2 + 192)
+        if !isBare {
+            beginResult(in: target, body)
+            body.append(",\"document\":")
         }
+        let revision = try frame.payload.withMessagePack { (reader: inout MessagePackReader) throws(MessagePackError) in
+            try body.appendDocument(&reader, showsRevision: showsRevision)
+        }
+        if !isBare { body.append("}") }
         return (body.output, revision)
     }
 
@@ -110,7 +104,7 @@ extension Exchange {
         read.add(target, self)
         read.add("key", id: id)
         read.add("rev", true)
-        read.add("include_vector", isWhole || includesVector)
+        if !isWhole && !includesVector { read.add("include_vector", false) }
         try read.addReadOptions(self)
         return read.frame()
     }
@@ -120,15 +114,10 @@ extension Exchange {
         _ frame: LocalFrame, _ target: Target, _ id: DocumentKey, _ message: StaticString, status: Int
     ) throws(Problem) -> Answer {
         let body = jsonBody()
-        body.append("{\"status\":\"success\",\"database\":")
-        body.appendString(try frame.payload.text("database") ?? "")
-        body.append(",\"collection\":")
-        body.appendString(target.collection)
+        beginResult(in: target, body)
         body.append(",\"document_id\":")
         body.append(id: id)
-        body.append(",\"message\":\"")
-        body.append(message)
-        body.append("\"")
+        body.append(message: message)
         if let token = frame.token { body.append(string: ",\"_rev\":\(token.lsn)") }
         body.append("}")
         var answer = finish(Answer(status: status, json: body.output), frame)
@@ -155,7 +144,7 @@ extension Exchange {
             try updateFrame(target, id, ifMatch: revision, upserts: upserts, text)
         }
         let frame = try await write(request, id, ifMatch)
-        var answer = try await success(frame)
+        var answer = try self.id(of: frame, in: target, "Document updated")
         addTag(of: frame, to: &answer)
         return answer
     }
@@ -177,6 +166,7 @@ extension Exchange {
         }
         if let ifMatch { update.add("if_match", ifMatch) }
         if upserts { update.add("upsert", true) }
+        update.addReturnsID()
         try update.addWriteOptions(self)
         return update.frame()
     }
@@ -202,8 +192,9 @@ extension Exchange {
         delete.add(target, self)
         delete.add("key", id: id)
         if let revision = try await revision(ifMatch, target, id) { delete.add("if_match", revision) }
+        delete.addReturnsID()
         try delete.addWriteOptions(self)
-        return try await success(try await write(delete.frame(), id, ifMatch))
+        return try self.id(of: try await write(delete.frame(), id, ifMatch), in: target, "Document deleted")
     }
 
     private func write(_ request: OutputBytes, _ id: DocumentKey, _ ifMatch: EntityTag.Condition?) async throws(Problem)
@@ -227,6 +218,11 @@ extension Exchange {
 }
 
 extension NodeRequest {
+    /// Spares the node from copying the written document into its response.
+    fileprivate mutating func addReturnsID() {
+        add("return") { (output: OutputBytes) in output.writeString("id" as StaticString) }
+    }
+
     /// Adds JSON text, which has to be an object.
     mutating func addDocument(_ field: StaticString, _ text: ByteBuffer) throws(Problem) {
         try add(field) { output throws(Problem) in try Self.write(document: text, into: output) }
@@ -268,16 +264,6 @@ extension JSONBody {
 }
 
 extension ByteBuffer {
-    fileprivate func createdID() throws(Problem) -> DocumentKey {
-        try withMessagePack { (reader: inout MessagePackReader) throws(MessagePackError) in
-            for _ in 0..<(try reader.readMapHeader()) {
-                if try reader.readStringBytes().equals("document_id") { return try reader.readKey() }
-                try reader.skipValue()
-            }
-            return ""
-        }
-    }
-
     /// The string in the field `field` of a payload that is a map.
     func text(_ field: StaticString) throws(Problem) -> String? {
         try withMessagePack { (reader: inout MessagePackReader) throws(MessagePackError) in

@@ -98,7 +98,7 @@ extension Exchange {
         document: MessagePackValue, revision: UInt64
     ) {
         let value = read.payload.withUnsafeReadableBytes { try? MessagePackValue(decoding: $0) }
-        guard case .map(var entries)? = value?["document"], let last = entries.popLast(), let number = last.value.intValue,
+        guard case .map(var entries)? = value, let last = entries.popLast(), let number = last.value.intValue,
             let revision = UInt64(exactly: number)
         else { throw JSONBody.unreadable }
         if let allowed, !allowed.contains(revision) { throw otherRevision }

@@ -82,7 +82,7 @@ extension Exchange {
         let frame: LocalFrame
         do throws(Problem) { frame = try await ask(find.frame()) } catch { throw QueryDescription.renamed(error) }
         let (body, next) = try await work(on: frame.payload.readableBytes) { () throws(Problem) in
-            try json(of: frame, limit: limit, hidesKey: hidesKey)
+            try json(of: frame, in: target, limit: limit, hidesKey: hidesKey)
         }
         var answer = finish(Answer(json: body), frame)
         if let next, method != .post, next.text.utf8.count <= Self.linkedCursorByteCountMax {
@@ -100,31 +100,21 @@ extension Exchange {
     private static let linkedCursorByteCountMax = 4_096
 
     private func json(
-        of frame: LocalFrame, limit: Int, hidesKey: Bool
+        of frame: LocalFrame, in target: Target, limit: Int, hidesKey: Bool
     ) throws(Problem) -> (text: OutputBytes, next: PageCursor?) {
-        let body = JSONBody(style: style, capacity: frame.payload.readableBytes * 2 + 128)
+        let body = JSONBody(style: style, capacity: frame.payload.readableBytes * 2 + 256)
         var page = Page()
         var next: PageCursor?
+        beginResult(in: target, body)
+        body.append(",\"documents\":")
         try frame.payload.withMessagePack { (reader: inout MessagePackReader) throws(MessagePackError) in
-            body.append("{\"status\":\"success\"")
-            for _ in 0..<(try reader.readMapHeader()) {
-                var ahead = reader
-                if try ahead.readStringBytes().equals("next") {
-                    next = ahead.readNilIfPresent() ? nil : .page(token: Array(try ahead.readBinBytes()))
-                    reader = ahead
-                    continue
-                }
-                let name = try body.appendName(&reader)
-                if name.equals("documents") {
-                    page = try body.appendPage(&reader, limit: limit, hidesKey: hidesKey)
-                } else if name.equals("count") {
-                    try reader.skipValue()
-                    body.output.appendDecimal(UInt64(page.count))
-                } else {
-                    try JSONText.write(try reader.readRawValue(), into: body.output, style: style)
-                }
-            }
+            let hasToken: Bool = reader.nextKind == .map
+            page = try body.appendPage(&reader, limit: limit, hidesKey: hidesKey)
+            // The map is `{documents, next}`.
+            guard hasToken, try reader.readStringBytes().equals("next"), !reader.readNilIfPresent() else { return }
+            next = .page(token: Array(try reader.readBinBytes()))
         }
+        body.append(count: page.count)
         if page.hasMore, let key = page.lastKey { next = .behind(key: key) }
         body.append(",\"next_cursor\":")
         if let next { body.appendString(next.text) } else { body.append("null") }
@@ -217,15 +207,9 @@ extension Exchange {
     private static func lines(of frame: LocalFrame, style: JSONText.Style) throws(Problem) -> OutputBytes {
         let output = OutputBytes(capacity: frame.payload.readableBytes * 2)
         try frame.payload.withMessagePack { (reader: inout MessagePackReader) throws(MessagePackError) in
-            for _ in 0..<(try reader.readMapHeader()) {
-                guard try reader.readStringBytes().equals("documents") else {
-                    try reader.skipValue()
-                    continue
-                }
-                for _ in 0..<(try reader.readArrayHeader()) {
-                    try JSONText.write(try reader.readRawValue(), into: output, style: style)
-                    output.appendU8(UInt8(ascii: "\n"))
-                }
+            for _ in 0..<(try reader.readRowsHeader()) {
+                try JSONText.write(try reader.readRawValue(), into: output, style: style)
+                output.appendU8(UInt8(ascii: "\n"))
             }
         }
         return output
@@ -241,7 +225,7 @@ extension Exchange {
         count.add("hint", optional: query.hint)
         query.addCollation(to: &count)
         try count.addReadOptions(self)
-        return try await success(try await ask(count.frame()))
+        return try await fields(of: try await ask(count.frame()), in: target)
     }
 
     func distinct(_ target: Target) async throws(Problem) -> Answer {
@@ -250,7 +234,7 @@ extension Exchange {
         distinct.add(target, self)
         distinct.add(map)
         try distinct.addReadOptions(self)
-        return try await success(try await ask(distinct.frame()))
+        return try await fields(of: try await ask(distinct.frame()), in: target)
     }
 
     /// POST /collections/{c}/aggregate `{pipeline}`: all results in one answer, or as lines.
@@ -263,7 +247,7 @@ extension Exchange {
         try aggregate.addReadOptions(self)
         if givesLines { return try await lines(aggregate) }
         aggregate.add("stream", false)
-        return try await success(try await ask(aggregate.frame()))
+        return try await rows(of: try await ask(aggregate.frame()), in: target, named: "documents")
     }
 
     /// POST /collections/{c}/materialize `{pipeline}`
@@ -287,10 +271,10 @@ struct Page {
 }
 
 extension JSONBody {
-    /// Appends the first `limit` documents of a list.
+    /// Appends the first `limit` documents of the response to a query.
     func appendPage(_ reader: inout MessagePackReader, limit: Int, hidesKey: Bool) throws(MessagePackError) -> Page {
         var page = Page()
-        let count = try reader.readArrayHeader()
+        let count = try reader.readRowsHeader()
         append("[")
         for index in 0..<count {
             let document = try reader.readRawValue()
