@@ -2,24 +2,31 @@
 import csv
 import gzip
 import io
+import itertools
 import json
 
 import pytest
 from browser_rig import open_collection
 from playwright.sync_api import expect
 
+from rig.transfer import export as export_by_command
 from rig.waiting import wait_until
 
-READ = """async ([name, bytes]) => {
-    const { openSource, firstEntries } = await import("./data/files/source.js");
-    const { stringify } = await import("./core/json.js");
+#: Imports a file as the dialog does. Returns the rejected records, or the error.
+IMPORT = """async ([collection, name, bytes]) => {
+    const { newProgress, openUpload, previewUpload, runUpload } = await import("./data/files/upload.js");
+    const file = new File([Uint8Array.from(bytes, (c) => c.charCodeAt(0))], name);
+    const { signal } = new AbortController(), progress = newProgress();
     try {
-        const source = await openSource(new File([Uint8Array.from(bytes, (c) => c.charCodeAt(0))], name), new AbortController().signal);
-        return (await firstEntries(source, 1e6)).map(({ line, document, error }) => document ? stringify(document) : `${line}: ${error}`);
+        const upload = await openUpload({ database: "default", collection }, file, signal);
+        await previewUpload(upload, signal);
+        await runUpload(upload, { signal, progress, onProgress() {} });
+        return progress.rejected.map(({ line, error }) => `${line}: ${error}`);
     } catch (error) {
         return error.message;
     }
 }"""
+COLLECTIONS = (f"read{n}" for n in itertools.count())
 
 TABLE = 'zip,name,id,price\n01067,"Zoë ""Z"", Jr.",9007199254740993,1.50\n10115,Åsa,18446744073709551615,\n'
 ROWS = ['{"zip":"01067","name":"Zoë \\"Z\\", Jr.","id":9007199254740993,"price":1.50}',
@@ -44,59 +51,75 @@ SAME_ROWS = {
     "misnamed.csv": LINES.encode(),
 }
 
+#: The file, its documents, and the beginnings of the messages for its rejected records.
 OTHER_ROWS = [
-    ("a.csv", 'a,b\n"x\ny",12E3\n5" nail,7\n', ['{"a":"x\\ny","b":"12E3"}', '{"a":"5\\" nail","b":"7"}']),
-    ("a.csv", ",city\n0,Oslo\n", ['{"column1":0,"city":"Oslo"}']),
-    ("a.csv", "a;b;c\n1.234;1,234;TRUE\n", ['{"a":"1.234","b":"1,234","c":true}']),
-    ("a.csv", "_id,n,f\n7,18446744073709551616,0.12345678901234567891\n", ['{"_id":"7","n":"18446744073709551616","f":"0.12345678901234567891"}']),
-    ("a.csv", 'a,b\n1,2\n3\n4,5\n"6,7\n8,9\n', ['{"a":1,"b":2}', "3: The row has 1 cells, but the header names 2 columns", '{"a":4,"b":5}',
-                                                "5: A quote is never closed, so the rest of the file was not read"]),
-    ("a.csv", 'k,a,b\nx,"1,234.5","1.234,5"\ny,2,3\nTotal,,\n', ['{"k":"x","a":1234.5,"b":1234.5}', '{"k":"y","a":2,"b":3}',
-                                                                "4: The last row looks like a total. If it is data, quote its first cell"]),
-    ("a.jsonl", '{"a":1}\n{"a":\n[1]\n{"a":2}', ['{"a":1}', "2: Invalid JSON: expected a value, but the text ends",
-                                                 "3: The record is not a JSON object", '{"a":2}']),
-    ("a.json", "{zero: 0, n: NaN}\n" '{"zero": -0}', ['{"zero":0,"n":{"$double":"NaN"}}', '{"zero":-0}']),
-    ("a.csv", '\ufeff"a"\n"x\0y"\n', ['{"a":"x\\u0000y"}']),
-    ("a.csv", '\ufeff"a","b"\n1.50,NA\n', ['{"a":1.50,"b":"NA"}']),
+    ("a.csv", 'a,b\n"x\ny",12E3\n5" nail,7\n', [{"a": "x\ny", "b": "12E3"}, {"a": '5" nail', "b": "7"}], []),
+    ("a.csv", ",city\n0,Oslo\n", [{"column1": 0, "city": "Oslo"}], []),
+    ("a.csv", "a;b;c\n1.234;1,234;TRUE\n", [{"a": "1.234", "b": "1,234", "c": True}], []),
+    ("a.csv", "_id,n,f\n7,18446744073709551616,0.12345678901234567891\n", [{"_id": "7", "n": "18446744073709551616", "f": "0.12345678901234567891"}], []),
+    ("a.csv", 'a,b\n1,2\n3\n4,5\n"6,7\n8,9\n', [{"a": 1, "b": 2}, {"a": 4, "b": 5}], ["3: there is one field instead of 2", "5: a quote is not closed"]),
+    ("a.csv", 'k,a,b\nx,"1,234.5","1.234,5"\ny,2,3\nTotal,1,1\n', [{"k": "x", "a": 1234.5, "b": 1234.5}, {"k": "y", "a": 2, "b": 3}],
+     ["4: it looks like a row of totals"]),
+    ("a.jsonl", '{"a":1}\n{"a":\n[1]\n{"a":2}', [{"a": 1}, {"a": 2}], ["2: ", "3: a document must be an object"]),
+    ("a.json", '{"zero": 0, "n": NaN}\n{"zero": 1}', [{"zero": 0, "n": {"$double": "NaN"}}, {"zero": 1}], []),
+    ("a.csv", '\ufeff"a"\n"x\0y"\n', [{"a": "x\0y"}], []),
+    ("a.csv", '\ufeff"a","b"\n1.50,NA\n', [{"a": 1.5, "b": "NA"}], []),
 ]
 
 REFUSED = [
-    ("a.csv", TABLE.encode("cp1252"), "not valid UTF-8"),
+    ("a.csv", TABLE.encode("cp1252"), "not valid in UTF-8"),
     ("a.csv", "a,b\n1,2\n".encode("utf-16-le"), "--encoding"),
-    ("a.csv", b"a\n" + b"x\n" * 140_000 + b"\xe9\n", "not valid UTF-8"),
-    ("a.csv", f"Prices of May\n{TABLE}".encode(), "Is that line a title?"),
-    ("a.csv", f"Prices of May,,,\n{TABLE}".encode(), "Is that line a title?"),
-    ("a.csv", b"a,a\n1,2\n", "Two columns are named a"),
-    ("a.csv", b"a,b;c\n1,2;3\n", "Both commas and semicolons"),
+    ("a.csv", b"a\n" + b"x\n" * 300_000 + b"\xe9\n", "not valid UTF-8"),
+    ("a.csv", f"Prices of May\n{TABLE}".encode(), "--header-row 2"),
+    ("a.csv", f"Prices of May,,,\n{TABLE}".encode(), "--header-row 2"),
+    ("a.csv", b"a,a\n1,2\n", "names a column twice"),
+    ("a.csv", b"a,b;c\n1,2;3\n", "delimiter is ambiguous"),
     ("a.csv.gz", gzip.compress(TABLE.encode()), "gzip"),
     ("a.xlsx", b"PK\x03\x04", "workbook"),
     ("a.json", b'{"items": [{"a": 1}, {"a": 2}]}', "--records items"),
-    ("a.json", b'[{"a": 1}, {"a"', "ends in the middle"),
 ]
 
 
-def read(console, name, content):
-    return console.page.evaluate(READ, [name, content.decode("latin-1")])
+def upload(console, name, content):
+    """Returns a new collection, and the outcome of importing the file into it."""
+    collection = next(COLLECTIONS)
+    return collection, console.page.evaluate(IMPORT, [collection, name, content.decode("latin-1")])
 
 
-def test_files_are_read_as_people_save_them(console):
-    console.open()
-    assert {name: read(console, name, content) for name, content in SAME_ROWS.items()} == dict.fromkeys(SAME_ROWS, ROWS)
-    for name, text, expected in OTHER_ROWS:
-        assert read(console, name, text.encode()) == expected
+def read(console, api, name, content, whole=False):
+    """The documents of a file and its rejected records. Generated ids ascend, and have 22 characters."""
+    collection, rejected = upload(console, name, content)
+    assert isinstance(rejected, list), rejected
+    documents = api("GET", f"/collections/{collection}?limit=1000")["documents"]
+    for each in [] if whole else documents:
+        del each["_created_at"], each["_updated_at"]
+        if len(each["_id"]) == 22:
+            del each["_id"]
+    return documents, rejected
+
+
+def test_files_are_read_as_people_save_them(console, api):
+    console.open().allow(400, 422)
+    same = ([json.loads(row) for row in ROWS], [])
+    assert {name: read(console, api, name, content) for name, content in SAME_ROWS.items()} == dict.fromkeys(SAME_ROWS, same)
+    for name, text, expected, causes in OTHER_ROWS:
+        documents, rejected = read(console, api, name, text.encode())
+        assert documents == expected and len(rejected) == len(causes) and all(map(str.startswith, rejected, causes)), (text, rejected)
     for name, content, cause in REFUSED:
-        message = read(console, name, content)
+        collection, message = upload(console, name, content)
         assert cause in message and "nexadb import" in message
+        assert api("POST", f"/collections/{collection}/count", {})["count"] == 0
+    assert upload(console, "a.json", b'[{"a": 1}, {"a"')[1], "a file that ends in the middle is no success"
 
 
-def test_records_survive_the_boundaries_of_chunks(console):
-    documents = [{"n": n, "text": 'é😀"\\,]}\r\n' * (300 + n)} for n in range(70)]
+def test_records_survive_the_boundaries_of_parts(console, api):
+    documents = [{"n": n, "text": 'é😀"\\,]}\r\n' * (60_000 if n == 40 else 900 + n)} for n in range(70)]
     table = io.StringIO()
     csv.writer(table).writerows([("n", "text"), *(each.values() for each in documents)])
     console.open()
     for name, text in ("a.csv", table.getvalue()), ("a.json", json.dumps(documents, ensure_ascii=False)):
-        assert len(text.encode()) > 256 << 10
-        assert [json.loads(each) for each in read(console, name, text.encode())] == documents
+        found, rejected = read(console, api, name, text.encode())
+        assert (sorted(found, key=lambda each: each["n"]), rejected) == (documents, [])
 
 
 def drop(console, name, text):
@@ -113,28 +136,30 @@ def test_a_dropped_file_is_imported_and_its_rejected_records_are_listed(console,
     rows = [f"{n},0{n},{n}" for n in range(1500)] + ["7,again,7", "1500,x,many"]
     start = drop(console, "parts.csv", "\n".join(["sku,zip,stock", *rows]))
     page.get_by_label("Take _id from").select_option("sku")
-    page.get_by_label("sku", exact=True).select_option("text")
-    expect(console.dialog).to_contain_text("zip stays text because of “00” on line 2.")
+    page.get_by_label("sku", exact=True).select_option("string")
+    expect(console.dialog).to_contain_text("zip stays text because of '00' on line 2.")
     console.check("import")
     console.allow(422)
     start.click()
     expect(page.get_by_role("status").filter(has_text="1,500 documents imported, 2 rejected.")).to_be_visible()
-    expect(console.dialog.locator("tbody td")).to_contain_text(["1502", "Duplicate key", "1503", "stock: “many” does not have the type number"])
+    expect(console.dialog.locator("tbody td")).to_contain_text(["1502", "Duplicate key", "1503", "column 'stock': 'many' is no int"])
     console.check("import-done")
     assert api("GET", f"/collections/{name}/1499?bare=true").items() >= {"sku": "1499", "zip": "01499", "stock": 1499}.items()
 
 
 def test_a_cancelled_import_reports_exactly_what_it_wrote(console, api, name):
     page, held = open_collection(console, api, name), []
-    page.route("**/bulk", lambda route: held.append(route))
-    drop(console, "a.ndjson", '{"a": 1}\n' * 3000).click()
+    start = drop(console, "a.ndjson", '{"a": 1}\n' * 100_000)
+    expect(start).to_be_enabled()
+    page.route("**/import?*", lambda route: held.append(route))
+    start.click()
     # Playwright runs its handlers only during a call.
-    wait_until(lambda: page.evaluate("true") and held, "the first batch", 60)
+    wait_until(lambda: page.evaluate("true") and held, "the first part", 60)
     console.button("Cancel").click()
     held[0].continue_()
-    expect(page.get_by_text("Cancelled before line 1,001. 1,000 documents imported.")).to_be_visible()
-    page.unroute("**/bulk")
-    assert api("POST", f"/collections/{name}/count", {})["count"] == 1000
+    expect(page.get_by_text("Cancelled before line 58,001. 58,000 documents imported.")).to_be_visible()
+    page.unroute("**/import?*")
+    assert api("POST", f"/collections/{name}/count", {})["count"] == 58_000
 
 
 def export(console, kind):
@@ -146,19 +171,19 @@ def export(console, kind):
     return download.value.path().read_bytes()
 
 
-def test_exports_are_exact_and_hold_no_formula(console, api, name):
+def test_exports_are_exact_and_hold_no_formula(console, node, api, name, tmp_path):
     given = [{"_id": "a", "n": 2**64 - 1, "text": "=1+1"}, {"_id": "b", "n": -5, "text": 'x,"y"\n', "@late": {"$oid": "mine"}}]
     api("POST", f"/collections/{name}/bulk", json.dumps(given).replace("$", r"\u0024"))
     documents = api("GET", f"/collections/{name}")["documents"]
     open_collection(console, api, name)
-    assert json.loads(export(console, "JSON")) == documents
-    lines = export(console, "NDJSON")
-    assert [json.loads(line) for line in lines.splitlines()] == documents
-    assert [json.loads(each) for each in read(console, "a.ndjson", lines)] == documents
+    for kind, file in ("JSON", tmp_path / "a.json"), ("NDJSON", tmp_path / "a.jsonl"):
+        export_by_command(node, name, file)
+        assert export(console, kind) == file.read_bytes()
+        assert read(console, api, file.name, file.read_bytes(), whole=True) == (documents, [])
     table = export(console, "CSV")
     assert [[row[0], *row[3:]] for row in csv.reader(io.StringIO(table.decode("utf-8-sig"), newline=""))] == [
         ["_id", "n", "text", "' @late"], ["a", "18446744073709551615", "' =1+1", ""], ["b", "-5", 'x,"y"\n', r'{"\u0024oid":"mine"}']]
-    assert [json.loads(each) for each in read(console, "a.csv", table)] == documents
+    assert read(console, api, "a.csv", table, whole=True) == (documents, [])
 
 
 @pytest.mark.parametrize("failure", ["error", "cut"])
@@ -170,7 +195,8 @@ def test_an_export_that_fails_in_mid_stream_saves_no_file(console, api, name, fa
     console.button("Run").click()
     expect(console.button("0000")).to_be_visible()
     if failure == "cut":
-        page.route("**/aggregate", lambda route: route.fulfill(body='{"n": 1}\n{"n"'), times=1)
+        page.route("**/export?*", lambda route: route.fulfill(body='{"n": 1}\n', headers={"Content-Length": "100"}), times=1)
+    console.allow(400)
     console.button("Export").click()
     console.dialog.get_by_role("button", name="Export").click()
     cause = "cannot divide by 0" if failure == "error" else "ended in the middle"

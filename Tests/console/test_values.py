@@ -214,7 +214,7 @@ def test_an_export_is_imported_with_every_type_and_id(console, node, api, name, 
     import_file(console, api, name, path)
     assert stored(node, name) == everything
     if kind != "CSV":
-        assert json.dumps({"$numberDecimal": "19.90"}, separators=(",", ":")) in path.read_text()
+        assert json.dumps({"$numberDecimal": "19.90"}) in path.read_text()
         assert tool("import", f"{name}_tool", str(path), "--port", str(node.port)).returncode == 0
         assert stored(node, f"{name}_tool") == everything
 
@@ -223,7 +223,7 @@ def test_an_export_is_imported_with_every_type_and_id(console, node, api, name, 
 def test_an_export_of_the_tool_is_imported(console, node, api, name, everything, options, tmp_path):
     path = tmp_path / "all.jsonl"
     assert tool("export", "everything", str(path), *options, "--port", str(node.port)).returncode == 0
-    assert "NexaDB lacks" not in import_file(console, api, name, path)
+    assert "no such types" not in import_file(console, api, name, path)
     assert stored(node, name) == everything
 
 
@@ -232,4 +232,4 @@ def test_what_a_file_cannot_keep_is_named(console, node, api, name, tmp_path):
     lines = export_file(console, name, "CSV", tmp_path / "a.csv").splitlines()
     assert [line.rsplit(": ", 1)[1] for line in lines[1:] if line] == ["price", "none", "json"]
     (tmp_path / "a.json").write_text('{"a": 1}\n{"a": {"$symbol": "x"}}')
-    assert "NexaDB lacks, first on line 2" in import_file(console, api, f"{name}_new", tmp_path / "a.json")
+    assert "converted 1 $symbol value to string" in import_file(console, api, f"{name}_new", tmp_path / "a.json")

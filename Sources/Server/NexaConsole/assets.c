@@ -75,38 +75,17 @@ static const unsigned char file_data_editor_completion_js[] = {
 static const unsigned char file_data_editor_editor_js[] = {
 #embed "Assets/data/editor/editor.js"
 };
-static const unsigned char file_data_files_columns_js[] = {
-#embed "Assets/data/files/columns.js"
-};
-static const unsigned char file_data_files_csv_js[] = {
-#embed "Assets/data/files/csv.js"
-};
 static const unsigned char file_data_files_export_js[] = {
 #embed "Assets/data/files/export.js"
-};
-static const unsigned char file_data_files_exported_js[] = {
-#embed "Assets/data/files/exported.js"
-};
-static const unsigned char file_data_files_formulas_js[] = {
-#embed "Assets/data/files/formulas.js"
 };
 static const unsigned char file_data_files_import_js[] = {
 #embed "Assets/data/files/import.js"
 };
-static const unsigned char file_data_files_importer_js[] = {
-#embed "Assets/data/files/importer.js"
+static const unsigned char file_data_files_preview_js[] = {
+#embed "Assets/data/files/preview.js"
 };
-static const unsigned char file_data_files_records_js[] = {
-#embed "Assets/data/files/records.js"
-};
-static const unsigned char file_data_files_source_js[] = {
-#embed "Assets/data/files/source.js"
-};
-static const unsigned char file_data_files_text_js[] = {
-#embed "Assets/data/files/text.js"
-};
-static const unsigned char file_data_files_writers_js[] = {
-#embed "Assets/data/files/writers.js"
+static const unsigned char file_data_files_upload_js[] = {
+#embed "Assets/data/files/upload.js"
 };
 static const unsigned char file_data_folds_js[] = {
 #embed "Assets/data/folds.js"
@@ -287,17 +266,10 @@ static const nexa_console_asset assets[] = {
     {"data/documents.js", file_data_documents_js, sizeof file_data_documents_js},
     {"data/editor/completion.js", file_data_editor_completion_js, sizeof file_data_editor_completion_js},
     {"data/editor/editor.js", file_data_editor_editor_js, sizeof file_data_editor_editor_js},
-    {"data/files/columns.js", file_data_files_columns_js, sizeof file_data_files_columns_js},
-    {"data/files/csv.js", file_data_files_csv_js, sizeof file_data_files_csv_js},
     {"data/files/export.js", file_data_files_export_js, sizeof file_data_files_export_js},
-    {"data/files/exported.js", file_data_files_exported_js, sizeof file_data_files_exported_js},
-    {"data/files/formulas.js", file_data_files_formulas_js, sizeof file_data_files_formulas_js},
     {"data/files/import.js", file_data_files_import_js, sizeof file_data_files_import_js},
-    {"data/files/importer.js", file_data_files_importer_js, sizeof file_data_files_importer_js},
-    {"data/files/records.js", file_data_files_records_js, sizeof file_data_files_records_js},
-    {"data/files/source.js", file_data_files_source_js, sizeof file_data_files_source_js},
-    {"data/files/text.js", file_data_files_text_js, sizeof file_data_files_text_js},
-    {"data/files/writers.js", file_data_files_writers_js, sizeof file_data_files_writers_js},
+    {"data/files/preview.js", file_data_files_preview_js, sizeof file_data_files_preview_js},
+    {"data/files/upload.js", file_data_files_upload_js, sizeof file_data_files_upload_js},
     {"data/folds.js", file_data_folds_js, sizeof file_data_folds_js},
     {"data/hit.js", file_data_hit_js, sizeof file_data_hit_js},
     {"data/link.js", file_data_link_js, sizeof file_data_link_js},

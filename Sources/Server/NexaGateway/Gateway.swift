@@ -72,10 +72,11 @@ final class Gateway: Sendable {
     /// Counts and logs a request whose response is ready.
     func record(_ request: Request, _ admission: Admission, status: Int) -> ResponseStamp {
         let nanoseconds = MonotonicClock.nanoseconds() &- admission.start
-        node.http.record(route: admission.routeName, method: request.method.rawValue, status: status, nanoseconds: nanoseconds)
+        node.telemetry.http.record(
+            route: admission.routeName, method: request.method.rawValue, status: status, nanoseconds: nanoseconds)
         if node.logger.logLevel <= .debug { log(request, status, admission.requestID, nanoseconds) }
         return ResponseStamp(
-            requestID: admission.requestID, role: node.roleInCluster, date: date.text(at: WallClock.system.microseconds()),
+            requestID: admission.requestID, role: node.membership.role, date: date.text(at: WallClock.system.microseconds()),
             nanoseconds: nanoseconds, crossOrigin: crossOrigin.fields)
     }
 
@@ -173,6 +174,8 @@ extension Exchange {
         case (.action(let target, .distinct), _): try await distinct(target)
         case (.action(let target, .explain), _): try await explain(target)
         case (.action(let target, .bulk), _): try await bulk(into: target)
+        case (.action(let target, .importFile), _): try await importFile(into: target)
+        case (.action(let target, .exportFile), _): try await exportFile(target)
         case (.action(let target, .update), _): try await change(target, .updateByFilter)
         case (.action(let target, .delete), _): try await change(target, .deleteByFilter)
         case (.action(let target, .vectorSearch), _): try await search(target, .vectorSearch, map())

@@ -2,11 +2,9 @@
 async (database) => {
   const { collectionPath, fetchExact, request } = await import("./core/api.js");
   const { parse, stringify } = await import("./core/json.js");
-  const { streamLines } = await import("./core/lines.js");
   const { findId, readDocument } = await import("./data/document.js");
-  const { runImport } = await import("./data/files/importer.js");
-  const { openSource } = await import("./data/files/source.js");
-  const { WRITERS } = await import("./data/files/writers.js");
+  const { download } = await import("./data/files/export.js");
+  const { newProgress, openUpload, runUpload } = await import("./data/files/upload.js");
   const { idParameters } = await import("./data/values.js");
   const { signal } = new AbortController();
   const path = (collection, ...rest) => collectionPath({ database, collection }, ...rest);
@@ -17,14 +15,13 @@ async (database) => {
   ));
 
   async function exportFile(format, filter) {
-    const writer = WRITERS[format](), options = { body: { filter }, signal };
-    for await (const lines of streamLines("POST", path("originals", "query"), options)) writer.add(lines);
-    return { file: new File(writer.finish(), `a.${format.toLowerCase()}`), losses: [...writer.losses?.keys() ?? []] };
+    const { blob, notes } = await download({ database, collection: "originals" }, { filter }, format, { signal, onProgress() {} });
+    return { file: new File([blob], `a.${format.toLowerCase()}`), losses: notes };
   }
 
   async function importFile(collection, file) {
-    const progress = { position: 0, imported: 0, rejectedCount: 0, rejected: [] };
-    await runImport({ database, collection }, await openSource(file, signal), { keyField: "", signal, progress, onProgress() {} });
+    const progress = newProgress();
+    await runUpload(await openUpload({ database, collection }, file, signal), { signal, progress, onProgress() {} });
     return progress.rejected.map(({ error }) => error).join(" ");
   }
 

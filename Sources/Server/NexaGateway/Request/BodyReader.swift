@@ -79,10 +79,16 @@ struct BodyReader {
 extension Exchange {
     /// The limit for a login request, which anyone can send: enough for a name and a password.
     private static let logInByteCountMax = 16 << 10
+    /// Room for the head that each part of a file repeats.
+    private static let fileHeadByteCount: Int = 1 << 20
 
     fileprivate var bodyByteCountMax: Int {
         let largest = node.limits.frameByteCountMax
-        return if case .logIn = route { min(largest, Self.logInByteCountMax) } else { largest }
+        return switch route {
+        case .logIn: min(largest, Self.logInByteCountMax)
+        case .action(_, .importFile): largest + Self.fileHeadByteCount
+        default: largest
+        }
     }
 
     /// Refuses a body whose Content-Length is too large.

@@ -44,7 +44,7 @@ extension Exchange {
             clock?.restart()
             setWaitsForRoom(false)
         }
-        let (loop, limit) = (channel.eventLoop, node.requestLimit)
+        let (loop, limit) = (channel.eventLoop, node.policy.requestLimit)
         // Both outcomes arrive on the loop, and the promise keeps the first.
         let isGranted: EventLoopPromise<Bool> = loop.makePromise()
         let claim: BufferClaim = node.buffers.wait(wanted, for: .input, on: loop) { isGranted.succeed(true) }

@@ -11,6 +11,11 @@ extension Exchange {
     /// a thread for each core.
     func work<Result>(on byteCount: Int, _ work: () throws(Problem) -> Result) async throws(Problem) -> Result {
         if byteCount < Self.largeByteCount { return try work() }
+        return try await workOffLoop(work)
+    }
+
+    /// For work of unknown length, or that may wait for the disk.
+    func workOffLoop<Result>(_ work: () throws(Problem) -> Result) async throws(Problem) -> Result {
         guard channel.isActive else { throw BodyReader.departed }
         // The connection's state has no locks, so the rest of the request must run on its loop.
         defer { channel.eventLoop.preconditionInEventLoop() }

@@ -14,6 +14,8 @@ extension Route {
         case .action(_, .count): "/collections/{collection}/count"
         case .action(_, .explain): "/collections/{collection}/explain"
         case .action(_, .bulk): "/collections/{collection}/bulk"
+        case .action(_, .importFile): "/collections/{collection}/import"
+        case .action(_, .exportFile): "/collections/{collection}/export"
         case .action(_, .update): "/collections/{collection}/update"
         case .action(_, .delete): "/collections/{collection}/delete"
         case .action(_, .vectorSearch): "/collections/{collection}/vector_search"

@@ -12,6 +12,7 @@
 /// replace or delete are refused for a path with an empty part.
 
 import HTTPTypes
+import NexaWire
 
 /// A collection; the database is set if the path names it.
 package struct Target: Equatable, Sendable {
@@ -32,6 +33,8 @@ package enum Route: Equatable, Sendable {
         case hybridSearch = "hybrid_search"
         case distinct, explain, aggregate, materialize, indexes
         case describe, alter, rename
+        case importFile = "import"
+        case exportFile = "export"
     }
 
     case collections(database: String?)

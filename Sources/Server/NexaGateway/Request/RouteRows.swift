@@ -239,6 +239,14 @@ extension RouteFields {
             parameters: FieldNames("database", tolerated: "bigints keep_types _ nocache"),
             body: FieldNames("", tolerated: "comment")),
         RouteFields(
+            .post, "/collections/{collection}/import",
+            parameters: FieldNames("database types detect_types skip_empty literal_names id_field preview more cursor", tolerated: "bigints keep_types _ nocache"),
+            body: FieldNames("", tolerated: "comment")),
+        RouteFields(
+            .post, "/collections/{collection}/export",
+            parameters: FieldNames("database format", tolerated: "bigints keep_types _ nocache"),
+            body: FieldNames("filter|filters|query sort fields|projection limit skip|offset cursor collation hint include_vector rev pipeline any_order", tolerated: "comment")),
+        RouteFields(
             .post, "/auth/login",
             parameters: FieldNames("", tolerated: "bigints keep_types _ nocache"),
             body: FieldNames("username password", tolerated: "comment")),

@@ -13,6 +13,8 @@ struct Answer {
         case large(LargeBody)
         /// Writes the parts of the body, without its end.
         case stream(@Sendable (AnswerWriter) async throws -> Ending)
+        /// The same for a body whose length is known.
+        case sized(byteCount: Int, @Sendable (AnswerWriter) async throws -> Ending)
     }
 
     /// A streamed body can fail after its status was sent. The connection then closes without the
@@ -111,6 +113,8 @@ package enum MediaType {
 extension HTTPField.Name {
     static let nexaSlowDown = Self("X-Nexa-Slow-Down")!
     static let nexaWarning = Self("X-Nexa-Warning")!
+    static let nexaCount = Self("X-Nexa-Count")!
+    static let nexaNote = Self("X-Nexa-Note")!
     static let acceptPatch = Self("Accept-Patch")!
     static let preferenceApplied = Self("Preference-Applied")!
     static let link = Self("Link")!

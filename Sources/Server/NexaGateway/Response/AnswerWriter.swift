@@ -35,8 +35,9 @@ final class AnswerWriter: @unchecked Sendable {
             writeHead(answer, stamp, byteCount: body.text.byteCount)
             if !omitsBody { try await body.write(to: self) }
             try await codec.waitUntilWritable()
-        case .stream(let writeBody):
-            writeHead(answer, stamp, byteCount: nil)
+        case .stream(let writeBody), .sized(_, let writeBody):
+            let byteCount: Int? = if case .sized(let count, _) = answer.body { count } else { nil }
+            writeHead(answer, stamp, byteCount: byteCount)
             guard try await writeBody(self) == .complete else {
                 codec.finish()
                 return false

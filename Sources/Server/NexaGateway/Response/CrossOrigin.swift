@@ -16,7 +16,8 @@ package struct CrossOrigin: Sendable {
         guard let allowed else { return }
         fields[.accessControlAllowOrigin] = allowed
         fields[.accessControlExposeHeaders] =
-            "ETag, Location, Link, Retry-After, X-Request-Id, X-Nexa-Token, X-Nexa-Role, X-Nexa-Slow-Down, X-Nexa-Warning"
+            "ETag, Location, Link, Retry-After, X-Request-Id, X-Nexa-Token, X-Nexa-Role, X-Nexa-Slow-Down, X-Nexa-Warning, "
+            + "X-Nexa-Count, X-Nexa-Note"
         if allowed != "*" { fields[.vary] = "Origin" }
     }
 

@@ -7,6 +7,7 @@
 
 import HTTPTypes
 import NIOCore
+import NexaDocumentModel
 import NexaWire
 
 package struct Problem: Error {
@@ -92,6 +93,15 @@ package struct Problem: Error {
         noteRetry()
         if status == 401 { leavesConnectionUsable = false }
         if code == ErrorCode.storageFailed.rawValue { details.append(.init("outcome", "unknown")) }
+    }
+
+    /// An error of the node's code that the gateway has called itself.
+    init(_ error: DocumentError) {
+        status = Self.status(of: error.code)
+        code = error.code.rawValue
+        detail = error.message
+        details = error.details
+        noteRetry()
     }
 
     /// Where the whole request can be repeated: nil unless its database is on another cluster, and

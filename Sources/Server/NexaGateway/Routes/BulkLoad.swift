@@ -46,7 +46,7 @@ struct BulkLoad {
             case .success(let batch?):
                 async let following = batches.next()
                 let stored: Batch
-                do throws(Problem) { stored = try await store(batch) } catch {
+                do throws(Problem) { stored = try await exchange.store(batch, in: target, through: upload) } catch {
                     // The rest of the body is not read any more.
                     var problem = error
                     problem.closesConnection = true
@@ -57,24 +57,29 @@ struct BulkLoad {
             }
         }
     }
+}
 
-    private func store(_ batch: LineBatches.Batch) async throws(Problem) -> Batch {
+extension Exchange {
+    /// Writes the documents of `batch`, and returns the outcome of each of its lines.
+    func store(_ batch: LineBatches.Batch, in target: Target, through upload: ChannelUpload?) async throws(Problem)
+        -> BulkLoad.Batch
+    {
         // The next batch may be waiting for this room.
         defer { batch.claim?.release() }
-        guard !batch.places.isEmpty || upload != nil else { return Batch(outcomes: batch.outcomes) }
-        var write: NodeRequest = try request(for: batch)
+        guard !batch.places.isEmpty || upload != nil else { return BulkLoad.Batch(outcomes: batch.outcomes) }
+        var write: NodeRequest = try insertion(of: batch, in: target, through: upload)
         write.add("documents") { output in
             output.writeArrayHeader(batch.places.count)
             output.append(batch.documents.bytes)
         }
         let frame: LocalFrame
-        do throws(Problem) { frame = try await exchange.ask(write.frame(), isWrite: true) } catch {
+        do throws(Problem) { frame = try await ask(write.frame(), isWrite: true) } catch {
             throw Self.numberingLine(in: error, of: batch)
         }
-        defer { exchange.state.hold(response: nil) }
+        defer { state.hold(response: nil) }
         let answer = frame.payload.withUnsafeReadableBytes { try? MessagePackValue(decoding: $0) }
         // A channel returns no ids.
-        guard let ids = upload == nil ? answer?["document_ids"]?.arrayValue : [] else { throw JSONBody.unreadable }
+        guard let ids = upload == nil ? answer?["ids"]?.arrayValue : [] else { throw JSONBody.unreadable }
         var failures: [Int: MessagePackValue] = [:]
         for failure in answer?["errors"]?.arrayValue ?? [] { failures[Int(failure["index"]?.intValue ?? -1)] = failure }
         var outcomes = batch.outcomes
@@ -88,17 +93,19 @@ struct BulkLoad {
                 outcomes[place] = .stored(line: line, id: stored.next().flatMap { DocumentKey($0) } ?? "")
             }
         }
-        return Batch(outcomes: outcomes, token: frame.token, isSlowDown: frame.isSlowDown)
+        return BulkLoad.Batch(outcomes: outcomes, token: frame.token, isSlowDown: frame.isSlowDown)
     }
 
-    private func request(for batch: LineBatches.Batch) throws(Problem) -> NodeRequest {
+    private func insertion(of batch: LineBatches.Batch, in target: Target, through upload: ChannelUpload?) throws(Problem)
+        -> NodeRequest
+    {
         if let upload { return try upload.request(for: batch) }
         var write = NodeRequest(.batchWrite, capacity: batch.documents.byteCount + 256)
-        write.add(target, exchange)
+        write.add(target, self)
         write.add("atomic", false)
         write.add("ordered", false)
         // Each batch is a separate write with its own operation id.
-        try write.addWriteOptions(exchange, part: batch.number)
+        try write.addWriteOptions(self, part: batch.number)
         return write
     }
 

@@ -11,7 +11,13 @@ struct BulkSummary {
     private(set) var token: PositionToken?
     private(set) var isSlowDown: Bool = false
 
-    init(errorCount: Int = 0) { self.errorCount = errorCount }
+    /// The field of an error that says where it is.
+    private let placeName: String
+
+    init(errorCount: Int = 0, placeName: String = "index") {
+        self.errorCount = errorCount
+        self.placeName = placeName
+    }
 
     mutating func add(_ batch: BulkLoad.Batch) {
         token = batch.token ?? token
@@ -23,7 +29,8 @@ struct BulkSummary {
             }
             errorCount += 1
             guard errors.count < Self.listedErrorCountMax else { continue }
-            errors.append(["index": .int(Int64(line)), "code": .string(code), "error": .string(error)])
+            errors.append(
+                .map([.init(placeName, .int(Int64(line))), .init("code", .string(code)), .init("error", .string(error))]))
         }
     }
 

@@ -38,7 +38,7 @@ extension Exchange {
             value: .map(
                 [
                     .init("status", .string(healthProblem == nil ? "ok" : "degraded")), .init("ready", .bool(node.isReady())),
-                    .init("role", .string(role)), .init("uptime_seconds", .double(node.uptimeSeconds)),
+                    .init("role", .string(role)), .init("uptime_seconds", .double(node.telemetry.uptimeSeconds)),
                 ] + (healthProblem.map { [.init("reason", .string($0))] } ?? [])))
     }
 
@@ -46,8 +46,8 @@ extension Exchange {
     func status() -> Answer {
         Answer(
             value: .map([
-                .init("status", "ok"), .init("version", .string(node.identity.version)), .init("database", "NexaDB"),
-                .init("node_id", .string(node.identity.id)), .init("role", .string(role)),
+                .init("status", "ok"), .init("version", .string(node.membership.identity.version)), .init("database", "NexaDB"),
+                .init("node_id", .string(node.membership.identity.id)), .init("role", .string(role)),
                 .init("port", .int(Int64(session.nodePort))), .init("tls", .bool(node.tls != nil)),
                 .init("op_id_window_s", .int(Int64(node.configuration.operationWindow.milliseconds / 1_000))),
             ]))
@@ -78,5 +78,5 @@ extension Exchange {
         return Answer(text: node.metricsText(for: visibility), type: "text/plain; version=0.0.4; charset=utf-8")
     }
 
-    var role: String { node.roleInCluster }
+    var role: String { node.membership.role }
 }

@@ -29,13 +29,13 @@ struct GatewayChannel: Sendable {
         self.gateway = gateway
         node = gateway.node
         for eventLoop in eventLoops { buffers[ObjectIdentifier(eventLoop)] = SpareBuffers(eventLoop) }
-        for eventLoop in eventLoops where node.tls != nil { metrics[ObjectIdentifier(eventLoop)] = node.makeMetrics() }
+        for eventLoop in eventLoops where node.tls != nil { metrics[ObjectIdentifier(eventLoop)] = node.telemetry.makeMetrics() }
     }
 
     /// The result is nil for a connection that is only refused.
     func setUp(_ channel: any Channel, slot: ConnectionSlot) throws -> Connection? {
-        node.http.connectionOpened()
-        channel.closeFuture.whenComplete { [http = node.http] _ in http.connectionClosed() }
+        node.telemetry.http.connectionOpened()
+        channel.closeFuture.whenComplete { [http = node.telemetry.http] _ in http.connectionClosed() }
         if let tls = node.tls { try addTLS(tls, to: channel) }
         let pipeline = channel.pipeline.syncOperations
         if let limit = slot.limit {
@@ -121,7 +121,7 @@ struct GatewayChannel: Sendable {
     private func addTLS(_ tls: ServerTLS, to channel: any Channel) throws {
         guard let metrics = metrics[ObjectIdentifier(channel.eventLoop)] else { preconditionFailure("every loop has metrics") }
         let failed: @Sendable (TLSFailure?) -> Void = { [node, peer = channel.remoteAddress] in
-            node.noteFailedHandshake($0, from: peer, metrics)
+            node.telemetry.noteFailedHandshake($0, from: peer, metrics)
         }
         let body = "This node requires TLS on this port: use https://\n"
         let text =

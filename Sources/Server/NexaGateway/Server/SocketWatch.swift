@@ -40,7 +40,7 @@ final class SocketWatch {
     }
 
     func received(byteCount: Int) {
-        node.http.received(byteCount)
+        node.telemetry.http.received(byteCount)
         position += byteCount
     }
 
@@ -48,7 +48,7 @@ final class SocketWatch {
     func write(_ bytes: ByteBuffer) {
         guard let context else { return }
         let byteCount = bytes.readableBytes
-        node.http.sent(byteCount)
+        node.telemetry.http.sent(byteCount)
         position += byteCount
         guard byteCount > BufferBudget.smallByteCount else { return context.write(NIOAny(bytes), promise: nil) }
         let taken: EventLoopPromise<Void> = context.eventLoop.makePromise()
@@ -82,7 +82,9 @@ final class SocketWatch {
     private func evictIfStalled() {
         evictionTimer = nil
         guard let context else { return }
-        let (now, unsent) = ((MonotonicClock.nanoseconds() &- node.startedNanoseconds) / 1_000_000, unsentByteCount(context))
+        let (now, unsent) = (
+            (MonotonicClock.nanoseconds() &- node.telemetry.startedNanoseconds) / 1_000_000, unsentByteCount(context)
+        )
         let isReading = context.channel.isWritable
         // Small unread responses count too: the request's task may hold claims while it waits to write the next one.
         let held = bodyByteCount + (isReading ? 0 : max(responseByteCount, unsent))

@@ -17,6 +17,8 @@ package enum ColumnType: String, CaseIterable, Sendable {
     case json
     /// Unquoted numbers, true and false get these types, an unquoted empty field is null, everything else is a string.
     case auto
+    /// Each cell shows its type, as in the console's exports: see `ExportedCell`.
+    case exported
 
     /// Appends the value. For all types except `string`, an empty field is null, but `""` is
     /// empty binary data.
@@ -25,9 +27,12 @@ package enum ColumnType: String, CaseIterable, Sendable {
     ) throws(RecordProblem) {
         if self == .string { return output.writeString(bytes: field.bytes) }
         let text = field.isQuoted && self == .auto ? field.bytes : field.bytes.trimmed
-        if text.isEmpty && !(field.isQuoted && (self == .auto || self == .binary)) { return output.writeNil() }
+        if text.isEmpty && !(field.isQuoted && (self == .auto || self == .binary || self == .exported)) {
+            return output.writeNil()
+        }
         switch self {
         case .string: break
+        case .exported: guard ExportedCell.read(field, into: output) else { throw problem(column, text, " value") }
         case .auto: try writeGuess(field, text, column, forms, into: output)
         case .int:
             let word = Self.withoutZeroFraction(try number(text, column, forms), forms)

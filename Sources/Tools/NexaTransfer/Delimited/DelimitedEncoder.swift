@@ -26,6 +26,8 @@ struct DelimitedEncoder {
     private let delimiter: UInt8
     private let skipsSpaces: Bool
     private let skipsEmpty: Bool
+    /// In a table that shows its types, an empty cell without quotes is a missing field.
+    private let skipsBareEmpty: Bool
     private let isFenced: Bool
     private let forms: ValueForms
     private let naming: (fieldCount: Int, options: String)
@@ -43,6 +45,7 @@ struct DelimitedEncoder {
         delimiter = input.delimiter
         skipsSpaces = input.skipsSpaces
         skipsEmpty = input.skipsEmpty
+        skipsBareEmpty = input.types.values.contains(.exported)
         isFenced = input.isFenced
         forms = input.forms
         naming = input.naming
@@ -120,7 +123,7 @@ struct DelimitedEncoder {
                 if field.bytes.trimmed.isEmpty { continue }
                 throw unnamedValue(at: place)
             }
-            if skipsEmpty && field.bytes.isEmpty { continue }
+            if field.bytes.isEmpty, skipsEmpty || (skipsBareEmpty && !field.isQuoted) { continue }
             output.append(columns[place].key)
             written += 1
             let valueStart: Int = output.byteCount

@@ -9,6 +9,7 @@ struct DocumentWriter {
     private let selection: FieldSelection?
     private let hasByteOrderMark: Bool
     private let hasRawCells: Bool
+    private let showsTypes: Bool
     private let style: JSONText.Style = .exact(.mongoDB)
     private var count = 0
     /// Number of fields of a delimited file that need a formula escape.
@@ -16,11 +17,15 @@ struct DocumentWriter {
     /// The requested fields that no document has had so far.
     private(set) var missingFields: [ColumnPath]
     private(set) var census: ExportCensus
+    /// With `showsTypes`, the columns that have had each loss.
+    private(set) var losses: [ExportedCell.Loss: Set<Int>] = [:]
     private let scratch = OutputBytes()
     private let selected = OutputBytes()
 
-    /// `foundFields`: the columns of a delimited file for which the plan has none.
-    init(_ plan: ExportPlan, foundFields: [String]? = nil) {
+    /// `foundFields`: the columns of a delimited file for which the plan has none. `showsTypes`: its
+    /// cells are those of `ExportedCell`.
+    init(_ plan: ExportPlan, foundFields: [String]? = nil, showsTypes: Bool = false) {
+        self.showsTypes = showsTypes
         format = plan.format
         delimiter = plan.delimiter
         hasByteOrderMark = plan.hasByteOrderMark
@@ -38,7 +43,10 @@ struct DocumentWriter {
         if hasByteOrderMark { output.append([0xEF, 0xBB, 0xBF]) }
         for (index, column) in columns.enumerated() {
             if index > 0 { output.appendU8(delimiter) }
-            Array(column.name.utf8).withUnsafeBytes { writeString($0, into: output) }
+            Array(column.name.utf8).withUnsafeBytes { name in
+                guard showsTypes else { return writeString(name, into: output) }
+                ExportedCell.write(text: name, delimiter: delimiter, into: output)
+            }
         }
         output.appendU8(UInt8(ascii: "\n"))
     }
@@ -63,7 +71,12 @@ struct DocumentWriter {
                 if index > 0 { output.appendU8(delimiter) }
                 let value = column.value(in: document) ?? array(at: column, in: document)
                 try census.add(cell: value, column: index)
-                if let value { try writeField(value, into: output) }
+                guard let value else { continue }
+                if !showsTypes {
+                    try writeField(value, into: output)
+                } else if let loss = try ExportedCell.write(value, delimiter: delimiter, scratch: scratch, into: output) {
+                    losses[loss, default: []].insert(index)
+                }
             }
             output.appendU8(UInt8(ascii: "\n"))
         default: preconditionFailure("the other formats are only read")

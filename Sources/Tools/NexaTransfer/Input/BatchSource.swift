@@ -62,6 +62,9 @@ final class BatchSource {
         return check.fault
     }
 
+    /// The text after the last batch that is in memory, and whether the input ends with it.
+    var unread: (bytes: UnsafeRawBufferPointer, isWhole: Bool) { (window.bytes, window.isAtEnd) }
+
     /// Continues at the position of an earlier run.
     func resume(at position: ImportPosition) throws(TransferError) {
         guard position.batch > 0 else { return }

@@ -28,9 +28,23 @@ final class InputFile: ByteSource {
     /// The offset in the file at which the input begins.
     private var start: off_t = 0
     /// The offset in the input of the next read.
-    private var position = 0
+    private(set) var position = 0
     private let beginning = OutputBytes()
     private var keepsBeginning = true
+    /// The content, if it was uploaded; there is no descriptor then.
+    private var part: FilePart?
+    private var hasSought: Bool = false
+
+    var isUploaded: Bool { part != nil }
+
+    init(_ part: FilePart, name: String) {
+        self.name = name
+        self.part = part
+        status = nil
+        identity = FileIdentity(stat())
+        isFile = true
+        descriptor = -1
+    }
 
     /// Opens a file; "-" is standard input.
     init(path: String) throws(TransferError) {
@@ -57,11 +71,13 @@ final class InputFile: ByteSource {
         guard descriptor >= 0 else { throw .system("cannot open \(name): \(describeErrno(errno))") }
     }
 
-    deinit { close(descriptor) }
+    deinit { if descriptor >= 0 { close(descriptor) } }
 
     func read(into target: OutputBytes, wanted: Int, while goesOn: () -> Bool) throws(TransferError) {
         let before = target.byteCount
-        if isFile {
+        if let part {
+            try part.read(at: position, isPastHead: hasSought, wanted: wanted, into: target)
+        } else if isFile {
             try append(to: target, wanted) { pread(descriptor, $0, wanted, start + off_t(position)) }
         } else if position < beginning.byteCount {
             target.append(UnsafeRawBufferPointer(rebasing: beginning.bytes[position...].prefix(wanted)))
@@ -110,6 +126,7 @@ final class InputFile: ByteSource {
     func seek(to offset: UInt64) {
         precondition(isFile)
         position = Int(offset)
+        hasSought = true
     }
 
     /// Copies a pipe to a temporary file, from which reading continues. Does nothing for a file.

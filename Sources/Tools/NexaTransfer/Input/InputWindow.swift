@@ -32,7 +32,7 @@ final class InputWindow {
         self.input = input
         if let plan, plan.kind == .xlsx {
             source = try SheetReader(input, plan)
-        } else if let decompressor = try Decompressor.detect(input, mayBeBSON: plan?.kind == .bson) {
+        } else if !input.isUploaded, let decompressor = try Decompressor.detect(input, mayBeBSON: plan?.kind == .bson) {
             source = decompressor
         } else {
             source = input

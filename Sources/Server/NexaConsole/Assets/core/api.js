@@ -5,7 +5,7 @@ import { authorization } from "./session.js";
 
 /**
  * @typedef {object} Options
- * @property {unknown} [body] Sent as JSON; a string is sent as it is.
+ * @property {unknown} [body] Sent as JSON; a string or a Blob is sent as it is.
  * @property {Record<string, string | number | boolean | undefined>} [query]
  * @property {Record<string, string>} [headers]
  * @property {AbortSignal} [signal]
@@ -67,7 +67,7 @@ export async function request(method, path, options) {
   const response = await transfer(fetch(`..${path}${parameters && "?"}${parameters}`, {
     method,
     signal,
-    body: body === undefined || typeof body === "string" ? body : stringify(body),
+    body: body === undefined || typeof body === "string" || body instanceof Blob ? body : stringify(body),
     headers: {
       "X-Requested-With": "nexadb-console",
       ...(credentials && { Authorization: credentials }),

@@ -28,7 +28,7 @@ export default function (page) {
       h("form.lookup", { onsubmit }, id),
       button("Refresh", reload, { icon: "refresh", kind: "ghost", iconOnly: true }),
       count.element,
-      exportButton(page, "query", () => ({})),
+      exportButton(page, () => ({})),
       writable && button("Import", () => openImport(page, reload), { icon: "upload" }),
       writable && button("Insert", () => insertDocument(page, reload), { icon: "plus", kind: "primary" }),
     ],

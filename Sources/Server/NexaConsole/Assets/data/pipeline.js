@@ -15,7 +15,7 @@ export default function (page) {
   const editor = jsonEditor({ label: "Stages", language: "pipeline", value: TEMPLATE, rows: 6, fields: fieldSampler(page) });
   let shown = {};
   const results = resultsView(page, {
-    tools: exportButton(page, "aggregate", () => shown),
+    tools: exportButton(page, () => shown),
     empty: emptyState("pipeline", "The pipeline returned no rows"),
     derived: true,
   });

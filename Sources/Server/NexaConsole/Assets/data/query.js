@@ -40,7 +40,7 @@ export default function (page) {
   let shown;
   const count = countButton(page, () => shown.filter);
   const results = resultsView(page, {
-    tools: [count.element, exportButton(page, "query", () => shown)],
+    tools: [count.element, exportButton(page, () => shown)],
     empty: emptyState("filter", "No documents match"),
   });
   /** @param {typeof shown} query */

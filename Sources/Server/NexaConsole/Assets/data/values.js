@@ -45,17 +45,10 @@ export function jsonBlock(document) {
  * Returns the content of a wrapper such as {"$date": ...}, if the value is one.
  * @param {Json | undefined} value @param {string} key
  */
-export function unwrap(value, key) {
+function unwrap(value, key) {
   const content = value instanceof Map && value.size === 1 && isWrapper(value) ? value.get(key) : undefined;
   return typeof content === "string" ? content : undefined;
 }
-
-/**
- * Returns the text of a date, a decimal, a UUID or an ObjectId.
- * @param {Json | undefined} value
- */
-export const plainText = (value) =>
-  unwrap(value, "$date") ?? unwrap(value, "$numberDecimal") ?? unwrap(value, "$uuid") ?? unwrap(value, "$oid");
 
 /** @type {Record<string, string>} The types of ids that are Extended JSON, by their key. */
 const WRAPPED_ID_TYPES = {
