@@ -29,6 +29,12 @@ struct ServeSettings: ParsableArguments, CustomReflectable {
                 flags.append((setting.name, text))
             }
         }
+        for (name, _) in Setting.removed {
+            guard let text = try options.decode(Option<String?>.self, forKey: Key(stringValue: name)).wrappedValue else {
+                continue
+            }
+            flags.append((name, text))
+        }
     }
 
     var customMirror: Mirror {
@@ -39,6 +45,10 @@ struct ServeSettings: ParsableArguments, CustomReflectable {
             if setting.isSwitch { return (setting.name, Flag(wrappedValue: false, name: name, help: "\(help)")) }
             return (setting.name, Option<String?>(name: name, help: "\(help) (default: \(setting.text(in: defaults)))"))
         }
-        return Mirror(self, children: options)
+        // Parsed only so that the error can say what to do.
+        let removed: [Mirror.Child] = Setting.removed.map {
+            ($0.name, Option<String?>(name: .customLong($0.name), help: .private))
+        }
+        return Mirror(self, children: options + removed)
     }
 }

@@ -1,4 +1,5 @@
 import NexaReplication
+import NexaSystem
 import NexaTestKit
 import Testing
 
@@ -40,7 +41,7 @@ import Testing
     @Test func aLeaderThatHasJustStartedHasTheClocksOfItsVoters() {
         var bench = Bench("a", of: ["a", "b", "c"])
         var response = bench.reply(of: "b", epoch: 0, isGranted: false, isPreVote: true)
-        response.report = NodeReport(name: "b", address: "b:1", formatCount: 0)
+        response.report = NodeReport(name: "b", address: "b:1", allowedVersion: .latest)
         response.report?.clock = 60_000_000...60_000_000
         bench.tell(.peer(NodeID(name: "b"), .voteResponse(response)))
         let expiry = Int64(bench.now) + bench.node.clockBounds.expiryOffset(own: 86_400_000_000)
@@ -51,7 +52,7 @@ import Testing
         var bench = Bench("a", of: ["a", "b", "c"])
         for name in ["b", "c"] {
             var response = bench.reply(of: name, epoch: 0, isGranted: false, isPreVote: true)
-            response.report = NodeReport(name: name, address: "\(name):1", formatCount: 0)
+            response.report = NodeReport(name: name, address: "\(name):1", allowedVersion: .latest)
             response.report?.clock = 60_000_000...60_000_000
             bench.tell(.peer(NodeID(name: name), .voteResponse(response)), after: 10_000)
         }

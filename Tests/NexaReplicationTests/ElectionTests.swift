@@ -286,9 +286,9 @@ import Testing
     @Test func aLeaderWithFailoverOffStepsDownIfTheOthersElect() {
         var options = ReplicationOptions()
         options.failover = .off
-        for (features, role) in [([ReplicationFeature.noCandidate], NodeRole.leader), ([], .fenced)] {
+        for (features, role) in [([HandshakeFlag.noCandidate], NodeRole.leader), ([], .fenced)] {
             var bench = Bench.leader(of: ["a", "b", "c"], options: options)
-            bench.attach("b", session: 1, features: [ReplicationFeature.members] + features)
+            bench.attach("b", session: 1, features: features)
             bench.acknowledge(1, durable: 1)
             for _ in 0..<7 { bench.tell(.tick, after: Self.second / 2) }
             #expect(bench.node.role == role)

@@ -286,7 +286,7 @@ import Testing
             options.failover = failover
             var bench = Bench("b", of: names, follow: "a:1", options: options)
             return bench.tell(.upstreamConnected(Self.session)).messages.contains {
-                if case .hello(let hello) = $0 { hello.features.contains(ReplicationFeature.unsynced) } else { false }
+                if case .hello(let hello) = $0 { hello.features.contains(HandshakeFlag.unsynced) } else { false }
             }
         }
         #expect(takesUnsynced(["a", "b", "c"], .auto))

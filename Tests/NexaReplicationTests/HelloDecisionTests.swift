@@ -73,13 +73,6 @@ import Testing
         #expect(code(decide(view(), relay)) == .tooDeep)
     }
 
-    @Test func aFormatThatTheFollowerCannotReadIsRefused() {
-        var old = view()
-        old.formatMin = 2
-        old.formatMax = 3
-        #expect(code(decide(old, hello([(1, 1)], last: 40))) == .format)
-    }
-
     @Test func aFollowerWithAHigherEpochDeposesTheLeader() {
         var ahead = hello([(1, 1)], last: 40)
         ahead.votedEpoch = 5

@@ -129,7 +129,7 @@ import Testing
 
     @Test func whoWaitsForTheLeadersDiskIsSentWhatIsBeingSynced() {
         var bench = Bench.leader(of: ["a", "b", "c"])
-        bench.attach("b", session: 1, features: [ReplicationFeature.unsynced])
+        bench.attach("b", session: 1, features: [HandshakeFlag.unsynced])
         bench.tell(.shipped(SessionID(1), last: 1, byteCount: 100))
         let order = bench.tell(.appended(end: 3, byteCount: 300)).ships
         #expect(order.map(\.limit) == [3] && order.map(\.stamp.end) == [1], "it is told how far this disk is")
@@ -157,7 +157,7 @@ import Testing
                     Hello(
                         clusterID: Bench.cluster, node: id, name: "b", address: "b:1", votedEpoch: 1,
                         history: EpochHistory([.init(epoch: 1, firstLSN: 1)])!, last: LogPosition(epoch: 1, lsn: 3), chain: 7,
-                        durable: 3, committed: 0, slot: "b", features: [ReplicationFeature.members], via: [id], windowByteCount: 0
+                        durable: 3, committed: 0, slot: "b", via: [id], windowByteCount: 0
                     ))))
         bench.tell(.chainRead(.hello(session), lsn: 3, chain: 7))
         let effects = bench.acknowledge(1, durable: 3)

@@ -29,7 +29,7 @@ import Testing
     static let examples: [ReplicationMessage] = [
         .hello(
             Hello(
-                clusterID: cluster, node: node, name: "räv", address: "h:1", formatMin: 1, formatMax: 2, votedEpoch: 9,
+                clusterID: cluster, node: node, name: "räv", address: "h:1", votedEpoch: 9,
                 history: history,
                 last: LogPosition(epoch: 9, lsn: UInt64(1) << 59 + 1), chain: .max, durable: 7, committed: 6, slot: "s",
                 want: .snapshot,
@@ -67,7 +67,7 @@ import Testing
         .topology(
             {
                 var topology = Topology(epoch: 9, leader: node, leaderAddress: "h:1", version: 3, members: [], commitQuorum: 1)
-                var report = NodeReport(name: "r", address: "h:3", formatCount: 3)
+                var report = NodeReport(name: "r", address: "h:3", allowedVersion: .release11)
                 (report.age, report.clock, report.isLowOnSpace) = (5, 6...7, true)
                 (topology.nodes, topology.timestamps) = ([report], Topology.Timestamps(sentAt: 1, echo: 2, held: 3))
                 topology.hasManualFailover = true
@@ -137,6 +137,30 @@ import Testing
 
     @Test func payloadsPassTheGateOfTheHouse() {
         for message in Self.examples { #expect(payload(message).withUnsafeBytes { payloadIsValid($0) }) }
+    }
+
+    /// The first hello of `examples` with other fields.
+    private func hello(_ change: (inout [MessagePackValue.Entry]) -> Void) throws -> Hello? {
+        guard case .map(var entries) = try MessagePackValue(decoding: payload(Self.examples[0])) else { return nil }
+        change(&entries)
+        guard case .hello(let hello) = try decode(.replHello, MessagePackValue.map(entries).encoded()) else { return nil }
+        return hello
+    }
+
+    @Test func aHelloHasWhatRelease11Expects() throws {
+        let fields = try MessagePackValue(decoding: payload(Self.examples[0]))
+        let names: [String] = (fields["features"]?.arrayValue ?? []).compactMap(\.stringValue)
+        let expected: [String] = [
+            "lz4", "members", "collections", "typed-values", "typed-ids", "text-analyzer-2", "index-format-2", "value-ids",
+        ]
+        #expect(names == expected && ClusterVersion.release11.rawValue == 6)
+    }
+
+    @Test func theReleaseOfAHelloIsRecognized() throws {
+        #expect(try hello { $0.removeAll { $0.key == "version" } }?.version == .release11)
+        #expect(try hello { $0 = $0.filter { $0.key != "version" && $0.key != "features" } }?.version == .release10)
+        #expect(try hello { $0 = $0.filter { $0.key != "version" } + [.init("version", 99)] }?.version == .latest)
+        #expect(try hello { $0.append(.init("version_max", 6)) }?.versionMax == .release11)
     }
 
     @Test func unknownFieldsAreIgnored() throws {

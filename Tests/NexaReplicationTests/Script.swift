@@ -62,7 +62,7 @@ struct Bench {
     }
 
     /// A new follower `name` takes the stream from LSN 1.
-    mutating func attach(_ name: String, session: UInt64, features: [String] = [ReplicationFeature.members]) {
+    mutating func attach(_ name: String, session: UInt64, features: [String] = []) {
         let id = NodeID(name: name)
         tell(
             .downstream(

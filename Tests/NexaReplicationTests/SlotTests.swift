@@ -169,7 +169,7 @@ import Testing
             decision: .stream, clusterID: Bench.cluster, node: leader, epoch: 1, leader: leader, leaderAddress: "b:1",
             history: EpochHistory([.init(epoch: 1, firstLSN: 1)])!, from: 101, end: 100)
         var topology = Topology(epoch: 1, leader: leader, leaderAddress: "b:1", version: 1, members: [], commitQuorum: 2)
-        var report = NodeReport(name: "c", address: "c:1", formatCount: 0)
+        var report = NodeReport(name: "c", address: "c:1", allowedVersion: .latest)
         report.age = age
         (topology.nodes, topology.timestamps) = ([report], Topology.Timestamps(sentAt: 1, echo: 0, held: 0))
         bench.tell(.upstreamConnected(session))

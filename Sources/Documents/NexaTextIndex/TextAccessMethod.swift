@@ -40,7 +40,6 @@ package final class TextAccessMethod: IndexAccessMethod {
         }
         try request.fields.refuseCollation(in: "a text index")
         return try TextIndexDefinition(keys: keys, text: options ?? .none, name: try request.name())
-            .with(request.needsOlderFormats ? .joinsCompounds : .latest)
     }
 
     package func index(_ header: IndexHeader, stored entry: MessagePackValue, at lsn: LSN) -> (any CatalogIndex)? {

@@ -125,6 +125,7 @@ package enum ManifestReader {
                 return .contradiction("edit \(header.lsn) after edit \(found.lastEdit)")
             }
             switch VersionEdit.decode(payload, fieldCount: Int(header.operationCount)) {
+            case .unsupported(VersionEdit.Tag.clusterVersion): return .unsupported("the cluster version of a later release")
             case .unsupported(let tag): return .unsupported("edit field \(tag)")
             case .malformed(let reason): return .contradiction("edit \(header.lsn): \(reason)")
             case .edit(let edit):

@@ -15,6 +15,8 @@ package struct ManifestState: Equatable, Sendable {
     package var durableMark: DurableMark?
     /// Keys in the tables by their first four bytes, where there are any; nil: they were not counted.
     package var counts: [UInt32: Int]?
+    /// Nil up to 1.1, whose readers do not know the field.
+    package var clusterVersion: ClusterVersion?
 
     package init() {}
 
@@ -66,6 +68,7 @@ package struct ManifestState: Equatable, Sendable {
         nextFile = edit.nextFile ?? nextFile
         flushedLSN = edit.flushedLSN ?? flushedLSN
         durableMark = edit.durableMark ?? durableMark
+        clusterVersion = edit.clusterVersion ?? clusterVersion
         epochs = keptEpochs(edit) + edit.epochs
         if let changed = edit.counts { counts = (counts ?? [:]).merging(changed) { $1 }.filter { $0.value != 0 } }
     }
@@ -80,6 +83,7 @@ package struct ManifestState: Equatable, Sendable {
         first.epochs = epochs
         first.durableMark = durableMark
         first.counts = counts
+        first.clusterVersion = clusterVersion
         var edits = [first]
         let numbers = files.keys.sorted()
         for start in stride(from: 0, to: numbers.count, by: filesPerEdit) {

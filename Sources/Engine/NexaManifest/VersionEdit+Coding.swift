@@ -14,6 +14,7 @@ import NexaWAL
 ///    13  epoch           epoch | first lsn                        15  end of epochs   lsn
 ///    17  added table of format 2, as 3. The tag is odd, so a reader of format 1 alone refuses the
 ///        store when it opens it, not at the first read of the table.
+///    19  cluster version number, from 2.0 on. A reader refuses a number that it does not know.
 extension VersionEdit {
     enum Tag {
         static let storeUUID: UInt64 = 1
@@ -27,6 +28,7 @@ extension VersionEdit {
         static let epoch: UInt64 = 13
         static let epochsEnd: UInt64 = 15
         static let addedInFormat2: UInt64 = 17
+        static let clusterVersion: UInt64 = 19
     }
 
     /// L6, the last one (`Version.levelCount`).
@@ -57,6 +59,7 @@ extension VersionEdit {
         for file in added {
             encoder.field(file.formatVersion == 1 ? Tag.added : Tag.addedInFormat2) { file.encode(into: &$0) }
         }
+        if let clusterVersion { encoder.field(Tag.clusterVersion) { $0.appendVarint(UInt64(clusterVersion.rawValue)) } }
         if let walLow { encoder.field(Tag.walLow) { $0.appendVarint(walLow) } }
         if let nextFile { encoder.field(Tag.nextFile) { $0.appendVarint(nextFile) } }
         if let flushedLSN { encoder.field(Tag.flushedLSN) { $0.appendVarint(flushedLSN) } }
@@ -145,6 +148,10 @@ extension VersionEdit {
         case Tag.epochsEnd:
             guard let value = reader.varint() else { return nil }
             epochsEnd = value
+        case Tag.clusterVersion:
+            guard let number = reader.varint() else { return nil }
+            guard let version = ClusterVersion(rawValue: Int(clamping: number)) else { return false }
+            clusterVersion = version
         default: return false
         }
         return true

@@ -108,6 +108,8 @@ package struct VersionEdit: Equatable, Sendable {
     package var storeUUID: StoreUUID?
     /// Numbers of keys in the tables, for the prefixes where they changed. The first edit that has them has all.
     package var counts: [UInt32: Int]?
+    /// A release below this version must not open the store.
+    package var clusterVersion: ClusterVersion?
 
     package init() {}
 

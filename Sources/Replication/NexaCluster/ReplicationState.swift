@@ -6,6 +6,7 @@
 // rejected writes and conditional reads take.
 
 import NexaDocumentModel
+import NexaDocuments
 import NexaReplication
 import NexaSettings
 import NexaStorage
@@ -56,17 +57,12 @@ package final class ReplicationState: Sendable {
     private let rollsBack: Atomic<Bool>
     /// Why reads are refused; see the bits below.
     private let readRefusals: Atomic<UInt8>
-    private let hasOlder = Atomic<Bool>(false)
-    private let needsOlder = Atomic<Bool>(false)
     private let isClustered: Bool
     /// Unbounded on a standalone node.
     package let clock = ClusterClock()
     private let lock = NexaLock()
     nonisolated(unsafe) private var leader: (address: String?, epoch: Epoch) = (nil, 0)  // guarded by `lock`
     nonisolated(unsafe) private var published: NodeStatus?  // guarded by `lock`
-    nonisolated(unsafe) private var older: OlderNode?  // guarded by `lock`
-    nonisolated(unsafe) private var withoutValueIDs: OlderNode?  // guarded by `lock`
-    nonisolated(unsafe) private var withoutWideTypes: OlderNode?  // guarded by `lock`
     nonisolated(unsafe) private var history = History()  // guarded by `lock`
     nonisolated(unsafe) private var leaderships = LeadershipLedger()  // guarded by `lock`
 
@@ -158,19 +154,16 @@ package final class ReplicationState: Sendable {
     @inline(__always)
     package var refusesReads: Bool { readRefusals.load(ordering: .relaxed) != 0 }
 
-    /// Whether there is an `olderNode`.
-    @inline(__always)
-    package var hasOlderNode: Bool { hasOlder.load(ordering: .relaxed) }
-    /// `ReplicaNode.needsOlderFormats`.
-    package var needsOlderFormats: Bool { needsOlder.load(ordering: .relaxed) }
-    /// For `HostState.formats`. Set once, before replication starts.
-    nonisolated(unsafe) package var storedFormats: @Sendable () -> StoredFormats = { StoredFormats() }
-    /// `ReplicaNode.nodeWithoutValueIDs`.
-    var nodeWithoutValueIDs: OlderNode? { lock.withLock { withoutValueIDs } }
-    /// `ReplicaNode.nodeWithoutWideTypes`.
-    var nodeWithoutWideTypes: OlderNode? { lock.withLock { withoutWideTypes } }
-    /// `ReplicaNode.olderNode`.
-    var olderNode: OlderNode? { lock.withLock { older } }
+    /// That of the store. Set by `govern`, before replication starts.
+    nonisolated(unsafe) private(set) var clusterVersion: ClusterVersionState?
+
+    /// Lets this node raise the store's cluster version: a standalone node at once, a leader as
+    /// `ReplicaNode.versionLimit` allows.
+    package func govern(_ version: ClusterVersionState, upTo setting: ClusterVersion?) {
+        clusterVersion = version
+        version.setting = setting ?? .latest
+        if !isClustered { version.allow(VersionLimit(setting: version.setting)) }
+    }
 
     package static let otherClusterAdvice =
         "this node and its upstream belong to different clusters (BAD_CLUSTER). Either may hold the data that you need: "
@@ -332,15 +325,6 @@ package final class ReplicationState: Sendable {
         return wasSet
     }
 
-    func publish(olderNode node: OlderNode?, needsOlderFormats: Bool) {
-        needsOlder.store(needsOlderFormats, ordering: .relaxed)
-        guard node != nil || hasOlderNode else { return }
-        lock.withLock { older = node }
-        hasOlder.store(node != nil, ordering: .relaxed)
-    }
-
-    func publish(nodeWithoutValueIDs node: OlderNode?) { lock.withLock { withoutValueIDs = node } }
-    func publish(nodeWithoutWideTypes node: OlderNode?) { lock.withLock { withoutWideTypes = node } }
     func publish(_ status: NodeStatus) { lock.withLock { published = status } }
     package func publish(_ history: History) { lock.withLock { self.history = history } }
 }

@@ -1,4 +1,5 @@
 import NexaStorage
+import NexaSystem
 import NexaTestKit
 import NexaWAL
 import Testing
@@ -88,6 +89,14 @@ import Testing
     @Test func unknownOddFieldsAreRefused() {
         let (bytes, fieldCount) = golden.encoded()
         #expect(decode(bytes + [41, 0], fieldCount + 1) == .unsupported(tag: 41))
+    }
+
+    @Test func theClusterVersionOfALaterReleaseIsRefused() {
+        var edit = VersionEdit()
+        edit.clusterVersion = .release20
+        #expect(edit.encoded().bytes == [19, 1, 7])
+        #expect(decode([19, 1, 7], 1) == .edit(edit))
+        #expect(decode([19, 1, 99], 1) == .unsupported(tag: 19))
     }
 
     @Test func aWrongNumberOfFieldsIsMalformed() {

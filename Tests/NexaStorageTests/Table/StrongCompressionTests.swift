@@ -84,28 +84,17 @@ extension TableFixture {
         #expect(recent.dictionary(for: 1) !== first)
     }
 
-    @Test func format1CanBeKept() throws {
-        var options = TableFixture.strong
-        options.formatVersionMax = 1
-        let table = try makeTable(TableFixture.documents(prefix: 1, count: 300), options)
-        #expect(table.info.formatVersion == 1 && table.dictionaryCount == 0)
-    }
-
     @Test func onlyTablesThatWouldChangeAreRewritten() {
-        func wantsRewrite(format: UInt16, byteCount: UInt64, formatMax: UInt16) -> Bool {
+        func wantsRewrite(format: UInt16, byteCount: UInt64) -> Bool {
             var file = TableFile(
                 level: 6, number: 1, byteCount: byteCount, smallestKey: [], largestKey: [], smallestLSN: 1, largestLSN: 1,
                 entryCount: 1, tombstoneCount: 0, fileContext: 1, digest: 1)
             file.formatVersion = format
-            var options = TableOptions()
-            options.formatVersionMax = formatMax
-            return options.wantsRewrite(file)
+            return TableOptions().wantsRewrite(file)
         }
-        #expect(wantsRewrite(format: 1, byteCount: 1 << 20, formatMax: 2))
-        #expect(!wantsRewrite(format: 1, byteCount: 1 << 19, formatMax: 2))
-        #expect(!wantsRewrite(format: 2, byteCount: 1 << 20, formatMax: 2))
-        #expect(!wantsRewrite(format: 1, byteCount: 1 << 20, formatMax: 1))
-        #expect(wantsRewrite(format: 2, byteCount: 1 << 10, formatMax: 1))
+        #expect(wantsRewrite(format: 1, byteCount: 1 << 20))
+        #expect(!wantsRewrite(format: 1, byteCount: 1 << 19))
+        #expect(!wantsRewrite(format: 2, byteCount: 1 << 20))
     }
 
     @Test func theManifestNamesFormat2WithATagThatOlderVersionsRefuse() {

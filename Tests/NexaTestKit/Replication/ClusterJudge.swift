@@ -40,8 +40,8 @@ struct ClusterJudge {
     mutating func violate(_ what: String) { violations.append(what) }
 
     /// Log matching: if two logs have the same epoch at the same LSN, they have the same record there and the same records
-    /// before it. `isShown`: the node's readers see the record as soon as this node has synced it.
-    mutating func appended(_ record: SimulatedRecord, at lsn: LSN, on node: Int, byLeader: Bool, isShown: Bool) {
+    /// before it.
+    mutating func appended(_ record: SimulatedRecord, at lsn: LSN, on node: Int, byLeader: Bool) {
         let place = LogPlace(epoch: record.epoch, lsn: lsn)
         if let known = chainOf[place] {
             if known != record.chain {
@@ -51,9 +51,6 @@ struct ClusterJudge {
         } else {
             if !byLeader { violate("log matching: n\(node) has \(record.epoch):\(lsn), which no leader wrote") }
             chainOf[place] = record.chain
-        }
-        if isShown && lsn > durableOf[record.epoch, default: 0] {
-            violate("n\(node) has \(record.epoch):\(lsn), which its leader could still lose")
         }
     }
 

@@ -111,8 +111,7 @@ extension ClusterSimulation {
                 epoch: record.epoch, hash: record.hash, beginsEpoch: record.beginsEpoch, leaderDurable: machines[index].shownLimit
             )
             let lsn = machines[index].disk.end
-            judge.appended(
-                machines[index].disk.log[Int(lsn) - 1], at: lsn, on: index, byLeader: false, isShown: machines[index].isOld)
+            judge.appended(machines[index].disk.log[Int(lsn) - 1], at: lsn, on: index, byLeader: false)
         }
         if machines[index].disk.end != last {
             judge.violate("n\(index) was to append up to \(last) and has \(machines[index].disk.end)")
@@ -192,7 +191,7 @@ extension ClusterSimulation {
         let disk = machines[index].disk
         if isForced(index) { judge.burned(what: machines.map(\.disk), leader: disk) }
         judge.beganToLead(epoch, disk, on: index)
-        judge.appended(disk.log[disk.log.count - 1], at: disk.end, on: index, byLeader: true, isShown: false)
+        judge.appended(disk.log[disk.log.count - 1], at: disk.end, on: index, byLeader: true)
         deliver(.epochStartAppended(epoch, lsn: disk.end, chain: disk.chain(at: disk.end)!), to: index)
         sync(index)
         queue(.apply(upTo: disk.end, generation: machines[index].generation), on: index)
@@ -204,7 +203,7 @@ extension ClusterSimulation {
         let epoch = machines[index].openEpoch
         machines[index].disk.append(epoch: epoch, hash: random.next(), beginsEpoch: false, leaderDurable: .max)
         let disk = machines[index].disk
-        judge.appended(disk.log[disk.log.count - 1], at: disk.end, on: index, byLeader: true, isShown: false)
+        judge.appended(disk.log[disk.log.count - 1], at: disk.end, on: index, byLeader: true)
         sync(index)
         queue(.apply(upTo: disk.end, generation: machines[index].generation), on: index)
         return LogPosition(epoch: epoch, lsn: disk.end)

@@ -190,20 +190,18 @@ package final class ClusterSimulation {
         }
         var rot = SeededGenerator(seed: ~seed &* 23)
         hasCorruption = hasElections && !changesMembers && rot.chance(0.25)
-        let hasOldNodes = dice.chance(0.2)
         var fog = SeededGenerator(seed: ~seed &* 29)
-        hasGrayFailures = isElective && coordinator == nil && !changesMembers && !hasCorruption && !hasOldNodes && fog.chance(0.6)
+        hasGrayFailures = isElective && coordinator == nil && !changesMembers && !hasCorruption && fog.chance(0.6)
         self.random = random
         let cluster = ClusterID(high: 1, low: 1)
         for index in 0..<count {
             let machine = SimulatedMachine(
                 name: "n\(index)", id: NodeID(name: "n\(index)"), disk: SimulatedDisk(clusterID: index == 0 ? cluster : .none))
             if index == 0 { machine.disk.vote.standing = .founder }
-            machine.isOld = hasOldNodes && dice.chance(0.5)
             machines.append(machine)
         }
         var folly = SeededGenerator(seed: ~seed &* 31)
-        if configuration.voterCount > 2, !isDuel, !changesMembers, !hasCorruption, !hasOldNodes, !hasGrayFailures,
+        if configuration.voterCount > 2, !isDuel, !changesMembers, !hasCorruption, !hasGrayFailures,
             folly.chance(0.6)
         {
             // The membership may have been changed once, and then overrides the setting.
@@ -350,8 +348,7 @@ package final class ClusterSimulation {
         var setup = NodeSetup(name: name, address: address, configuration: members, options: options, follow: follow)
         setup.rules = rules
         setup.hasCoordinator = coordinator != nil
-        setup.takesUnsynced = !machines[index].isOld
-        if !machines[index].isOld { setup.incarnation = UInt64(machines[index].life + 1) << 8 | UInt64(index) }
+        setup.incarnation = UInt64(machines[index].life + 1) << 8 | UInt64(index)
         guard checkOwner(setup, of: machines[index]) else { return note("\(name) refuses to start") }
         machines[index].life += 1
         machines[index].connections = [:]

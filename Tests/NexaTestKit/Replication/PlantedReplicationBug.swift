@@ -7,7 +7,6 @@ package enum PlantedReplicationBug: String, CaseIterable, Sendable {
     case commitsOldEpochs = "no EPOCH_START rule"
     case acceptsSkippedRecord = "skipped record accepted"
     case promotesWithoutVotes = "promote without fence"
-    case shipsBeforeSync = "ship before sync"
     case showsBeforeLeader = "shown before the leader's disk has it"
     case showsByOtherEnds = "shown because an earlier leader had as many records"
     case countsNewcomers = "newcomers make leaders"
@@ -48,7 +47,6 @@ package enum PlantedReplicationBug: String, CaseIterable, Sendable {
         case .commitsOldEpochs: SafetyRules.all.subtracting(.commitsFromEpochStart)
         case .acceptsSkippedRecord: SafetyRules.all.subtracting(.checksContinuity)
         case .promotesWithoutVotes: SafetyRules.all.subtracting(.requiresVoteQuorum)
-        case .shipsBeforeSync: SafetyRules.all.subtracting(.shipsOnlyDurable)
         case .showsBeforeLeader: SafetyRules.all.subtracting(.showsWhatLeadersHave)
         case .showsByOtherEnds: SafetyRules.all.subtracting(.forgetsOtherEnds)
         case .countsNewcomers: SafetyRules.all.subtracting(.countsNoNewcomers)

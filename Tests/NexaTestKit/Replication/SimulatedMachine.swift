@@ -112,9 +112,7 @@ final class SimulatedMachine {
     /// Readers see no records after this position.
     var shownLimit: LSN = 0
     /// The position that readers of the engine see. The core may not know it yet.
-    var visible: LSN { min(isRunning ? core.log.applied : 0, disk.synced, isOld ? .max : shownLimit) }
-    /// The node runs the first version with replication, whose readers see all synced records.
-    var isOld = false
+    var visible: LSN { min(isRunning ? core.log.applied : 0, disk.synced, shownLimit) }
     /// Writes whose answers wait for other nodes.
     var waiting: [SimulatedClient.Write] = []
     var retainFrom: LSN = .max

@@ -82,21 +82,12 @@ package struct IndexTraits: Sendable {
     package let failureCode: ErrorCode
     /// The meaning of filters depends on it, so its drop invalidates open transactions.
     package let definesFilters: Bool
-    /// Only followers with `ReplicationFeature.indexFormat2` can maintain it.
-    package let hasFormat2: Bool
-    /// Likewise for `ReplicationFeature.wideTypes`.
-    package let hasWideTypes: Bool
 
-    package init(
-        noun: String, hintRefusal: String, failureCode: ErrorCode = .tooLarge, definesFilters: Bool = false,
-        hasFormat2: Bool = false, hasWideTypes: Bool = false
-    ) {
+    package init(noun: String, hintRefusal: String, failureCode: ErrorCode = .tooLarge, definesFilters: Bool = false) {
         self.noun = noun
         self.hintRefusal = hintRefusal
         self.failureCode = failureCode
         self.definesFilters = definesFilters
-        self.hasFormat2 = hasFormat2
-        self.hasWideTypes = hasWideTypes
     }
 }
 

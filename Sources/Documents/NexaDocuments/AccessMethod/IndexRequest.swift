@@ -8,16 +8,11 @@ package struct IndexRequest {
     private let payload: UnsafeRawBufferPointer
     /// Looks up the collection, which may not exist yet.
     package var collection: () throws(DocumentError) -> Collection? = { nil }
-    /// Throws UNSUPPORTED, naming the given subject, while a member runs an older release.
-    package var requireCurrentFormats: (String) throws(DocumentError) -> Void = { _ in }
-    /// Throws likewise while a member lacks `ReplicationFeature.wideTypes`.
-    package var requireWideTypes: () throws(DocumentError) -> Void = {}
-    /// `ReplicaNode.needsOlderFormats`.
-    package var needsOlderFormats = false
-    /// Whether every node, and the table format in use, supports indexes of format 2.
-    package var allowsFormat2 = true
+    /// That of the store; nil if the request is only parsed.
+    package let clusterVersion: ClusterVersionState?
 
-    package init(_ fields: RequestFields, _ payload: UnsafeRawBufferPointer) {
+    package init(_ fields: RequestFields, _ payload: UnsafeRawBufferPointer, clusterVersion: ClusterVersionState? = nil) {
+        self.clusterVersion = clusterVersion
         self.fields = fields
         self.payload = payload
     }

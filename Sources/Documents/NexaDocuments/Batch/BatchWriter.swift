@@ -355,8 +355,6 @@ package struct BatchWriter {
     @inline(never)
     private func restore(_ item: BatchItem, _ engineKey: UnsafeRawBufferPointer, in collection: Collection) throws(DocumentError)
     {
-        let key = DocumentWorker.documentKey(engineKey)
-        if DocumentKey.isTyped(key) { try worker.store.catalog.keyFormat.admit(key) }
         let flags: DocumentFlags = scratch.plan.collectRuns(of: item, into: &worker.changes.splice)
         let place: Range<Int> = try worker.changes.put(
             engineKey, in: collection, replacing: nil, flags: flags, at: worker.now,

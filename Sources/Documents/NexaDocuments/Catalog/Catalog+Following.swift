@@ -51,9 +51,10 @@ private struct FollowedChange {
         guard operation.kind != .rangeDelete, let kind = CatalogRecord.kind(of: key) else { return }
         let rest = CatalogRecord.rest(of: key)
         let isPut = operation.kind == .put
+        catalog.clusterVersion.noteEntry()
         switch kind {
         case .nextID: if isPut, let id = CatalogRecord.id(operation.value) { nextCollectionID = id }
-        case .format: catalog.keyFormat.noteEntry()
+        case .version: catalog.clusterVersion.noteEntry(raisingTo: ClusterVersion(catalogValue: operation.value))
         case .database:
             if isPut {
                 table.putDatabase(rest.text, stored: operation.value)

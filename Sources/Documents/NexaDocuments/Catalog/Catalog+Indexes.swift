@@ -109,9 +109,6 @@ extension Catalog {
     /// The collections with an index that `needsJob`.
     package var maintainedCollections: [Collection] { view.table.withJobs.values }
 
-    package var hasFormat2Indexes: Bool { view.table.withFormat2.count > 0 }
-    package var hasIndexesWithWideTypes: Bool { view.table.withWideTypes.count > 0 }
-
     package static func noSuchIndex(_ name: String, _ collection: Collection) -> DocumentError {
         DocumentError(
             .noSuchIndex, "Collection '\(collection.name)' has no index '\(name)'",

@@ -26,7 +26,7 @@ package final class Catalog: Sendable {
     let engine: Engine
     let clock: WallClock
     package let accessMethods: IndexAccessMethods
-    package let keyFormat: KeyFormat
+    package let clusterVersion: ClusterVersionState
     package let activity = CollectionActivity()
     private let idempotency: IdempotencyTable
     /// Held during a change, so that only one runs at a time.
@@ -53,10 +53,10 @@ package final class Catalog: Sendable {
         self.accessMethods = accessMethods
         self.idempotency = idempotency
         openedLSN = engine.appliedLSN
-        let keyFormat = KeyFormat(engine, clock: clock)
-        self.keyFormat = keyFormat
+        let clusterVersion = ClusterVersionState(engine)
+        self.clusterVersion = clusterVersion
         let stored: CatalogView = try DocumentError.mapping { () throws(StorageError) in
-            try CatalogLoader.load(engine, accessMethods, keyFormat)
+            try CatalogLoader.load(engine, accessMethods, clusterVersion)
         }
         current = stored.replacing(nextCollectionID: max(stored.nextCollectionID, firstID), at: stored.lsn)
         if stored.table.closed.count > 0 { setFence(stored.table) }
@@ -346,10 +346,22 @@ package final class Catalog: Sendable {
         _ batch: WriteBatch, _ durability: Durability, _ note: OperationNote? = nil
     ) throws(DocumentError) -> LSN {
         if hasClosedDatabases, !batch.passesFence { try checkOwnership(of: batch) }
+        let raised: ClusterVersion? = clusterVersion.due
+        if let raised { put(CatalogRecord.key(.version, []), raised.catalogValue, to: batch) }
         if let note { idempotency.remember(note, outcome: .none, at: clock.microseconds(), durability, in: batch) }
-        return try DocumentError.mapping { () throws(StorageError) in
+        let lsn: LSN = try DocumentError.mapping { () throws(StorageError) in
             try engine.commit(batch, changesCatalog: true, durability: durability)
         }
+        clusterVersion.noteEntry(raisingTo: raised)
+        return lsn
+    }
+
+    /// Commits a raise of the cluster version that is due in a record of its own.
+    func raiseClusterVersion() throws(DocumentError) {
+        changes.lock()
+        defer { changes.unlock() }
+        guard clusterVersion.due != nil else { return }
+        publish(view.replacing(at: try commit(WriteBatch(reserve: 64), .disk)))
     }
 
     func publish(_ view: CatalogView) {

@@ -69,7 +69,7 @@ package struct CatalogImage {
             let id: UInt32 = key.withUnsafeBytes { CatalogRecord.id(CatalogRecord.rest(of: $0)) } ?? KeySpace.catalogID
             let isOwn: Bool
             switch key.withUnsafeBytes(CatalogRecord.kind(of:)) {
-            case .nextID, .format: isOwn = true
+            case .nextID, .version: isOwn = true
             case .database: isOwn = key == CatalogRecord.key(.database, database.utf8)
             case .collection: isOwn = ids.contains(id)
             case .user, .placement, nil: isOwn = false

@@ -5,8 +5,9 @@ import NexaWire
 
 /// Reads the catalog when a store opens. An entry that cannot be read, or that contradicts others, is reported as damage.
 enum CatalogLoader {
-    static func load(_ engine: Engine, _ methods: IndexAccessMethods, _ keyFormat: KeyFormat) throws(StorageError) -> CatalogView
-    {
+    static func load(
+        _ engine: Engine, _ methods: IndexAccessMethods, _ clusterVersion: ClusterVersionState
+    ) throws(StorageError) -> CatalogView {
         var table = CollectionTable()
         var collections: [Collection] = []
         var users = UserTable()
@@ -23,13 +24,16 @@ enum CatalogLoader {
                 throw damage("an entry of unknown kind", entries.lsn)
             }
             let rest = CatalogRecord.rest(of: key)
+            clusterVersion.noteEntry()
             switch kind {
             case .nextID:
                 guard let id = CatalogRecord.id(entries.value) else { throw damage("the next collection id", entries.lsn) }
                 nextID = id
-            case .format:
-                guard entries.value.elementsEqual(KeyFormat.entryValue) else { throw damage("the format's entry", entries.lsn) }
-                keyFormat.noteEntry()
+            case .version:
+                guard let version = ClusterVersion(catalogValue: entries.value) else {
+                    throw .unsupportedFormat(file: "the catalog", reason: "it has the cluster version of a later release")
+                }
+                clusterVersion.noteEntry(raisingTo: version)
             case .database: table.putDatabase(rest.text, stored: entries.value)
             case .collection:
                 guard let collection = collection(id: rest, value: entries.value, namedAt: entries.lsn) else {

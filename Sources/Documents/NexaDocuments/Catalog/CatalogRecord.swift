@@ -5,7 +5,7 @@ import NexaWire
 ///
 ///     key                                   value
 ///     [0 0 0 0] 'n'                         [u32 BE id of the next collection]
-///     [0 0 0 0] 'f'                         MessagePack map {keys: 2}: see `KeyFormat`
+///     [0 0 0 0] 'f'                         MessagePack map {version}: the `ClusterVersion`; {keys: 2} for 1.1
 ///     [0 0 0 0] 'd' [name]                  MessagePack map {created_at: microseconds, limits?}
 ///     [0 0 0 0] 'c' [u32 BE id]             MessagePack map {database, name, created_at, dimensions?, validator?,
 ///                                           validation_level?, before_images?}
@@ -22,7 +22,7 @@ import NexaWire
 package enum CatalogRecord {
     package enum Kind: UInt8 {
         case nextID = 0x6E
-        case format = 0x66
+        case version = 0x66
         case database = 0x64
         case collection = 0x63
         case user = 0x75

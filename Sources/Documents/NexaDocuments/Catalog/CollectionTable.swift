@@ -12,10 +12,6 @@ struct CollectionTable: Sendable {
     private(set) var byIndexID: HashTrie<UInt32, Collection> = HashTrie()
     // The collections that need background work, by id.
     private(set) var withJobs: HashTrie<UInt32, Collection> = HashTrie()
-    /// Those with an index of format 2.
-    private(set) var withFormat2: HashTrie<UInt32, Collection> = HashTrie()
-    /// Those with an index that has `IndexTraits.hasWideTypes`.
-    private(set) var withWideTypes: HashTrie<UInt32, Collection> = HashTrie()
     /// Of the databases that have any.
     private(set) var limits: HashTrie<String, TenantLimits> = HashTrie()
     private(set) var placements: HashTrie<String, Placement> = HashTrie()
@@ -75,8 +71,6 @@ struct CollectionTable: Sendable {
         let indexes = collection.indexes
         for index in indexes where byIndexID[index.id] !== collection { byIndexID[index.id] = collection }
         setHasJobs(indexes.contains { $0.needsJob }, collection)
-        Self.set(collection, in: &withFormat2, isMember: indexes.contains { $0.traits.hasFormat2 })
-        Self.set(collection, in: &withWideTypes, isMember: indexes.contains { $0.traits.hasWideTypes })
     }
 
     mutating func remove(_ collection: Collection) {
@@ -86,17 +80,11 @@ struct CollectionTable: Sendable {
         byID[collection.id] = nil
         for index in collection.indexes { byIndexID[index.id] = nil }
         setHasJobs(false, collection)
-        Self.set(collection, in: &withFormat2, isMember: false)
-        Self.set(collection, in: &withWideTypes, isMember: false)
     }
 
     private mutating func setHasJobs(_ hasJobs: Bool, _ collection: Collection) {
         if hasJobs || withJobs[collection.id] != nil { changed.append(collection) }
-        Self.set(collection, in: &withJobs, isMember: hasJobs)
-    }
-
-    private static func set(_ collection: Collection, in set: inout HashTrie<UInt32, Collection>, isMember: Bool) {
-        let value: Collection? = isMember ? collection : nil
-        if set[collection.id] !== value { set[collection.id] = value }
+        let value: Collection? = hasJobs ? collection : nil
+        if withJobs[collection.id] !== value { withJobs[collection.id] = value }
     }
 }

@@ -10,14 +10,13 @@ import NexaWire
 extension Index: CatalogIndex {
     package var name: String { definition.name }
     package var definitionFields: [MessagePackValue.Entry] { currentDefinition.entries }
-    package var needsJob: Bool { state == .building || (state == .ready && expireAfter != nil) || isOutdated }
+    package var needsJob: Bool { state == .building || (state == .ready && expireAfter != nil) }
 
     package var traits: IndexTraits {
         // Two documents have the same value, one has no valid point, or one has too many entries.
         IndexTraits(
             noun: "index", hintRefusal: "is not ready",
-            failureCode: definition.isUnique ? .duplicate : definition.isGeospatial ? .badRequest : .tooLarge,
-            hasFormat2: definition.hasTypes, hasWideTypes: definition.typeNames == .wide)
+            failureCode: definition.isUnique ? .duplicate : definition.isGeospatial ? .badRequest : .tooLarge)
     }
 
     package func follow(_ newer: any CatalogIndex, at lsn: LSN) -> Bool {

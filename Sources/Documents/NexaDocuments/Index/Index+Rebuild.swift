@@ -21,7 +21,7 @@ extension Collection {
 
     /// The index that `index` is the rebuild of.
     package func original(of index: any CatalogIndex) -> Index? {
-        guard index.traits.hasWideTypes else { return nil }
+        guard (index as? Index)?.definition.typeNames == .wide else { return nil }
         return secondaryIndexes.first { $0.definition.typeNames == .narrow && $0.name == index.name }
     }
 
@@ -30,13 +30,14 @@ extension Collection {
 }
 
 extension Catalog {
-    /// Starts the rebuild of an outdated index, unless it is gone, has one already, or has a TTL,
-    /// under which the rebuild would delete more documents.
-    package func startRebuild(of index: Index) throws(DocumentError) {
+    /// Starts the rebuild of an outdated index, unless it is gone, has one already, or its collection
+    /// cannot take another index now.
+    func startRebuild(of index: Index) throws(DocumentError) {
         changes.lock()
         defer { changes.unlock() }
         guard let collection = view.collection(id: index.header.collectionID), collection.has(index), index.isOutdated,
-            index.expireAfter == nil, collection.rebuild(of: index) == nil
+            collection.rebuild(of: index) == nil, collection.indexes.count < Self.indexCountMax,
+            view.takesWrites(collection.database)
         else { return }
         _ = try addIndex(index.currentDefinition.widened, to: collection, .disk, nil)
     }

@@ -11,7 +11,7 @@ package struct IndexDefinition: Sendable {
         /// Release 1.1 or an earlier one has created the index. It keeps that meaning until it is
         /// rebuilt, because its entries depend on it.
         case narrow
-        /// As in queries. Only nodes with `ReplicationFeature.wideTypes` can maintain the index.
+        /// As in queries. It needs cluster version 2.0.
         case wide
     }
 
@@ -42,7 +42,7 @@ package struct IndexDefinition: Sendable {
     package init(
         keys: UnsafeRawBufferPointer, name: String? = nil, isUnique: Bool = false, isSparse: Bool = false,
         filter: UnsafeRawBufferPointer = UnsafeRawBufferPointer(start: nil, count: 0), expireAfter: Int64? = nil,
-        collation: Collation = .binary, mayHaveTypes: Bool = true
+        collation: Collation = .binary
     ) throws(DocumentError) {
         let keys = try Self.keys(keys)
         var filter = try CompiledFilter.compile(filter, limits: .storedFilter).matchesEverything ? nil : Array(filter)
@@ -55,7 +55,7 @@ package struct IndexDefinition: Sendable {
         self.init(
             name: name, keys: keys, isUnique: isUnique, isSparse: isSparse, filter: filter,
             expireAfter: expireAfter, collation: collation,
-            hasTypes: mayHaveTypes && collation.isBinary && !keys.contains(where: \.isSpherical))
+            hasTypes: Self.canHaveTypes(keys, collation))
         if try dependsOnTypeNames() { typeNames = .wide }
     }
 
@@ -133,9 +133,16 @@ package struct IndexDefinition: Sendable {
         return definition
     }
 
-    /// The definition that replaces a narrow one. It keeps the format of the entries.
+    private static func canHaveTypes(_ keys: [SortSpec.Key], _ collation: Collation) -> Bool {
+        collation.isBinary && !keys.contains(where: \.isSpherical)
+    }
+
+    /// The definition that replaces a narrow one.
     var widened: IndexDefinition {
-        var definition: IndexDefinition = self
+        var definition = IndexDefinition(
+            name: name, keys: keys, isUnique: isUnique, isSparse: isSparse, filter: filter, expireAfter: expireAfter,
+            collation: collation, hasTypes: Self.canHaveTypes(keys, collation))
+        definition.background = background
         definition.typeNames = .wide
         return definition
     }

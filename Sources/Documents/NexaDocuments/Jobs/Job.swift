@@ -74,17 +74,11 @@ package struct JobHost: Sendable {
     package let parallelism: Parallelism?
     /// Whether this node may write: it is standalone or the leader.
     package let isLeader: @Sendable () -> Bool
-    /// Whether every node that this one leads can maintain an index with `IndexTraits.hasWideTypes`.
-    package let allowsWideTypes: @Sendable () -> Bool
 
-    package init(
-        _ store: DocumentStore, logger: Logger, parallelism: Parallelism?, isLeader: @escaping @Sendable () -> Bool,
-        allowsWideTypes: @escaping @Sendable () -> Bool
-    ) {
+    package init(_ store: DocumentStore, logger: Logger, parallelism: Parallelism?, isLeader: @escaping @Sendable () -> Bool) {
         self.store = store
         self.logger = logger
         self.parallelism = parallelism
         self.isLeader = isLeader
-        self.allowsWideTypes = allowsWideTypes
     }
 }

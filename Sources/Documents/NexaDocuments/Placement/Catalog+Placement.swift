@@ -22,8 +22,6 @@ extension Catalog {
         let old: Placement? = before.placement(of: database)
         let (new, key): (Placement?, [UInt8]) = (try change(old, batch), CatalogRecord.key(.placement, database.utf8))
         if new != old, let new {
-            // Keeps release 1.0 from following.
-            if !keyFormat.isFormat2 { put(CatalogRecord.key(.format, []), KeyFormat.entryValue, to: batch) }
             put(key, new.value.encoded(), to: batch)
         } else if new != old {
             noteTime(in: batch)

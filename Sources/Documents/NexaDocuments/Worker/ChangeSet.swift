@@ -26,12 +26,10 @@ package struct ChangeSet: ~Copyable {
     let indexes: IndexChanges
 
     private let budget: WriteBudget
-    private let keyFormat: KeyFormat
     private let timeTexts = TimeTexts()
 
     init(_ store: DocumentStore, _ budget: WriteBudget = WriteBudget()) {
         self.budget = budget
-        keyFormat = store.catalog.keyFormat
         indexes = IndexChanges(store, budget)
     }
 
@@ -57,7 +55,6 @@ package struct ChangeSet: ~Copyable {
     ) throws(DocumentError) -> Range<Int> {
         assert(collection.owns(engineKey))
         let key = DocumentWorker.documentKey(engineKey)
-        if DocumentKey.isTyped(key), validates { try keyFormat.admit(key) }
         let byteCount = splice.valueByteCount(key: key)
         guard byteCount <= DocumentSplice.documentByteCountMax else {
             throw DocumentError(

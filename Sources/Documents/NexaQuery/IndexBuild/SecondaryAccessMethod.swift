@@ -26,20 +26,21 @@ package final class SecondaryAccessMethod: IndexAccessMethod {
             (try fields.int(.expireAfter), try fields.bool(.unique), try fields.bool(.sparse), try fields.map(.filters))
         }
         let collation = try request.fields.collation()
-        if !collation.isBinary { try request.requireCurrentFormats("An index with a collation") }
         var definition = try IndexDefinition(
             keys: keys, name: try request.name(), isUnique: isUnique ?? false, isSparse: isSparse ?? false,
-            filter: filter ?? .none, expireAfter: expireAfter, collation: collation, mayHaveTypes: request.allowsFormat2)
+            filter: filter ?? .none, expireAfter: expireAfter, collation: collation)
         if let given = request.option("background") {
             definition.background = (try? MessagePackValue(decoding: given))?.boolValue
             guard definition.background != nil else {
                 throw DocumentError(.badRequest, "'background' must be true or false", details: [.init("field", "background")])
             }
         }
-        if definition.isGeospatial { try request.requireCurrentFormats("A 2dsphere index") }
         // Compiled with its collation, so that the catalog entry is known to be readable.
         _ = try definition.compileFilter()
-        do throws(DocumentError) { if definition.typeNames == .wide { try request.requireWideTypes() } } catch {
+        guard definition.typeNames == .wide else { return definition }
+        do throws(DocumentError) {
+            try request.clusterVersion?.require(.release20, for: "A partial index on the type 'long' or 'binData'")
+        } catch {
             // A program that creates its indexes at each start must keep working during an upgrade.
             guard let known = try request.collection()?.index(named: definition.name) as? Index, known.isKept,
                 known.currentDefinition == definition
@@ -59,7 +60,6 @@ package final class SecondaryAccessMethod: IndexAccessMethod {
     package func makeJob(for index: any CatalogIndex, of collection: Collection, _ host: JobHost) -> (any Job)? {
         guard let index = index as? Index else { return nil }
         if index.state == .building { return IndexBuildJob(index, of: collection, host, longBuilds) }
-        if index.isOutdated, index.expireAfter == nil { return IndexRebuildJob(index, of: collection, host) }
         let budget: TTLBudget = ttlBudget.withLock { shared in
             let budget: TTLBudget = shared.value ?? TTLBudget()
             shared.value = budget
@@ -67,8 +67,6 @@ package final class SecondaryAccessMethod: IndexAccessMethod {
         }
         return TTLJob(index, of: collection, host, budget)
     }
-
-    package func makeJobs(_ host: JobHost) -> [any Job] { [OutdatedIndexWarning(host)] }
 
     package func writeMetrics(of indexes: [CollectionIndex], _ store: DocumentStore, to text: inout PrometheusText) {
         text.states("nexadb_indexes", "Indexes by state.", of: indexes)

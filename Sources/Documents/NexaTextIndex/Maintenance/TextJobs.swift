@@ -30,7 +30,7 @@ final class TextIndexJob: Job {
         isLeader = host.isLeader
         guard index.isKept, index.definition.schema.analyzer.version != .latest else { return }
         host.logger.notice(
-            "a text index does not split words at full stops; recreate it once all nodes are upgraded",
+            "a text index does not split words at full stops; recreate it",
             metadata: ["database": "\(collection.database)", "collection": "\(collection.name)", "index": "\(index.name)"])
     }
 

@@ -287,7 +287,7 @@ package final class Maintenance {
         guard generation != settledGeneration else { return nil }
         let levels: [[TableFile]] = view.version.files
         let weak = view.version.levels[levels.count - 1].filter { engine.tableStore.options.wantsRewrite($0.file) }
-        let rewritable = Set(weak.filter { $0.file.formatVersion > 1 || !$0.isIncompressible }.map(\.file.number))
+        let rewritable = Set(weak.filter { !$0.isIncompressible }.map(\.file.number))
         func isUnsettled(_ table: TableFile) -> Bool {
             table.level < levels.count - 1 || rewritable.contains(table.number)
         }
@@ -346,11 +346,10 @@ extension TableHandle {
 }
 
 extension TableOptions {
-    /// Whether `file` should be rewritten with `CompressionEffort.strong`: it would become smaller,
-    /// or its format is newer than allowed. False for every table that was written so.
+    /// Whether `file` should be rewritten with `CompressionEffort.strong`: it would become smaller.
+    /// False for every table that was written so.
     package func wantsRewrite(_ file: TableFile) -> Bool {
-        if file.formatVersion > formatVersionMax { return true }
         // A smaller table is mostly the sample from which its dictionary is taken.
-        return allowsStrongCompression && file.formatVersion == 1 && file.byteCount >= UInt64(16 * dictionaryByteCount)
+        compresses && file.formatVersion == 1 && file.byteCount >= UInt64(16 * dictionaryByteCount)
     }
 }

@@ -53,6 +53,8 @@ package final class Engine: Sendable {
     let editing = NexaLock()
     /// Guarded by `editing`.
     let manifest: ManifestWriter
+    /// The raw value of the highest version that `noteClusterVersion` was given.
+    let clusterVersionNumber = Atomic<Int>(0)
     let epochs: EngineEpochs
     /// Held while replicated records are appended, and while the engine changes between leading and following.
     let appending = NexaLock()

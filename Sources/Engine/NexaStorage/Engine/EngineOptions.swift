@@ -34,8 +34,6 @@ package struct EngineOptions: Sendable {
     package var blockByteCount = 4 << 10
     /// Blocks of tables are LZ4-compressed where that saves enough.
     package var compressesBlocks = true
-    /// The newest table format that is written. All formats are read.
-    package var tableFormatVersion: UInt16 = StoreFormats.table
     /// Bytes of one dictionary of a strongly compressed table.
     package var dictionaryByteCount: Int = TableOptions().dictionaryByteCount
     /// Payloads of log records of 512 bytes and more are LZ4-compressed where that saves enough.

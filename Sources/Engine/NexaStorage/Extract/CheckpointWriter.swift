@@ -19,6 +19,7 @@ package final class CheckpointWriter {
     private let expander = PayloadExpander()
     private var tables: [TableFile] = []
     private var memTable: MemTable?
+    private var clusterVersion: ClusterVersion?
 
     /// The directory must have its subdirectories, and no files of a store.
     package init(_ ranges: KeyRanges, into layout: StoreLayout, fileSystem: any FileSystem, storeUUID: StoreUUID) {
@@ -49,6 +50,7 @@ package final class CheckpointWriter {
     package func copy(from source: CheckpointReader, poll: () throws(StorageError) -> Void) throws(StorageError) {
         let (entries, tombstones): (InternalIterator, [RangeTombstone]) = try source.entries(in: ranges)
         try write(entries, tombstones, level: Version.levelCount - 1, poll: poll)
+        clusterVersion = source.state.clusterVersion
     }
 
     /// Applies the record's operations on the ranges. False: its payload is not a batch.
@@ -78,6 +80,7 @@ package final class CheckpointWriter {
         try flush()
         var edit = VersionEdit()
         (edit.added, edit.nextFile, edit.epochs) = (tables, store.nextFileNumber, epochs)
+        edit.clusterVersion = clusterVersion
         return try CheckpointManifest.write(
             edit, of: store.options.storeUUID, at: point, in: store.layout.directory, store.fileSystem)
     }

@@ -37,7 +37,6 @@ final class StoreOpener {
         tableOptions.blockByteCount = options.blockByteCount
         tableOptions.filterBitsPerKey = options.filterBitsPerKey
         tableOptions.compresses = options.compressesBlocks
-        tableOptions.formatVersionMax = options.tableFormatVersion
         tableOptions.dictionaryByteCount = options.dictionaryByteCount
         tableOptions.recentDictionaries = RecentDictionaries()
         if let uuid = state.storeUUID { tableOptions.storeUUID = uuid }

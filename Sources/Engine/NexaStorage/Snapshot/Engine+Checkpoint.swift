@@ -35,6 +35,7 @@ extension Engine {
         edit.added = state.files.values.sorted { $0.number < $1.number }
         edit.nextFile = state.nextFile
         edit.counts = state.counts
+        edit.clusterVersion = state.clusterVersion
         edit.epochs = epochs.all.kept(through: state.flushedLSN)
         let point = LogPoint(
             epoch: edit.epochs.last?.epoch ?? 1, lsn: state.flushedLSN, chain: try chain(at: state.flushedLSN) ?? LogChain.start)

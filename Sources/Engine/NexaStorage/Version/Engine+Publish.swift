@@ -12,6 +12,7 @@ extension Engine {
             // Read under the lock: a flush and a compaction that publish at once must not let the number fall.
             edit.nextFile = tableStore.nextFileNumber
             edit.epochs = epochs.missing(in: manifest.state.epochs, through: durableLSN)
+            edit.clusterVersion = unrecordedClusterVersion
             if let low = edit.walLow { edit.walLow = max(low, manifest.state.walLow) }
             check(edit)
             try space.ballast.backing { () throws(StorageError) in try appendToManifest(edit) }

@@ -22,8 +22,6 @@ package struct TableOptions: Sendable {
     /// mostly stored without a try.
     var savingShareMin = 8
     package var effort = CompressionEffort.fast
-    /// The newest format that may be written. With 1, `effort` has no effect.
-    package var formatVersionMax: UInt16 = TableFooter.version
     /// Size of a dictionary. With a block of 4 KiB, all of it is within the reach of a match.
     package var dictionaryByteCount = 60 << 10
     /// The dictionaries of the store's latest tables, for reuse. Nil: each table samples its own.
@@ -33,10 +31,8 @@ package struct TableOptions: Sendable {
 
     package init() {}
 
-    package var allowsStrongCompression: Bool { compresses && formatVersionMax >= 2 }
-
     /// The format of a table that is written with these options.
-    var formatVersion: UInt16 { effort == .strong && allowsStrongCompression ? 2 : 1 }
+    var formatVersion: UInt16 { effort == .strong && compresses ? 2 : 1 }
 
     /// The same options for a table of this level. Nearly all keys lie in the deepest level, but a look-up of a key that does not
     /// exist checks the tables of all levels. A few more filter bits in the upper levels, which have few keys, make it ten times
@@ -51,7 +47,7 @@ package struct TableOptions: Sendable {
         if memoryIsScarce { options.blockByteCount *= Self.scarceFactor }
         if level == 0 {
             options.savingShareMin = 3
-        } else if effort == .fast && allowsStrongCompression {
+        } else if effort == .fast && compresses {
             options.savingShareMin = 4
         }
         if filterBitsPerKey > 0 && level <= Self.upperLevelMax { options.filterBitsPerKey += Self.upperLevelBits }

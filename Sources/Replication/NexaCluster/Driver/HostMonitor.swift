@@ -1,8 +1,10 @@
 // Samples the machine for the state machine on every tick: the wall clock, free space, and for how
 // long the disk has kept a write in flight. Confined to the replication loop.
 
+import NexaDocuments
 import NexaReplication
 import NexaStorage
+import NexaSystem
 
 final class HostMonitor {
     private let engine: Engine
@@ -25,7 +27,7 @@ final class HostMonitor {
         var host = HostState()
         host.wallClockOffset = ClusterClock.systemOffset()
         host.isPaused = isPaused
-        host.formats = state.storedFormats()
+        host.clusterVersion = state.clusterVersion?.stored ?? .oldestPeer
         host.isLowOnSpace = engine.isLowOnSpace || isPaused
         // Other writes count only while the WAL makes no progress: a directory's sync can take long
         // on a busy disk.

@@ -122,7 +122,7 @@ final class MessageRouter: ReplicationConnectionDelegate {
             connection.isFollower = true
             connection.lastPosition = hello.last
             connection.compressesBatches =
-                hello.features.contains(ReplicationFeature.lz4) && environment.compression.applies(to: connection.remoteAddress)
+                hello.features.contains(HandshakeFlag.lz4) && environment.compression.applies(to: connection.remoteAddress)
             replica.handle(.downstream(connection.session, message))
         case .voteRequest(let request): replica.handle(.peer(request.candidate, message))
         case .voteResponse(let response): replica.handle(.peer(response.node, message))

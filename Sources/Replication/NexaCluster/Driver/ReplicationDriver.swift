@@ -252,7 +252,7 @@ final class ReplicationDriver: ReplicaDelegate {
         case .alarm(let alarm): eventLogger.log(alarm)
         case .note(let note):
             eventLogger.log(note)
-            if case .handshake = note { publisher.publishOlderNode() }
+            if case .handshake = note { publisher.publishVersionLimit() }
             // The members' addresses may have changed.
             if case .newMembers = note { peers.closeAll() }
         }

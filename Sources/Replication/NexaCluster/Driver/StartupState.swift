@@ -36,10 +36,11 @@ struct StartupState {
         // members redirect it.
         if stored?.vote.leader == setup.id { setup.follow = nil }
         setup.incarnation = .random(in: 1 ... .max)
+        setup.clusterVersionMax = configuration.clusterVersionMax ?? .latest
         setup.hasCoordinator = configuration.coordination != nil
         setup.wantsSnapshot = configuration.startsWithSnapshot
-        if configuration.replicationCompression != .off { setup.features = [ReplicationFeature.lz4] }
-        if configuration.hasTemporarySlot { setup.features.append(ReplicationFeature.temporarySlot) }
+        if configuration.replicationCompression != .off { setup.features = [HandshakeFlag.lz4] }
+        if configuration.hasTemporarySlot { setup.features.append(HandshakeFlag.temporarySlot) }
         return setup
     }
 

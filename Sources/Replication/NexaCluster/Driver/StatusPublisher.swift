@@ -1,6 +1,7 @@
 // Copies the replica's state to `ReplicationState`, where other threads read it, and wakes the
 // request loops when a held request may be able to proceed. Confined to the replication loop.
 
+import NexaDocuments
 import NexaReplication
 import NexaSettings
 import NexaStorage
@@ -40,16 +41,13 @@ final class StatusPublisher {
         engine.setFlushCeiling(failsOver ? replica.node.log.committed : .max, isStrict: !growsLog)
         replicationState.publish(status)
         replicationState.publish(mayRollBack: replica.node.mayRollBack)
-        publishOlderNode()
+        publishVersionLimit()
         replicationState.clock.publish(replica.node.clockBounds)
         replicationState.publish(leaseEnd: replica.node.leaseEnd, hasAutomaticFailover: replica.node.hasAutomaticFailover)
     }
 
-    /// Must run before a follower gets records, and so before any effect of a handshake.
-    func publishOlderNode() {
-        replicationState.publish(olderNode: replica.node.olderNode, needsOlderFormats: replica.node.needsOlderFormats)
-        replicationState.publish(nodeWithoutValueIDs: replica.node.nodeWithoutValueIDs)
-        replicationState.publish(nodeWithoutWideTypes: replica.node.nodeWithoutWideTypes)
+    func publishVersionLimit() {
+        if let limit: VersionLimit = replica.inPlace({ $0.versionLimit }) { replicationState.clusterVersion?.allow(limit) }
     }
 
     /// Publishes what any event may have changed.

@@ -60,6 +60,7 @@ final class WriteAdmission {
     private func acceptWrites(in epoch: Epoch) {
         applier.resumeWrites { [self, generation] in
             guard self.generation == generation else { return }
+            publisher.publishVersionLimit()
             replicationState.open(epoch, address: replica.node.setup.address)
             admin.completePromotions(epoch: epoch)
             publisher.wakeRequestLoops()

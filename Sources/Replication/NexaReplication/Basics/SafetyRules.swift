@@ -16,8 +16,6 @@ package struct SafetyRules: OptionSet, Sendable {
     package static let checksContinuity = SafetyRules(rawValue: 8)
     /// A leader opens only with the votes of a quorum.
     package static let requiresVoteQuorum = SafetyRules(rawValue: 16)
-    /// A follower that shows records as soon as it has synced them gets only records that are on the leader's disk.
-    package static let shipsOnlyDurable = SafetyRules(rawValue: 32)
 
     /// A node that came with an empty disk does not count in elections and commits.
     package static let countsNoNewcomers = SafetyRules(rawValue: 64)

@@ -69,16 +69,16 @@ extension ReplicaNode {
         following.phase = .greeting
         following.lastHeard = now
         var hello = Hello(
-            clusterID: clusterID, node: setup.id, name: setup.name, address: setup.address, formatMin: setup.formatMin,
-            formatMax: setup.formatMax, votedEpoch: vote.epoch, history: log.history, last: log.endPosition, chain: chain,
+            clusterID: clusterID, node: setup.id, name: setup.name, address: setup.address, votedEpoch: vote.epoch,
+            history: log.history, last: log.endPosition, chain: chain,
             durable: log.durable, committed: min(log.committed, log.end), slot: setup.name,
             want: following.wantsSnapshot ? .snapshot : .stream,
-            features: setup.features + [ReplicationFeature.members] + ReplicationFeature.formats
-                + (mayBeAheadOfLeader ? [ReplicationFeature.unsynced] : [])
-                + (isElectable ? [] : [ReplicationFeature.noCandidate]),
+            features: setup.features + (mayBeAheadOfLeader ? [HandshakeFlag.unsynced] : [])
+                + (isElectable ? [] : [HandshakeFlag.noCandidate]),
             via: [setup.id] + downstreamNodes,
             depth: 1 + (downstreams.map(\.depth).max() ?? 0),
             windowByteCount: setup.options.windowByteCount)
+        hello.versionMax = setup.clusterVersionMax
         hello.incarnation = setup.incarnation
         hello.isProvisional = vote.standing.isProvisional
         addRepair(to: &hello)
@@ -88,9 +88,7 @@ extension ReplicaNode {
     /// A leader that loses its last records in a power failure restarts with a shorter log than
     /// this node, which then denies it its vote. So this node accepts unsynced records only if it
     /// can campaign itself, or if no leader needs its vote.
-    private var mayBeAheadOfLeader: Bool {
-        setup.takesUnsynced && (hasElections || configuration.voteQuorum == 1)
-    }
+    private var mayBeAheadOfLeader: Bool { hasElections || configuration.voteQuorum == 1 }
 
     mutating func fromUpstream(_ session: SessionID, _ message: ReplicationMessage, into effects: inout [NodeEffect]) {
         guard isUpstream(session) else { return }
@@ -139,11 +137,8 @@ extension ReplicaNode {
         guard welcome.epoch > 0, welcome.epoch < .tooHigh, welcome.history.lastEpoch <= welcome.epoch else {
             return stop(.protocolError, "a welcome without an epoch", into: &effects)
         }
-        // An upstream without gossip tells its formats only here.
-        if let member = configuration.member(welcome.node) {
-            record(
-                NodeReport(name: member.name, address: member.address, features: welcome.features),
-                transit: now - following.gossip.openedAt)
+        if let reason: String = Self.refusal(of: "the upstream", supporting: welcome.version, required: .oldestPeer) {
+            return stop(.format, reason, into: &effects)
         }
         sawEpoch(welcome.epoch)
         guard welcome.epoch >= vote.epoch else {

@@ -88,11 +88,11 @@ extension ReplicaNode {
         repair.dueAt = !needsRepair ? nil : isPaused ? repair.pausedUntil : now + backoff(repair.attemptCount)
         guard needsRepair, hello.want == .stream, !isPaused, !following.isDiverged else { return }
         hello.want = .snapshot
-        hello.features.append(ReplicationFeature.repair)
+        hello.features.append(HandshakeFlag.repair)
     }
 
     mutating func noteForRepair(_ welcome: Welcome, into effects: inout [NodeEffect]) {
-        if welcome.features.contains(ReplicationFeature.damaged) { repair.needsOtherSource = true }
+        if welcome.features.contains(HandshakeFlag.damaged) { repair.needsOtherSource = true }
         // Healthy members behind this node can neither take over from a damaged leader nor supply this
         // node with a snapshot. Their ACKs pass through it, so its repair would never be granted.
         if needsRepair { redirectFollowers("this node needs a repair", into: &effects) }
@@ -164,7 +164,7 @@ extension ReplicaNode {
 
     /// The hello as it is decided: a repair that cannot be granted now is a request for the stream.
     func postponingRepair(_ hello: Hello) -> Hello {
-        guard hello.features.contains(ReplicationFeature.repair), isDamaged || quorumNeeds(hello.node) else { return hello }
+        guard hello.features.contains(HandshakeFlag.repair), isDamaged || quorumNeeds(hello.node) else { return hello }
         var hello = hello
         hello.want = .stream
         return hello

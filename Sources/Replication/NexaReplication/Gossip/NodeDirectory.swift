@@ -52,7 +52,7 @@ struct GossipLink: Sendable {
 
     init(openedAt: Microseconds) { self.openedAt = openedAt }
 
-    /// False for a node of a version without gossip.
+    /// The other side has sent a report of its own.
     var hasResponded: Bool { theirSentAt > 0 }
 
     func timestamps(at now: Microseconds) -> Topology.Timestamps {

@@ -1,11 +1,9 @@
 // TOPOLOGY as gossip. An upstream sends it when a stream begins and every second heartbeat: the
 // leader, the members and its `NodeDirectory`. The follower responds with its own directory. So every
-// node learns the addresses, clocks and formats of all others, and still has them when it is elected.
-//
-// A version without gossip ignores the directory and does not respond. Its upstream reports for it.
+// node learns the addresses, clocks and versions of all others, and still has them when it is elected.
 
 extension ReplicaNode {
-    /// A report of this age says only which formats the node read.
+    /// A report of this age says only that the node exists.
     static let reportAgeMax: Microseconds = 3_600_000_000
 
     /// The members of the cluster. A node that is not in its own configuration, or alone there, has
@@ -20,7 +18,6 @@ extension ReplicaNode {
     mutating func sendTopology(_ index: Int, into effects: inout [NodeEffect]) {
         guard downstreams[index].phase == .streaming, servingEpoch != 0, let leader else { return }
         downstreams[index].gossip.timer.restart(at: now, interval: 2 * setup.options.heartbeatInterval)
-        if !downstreams[index].gossip.hasResponded { record(downstreams[index].report) }
         effects.append(.send(downstreams[index].session, .topology(topology(of: leader, over: downstreams[index].gossip))))
     }
 
@@ -29,7 +26,7 @@ extension ReplicaNode {
         let hint = LeaderHint(node: topology.leader, address: topology.leaderAddress, epoch: topology.epoch)
         leader = hint
         leaderHasManualFailover = topology.hasManualFailover
-        // An older upstream sends its own configuration, which may consist of itself.
+        // An upstream that has not learned the members yet sends its own configuration.
         if topology.members.contains(where: { $0.id == topology.leader }) { learnedMembers = topology.members }
         if let timestamps = topology.timestamps {
             merge(topology.nodes, transit: following.gossip.receive(timestamps, at: now))
@@ -40,10 +37,7 @@ extension ReplicaNode {
 
     mutating func handleTopologyResponse(_ topology: Topology, _ index: Int) {
         guard let timestamps = topology.timestamps else { return }
-        var nodes = topology.nodes
-        // The handshake decides what may be sent on this connection.
-        if !nodes.isEmpty { nodes[0].formatCount = min(nodes[0].formatCount, downstreams[index].report.formatCount) }
-        merge(nodes, transit: downstreams[index].gossip.receive(timestamps, at: now))
+        merge(topology.nodes, transit: downstreams[index].gossip.receive(timestamps, at: now))
     }
 
     private func topology(of leader: LeaderHint, over link: GossipLink) -> Topology {
@@ -57,7 +51,7 @@ extension ReplicaNode {
     }
 
     var ownReport: NodeReport {
-        var report = NodeReport(name: setup.name, address: setup.address, features: ReplicationFeature.formats)
+        var report = NodeReport(name: setup.name, address: setup.address, allowedVersion: setup.clusterVersionMax)
         report.clock = host.wallClockOffset.map { $0 + Int64(now)...$0 + Int64(now) }
         report.isLowOnSpace = host.isLowOnSpace
         report.hasOwner = setup.incarnation != 0
@@ -111,7 +105,7 @@ extension ReplicaNode {
         guard role == .leader || following.phase == .streaming, members.count > 1 || storedTopology != nil else { return }
         let nodes = members.compactMap { member in
             directory[member.id].map { entry in
-                var report = NodeReport(name: member.name, address: member.address, formatCount: entry.report.formatCount)
+                var report = NodeReport(name: member.name, address: member.address, allowedVersion: entry.report.allowedVersion)
                 report.hasOwner = entry.report.hasOwner
                 return report
             }

@@ -3,7 +3,6 @@
 //     cluster differs                                      refuse BAD_CLUSTER
 //     the follower is this node, or comes through it       refuse LOOP
 //     too long a chain                                     refuse TOO_DEEP
-//     none of the formats is common                        refuse FORMAT
 //     the follower voted in a higher epoch                 step down, refuse STALE_EPOCH
 //     this node's log belongs to no known leadership       wait
 //     c = common point of both histories
@@ -28,15 +27,13 @@ package struct UpstreamView: Sendable {
     /// Where this log ends for the comparison with a follower's (`ReplicaNode.servedEnd`).
     package var end: LSN
     package var oldestLSN: LSN
-    package var formatMin: Int
-    package var formatMax: Int
     /// The nodes between this one and the leader, the nearest first.
     package var via: [NodeID]
     package var chainDepthMax: Int
 
     package init(
         clusterID: ClusterID, node: NodeID, epoch: Epoch, isLeader: Bool, history: EpochHistory, end: LSN, oldestLSN: LSN,
-        formatMin: Int = 1, formatMax: Int = 1, via: [NodeID] = [], chainDepthMax: Int = 4
+        via: [NodeID] = [], chainDepthMax: Int = 4
     ) {
         self.clusterID = clusterID
         self.node = node
@@ -45,8 +42,6 @@ package struct UpstreamView: Sendable {
         self.history = history
         self.end = end
         self.oldestLSN = oldestLSN
-        self.formatMin = formatMin
-        self.formatMax = formatMax
         self.via = via
         self.chainDepthMax = chainDepthMax
     }
@@ -110,11 +105,6 @@ package enum HelloDecision: Equatable, Sendable {
         }
         if view.via.count + hello.depth > view.chainDepthMax {
             return .refuse(.tooDeep, reason: "more than \(view.chainDepthMax) cascading hops from the leader")
-        }
-        if hello.formatMax < view.formatMin || hello.formatMin > view.formatMax {
-            return .refuse(
-                .format,
-                reason: "the follower reads formats \(hello.formatMin) to \(hello.formatMax), this node has \(view.formatMax)")
         }
         let newest = max(hello.votedEpoch, hello.last.epoch)
         if view.epoch > 0 && newest > view.epoch { return .stepDown(newest) }

@@ -17,7 +17,7 @@ struct PeerSurvey: Sendable {
         let receivedAt: Microseconds
     }
 
-    /// A survey is a pre-vote request of this epoch. Responses echo it, those of older versions too.
+    /// A survey is a pre-vote request of this epoch. Responses echo it.
     static let epoch: Epoch = 0
 
     /// The end of the survey at start; nil when it is over.

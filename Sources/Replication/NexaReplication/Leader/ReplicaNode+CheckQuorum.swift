@@ -46,7 +46,7 @@ extension ReplicaNode {
     /// The periodic check. Returns false if the leader has to step down.
     func checkQuorum(_ leading: inout LeaderState) -> Bool {
         for downstream in downstreams {
-            if downstream.isElectable, downstream.knowsMembers, configuration.isVoter(downstream.node) {
+            if downstream.isElectable, configuration.isVoter(downstream.node) {
                 leading.hasElectableFollower = true
             }
             // A follower that truncates its log or copies a snapshot sends keep-alives.

@@ -21,7 +21,8 @@ package struct HostState: Equatable, Sendable {
     package var isLowOnSpace = false
     /// A follower has no space for its leader's records or snapshot. Implies `isLowOnSpace`.
     package var isPaused = false
-    package var formats = StoredFormats()
+    /// That of the store.
+    package var clusterVersion: ClusterVersion = .oldestPeer
 
     package init() {}
 }

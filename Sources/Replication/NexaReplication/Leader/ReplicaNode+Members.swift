@@ -77,9 +77,6 @@ extension ReplicaNode {
                 return refuse("\(request.name) advertises \(advertised), not \(request.address): restart it there first")
             }
         }
-        if let old = downstreams.first(where: { !$0.knowsMembers && configuration.member($0.node) != nil }) {
-            return refuse("\(old.name) runs a version without membership changes: upgrade it first")
-        }
         // If the change began without a majority, the cluster would need the missing members to elect its next leader.
         let there = configuration.members.count { $0.isVoter && ($0.id == setup.id || isAvailable($0.id, leading)) }
         guard there >= configuration.majority else {

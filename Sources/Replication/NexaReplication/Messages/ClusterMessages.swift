@@ -11,7 +11,7 @@ package struct Promoted: Equatable, Sendable {
     package var firstLSN: LSN
     package var leader: NodeID
     package var address: String
-    /// The member for which the sender takes the recipient. Older versions do not say.
+    /// The member for which the sender takes the recipient.
     package var member: NodeID?
     package var isForReadReplica = false
 

@@ -58,6 +58,11 @@ struct ControlFields {
         return Int64(number)
     }
 
+    /// A version that this release does not know yet counts as the latest.
+    func version(_ name: String, default fallback: ClusterVersion) throws(MessageError) -> ClusterVersion {
+        ClusterVersion(atMost: try int(name, default: fallback.rawValue, max: 1 << 16))
+    }
+
     func members() throws(MessageError) -> [Member] {
         try array("members", countMax: ClusterConfiguration.memberCountMax).map { element throws(MessageError) in
             try Member(ControlFields(element, in: "members"))

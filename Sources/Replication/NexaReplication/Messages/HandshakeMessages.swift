@@ -3,14 +3,12 @@
 import NexaSystem
 import NexaWire
 
-/// Optional abilities of the two sides of a stream, named in the hello and in the welcome.
-package enum ReplicationFeature {
+/// What either side of a stream asks for or reports, in the `features` of the hello and the welcome.
+package enum HandshakeFlag {
     /// The sender of the hello takes WAL_BATCH frames that are COMPRESSED.
     package static let lz4 = "lz4"
     /// The follower does not want to lead: no leader hands over to it unless an operator asks for that.
     package static let noCandidate = "no-candidate"
-    /// The sender keeps members that change while the cluster runs.
-    package static let members = "members"
     /// The follower shows no record before the leader's disk has it, so it may get records that the leader is still syncing.
     package static let unsynced = "unsynced"
     /// The follower asks for a snapshot to repair its store, and takes the stream if the upstream cannot grant that now.
@@ -19,31 +17,25 @@ package enum ReplicationFeature {
     package static let temporarySlot = "temporary-slot"
     /// The sender of the welcome has a damaged table and serves no snapshot.
     package static let damaged = "damaged"
-    /// The follower applies renames of collections, validators and changes of a TTL.
-    package static let collections = "collections"
-    /// The sender compares and indexes decimals, UUIDs, ObjectIds and regular expressions as such.
-    package static let typedValues = "typed-values"
-    /// The sender decodes the keys of ids that are not strings.
-    package static let typedIDs = "typed-ids"
-    /// The sender searches text indexes of analyzer version 2.
-    package static let textAnalyzer2 = "text-analyzer-2"
-    /// The sender reads and maintains secondary indexes of format 2.
-    package static let indexFormat2 = "index-format-2"
-    /// The sender decodes document keys of format 2: objects, fractions, binary data, Booleans, dates.
-    package static let valueIDs = "value-ids"
-    /// The sender maintains partial indexes in which `long` is every integer and `binData` every subtype.
-    package static let wideTypes = "wide-types"
-    /// The features without which a follower would misread some records. A leader does not write those.
-    /// New ones are appended: `NodeReport` counts them.
-    package static let formats: [String] = [
-        collections, typedValues, typedIDs, textAnalyzer2, indexFormat2, valueIDs, wideTypes,
+
+    /// Release 1.1.0 sends these in place of a `version`, and takes a peer without them for an older one.
+    private static let ofRelease11: [String] = [
+        "members", "collections", "typed-values", "typed-ids", "text-analyzer-2", "index-format-2", "value-ids",
     ]
-    /// How many of `formats` release 0.3 has. The leader refuses the requests that need them.
-    package static let requiredFormatCount = 3
-    /// How many release 1.0 has. For the two of indexes the leader falls back to an older format.
-    package static let indexFormatCount = 5
-    /// How many release 1.1 has.
-    package static let valueIDFormatCount = 6
+    private static let countMax: Int = 16
+
+    fileprivate static func value(of flags: [String]) -> MessagePackValue { .array((flags + ofRelease11).map { .string($0) }) }
+
+    /// The flags of a hello or a welcome, and the highest version that its sender supports.
+    fileprivate static func read(_ fields: ControlFields) throws(MessageError) -> ([String], ClusterVersion) {
+        var names: [String] = []
+        for feature in try fields.array("features", countMax: countMax) {
+            guard let text = feature.stringValue, text.utf8.count <= 32 else { throw .badField("features") }
+            names.append(text)
+        }
+        let implied: ClusterVersion = names.contains("value-ids") ? .release11 : .release10
+        return (names.filter { !ofRelease11.contains($0) }, try fields.version("version", default: implied))
+    }
 }
 
 /// 60 REPL_HELLO, follower -> upstream: who I am and what I have.
@@ -55,15 +47,14 @@ package struct Hello: Equatable, Sendable {
         case snapshot
     }
 
-    package static let featureCountMax = 16
-
     package var clusterID: ClusterID
     package var node: NodeID
     package var name: String
     package var address: String
-    /// The store formats that this node reads: log records and tables.
-    package var formatMin: Int
-    package var formatMax: Int
+    /// The highest cluster version that the follower supports.
+    package var version: ClusterVersion = .latest
+    /// Its `max-cluster-version`.
+    package var versionMax: ClusterVersion = .latest
     package var votedEpoch: Epoch
     package var history: EpochHistory
     /// The end of the log that the upstream is to continue, and the chain up to there.
@@ -86,8 +77,7 @@ package struct Hello: Equatable, Sendable {
     package var isProvisional = false
 
     package init(
-        clusterID: ClusterID, node: NodeID, name: String, address: String, formatMin: Int = 1, formatMax: Int = 1,
-        votedEpoch: Epoch,
+        clusterID: ClusterID, node: NodeID, name: String, address: String, votedEpoch: Epoch,
         history: EpochHistory, last: LogPosition, chain: UInt64, durable: LSN, committed: LSN, slot: String, want: Want = .stream,
         features: [String] = [], via: [NodeID], depth: Int = 1, windowByteCount: UInt64
     ) {
@@ -95,8 +85,6 @@ package struct Hello: Equatable, Sendable {
         self.node = node
         self.name = name
         self.address = address
-        self.formatMin = formatMin
-        self.formatMax = formatMax
         self.votedEpoch = votedEpoch
         self.history = history
         self.last = last
@@ -114,10 +102,11 @@ package struct Hello: Equatable, Sendable {
     var value: MessagePackValue {
         .fields([
             ("cluster", .cluster(clusterID)), ("node", .node(node)), ("name", .string(name)), ("address", .string(address)),
-            ("format_min", .number(formatMin)), ("format_max", .number(formatMax)), ("promised", .number(votedEpoch)),
+            ("version", .number(version.rawValue)), ("version_max", versionMax < .latest ? .number(versionMax.rawValue) : nil),
+            ("promised", .number(votedEpoch)),
             ("epochs", .history(history)), ("last", .position(last)), ("chain", .number(chain)), ("durable", .number(durable)),
             ("committed", .number(committed)), ("slot", .string(slot)), ("want", .string(want.rawValue)),
-            ("features", .array(features.map { .string($0) })), ("via", .array(via.map { .node($0) })),
+            ("features", HandshakeFlag.value(of: features)), ("via", .array(via.map { .node($0) })),
             ("depth", .number(depth)), ("window", .number(windowByteCount)),
             ("incarnation", MessagePackValue.nonzero(incarnation)), ("provisional", isProvisional ? .bool(true) : nil),
         ])
@@ -128,8 +117,7 @@ package struct Hello: Equatable, Sendable {
         node = try fields.node("node")
         name = try fields.text("name", byteCountMax: Member.nameByteCountMax)
         address = try fields.text("address", byteCountMax: Member.addressByteCountMax)
-        formatMin = try fields.int("format_min", default: 1, max: 1 << 16)
-        formatMax = try fields.int("format_max", default: 1, max: 1 << 16)
+        versionMax = try fields.version("version_max", default: .latest)
         votedEpoch = try fields.uint("promised")
         history = try fields.history("epochs")
         last = try fields.position("last")
@@ -139,11 +127,9 @@ package struct Hello: Equatable, Sendable {
         slot = try fields.text("slot", byteCountMax: ReplicationSlot.nameByteCountMax)
         guard let want = Want(rawValue: try fields.optionalText("want") ?? "stream") else { throw .badField("want") }
         self.want = want
-        features = []
-        for feature in try fields.array("features", countMax: Hello.featureCountMax) {
-            guard let text = feature.stringValue, text.utf8.count <= 32 else { throw .badField("features") }
-            features.append(text)
-        }
+        let (flags, supported): ([String], ClusterVersion) = try HandshakeFlag.read(fields)
+        features = flags
+        version = supported
         via = try fields.nodes("via", countMax: Ack.downstreamCountMax + 1)
         depth = max(1, try fields.int("depth", default: 1, max: 1 << 16))
         windowByteCount = try fields.uint("window", default: 0)
@@ -191,6 +177,8 @@ package struct Welcome: Equatable, Sendable {
     package var observed: LogPosition?
     /// Catching up is not enough for a provisional voter: see `ReplicaNode+Standing`.
     package var needsConfirmation = false
+    /// The highest cluster version that the upstream supports.
+    package var version: ClusterVersion = .latest
 
     package init(
         decision: Decision, reason: String = "", clusterID: ClusterID, node: NodeID, epoch: Epoch, leader: NodeID,
@@ -227,9 +215,9 @@ package struct Welcome: Equatable, Sendable {
             ("from", .number(from)), ("truncate_to", .number(truncateTo)), ("chain", chain.map { .number($0) }),
             ("end", .number(end)),
             ("committed", .number(committed)), ("window", .number(windowByteCount)), ("heartbeat_us", .number(heartbeatInterval)),
-            ("retry_after_us", .number(retryAfter)), ("features", .array(features.map { .string($0) })),
+            ("retry_after_us", .number(retryAfter)), ("features", HandshakeFlag.value(of: features)),
             ("via", .array(via.map { .node($0) })), ("observed", observed.map { .position($0) }),
-            ("confirm", needsConfirmation ? .bool(true) : nil),
+            ("confirm", needsConfirmation ? .bool(true) : nil), ("version", .number(version.rawValue)),
         ])
     }
 
@@ -251,11 +239,9 @@ package struct Welcome: Equatable, Sendable {
         windowByteCount = try fields.uint("window", default: 0)
         heartbeatInterval = try fields.uint("heartbeat_us", default: 0)
         retryAfter = try fields.uint("retry_after_us", default: 0)
-        features = []
-        for feature in try fields.array("features", countMax: Hello.featureCountMax) {
-            guard let text = feature.stringValue, text.utf8.count <= 32 else { throw .badField("features") }
-            features.append(text)
-        }
+        let (flags, supported): ([String], ClusterVersion) = try HandshakeFlag.read(fields)
+        features = flags
+        version = supported
         via = try fields.nodes("via", countMax: ClusterConfiguration.memberCountMax * 4)
         observed = try fields.optionalPosition("observed")
         needsConfirmation = try fields.flag("confirm")

@@ -7,8 +7,8 @@ import NexaWire
 package struct NodeReport: Hashable, Sendable {
     package var name: String
     package var address: String
-    /// How many of `ReplicationFeature.formats` it reads, from the first on.
-    package var formatCount: Int
+    /// The highest cluster version that its release and its `max-cluster-version` allow.
+    package var allowedVersion: ClusterVersion
     /// Microseconds since the node made the report, at most.
     package var age: Int64 = 0
     /// Bounds on its wall clock, in microseconds since 1970.
@@ -17,14 +17,10 @@ package struct NodeReport: Hashable, Sendable {
     /// It has run a release that writes a `DirectoryOwner`.
     package var hasOwner = false
 
-    package init(name: String, address: String, formatCount: Int) {
+    package init(name: String, address: String, allowedVersion: ClusterVersion) {
         self.name = name
         self.address = address
-        self.formatCount = formatCount
-    }
-
-    init(name: String, address: String, features: [String]) {
-        self.init(name: name, address: address, formatCount: ReplicationFeature.formats.prefix(while: features.contains).count)
+        self.allowedVersion = allowedVersion
     }
 
     /// The report exactly `time` later.
@@ -45,7 +41,8 @@ package struct NodeReport: Hashable, Sendable {
 
     var value: MessagePackValue {
         .fields([
-            ("name", .string(name)), ("address", .string(address)), ("formats", .number(formatCount)), ("age_us", .time(age)),
+            ("name", .string(name)), ("address", .string(address)), ("formats", .number(allowedVersion.rawValue)),
+            ("age_us", .time(age)),
             ("clock_min_us", clock.map { .time($0.lowerBound) }), ("clock_max_us", clock.map { .time($0.upperBound) }),
             ("low_on_space", isLowOnSpace ? .bool(true) : nil), ("owner", hasOwner ? .bool(true) : nil),
         ])
@@ -55,7 +52,7 @@ package struct NodeReport: Hashable, Sendable {
         self.init(
             name: try fields.text("name", byteCountMax: Member.nameByteCountMax),
             address: try fields.text("address", byteCountMax: Member.addressByteCountMax),
-            formatCount: try fields.int("formats", default: 0, max: 1 << 16))
+            allowedVersion: try fields.version("formats", default: .release01))
         age = try fields.time("age_us") ?? 0
         isLowOnSpace = try fields.flag("low_on_space")
         hasOwner = try fields.flag("owner")
@@ -90,7 +87,6 @@ package struct Topology: Equatable, Sendable {
     package var commitQuorum: Int
     /// The sender, then its directory.
     package var nodes: [NodeReport] = []
-    /// Nil from a version without gossip.
     package var timestamps: Timestamps?
     /// Only an operator replaces the leader.
     package var hasManualFailover: Bool = false
@@ -130,7 +126,7 @@ package struct Topology: Equatable, Sendable {
     }
 }
 
-/// What a node keeps of the gossip over a restart: where the members are, and which formats they read.
+/// What a node keeps of the gossip over a restart: where the members are, and which versions they allow.
 package struct StoredTopology: Hashable, Sendable {
     package var clusterID: ClusterID
     package var members: [Member]

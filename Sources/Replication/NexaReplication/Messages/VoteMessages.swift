@@ -76,7 +76,7 @@ package struct VoteResponse: Equatable, Sendable {
     /// The peer's standing is provisional: see `ProvisionalVotes`.
     package var isNewcomer: Bool
     package var isSuspended = false
-    /// That of the request; 0 from an older version.
+    /// That of the request.
     package var incarnation: UInt64 = 0
     /// What the peer knows that the candidate had: see `ReplicaNode+Survey`.
     package var observed: LogPosition?

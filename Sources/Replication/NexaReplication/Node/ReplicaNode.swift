@@ -27,20 +27,16 @@ package struct NodeSetup: Sendable {
     package var options: ReplicationOptions
     /// The address of the node to follow at start; nil for the node that is to lead.
     package var follow: String?
-    /// A random number that tells this process from others of the same name; 0 in releases before 1.1.
+    /// A random number that tells this process from others of the same name.
     package var incarnation: UInt64 = 0
     /// The local data has to be replaced: the first hello asks for a snapshot.
     package var wantsSnapshot = false
     /// An external coordinator (a witness or etcd) stores the cluster's `LeadershipRecord`. The
     /// same on every node.
     package var hasCoordinator = false
-    /// Formats of log and tables that this program reads.
-    package var formatMin = 1
-    package var formatMax = 1
+    /// The setting `max-cluster-version`.
+    package var clusterVersionMax: ClusterVersion = .latest
     package var features: [String] = []
-    /// The node accepts records that the leader is still syncing. The first releases do not,
-    /// because they make every synced record visible.
-    package var takesUnsynced = true
     /// Always `.all`, except in the tests that check whether the simulator notices a missing rule.
     package var rules = SafetyRules.all
 
@@ -103,6 +99,8 @@ package struct ReplicaNode: Sendable {
     /// The members according to the upstream; see `clusterMembers`.
     var learnedMembers: [Member] = []
     var storedTopology: StoredTopology?
+    /// The highest that this process has decided as a leader; see `ReplicaNode+Version`.
+    package internal(set) var versionLimit: VersionLimit?
     /// According to the last TOPOLOGY; see `mayRollBack`.
     var leaderHasManualFailover: Bool = false
     /// The store had no record when the process started.
@@ -178,12 +176,16 @@ package struct ReplicaNode: Sendable {
         case .host(let state):
             host = state
             noteClockIfAgreed()
+            decideVersion()
+            dropOutdatedFollowers(into: &effects)
             if state.isLowOnSpace { withLeaderState { node, leading in node.yieldForSpace(&leading, into: &effects) } }
 
         case .appended(let end, let byteCount, let durable): logAppended(end, byteCount, durable, into: &effects)
         case .durable(let lsn, let generation): logSynced(lsn, generation, into: &effects)
         case .applied(let lsn, let generation): logApplied(lsn, generation, into: &effects)
-        case .epochStartAppended(let epoch, let lsn, _): epochStartAppended(epoch, lsn, into: &effects)
+        case .epochStartAppended(let epoch, let lsn, _):
+            epochStartAppended(epoch, lsn, into: &effects)
+            decideVersion()
         case .writesSealed(let end, let chain): writesSealed(end, chain, into: &effects)
         case .writesParked(let end):
             withLeaderState { node, leading in node.writesParked(end, &leading, into: &effects) }

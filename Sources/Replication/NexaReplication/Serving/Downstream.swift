@@ -58,8 +58,9 @@ struct Downstream: Sendable {
     var rival: Rival?
     /// Its external coordinator names the leader of this epoch.
     var recordEpoch: Epoch = 0
-    let knowsMembers: Bool
-    /// See `ReplicationFeature.unsynced`.
+    /// The highest cluster version that its release supports.
+    let version: ClusterVersion
+    /// See `HandshakeFlag.unsynced`.
     let takesUnsynced: Bool
     let hasTemporarySlot: Bool
     /// The commit point that the last frame told.
@@ -83,11 +84,11 @@ struct Downstream: Sendable {
         address = hello.address
         cameProvisional = hello.isProvisional
         incarnation = hello.incarnation
-        knowsMembers = hello.features.contains(ReplicationFeature.members)
-        takesUnsynced = hello.features.contains(ReplicationFeature.unsynced)
+        version = hello.version
+        takesUnsynced = hello.features.contains(HandshakeFlag.unsynced)
         depth = hello.depth
-        hasTemporarySlot = hello.features.contains(ReplicationFeature.temporarySlot)
-        isElectable = !hello.features.contains(ReplicationFeature.noCandidate)
+        hasTemporarySlot = hello.features.contains(HandshakeFlag.temporarySlot)
+        isElectable = !hello.features.contains(HandshakeFlag.noCandidate)
         slot = hello.slot.isEmpty ? hello.name : hello.slot
         phase = .asked(hello)
         self.windowByteCount = windowByteCount
@@ -96,7 +97,7 @@ struct Downstream: Sendable {
         lastProgress = now
         busySince = now
         gossip = GossipLink(openedAt: now)
-        report = NodeReport(name: hello.name, address: hello.address, features: hello.features)
+        report = NodeReport(name: hello.name, address: hello.address, allowedVersion: min(hello.version, hello.versionMax))
     }
 
     /// It is known not to count for commits.

@@ -22,7 +22,7 @@ extension ReplicaNode {
     /// The last record that this follower may have. One that knows to wait for the leader's disk syncs together with it.
     func shipLimit(for index: Int) -> LSN {
         guard role == .leader else { return servedEnd }
-        return downstreams[index].takesUnsynced || !setup.rules.contains(.shipsOnlyDurable) ? log.end : log.durable
+        return downstreams[index].takesUnsynced ? log.end : log.durable
     }
 
     /// Whether a follower takes records that are still being synced here.
@@ -32,8 +32,7 @@ extension ReplicaNode {
         UpstreamView(
             clusterID: clusterID, node: setup.id, epoch: servingEpoch, isLeader: role == .leader, history: log.history,
             end: servedEnd,
-            oldestLSN: log.oldestLSN, formatMin: setup.formatMin, formatMax: setup.formatMax,
-            via: role == .leader ? [] : following.via, chainDepthMax: setup.options.chainDepthMax)
+            oldestLSN: log.oldestLSN, via: role == .leader ? [] : following.via, chainDepthMax: setup.options.chainDepthMax)
     }
 
     /// All nodes that follow this one, directly or through others, as far as it knows.
@@ -72,8 +71,7 @@ extension ReplicaNode {
         guard isReachable(newest) else {
             return refuse(session, ReplicationStop(.protocolError, "no node can have voted in epoch \(newest)"), into: &effects)
         }
-        if let unreadable = host.formats.unreadable(with: hello.features) {
-            let reason = "the data has \(unreadable): upgrade this node"
+        if let reason: String = Self.refusal(of: hello.name, supporting: hello.version, required: requiredVersion) {
             effects.append(.note(.handshake(peer: hello.node, decision: "refuse", reason: reason)))
             return refuse(session, ReplicationStop(.format, reason), into: &effects)
         }
@@ -153,6 +151,7 @@ extension ReplicaNode {
     ) {
         let downstream = downstreams[index]
         record(downstream.report)
+        decideVersion()
         effects.append(.note(.handshake(peer: downstream.node, decision: decision.rawValue, reason: reason)))
         // The follower repeats the comparison of the logs, and must find the same common point.
         var history = log.history
@@ -163,7 +162,7 @@ extension ReplicaNode {
             truncateTo: truncateTo, chain: chain, end: servedEnd, committed: log.committed,
             windowByteCount: downstream.windowByteCount, heartbeatInterval: setup.options.heartbeatInterval,
             retryAfter: setup.options.reconnectDelay,
-            features: setup.features + ReplicationFeature.formats + (isDamaged ? [ReplicationFeature.damaged] : []),
+            features: setup.features + (isDamaged ? [HandshakeFlag.damaged] : []),
             via: role == .leader ? [] : following.via)
         welcome.observed = observedPosition(of: downstream.node)
         welcome.needsConfirmation = demandsConfirmation
@@ -203,7 +202,7 @@ extension ReplicaNode {
         downstreams[index].sentThrough = from - 1
         downstreams[index].written = from - 1
         sendTopology(index, into: &effects)
-        if configuration.epoch > 0, downstreams[index].knowsMembers {
+        if configuration.epoch > 0 {
             // It may have been away while they changed.
             let notice = MembersNotice(clusterID: clusterID, sender: setup.id, configuration: configuration)
             effects.append(.send(downstreams[index].session, .members(notice)))

@@ -64,7 +64,7 @@ extension ReplicaNode {
         downstreams[index].isNewcomer = ack.isNewcomer
         downstreams[index].recordEpoch = ack.recordEpoch
         downstreams[index].theirClock = max(downstreams[index].theirClock, ack.sentAt)
-        // A stamp that this node has not sent confirms nothing: older versions echo their previous upstream in the first ACK.
+        // A stamp that this node has not sent confirms nothing.
         if ack.echo <= lastStamp { downstreams[index].echoed = max(downstreams[index].echoed, ack.echo) }
         if !(ack.downstream.isEmpty && downstreams[index].relayed.isEmpty) { downstreams[index].relayed = ack.downstream }
         downstreams[index].inFlight.acknowledged(ack.written)

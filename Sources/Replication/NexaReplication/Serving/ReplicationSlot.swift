@@ -27,7 +27,7 @@ package struct ReplicationSlot: Sendable {
     package var lastSeen: Microseconds
     /// For how long it had been away when this process began.
     package var awayBefore: Microseconds = 0
-    /// See `ReplicationFeature.temporarySlot`.
+    /// See `HandshakeFlag.temporarySlot`.
     var isTemporary = false
 
     /// For how long the follower has been away while this node ran.

@@ -51,7 +51,7 @@ package struct ContentComparison: Sendable {
         rows = identities.map { identity in Row(identity: identity, hashes: reports.map { $0.collections[identity] }) }
     }
 
-    /// The name of a collection or index for people. Nodes of older versions send no labels.
+    /// The name of a collection or index for people.
     package func label(_ row: Row) -> String {
         reports.compactMap { $0.collections[row.identity] == nil ? nil : $0.labels[row.identity.id] }.first ?? row.identity.text
     }

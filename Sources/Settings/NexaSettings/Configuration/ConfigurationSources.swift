@@ -40,7 +40,7 @@ package enum ConfigurationSources {
         where variable.hasPrefix("NEXADB_") && !otherVariables.contains(variable) {
             guard let setting = Setting.all.first(where: { $0.variable == variable }) else {
                 throw ConfigurationError(
-                    "environment: there is no setting \(variable)\(suggestion(for: variable, in: \.variable))")
+                    "environment: there is no setting \(variable)\(suggestion(for: variable, in: Setting.variable(of:)))")
             }
             // Docker's `--env-file` leaves quotes and a line's end from Windows where systemd's EnvironmentFile takes them away.
             try setting.apply(ConfigurationLine.bare(text), to: &configuration, source: "environment \(variable)")
@@ -48,7 +48,7 @@ package enum ConfigurationSources {
         }
         for flag in flags {
             guard let setting = Setting.named(flag.name) else {
-                throw ConfigurationError("there is no flag --\(flag.name)\(suggestion(for: flag.name, in: \.name))")
+                throw ConfigurationError("there is no flag --\(flag.name)\(suggestion(for: flag.name))")
             }
             try setting.apply(flag.text, to: &configuration, source: "--\(flag.name)")
             given[setting.name] = 2
@@ -97,16 +97,17 @@ package enum ConfigurationSources {
             }
             guard let row else { continue }
             guard let setting = Setting.named(row.name) else {
-                throw ConfigurationError("\(place): there is no setting '\(row.name)'\(suggestion(for: row.name, in: \.name))")
+                throw ConfigurationError("\(place): there is no setting '\(row.name)'\(suggestion(for: row.name))")
             }
             rows.append((index + 1, setting, row.value))
         }
         return rows
     }
 
-    /// ` (did you mean …?)` when one known name is at most two edits away.
-    private static func suggestion(for name: String, in spelling: (Setting) -> String) -> String {
-        let near = Setting.all.map { (editDistance(name, spelling($0)), spelling($0)) }.min { $0.0 < $1.0 }
+    /// ` (did you mean …?)` when one known name is at most two edits away, or the advice for a removed one.
+    private static func suggestion(for name: String, in spelling: (String) -> String = { $0 }) -> String {
+        if let removed = Setting.removed.first(where: { spelling($0.name) == name }) { return " any more: \(removed.advice)" }
+        let near = Setting.all.map { (editDistance(name, spelling($0.name)), spelling($0.name)) }.min { $0.0 < $1.0 }
         guard let near, near.0 <= 2 else { return "" }
         return " (did you mean \(near.1)?)"
     }

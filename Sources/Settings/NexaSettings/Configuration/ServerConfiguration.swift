@@ -7,6 +7,7 @@ import NexaDocuments
 import NexaQuery
 import NexaReplicationOptions
 import NexaStorage
+import NexaSystem
 import NexaTLS
 
 /// How log lines look on standard error.
@@ -34,9 +35,6 @@ package enum HTTPPort: Equatable, Sendable {
         }
     }
 }
-
-/// Has no effect; released configurations may set it.
-package enum NetworkKind: String, CaseIterable, Sendable { case epoll, nio }
 
 /// How batches of blocks are read: by io_uring where it is available, or always by threads. The
 /// latter also keeps sockets off io_uring.
@@ -154,8 +152,12 @@ package struct ServerConfiguration: Equatable, Sendable {
     package var scrubByteRate: ByteCount = .init(8 << 20)
     @Configured(.limit("scrub-interval", "minimum interval between the starts of two scrub passes", \.scrubInterval))
     package var scrubInterval: TimeLimit = .seconds(24 * 3_600)
-    @Configured(.number("table-format", "newest table format to write; 1: earlier versions can read it", \.tableFormat, 1...2))
-    package var tableFormat: Int = 2
+    @Configured(
+        .optional(
+            "max-cluster-version", "holds the cluster version down, so that an upgrade can be undone: 1.1, 2.0 or off",
+            \.clusterVersionMax, parse: { text in ClusterVersion.allCases.first { $0 >= .oldestPeer && $0.description == text } })
+    )
+    package var clusterVersionMax: ClusterVersion? = nil
 
     // MARK: Backups
 
@@ -310,8 +312,6 @@ package struct ServerConfiguration: Equatable, Sendable {
 
     // MARK: Threads
 
-    @Configured(.choice("network", "has no effect: epoll or nio", \.network))
-    package var network: NetworkKind = .epoll
     @Configured(.choice("disk-reads", "method for parallel block reads: auto (io_uring if available) or threads", \.diskReads))
     package var diskReads: DiskReadsKind = .auto
     @Configured(.number("threads", "event loop threads, 0: one per core", \.loopCount, 0...256))

@@ -15,7 +15,15 @@ package struct Setting: Sendable {
     let show: @Sendable (ServerConfiguration) -> String
 
     /// The environment variable of this setting.
-    package var variable: String { "NEXADB_" + name.uppercased().map { $0 == "-" ? "_" : $0 } }
+    package var variable: String { Self.variable(of: name) }
+
+    static func variable(of name: String) -> String { "NEXADB_" + name.uppercased().map { $0 == "-" ? "_" : $0 } }
+
+    /// The settings that the previous release had and this one lacks, with what to do instead.
+    package static let removed: [(name: String, advice: String)] = [
+        ("network", "it had no effect, so remove it"),
+        ("table-format", "remove it, and set max-cluster-version if you may return to the previous release"),
+    ]
 
     /// Reads `text` into `configuration`; `source` is named in the error.
     package func apply(_ text: String, to configuration: inout ServerConfiguration, source: String) throws(ConfigurationError) {

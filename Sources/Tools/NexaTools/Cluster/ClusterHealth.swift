@@ -15,18 +15,18 @@ struct NodeReport {
     let status: MessagePackValue
     let failure: String?
     /// Hexadecimal; all zeros until a new node has joined.
-    var clusterID: String?
+    var clusterID: String? { replication["cluster_id"]?.stringValue }
 
     init(_ endpoint: Endpoint, status: MessagePackValue = .null, failure: String? = nil) {
         self.endpoint = endpoint
         self.status = status
         self.failure = failure
-        clusterID = status["replication"]?["cluster_id"]?.stringValue
     }
 
     var replication: MessagePackValue { status["replication"] ?? .null }
     var name: String? { replication["name"]?.stringValue }
     var role: String? { status["role_in_cluster"]?.stringValue }
+    var clusterVersion: String? { status["cluster_version"]?.stringValue }
     var epoch: UInt64? { status["engine"]?["epoch"]?.number }
     var durableLSN: UInt64? { status["engine"]?["durable_lsn"]?.number }
     var committedLSN: UInt64? { replication["committed_lsn"]?.number }
@@ -34,7 +34,7 @@ struct NodeReport {
     var leaderAddress: String? { replication["leader"]?.stringValue }
     var joinedClusterID: String? { clusterID.flatMap { id in id.allSatisfy { $0 == "0" } ? nil : id } }
 
-    /// Why `/health` fails. Older versions report only the engine's reasons.
+    /// Why `/health` fails. A standalone node reports only the engine's reasons.
     var healthProblem: String? {
         replication["healthProblem"]?.stringValue ?? status["engine"]?["writes_refused"]?.stringValue
             ?? status["engine"]?["background_failure"]?.stringValue

@@ -70,25 +70,18 @@ struct ClusterStatus: ParsableCommand {
     private func report(of endpoint: Endpoint) -> NodeReport {
         let node = NodeAddress(endpoint)
         do throws(ClientError) {
-            var report = NodeReport(endpoint, status: try node.connect(timeout: timeout).request(.status).payload)
-            // Older versions report their cluster only in NODE_STATUS, which needs the right to replicate.
-            if report.name != nil, report.clusterID == nil,
-                case .binary(let id)? = try? node.administer(timeout: timeout).request(.nodeStatus).payload["cluster"]
-            {
-                report.clusterID = id.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()
-            }
-            return report
+            return NodeReport(endpoint, status: try node.connect(timeout: timeout).request(.status).payload)
         } catch {
             return NodeReport(endpoint, failure: (error.code == nil ? "down: " : "") + error.description)
         }
     }
 
-    /// Scripts read columns by position, so new ones go to the end.
+    /// Scripts read the first three columns by position. The last one is free text.
     private static func table(_ health: ClusterHealth) -> [[String]] {
         func text(_ number: UInt64?) -> String { number.map { "\($0)" } ?? "-" }
         let newest: UInt64 = health.reports.filter(health.belongs).compactMap(\.durableLSN).max() ?? 0
         let header: [String] = [
-            "NODE", "ADDRESS", "ROLE", "EPOCH", "LSN", "BEHIND", "COMMITTED", "STALENESS", "LEADER", "VOTER", "HEALTH",
+            "NODE", "ADDRESS", "ROLE", "EPOCH", "LSN", "BEHIND", "COMMITTED", "STALENESS", "LEADER", "VERSION", "VOTER", "HEALTH",
         ]
         return [header]
             + health.reports.map { report -> [String] in
@@ -98,7 +91,8 @@ struct ClusterStatus: ParsableCommand {
                 return [
                     health.name(of: report), report.endpoint.description, report.role ?? "-", text(report.epoch),
                     text(report.durableLSN), text(behind), text(report.committedLSN), staleness ?? "-",
-                    follows ? report.leaderAddress ?? "none" : "-", health.isVoter(report).map { $0 ? "yes" : "no" } ?? "-",
+                    follows ? report.leaderAddress ?? "none" : "-", report.clusterVersion ?? "-",
+                    health.isVoter(report).map { $0 ? "yes" : "no" } ?? "-",
                     health.problem(of: report) ?? "ok",
                 ]
             }
