@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# check.sh [data | manual [SUITE...] | removals | upgrade [RELEASE...]]: checks the binary of this
+# check.sh [data | manual [SUITE...] | removals | upgrade]: checks the binary of this
 # checkout (or NEXADB_BIN) against the releases in releases.txt. Without an argument it runs the first
 # two parts. The last line is the total, `N passed, M failed`.
 #
@@ -9,7 +9,7 @@
 #   manual     The examples and names of the last release's manual still work. Needs the git history
 #              and `Tests/scripts/setup.sh released-manual`.
 #   removals   The check of the manual catches a removed name. Needs the same.
-#   upgrade    A rolling upgrade from each release, which is built unless it is cached.
+#   upgrade    A rolling upgrade from the last release, which is built unless it is cached.
 set -uo pipefail
 shopt -s lastpipe
 here=$(cd "$(dirname "$0")" && pwd)
@@ -57,16 +57,14 @@ upgrade_from() { step "rolling upgrade from $1" "$PYTHON" "$here/check_upgrade.p
 
 upgrade() {
     local old
-    for release in "${@:-${releases[@]}}"; do
-        old=$("$here/build_release.sh" "$release") || { fail "building $release"; continue; }
-        upgrade_from "$old"
-    done
+    old=$("$here/build_release.sh" "${releases[-1]}") || { fail "building ${releases[-1]}"; return; }
+    upgrade_from "$old"
 }
 
 case "$*" in
-    data | manual | "manual "* | removals | upgrade | "upgrade "*) "$@" ;;
+    data | manual | "manual "* | removals | upgrade) "$@" ;;
     "") data; manual ;;
-    *) echo "use: check.sh [data | manual [SUITE...] | removals | upgrade [RELEASE...]]" >&2; exit 2 ;;
+    *) echo "use: check.sh [data | manual [SUITE...] | removals | upgrade]" >&2; exit 2 ;;
 esac
 echo "$passed passed, $failed failed"
 [ "$failed" = 0 ] && [ "$passed" -gt 0 ]

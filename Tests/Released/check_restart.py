@@ -11,6 +11,7 @@ import sys
 import tempfile
 import threading
 import time
+from collections.abc import Callable
 from pathlib import Path
 
 import node as nodes
@@ -64,64 +65,92 @@ class Reader(threading.Thread):
                 time.sleep(0.02)
 
 
-def rolling_restart(old: str, new: str) -> int:
-    report, folder, ports = Report(), Path(tempfile.mkdtemp(prefix="released-restart-")), nodes.free_ports(3)
-    running: list[Node] = []
+class Cluster:
+    """Three members under the load of a writer and a reader. `tools` is the binary for commands."""
 
-    def member(binary: str, index: int, *options: str) -> Node:
-        return nodes.member(binary, folder / f"n{index + 1}", ports, index, *options).start()
+    def __init__(self, report: Report, folder: Path, tools: str):
+        self.report, self.folder, self.tools, self.ports = report, folder, tools, nodes.free_ports(3)
+        self.running: dict[int, Node] = {}
+        self.leader = 0
+        self.writer, self.reader = Writer(self.ports), Reader(self.ports[2])
 
-    def streams(leader: int, name: str) -> bool:
-        return any(name in line and "streaming" in line
-                   for line in tool(new, "cluster", "lag", f"127.0.0.1:{ports[leader]}").stdout.splitlines())
+    @property
+    def leader_address(self) -> str:
+        return f"127.0.0.1:{self.ports[self.leader]}"
 
-    try:
-        running.append(member(old, 0))
-        running += [member(old, index, "--follow", f"127.0.0.1:{ports[0]}") for index in (1, 2)]
-        nodes.wait(running[0].takes_writes, "a leader")
-        writer, reader = Writer(ports), Reader(ports[2])
-        writer.start()
-        reader.start()
+    def start(self, binary: str) -> None:
+        for index in range(3):
+            self.start_member(binary, index)
+        nodes.wait(self.running[0].takes_writes, "a leader")
+        self.writer.start()
+        self.reader.start()
+        self.goes_on("at the start")
 
-        def goes_on(where: str):
-            count = len(writer.acknowledged)
-            nodes.wait(lambda: len(writer.acknowledged) > count + 100, f"writes {where}")
-            report.check(True, where)
+    def start_member(self, binary: str, index: int, *options: str) -> None:
+        follow = () if index == self.leader else ("--follow", self.leader_address)
+        self.running[index] = nodes.member(binary, self.folder / f"n{index + 1}", self.ports, index, *follow, *options).start()
 
-        goes_on("before the restart")
-        for index in (1, 2):
-            report.equal(running[index].stop(), 0, "exit code of a follower")
-            running[index] = member(new, index, "--follow", f"127.0.0.1:{ports[0]}")
-            nodes.wait(lambda index=index: streams(0, f"n{index + 1}"), f"stream to n{index + 1}")
-            goes_on(f"with n{index + 1} restarted")
-        handed = tool(new, "switchover", f"127.0.0.1:{ports[0]}", "--to", "n2")
-        report.equal(handed.returncode, 0, f"switchover: {handed.stderr[-300:]}")
-        goes_on("under the new leader, before n1 restarts")
-        report.equal(running[0].stop(), 0, "exit code of the old leader")
-        running[0] = member(new, 0, "--follow", f"127.0.0.1:{ports[1]}")
-        nodes.wait(lambda: streams(1, "n1"), "stream to n1")
-        goes_on("with all restarted")
+    def goes_on(self, where: str) -> None:
+        count = len(self.writer.acknowledged)
+        nodes.wait(lambda: len(self.writer.acknowledged) > count + 100, f"writes {where}")
+        self.report.check(True, where)
 
+    def restart_follower(self, binary: str, index: int, *options: str) -> None:
+        name = f"n{index + 1}"
+        self.report.equal(self.running[index].stop(), 0, f"exit code of {name}")
+        self.start_member(binary, index, *options)
+        nodes.wait(lambda: any(name in line and "streaming" in line
+                               for line in tool(self.tools, "cluster", "lag", self.leader_address).stdout.splitlines()),
+                   f"stream to {name}")
+        self.goes_on(f"with {name} restarted")
+
+    def roll(self, binary: str, *options: str) -> None:
+        """Restarts every member. The leadership alternates between n1 and n2."""
+        former, heir = self.leader, 1 - self.leader
+        for index in (heir, 2):
+            self.restart_follower(binary, index, *options)
+        handed = tool(self.tools, "switchover", self.leader_address, "--to", f"n{heir + 1}")
+        self.report.equal(handed.returncode, 0, f"switchover: {handed.stderr[-300:]}")
+        self.leader = heir
+        self.goes_on("under the new leader")
+        self.restart_follower(binary, former, *options)
+
+    def compare(self) -> None:
+        """Ends the load."""
+        writer, reader = self.writer, self.reader
         nodes.wait(lambda: reader.answers > 100, "reads of a follower")
         writer.stopped = reader.stopped = True
         writer.join(30)
         reader.join(30)
-        report.check(not reader.backward, f"reads of a follower: {reader.answers}, backward {reader.backward[:3]}")
-        for index, port in enumerate(ports):
+        self.report.check(not reader.backward, f"reads of a follower: {reader.answers}, backward {reader.backward[:3]}")
+        for index, port in enumerate(self.ports):
             with wire.Wire(port, client="restart") as link:
                 nodes.wait(lambda link=link: link.ask(wire.COUNT, {"collection": "written"})["count"] >= len(writer.acknowledged), "equal nodes")
                 found = [document["_id"] for document in link.documents(collection="written")]
-            report.equal(found, writer.acknowledged, f"documents of n{index + 1}")
+            self.report.equal(found, writer.acknowledged, f"documents of n{index + 1}")
         print(f"{len(writer.acknowledged)} writes acknowledged by a majority, the longest pause {writer.pause_max:.2f} s")
+
+
+def run(first: str, tools: str, steps: Callable[[Cluster], None]) -> int:
+    """Starts a cluster of the binary `first` and runs the steps. Returns the exit status."""
+    cluster = Cluster(Report(), Path(tempfile.mkdtemp(prefix="released-restart-")), tools)
+    try:
+        cluster.start(first)
+        steps(cluster)
     finally:
-        for one in running:
+        for one in cluster.running.values():
             one.kill()
-        shutil.rmtree(folder, ignore_errors=True)
-    return report.end()
+        shutil.rmtree(cluster.folder, ignore_errors=True)
+    return cluster.report.end()
+
+
+def restart(cluster: Cluster) -> None:
+    cluster.roll(cluster.tools)
+    cluster.compare()
 
 
 if __name__ == "__main__":
     if len(sys.argv) != 2:
         sys.exit("use: check_restart.py BIN")
     binary = os.path.abspath(sys.argv[1])
-    sys.exit(rolling_restart(binary, binary))
+    sys.exit(run(binary, binary, restart))

@@ -7,7 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from msgpack import Timestamp
 
-from rig import proxy, wire
+from rig import wire
 from rig.archive import Repository, moment
 from rig.changes import Watcher
 from rig.differential.mongodb import encode as bson
@@ -453,26 +453,3 @@ def test_all_three_survive_a_failover_and_a_restart(cluster):
     nodes.settle(leader)
     for node in nodes.nodes:
         verify(node, node is leader)
-
-
-def test_nothing_that_an_older_follower_would_misread_is_written(proxied, monkeypatch):
-    add = proxy.Line.add
-    # Hides the feature in the follower's hello, and turns off the checksums of frames that would notice.
-    monkeypatch.setattr(proxy.Line, "add", lambda line, data: add(
-        line, data.replace(b"\xabcollections", b"\xabunknown.one").replace(b"\xa5seals\xc3", b"\xa5seals\xc2")))
-    nodes = proxied(2)
-    changes = [(wire.CREATE_COLLECTION, {"collection": "v", "validator": ADULTS}), (wire.ALTER_COLLECTION, {"validator": ADULTS}),
-               (wire.ALTER_INDEX, {"name": "at_1", "expire_after": 1}), (wire.CREATE_INDEX, {"keys": "s", "collation": {"locale": "en"}}),
-               (wire.RENAME_COLLECTION, {"to": "b"})]
-    with Link(nodes[0]) as link:
-        link.ok(wire.CREATE_COLLECTION, collection="a")
-        link.ok(wire.CREATE_INDEX, collection="a", keys={"at": 1})
-        for kind, fields in changes:
-            response = link.ask(kind, **{"collection": "a"} | fields)
-            assert (response.code, response.value["node"]) == ("UNSUPPORTED", "n2")
-        monkeypatch.undo()
-        nodes[1].stop()
-        nodes[1].start()
-        nodes.wait_followers(nodes[1])
-        for kind, fields in changes:
-            link.ok(kind, **{"collection": "a"} | fields)

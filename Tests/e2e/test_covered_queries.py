@@ -5,7 +5,7 @@ import struct
 import msgpack
 import pytest
 
-from rig import proxy, wire
+from rig import released, wire
 from rig.node import Node, tool_ok
 from rig.plain import PlainClient
 from rig.waiting import wait_until
@@ -141,38 +141,12 @@ def test_distinct_elements_include_those_of_matches_that_were_read_ahead(db, nam
     assert db.call(wire.DISTINCT, {"collection": name, "field": "t", "filters": {"x": 1}, "hint": "t_1"})["values"] == ["a", "b", "c", "d"]
 
 
-def is_covered(db, index):
-    db.call(wire.CREATE_INDEX, {"collection": "c", "keys": index, "name": index})
-    return db.call(wire.EXPLAIN, {"collection": "c", "filters": {index: 1}, "projection": [index], "hint": index})["plan"].get("covered", False)
-
-
-def test_an_index_keeps_the_format_that_the_setting_allowed(tmp_path):
-    with Node(tmp_path, "--table-format", "1") as node, PlainClient(node.port) as db:
-        db.create("c", {"a": 1.0, "b": 1.0})
-        assert not is_covered(db, "a")
-    with Node(tmp_path) as node, PlainClient(node.port) as db:
-        assert not is_covered(db, "a") and is_covered(db, "b")
-
-
-def hide_format_2(monkeypatch):
-    """In the handshake. Also turns off the checksums of frames, which would notice."""
-    add = proxy.Line.add
-    monkeypatch.setattr(proxy.Line, "add", lambda line, data: add(
-        line, data.replace(b"index-format-2", b"index-format-0").replace(b"\xa5seals\xc3", b"\xa5seals\xc2")))
-
-
-def test_an_index_has_a_format_that_all_followers_read(proxied, monkeypatch):
-    hide_format_2(monkeypatch)
-    nodes = proxied(2)
-    with PlainClient(nodes[0].port) as db:
-        db.create("c", {"a": 1.0, "b": 1.0})
-        assert not is_covered(db, "a")
-        nodes[1].stop()
-        monkeypatch.undo()
-        nodes[1].start()
-        nodes.wait_followers(nodes[1])
-        assert not is_covered(db, "a") and is_covered(db, "b")
-        nodes[1].stop()
-        hide_format_2(monkeypatch)
-        nodes[1].start()
-        nodes.wait(lambda: "index of format 2: upgrade this node" in nodes[1].output(), "the refusal")
+def test_an_index_of_format_1_covers_nothing_until_it_is_created_again(make_node):
+    node = make_node()
+    released.unpack("1f8f6491/indexed", node.data)
+    query = {"collection": "people", "filters": {"age": 30}, "projection": ["age"], "hint": "age"}
+    with node, PlainClient(node.port) as db:
+        assert not db.call(wire.EXPLAIN, query)["plan"].get("covered", False)
+        db.call(wire.DROP_INDEX, {"collection": "people", "name": "age"})
+        db.call(wire.CREATE_INDEX, {"collection": "people", "keys": "age", "name": "age"})
+        assert db.call(wire.EXPLAIN, query)["plan"]["covered"]

@@ -6,12 +6,11 @@ from urllib.parse import quote
 
 import pytest
 
-from rig import manual, proxy, sphere, wire
+from rig import manual, sphere, wire
 from rig.backups import made, restored
 from rig.differential.mongodb import encode
 from rig.gateway import Http
 from rig.node import ROOT, tool_ok
-from rig.plain import PlainClient, Refused
 from rig.sphere import EARTH_RADIUS, point
 from rig.terminal import Terminal
 from rig.transactions import Conflict, Session
@@ -299,12 +298,3 @@ def test_the_index_survives_a_crash_a_backup_and_replication(cluster, make_node,
             assert found(db, near([0, 0]), hint="loc_2dsphere") == list("dcba")
     assert copy.stop() == 0
     tool_ok("check", str(copy.data))
-
-
-def test_a_cluster_refuses_the_index_until_all_members_know_it(proxied, monkeypatch):
-    add = proxy.Line.add
-    # Hides the feature in the handshake, and turns off the checksums of frames that would notice.
-    monkeypatch.setattr(proxy.Line, "add", lambda line, data: add(
-        line, data.replace(b"\xactyped-values", b"\xacunknown.word").replace(b"\xa5seals\xc3", b"\xa5seals\xc2")))
-    with PlainClient(proxied(2)[0].port) as db, pytest.raises(Refused, match="2dsphere index needs a newer version on the node 'n2'"):
-        db.call(wire.CREATE_INDEX, {"collection": "c", "keys": GEO})

@@ -1,4 +1,4 @@
-"""Tables of format 2 through the tools, backups and repair, and the way back to format 1."""
+"""Tables of format 2 through the tools, backups and repair."""
 import contextlib
 import json
 import random
@@ -60,7 +60,7 @@ def damage_a_dictionary(node) -> None:
     node.wait_until(is_found, "report of the damage")
 
 
-def test_format_2_is_backed_up_repaired_and_converted_back(cluster, make_node, tmp_path):
+def test_format_2_is_backed_up_and_repaired(cluster, make_node, tmp_path):
     """One test, so that the waits for an idle node overlap."""
     c = cluster(3, *EAGER)
     fill(c[0])
@@ -68,7 +68,7 @@ def test_format_2_is_backed_up_repaired_and_converted_back(cluster, make_node, t
     assert len(expected) == ORDERS
     for node in c.nodes:
         with_dictionary(node)
-    copy = make_node("copy", *SMALL, "--table-format", "1")
+    copy = make_node("copy", *SMALL)
     restored(tmp_path / "backups", made(tmp_path / "backups", c[0])["name"], copy)
     assert backup("verify", tmp_path / "backups").returncode == 0
     assert tool("check", str(copy.data)).returncode == 0
@@ -79,5 +79,3 @@ def test_format_2_is_backed_up_repaired_and_converted_back(cluster, make_node, t
         c.wait(lambda: repairs(c[2]) >= 1, "the repair", within=60)
         assert_whole(c)
         assert content(c[2], "orders") == expected
-        copy.wait_until(lambda: {table["format"] for table in properties(copy)} == {1}, "conversion to format 1")
-        assert content(copy, "orders") == expected

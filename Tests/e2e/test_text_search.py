@@ -5,7 +5,7 @@ import sys
 
 import pytest
 
-from rig import proxy, wire
+from rig import released, wire
 from rig.gateway import Http
 from rig.node import ROOT, environment, tool, tool_ok
 from rig.plain import ask, connect
@@ -124,30 +124,22 @@ def test_words_around_full_stops(link, name):
         assert [each["_id"] for each in ask(link, wire.QUERY, name, filters=scan)] == expected, query
 
 
-def test_an_index_keeps_the_analyzer_that_all_members_had(proxied, monkeypatch):
-    add = proxy.Line.add
-    # Hides the feature in the handshake, and turns off the checksums of frames that would notice.
-    monkeypatch.setattr(proxy.Line, "add", lambda line, data: add(
-        line, data.replace(b"text-analyzer-2", b"text-analyzer-0").replace(b"\xa5seals\xc3", b"\xa5seals\xc2")))
-    nodes = proxied(2)
+def test_an_index_keeps_the_analyzer_of_its_release(make_node):
+    node = make_node()
+    released.unpack("1f8f6491/indexed", node.data)
 
     def found():
-        with connect(nodes[0]) as leader, connect(nodes[1]) as follower:
-            ask(leader, wire.CREATE_INDEX, "c", keys="text", text={})
-            nodes.wait_caught_up(nodes[1])
-            return [[len(ask(link, wire.TEXT_SEARCH, "c", text=text)) for text in ("invoice", "invoice.pdf")] for link in (leader, follower)]
+        return [len(ask(link, wire.TEXT_SEARCH, "notizen", text=text)) for text in ("rechnung", "rechnung.pdf")]
 
-    with connect(nodes[0]) as leader:
-        ask(leader, wire.CREATE, "c", data={"_id": 7, "text": "invoice.pdf"})
-        assert found() == [[0, 1]] * 2
-        nodes[1].stop()
-        monkeypatch.undo()
-        nodes[1].start()
-        nodes.wait_followers(nodes[1])
-        assert found() == [[0, 1]] * 2
-        assert "does not split words at full stops" in nodes[0].output()
-        ask(leader, wire.DROP_INDEX, "c", name="text_text")
-        assert found() == [[1, 1]] * 2
+    with node, connect(node) as link:
+        node.wait_until(lambda: "does not split words at full stops" in node.output(), "the notice")
+        # It waits for the rebuild that other libraries cause.
+        ask(link, wire.CREATE_INDEX, "notizen", name="german", keys=["text"], text={"language": "german"})
+        ask(link, wire.CREATE, "notizen", data={"_id": 7, "text": "rechnung.pdf"})
+        assert found() == [0, 1]
+        ask(link, wire.DROP_INDEX, "notizen", name="german")
+        ask(link, wire.CREATE_INDEX, "notizen", keys="text", text={})
+        assert found() == [1, 1]
 
 
 def test_text_in_filters(link):

@@ -13,10 +13,10 @@ from urllib.parse import quote
 import pytest
 from msgpack import ExtType, Timestamp
 
-from rig import proxy, typed, wire
+from rig import typed, wire
 from rig.gateway import Http
 from rig.node import ROOT
-from rig.plain import PlainClient, Refused, own
+from rig.plain import Refused, own
 from rig.terminal import Terminal
 from rig.transfer import run
 from rig.typed import OID, UID, decimal, object_id, regex, uuid
@@ -195,28 +195,3 @@ def test_a_terminal_shows_them_as_they_are_typed(node, db, name):
     finally:
         shell.child.close(force=True)
     assert all(text in shown for text in ('NumberDecimal("12.50")', f'ObjectId("{OID}")', f'UUID("{UID}")', 'RegExp("^a/", "im")')), shown
-
-
-def test_a_cluster_refuses_them_until_all_members_know_them(proxied, monkeypatch):
-    add = proxy.Line.add
-    # Hides the feature in the handshake, and turns off the checksums of frames that would notice.
-    monkeypatch.setattr(proxy.Line, "add", lambda line, data: add(
-        line, data.replace(b"\xactyped-values", b"\xacunknown.word").replace(b"\xa5seals\xc3", b"\xa5seals\xc2")))
-    nodes = proxied(2)
-    with PlainClient(nodes[0].port) as db:
-        db.create("c", {"_id": "a", "opaque": ExtType(98, bytes(16))})
-        assert db.query("c", {"_id": regex("^a")}) != []
-        for is_down in (False, True):
-            if is_down:
-                nodes[1].stop()
-            for value in VALUES.values():
-                with pytest.raises(Refused, match="newer version on the node 'n2'"):
-                    db.update("c", "a", {"$push": {"list": {"v": value}}})
-        monkeypatch.undo()
-        nodes[1].start()
-        nodes.wait_followers(nodes[1])
-        db.call(wire.CREATE_INDEX, {"collection": "c", "name": "price", "keys": {"price": 1}})
-        db.create("c", {"_id": "00001", **VALUES})
-    nodes.wait_caught_up(nodes[1])
-    with PlainClient(nodes[1].port) as follower:
-        assert keys(follower, "c", {"price": 12.5}, hint="price") == [1]

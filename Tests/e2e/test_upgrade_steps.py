@@ -1,14 +1,14 @@
 """The steps of docs/operating/upgrading.md for programs and indexes of release 1.1.0."""
-import tarfile
 from pathlib import Path
 
 import pytest
 
+from rig import released as archives
 from rig import wire
+from rig.cluster import Cluster
 from rig.manual import blocks, run
-from rig.node import ROOT, Node, tool
+from rig.node import Node, tool
 from rig.plain import PlainClient, Refused
-from rig.proxy import hide
 
 NODE_OPTIONS = ("--http-port", "0")
 SEARCH, GUARD, STRICT_GUARD = blocks("docs/operating/upgrading.md")
@@ -69,9 +69,7 @@ def unpack(directory: Path) -> None:
     """A store with the old index `LONG` in `seats`, which has the numbers {a: 7, b: 7, c: 2**40}, and
     in `rooms`, which has {a: 7, c: 2**40}. `visits` has a TTL index on `at` with the same filter, and
     the document {old: 7} of 1970."""
-    with tarfile.open(ROOT / "Tests/Released/96abe11c/partial.tar.gz") as archive:
-        archive.extractall(directory.parent / "unpacked", filter="data")
-    (directory.parent / "unpacked/data").rename(directory)
+    archives.unpack("96abe11c/partial", directory)
 
 
 @pytest.fixture
@@ -99,8 +97,8 @@ def test_an_outdated_index_is_rebuilt_under_its_name(released: Node) -> None:
             index = listed(db, "rooms")
             assert (index["name"], index["state"], "rebuild" in index) == ("number_1", "ready", False)
             assert [refusal(db, "rooms", {"number": number}) for number in (7, 2**40)] == ["DUPLICATE", "DUPLICATE"]
-            assert listed(db, "visits")["outdated"] and "rebuild" not in listed(db, "visits")
-            assert keys(db, "visits") == ["old"], "an upgrade expires nothing"
+            released.wait_until(lambda: "outdated" not in listed(db, "visits"), "the rebuild of the TTL index")
+            released.wait_until(lambda: keys(db, "visits") == [], "the expiry")
     assert tool("check", str(released.data)).returncode == 0
 
 
@@ -133,9 +131,6 @@ def test_creating_an_outdated_index_again_repeats_its_rebuild(released: Node) ->
         db.delete("seats", "b")
         db.call(wire.CREATE_INDEX, LONG)
         assert "outdated" not in listed(db, "seats") and refusal(db, "seats", {"number": 7}) == "DUPLICATE"
-
-        db.call(wire.CREATE_INDEX, {"collection": "visits"} | {field: listed(db, "visits")[field] for field in ("keys", "filters", "expire_after")})
-        assert "outdated" not in listed(db, "visits") and keys(db, "visits") == []
     assert tool("check", str(released.data)).returncode == 0
 
 
@@ -148,42 +143,35 @@ def test_dropping_an_outdated_index_drops_its_rebuild(released: Node) -> None:
     assert tool("check", str(released.data)).returncode == 0
 
 
-def test_a_rebuild_waits_for_every_member(proxied, monkeypatch, tmp_path: Path) -> None:
-    hide(monkeypatch, b"wide-types")
+def test_a_held_version_leaves_time_to_drop_a_ttl_index(released: Node) -> None:
+    released.options = ["--max-cluster-version", "1.1"]
+    with released, PlainClient(released.port) as db:
+        # A program that creates its indexes at each start keeps working.
+        db.call(wire.CREATE_INDEX, LONG | {"collection": "rooms"})
+        assert listed(db, "rooms")["outdated"] and "rebuild" not in listed(db, "rooms")
+        db.call(wire.DROP_INDEX, {"collection": "visits", "name": "at_1"})
+    released.options = []
+    with released, PlainClient(released.port) as db:
+        wait_for_rebuilds(released, db)
+        assert keys(db, "visits") == ["old"]
+
+
+def test_a_rebuild_waits_for_every_member(request: pytest.FixtureRequest, tmp_path: Path) -> None:
     unpack(tmp_path / "n1")
-    nodes = proxied(2)
+    nodes = Cluster(tmp_path, 2)
+    request.addfinalizer(nodes.kill)
+    nodes[1].options += ["--max-cluster-version", "1.1"]
+    nodes.start()
     with PlainClient(nodes[0].port) as db:
         db.create("rooms", {"number": 8})
         nodes.wait_caught_up(nodes[1])
         assert listed(db, "rooms")["outdated"] and "rebuild" not in listed(db, "rooms")
         nodes[1].stop()
-        monkeypatch.undo()
+        del nodes[1].options[-2:]
         nodes[1].start()
-        nodes.wait_followers(nodes[1])
         wait_for_rebuilds(nodes[0], db)
     nodes.wait_caught_up(nodes[1])
     with PlainClient(nodes[1].port) as follower:
         wait_for_rebuilds(nodes[1], follower)
     nodes[1].stop()
     assert tool("check", str(nodes[1].data)).returncode == 0
-
-
-def test_a_new_index_needs_every_member_and_then_keeps_older_ones_out(proxied, monkeypatch) -> None:
-    hide(monkeypatch, b"wide-types")
-    nodes = proxied(2)
-    with PlainClient(nodes[0].port) as db:
-        with pytest.raises(Refused, match="newer version on the node 'n2'"):
-            db.call(wire.CREATE_INDEX, LONG)
-        # Both releases agree on this filter, and on the ids that 1.1.0 added.
-        db.call(wire.CREATE_INDEX, LONG | {"collection": "both", "filters": {"number": {"$type": ["int", "long"]}}})
-        db.create("both", {"_id": {"a": 1}})
-        nodes[1].stop()
-        monkeypatch.undo()
-        nodes[1].start()
-        nodes.wait_followers(nodes[1])
-        db.call(wire.CREATE_INDEX, LONG)
-    nodes.wait_caught_up(nodes[1])
-    nodes[1].stop()
-    hide(monkeypatch, b"wide-types")
-    nodes[1].start()
-    nodes.wait(lambda: "upgrade this node" in nodes[1].output(), "the refusal")

@@ -11,7 +11,7 @@ from . import typed
 from .plain import PlainClient
 
 REFUSAL = "must be a string, a number, an object, binary data, a Boolean, a date, a UUID or an ObjectId"
-#: One of each type that needs the feature `value-ids`, by the name of a test case.
+#: One of each type of key format 2, by the name of a test case.
 VALUE_IDS = {"double": -1.5, "decimal": typed.decimal("0.1"), "object": {"b": "x", "a": [1, {"c": None}]}, "binary": b"\0\xff", "Boolean": False,
              "timestamp": Timestamp(1795651200, 500_000_000)}
 LEGACY_UUID = ExtType(typed.SUBTYPED, b"\3" + b"u" * 16)

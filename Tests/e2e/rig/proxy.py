@@ -333,8 +333,9 @@ def reset(writer):
     writer.transport.abort()
 
 
-def hide(monkeypatch, feature: bytes):
-    """Hides a feature in the handshake. Also turns off the checksums of frames, which would notice."""
+def pose_as(monkeypatch, number: int) -> None:
+    """Makes every node report the release with this `ClusterVersion` in its handshakes. Also turns off
+    the checksums of frames, which would notice."""
     add = Line.add
     monkeypatch.setattr(Line, "add", lambda line, data: add(
-        line, data.replace(feature, feature.upper()).replace(b"\xa5seals\xc3", b"\xa5seals\xc2")))
+        line, data.replace(b"\xa7version\x07", b"\xa7version" + bytes([number])).replace(b"\xa5seals\xc3", b"\xa5seals\xc2")))
