@@ -104,6 +104,7 @@ def test_a_preview_inserts_nothing(api, name):
     (b"a\n1\n", CSV, {"types": '{"a": "long"}'}, 400, "'types'"), (b"a\n1\n", CSV, {"types": '{"b": "int"}'}, 400, "no column 'b'"),
     (b"{}", JSON, {"skip_empty": 1}, 400, "only to CSV"), (b"a\n1\n", CSV, {"cursor": "x"}, 400, "'cursor'"),
     (b"a\n1\n", CSV, {"cursor": f"1-{2**63}-1-1"}, 400, "'cursor'"), (b"a\n1\n", CSV, {"cursor": "9-9-1-1"}, 400, "head_bytes"),
+    (b"a\n1\n", CSV, {"cursor": "4-4-1-0"}, 400, "'cursor'"),
     (b"a\n1\n", CSV, {"cursor": "2-2-2-2"}, 400, "another file")], ids=lambda value: value if isinstance(value, str) else "")
 def test_refusals_name_their_cause(api, name, body, media_type, options, status, cause):
     got, problem = send(api, name, body, media_type, **options)

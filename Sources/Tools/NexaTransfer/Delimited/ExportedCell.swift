@@ -62,7 +62,8 @@ enum ExportedCell {
             return true
         }
         let text = String(decoding: field.bytes, as: UTF8.self)
-        if let typed = TypedValue(objectID: text) ?? TypedValue(uuid: text) {
+        // Without its dashes a UUID could be a decimal.
+        if let typed = text.contains("-") ? TypedValue(uuid: text) : TypedValue(objectID: text) {
             typed.value.encode(into: output)
         } else if text.hasSuffix("Z"), let time = Timestamp(text: field.bytes) {
             time.body.withUnsafeBytes { output.writeExt(type: -1, $0) }

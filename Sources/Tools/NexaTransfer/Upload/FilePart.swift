@@ -37,7 +37,7 @@ package struct FilePart: Sendable {
 
 /// Where the next part of a file begins.
 package struct PartCursor: Equatable, Sendable {
-    /// No file is so large, and sums of smaller numbers cannot overflow.
+    /// No file is so large, and sums of smaller numbers cannot overflow. None of the numbers is 0.
     private static let numberMax: UInt64 = 1 << 53
 
     /// How much of the file's beginning its reader needs.
@@ -55,7 +55,7 @@ package struct PartCursor: Equatable, Sendable {
 
     package init?(text: String) {
         let parts: [Substring] = text.split(separator: "-", omittingEmptySubsequences: false)
-        let numbers: [UInt64] = parts.compactMap { UInt64($0) }.filter { $0 <= Self.numberMax }
+        let numbers: [UInt64] = parts.compactMap { UInt64($0) }.filter { (1...Self.numberMax).contains($0) }
         guard parts.count == 4, numbers.count == 4 else { return nil }
         headByteCount = Int(numbers[0])
         offset = numbers[1]
