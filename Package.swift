@@ -228,7 +228,11 @@ let replication = folder(
 let backup = folder(
     "Backup",
     module("NexaObjectStore", ["CExpat", "CHTTP", "COpenSSL", "NexaSystem", "NexaWire"], unoptimised),
-    module("NexaBackup", ["NexaBlockingClient", "NexaIndexes", "NexaObjectStore", "NexaReplication"]))
+    module("NexaBackup", ["NexaBlockingClient", "NexaIndexes", "NexaObjectStore", "NexaReplication"]),
+    // NexaBackup only orders the build: SwiftPM ignores the critical path, and would otherwise compile
+    // this module before the server's chain instead of beside it.
+    module(
+        "NexaTransfer", ["CBSON", "CExpat", "CMinizip", "CZlib", "CZstd", "NexaBackup", "NexaBlockingClient", "NexaCompression"]))
 
 let server = folder(
     "Server",
@@ -246,7 +250,7 @@ let server = folder(
     module("NexaServer", ["NexaCommands", .product(name: "UnixSignals", package: "swift-service-lifecycle")]),
     module(
         "NexaGateway",
-        ["NexaCompression", "NexaConsole", "NexaServer", .product(name: "HTTPTypes", package: "swift-http-types")],
+        ["NexaConsole", "NexaServer", "NexaTransfer", .product(name: "HTTPTypes", package: "swift-http-types")],
         withoutExecutorHops, exclude: ["OpenAPI/Parts"]),
     module("NexaBackupService", ["NexaBackup", "NexaServer"], unoptimised))
 
@@ -256,10 +260,7 @@ let tools = folder(
     module("NexaShellText", ["NexaWire"]),
     module("NexaShell", ["NexaShellText"], unoptimised),
     module("NexaDoctor", [], unoptimised),
-    // NexaBackup and NexaTransfer only order the build: SwiftPM ignores the critical path, and would
-    // otherwise compile these two modules before the server's chain instead of beside it.
-    module(
-        "NexaTransfer", ["CBSON", "CExpat", "CMinizip", "CZlib", "CZstd", "NexaBackup", "NexaBlockingClient", "NexaCompression"]),
+    // NexaTransfer only orders the build, as NexaBackup does for that module.
     module("NexaBench", ["NexaIndexes", "NexaTransfer", .product(name: "Histogram", package: "hdrhistogram-swift")]),
     module(
         "NexaTools",
