@@ -10,7 +10,7 @@ package struct APIKey: Sendable {
     package let text: String
 
     /// A new one.
-    package init() { text = Self.marker + Self.digits(of: PasswordHash.randomBytes(32)) }
+    package init() { text = Self.marker + Base64.encode(PasswordHash.randomBytes(32), as: .url) }
 
     /// One that a client sent; nil when it cannot be a key.
     package init?(parsing text: String) {
@@ -46,22 +46,4 @@ package struct APIKey: Sendable {
     }
 
     private static let marker = "nxdb_"
-    private static let alphabet = Array("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_".utf8)
-
-    /// Base64 of RFC 4648, section 5, without padding.
-    private static func digits(of bytes: [UInt8]) -> String {
-        var result: [UInt8] = []
-        var held: UInt32 = 0
-        var heldBitCount = 0
-        for byte in bytes {
-            held = held << 8 | UInt32(byte)
-            heldBitCount += 8
-            while heldBitCount >= 6 {
-                heldBitCount -= 6
-                result.append(alphabet[Int(held >> UInt32(heldBitCount) & 63)])
-            }
-        }
-        if heldBitCount > 0 { result.append(alphabet[Int(held << UInt32(6 - heldBitCount) & 63)]) }
-        return String(decoding: result, as: UTF8.self)
-    }
 }

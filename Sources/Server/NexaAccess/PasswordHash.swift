@@ -59,14 +59,16 @@ package struct PasswordHash: Equatable, Sendable {
     // MARK: Text
 
     package var text: String {
-        "$argon2id$v=19$m=\(cost.memoryKiB),t=\(cost.passes),p=\(cost.lanes)$\(Self.unpadded(salt))$\(Self.unpadded(digest))"
+        "$argon2id$v=19$m=\(cost.memoryKiB),t=\(cost.passes),p=\(cost.lanes)$"
+            + Base64.encode(salt, as: .unpadded) + "$" + Base64.encode(digest, as: .unpadded)
     }
 
     package init?(parsing text: String) {
         guard text.utf8.count <= Self.textByteCountMax else { return nil }
         let parts = text.split(separator: "$", omittingEmptySubsequences: false)
         guard parts.count == 6, parts[0].isEmpty, parts[1] == "argon2id", parts[2] == "v=19",
-            let cost = Self.cost(parts[3]), let salt = Self.bytes(parts[4]), let digest = Self.bytes(parts[5]),
+            let cost = Self.cost(parts[3]), let salt = Base64.decode(String(parts[4]), as: .unpadded),
+            let digest = Base64.decode(String(parts[5]), as: .unpadded),
             (8...64).contains(salt.count), (16...64).contains(digest.count)
         else { return nil }
         self.cost = cost
@@ -87,18 +89,6 @@ package struct PasswordHash: Equatable, Sendable {
         let digits = text.dropFirst(name.count)
         guard text.hasPrefix(name), !digits.isEmpty, digits.utf8.allSatisfy({ (0x30...0x39).contains($0) }) else { return nil }
         return UInt32(digits)
-    }
-
-    private static func unpadded(_ bytes: [UInt8]) -> String {
-        let text = bytes.withUnsafeBytes { Base64.encode($0) }
-        return String(decoding: text.prefix { $0 != UInt8(ascii: "=") }, as: UTF8.self)
-    }
-
-    private static func bytes(_ text: Substring) -> [UInt8]? {
-        var padded = Array(text.utf8)
-        guard !padded.contains(UInt8(ascii: "=")) else { return nil }
-        while padded.count % 4 != 0 { padded.append(UInt8(ascii: "=")) }
-        return padded.withUnsafeBytes { Base64.decode($0) }
     }
 
     // MARK: Bytes
