@@ -98,7 +98,7 @@ private final class Target {
         while let entry = try? cursor.next() {
             removal.delete(key: entry.key)
             guard KeySpace.id(of: entry.key) == 1 else { continue }
-            for shape in [DocumentShape.envelope, .verbatim] {
+            for shape in [DocumentShape.dropsVector, .verbatim] {
                 output.removeAll()
                 DocumentView(key: DocumentWorker.documentKey(entry.key), value: entry.value, lsn: 1)!.append(
                     to: output, shape: shape)

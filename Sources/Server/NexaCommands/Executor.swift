@@ -4,7 +4,7 @@
 /// all that a caller needs; only profiling reads the state of the last request. A command reads its
 /// fields as slices of the payload and writes its response directly into the connection's output;
 /// PING, READ and CREATE allocate nothing here. A failed command leaves only its ERROR frame.
-/// `Dispatch.swift` lists the handlers.
+/// `Executor+Checks.swift` lists the checks of a request, and `Dispatch.swift` the handlers.
 
 import NexaAccess
 import NexaAggregation
@@ -12,6 +12,7 @@ import NexaCluster
 import NexaDocumentModel
 import NexaDocuments
 import NexaQuery
+import NexaResources
 import NexaSettings
 import NexaStorage
 import NexaSystem
@@ -21,7 +22,12 @@ import NexaWire
 import Synchronization
 
 package final class Executor {
-    package let node: NodeContext
+    let supply: HandlerSupply
+    let policy: RequestPolicy
+    let membership: Membership
+    let tenants: TenantLimiter
+    let telemetry: NodeTelemetry
+    package let buffers: BufferBudget
     let worker: DocumentWorker
     /// For queries by one value.
     let finder: ValueFinder
@@ -35,7 +41,7 @@ package final class Executor {
     let mayBlock: Bool
     /// The node has an audit log.
     package let audits: Bool
-    private let requiresAudit: Bool
+    let requiresAudit: Bool
     package let fields = RequestFields()
     package let messages = MessageTable()
     package let inflater = FrameInflater(codec: .liblz4)
@@ -49,9 +55,15 @@ package final class Executor {
     let claims: Claims
     package let load: LoadMeter
     /// Backs the fields of the last CHANNEL_WRITE if it had invalid items.
-    private var isolatedPayload: OutputBytes?
+    var isolatedPayload: OutputBytes?
     /// That of the last pipeline in the pool, until its task takes it.
     var pipelineAccess: PipelineAccess?
+    /// `max-frame`, less what the edge will add to the response that is being written.
+    var responseByteCountMax: Int
+    /// The edge compresses the response that is being written, once it has added to it.
+    var defersCompression: Bool = false
+    /// The matches of the last QUERY that returned no rows, as with `limit: 0`.
+    var unreturnedCount: Int = 0
     /// The task whose turn it is.
     var task: PoolTask?
     /// The `txn` of the last request.
@@ -65,23 +77,29 @@ package final class Executor {
         node: NodeContext, mayBlock: Bool, takeSpareTime: @escaping () -> Bool = { false },
         releaseAfterResponse: @escaping (AnyObject) -> Void = { _ in }
     ) {
-        self.node = node
+        supply = HandlerSupply(node)
+        policy = node.policy
+        membership = node.membership
+        tenants = node.tenants
+        telemetry = node.telemetry
+        buffers = node.buffers
         self.mayBlock = mayBlock
-        (audits, requiresAudit) = (node.audit != nil, node.audit?.isRequired == true)
+        (audits, requiresAudit) = (node.telemetry.audit != nil, node.telemetry.audit?.isRequired == true)
         worker = node.store.makeWorker()
         worker.context.mode = .inline
         worker.updateFields.pipelineCompiler = UpdateStageCompiler(node.store)
         finder = ValueFinder(node.store)
-        metrics = node.makeMetrics()
+        metrics = node.telemetry.makeMetrics()
+        responseByteCountMax = node.policy.frameByteCountMax
         engine = node.engine
         catalog = node.store.catalog
         replicationState = node.replicationState
         (self.takeSpareTime, self.releaseAfterResponse) = (takeSpareTime, releaseAfterResponse)
-        access = AccessCheck(node: node, fields: fields)
-        admitter = WriteAdmitter(node: node, fields: fields)
-        readConcern = ReadConcernCheck(node: node, fields: fields)
+        access = AccessCheck(authenticator: node.authenticator, catalog: node.store.catalog, fields: fields)
+        admitter = WriteAdmitter(policy: node.policy, membership: node.membership, fields: fields)
+        readConcern = ReadConcernCheck(node.policy, node.membership, node.engine, fields)
         claims = node.transactions.claims
-        load = node.load.makeMeter(slotCount: mayBlock ? 16 : 256)
+        load = node.telemetry.load.makeMeter(slotCount: mayBlock ? 16 : 256)
     }
 
     /// Executes one request. `payload` is the frame's payload, inflated; `isValidated` says that it
@@ -111,18 +129,7 @@ package final class Executor {
                 pong(call, output)
                 return .responded(hold: 0, commitCount: 0)
             }
-            if session.usersVersion != catalog.usersVersion || !session.isUnlimited {
-                try access.authenticate(type, &session, countsAnonymous: !mayBlock)
-            }
-            let acceptsCompact = session.features.contains(.compact)
-            var payload: Bytes = payload
-            if case .channelWrite = type {
-                payload = try parseChannelWrite(payload)
-            } else if isValidated || !fields.scan(payload, type: type, acceptsCompact: acceptsCompact) {
-                try parse(payload, type, acceptsCompact: acceptsCompact, isValidated: isValidated)
-            }
-            if replicationState.hasOlderNode { try replicationState.refuseTypedValues(in: payload, of: type) }
-            if requiresAudit { try requireAuditLog(type, payload, session) }
+            let payload: Bytes = try receive(type, payload, isValidated: isValidated, &session)
             isParsed = true
             if fields.has(.txn) {
                 let outcome: Outcome = try Statements(executor: self).execute(&call, payload, &session, task, output)
@@ -150,95 +157,12 @@ package final class Executor {
         }
     }
 
-    /// The slow path: validates the payload and collects its fields in two passes, with precise
-    /// errors.
-    @inline(never)
-    func parse(
-        _ payload: UnsafeRawBufferPointer, _ type: MessageType, acceptsCompact: Bool, isValidated: Bool
-    ) throws(DocumentError) {
-        if !isValidated, !payload.isEmpty, !payloadIsValid(payload), let error = validate(payload).error {
-            throw DocumentError(error)
-        }
-        do throws(WireError) {
-            try fields.parse(payload, type: type, acceptsCompact: acceptsCompact)
-        } catch {
-            throw DocumentError(error)
-        }
-        if fields.rawCollation != nil, !messages.takes("collation", in: type) { try fields.checkCollation(in: type) }
-    }
-
-    /// Returns the payload to execute. That may be a copy, so an earlier attempt says nothing about
-    /// the validity of `payload`.
-    @inline(never)
-    private func parseChannelWrite(_ payload: Bytes) throws(DocumentError) -> Bytes {
-        isolatedPayload = nil
-        if fields.scan(payload, type: .channelWrite, acceptsCompact: false) { return payload }
-        if !payloadIsValid(payload) { isolatedPayload = InvalidItems.isolate(in: payload) }
-        let executed: Bytes = isolatedPayload?.bytes ?? payload
-        try parse(executed, .channelWrite, acceptsCompact: false, isValidated: false)
-        return executed
-    }
-
-    /// The checks that precede every command.
-    @inline(__always)
-    func admit(_ call: inout Call, _ payload: Bytes, _ session: Session, _ task: PoolTask?, isStatement: Bool = false)
-        throws(DocumentError)
-    {
-        if !session.isUnlimited { try access.authorize(call.type, session, payload) }
-        if session.hasLimits {
-            if catalog.hasClosedDatabases || node.directory != nil { try checkPlacement(&call, session) }
-            try checkLimits(call.type, session)
-        }
-        if let task { describe(to: task, session) }
-        if replicationState.isClosed, messages.isWrite(call.type) { try admitter.admitWrite(&call) }
-        if !isStatement, claims.isActive.load(ordering: .relaxed) { try Statements(executor: self).yieldToClaims(&call, session) }
-        if fields.has(.opID) { try checkIdempotencyKey(call) }
-        if fields.needsCheck { try checkFields(payload, as: call.type) }
-        // A pattern, because `==` of another module's enum is called through its witness table.
-        if !mayBlock, case .pool = messages.place(of: call.type) { throw .mustOffload }
-    }
-
-    /// Grows with every change of a user or of a collection's name. The catalog advances the two
-    /// counters one after the other, so neither is enough alone.
-    var accessVersion: UInt64 { catalog.version &+ catalog.usersVersion }
-
-    /// Authorizes a running request again when `accessVersion` has grown. Throws NO_SUCH_COLLECTION
-    /// if its collection has been given a name under which the user may not run it.
-    func reauthorize(
-        _ type: MessageType, _ payload: Bytes, _ session: inout Session, collectionID: UInt32
-    ) throws(DocumentError) {
-        session.refresh(node.authenticator)
-        if session.isUnlimited { return }
-        try access.authenticate(type, &session, countsAnonymous: false)
-        try parse(payload, type, acceptsCompact: session.features.contains(.compact), isValidated: true)
-        try access.authorize(type, session, payload)
-        let need: Need = AccessCheck.need(type.need, ofOwnCollectionIn: type)
-        guard let current = catalog.view.collection(id: collectionID),
-            Authorization.decide(session.principal, type, needs: need, in: .collection(current.database, current.name))
-                != .allowed
-        else { return }
-        let names = fields.requestedNames(session)
-        throw Catalog.noSuchCollection(names.collection, database: names.database)
-    }
-
-    @inline(never)
-    private func describe(to task: PoolTask, _ session: Session) {
-        let names = fields.requestedNames(session)
-        // A malformed `timeout_ms` is refused by the commands that take one.
-        let end = try? fields.deadline(limit: node.requestLimit, from: 1)
-        let nanoseconds: UInt64? = end.map { $0 - 1 }
-        let tenant: TenantLimit? = session.hasLimits ? timeLimit(task.type, session, below: nanoseconds) : nil
-        task.parsed(
-            database: names.database, collection: names.collection,
-            limitNanoseconds: tenant.map { UInt64($0.value) * 1_000_000 } ?? nanoseconds, setBy: tenant)
-    }
-
     /// Responds with an error in the connection's dialect.
     package func fail(_ error: DocumentError, _ session: Session, requestID: UInt32?, into output: OutputBytes) {
         let error: DocumentError = task?.timeLimit?.naming(error, by: task!.context.deadline) ?? error
         metrics.countError(error.code)
         errorCode = error.code
-        let type: MessageType = error.code == .duplicate && session.takesDuplicateFrames ? .duplicate : .error
+        let type: MessageType = error.code == .duplicate && session.dialect.has(.sendsDuplicateFrames) ? .duplicate : .error
         output.writeErrorFrame(error.wireError, requestID: requestID, type: type)
     }
 

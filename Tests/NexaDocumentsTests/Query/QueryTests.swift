@@ -281,11 +281,11 @@ struct QueryTests {
         let test = try TestStore()
         let things = try test.collection()
         try test.create(["_id": "a", "n": 1, "vector": [1, 2], "m": 2], in: things)
-        #expect(try test.query(in: things) { $0.shape = .envelope }[0].withoutTimestamps == ["_id": "a", "n": 1, "m": 2])
+        #expect(try test.query(in: things) { $0.shape = .dropsVector }[0].withoutTimestamps == ["_id": "a", "n": 1, "m": 2])
         #expect(try test.query(in: things)[0]["vector"] == [1, 2])
-        let asked = try test.query(projection: ["vector": 1], in: things) { $0.shape = .envelope }
+        let asked = try test.query(projection: ["vector": 1], in: things) { $0.shape = .dropsVector }
         #expect(asked == [["_id": "a", "vector": [1, 2]]])
-        let excluding = try test.query(projection: ["n": 0], in: things) { $0.shape = .envelope }
+        let excluding = try test.query(projection: ["n": 0], in: things) { $0.shape = .dropsVector }
         #expect(excluding[0].withoutTimestamps == ["_id": "a", "m": 2])
     }
 

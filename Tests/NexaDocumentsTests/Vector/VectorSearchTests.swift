@@ -48,7 +48,7 @@ struct VectorSearchTests {
         let things = try test.collection()
         try test.create(["_id": "a", "t": "A", "vector": [0.9, 0.15, 0.97, 0.5]], in: things)
         try test.create(["_id": "b", "vector": [-0.9, -0.15, -0.97, -0.5]], in: things)
-        let hits = try search(test, things, [0.5, 0.2, 0.98, 0.5]) { $0.shape = .envelope }
+        let hits = try search(test, things, [0.5, 0.2, 0.98, 0.5]) { $0.shape = .dropsVector }
         #expect(hits.map(\.id) == ["a", "b"])
         #expect(abs(hits[0].score - 0.9645395) < 1e-5)
         #expect(abs(hits[1].score + 0.9645395) < 1e-5)

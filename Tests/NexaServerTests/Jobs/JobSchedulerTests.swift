@@ -76,10 +76,10 @@ struct JobQueueTests {
 
     @Test func aJobRunsBesideMoreEndlessOnesThanThereAreThreadsAndIsRetried() async throws {
         try await LoopbackNode.withNode { node in
-            for _ in 0..<5 { node.context.jobs.add(ScriptedJob(.bulk, listedAs: "endless") { .worked }) }
+            for _ in 0..<5 { node.context.jobs.scheduler.add(ScriptedJob(.bulk, listedAs: "endless") { .worked }) }
             let done = DispatchSemaphore(value: 0)
             var attemptCount = 0
-            node.context.jobs.add(
+            node.context.jobs.scheduler.add(
                 ScriptedJob(.bulk) { () throws(DocumentError) in
                     attemptCount += 1
                     guard attemptCount > 1 else { throw DocumentError(.overloaded, "not now") }
@@ -96,13 +96,13 @@ struct JobQueueTests {
         try await LoopbackNode.withNode { node in
             let (gate, done) = (DispatchSemaphore(value: 0), DispatchSemaphore(value: 0))
             for priority: JobPriority in [.bulk, .bulk, .idle] {
-                node.context.jobs.add(
+                node.context.jobs.scheduler.add(
                     ScriptedJob(priority) {
                         gate.wait()
                         return .done
                     })
             }
-            node.context.jobs.add(
+            node.context.jobs.scheduler.add(
                 ScriptedJob(.foreground) {
                     done.signal()
                     return .done

@@ -14,7 +14,7 @@ struct LargePayloadTests {
     @Test func aLargePayloadIsCheckedInTheWorkPool() async throws {
         try await withNode { node, client in
             _ = try client.call(.create, ["collection": "c", "data": ["_id": "first"]])
-            func jobs() -> UInt64 { node.context.metricsSnapshot()[.jobs] }
+            func jobs() -> UInt64 { node.context.telemetry.metricsSnapshot()[.jobs] }
             let before = jobs()
             #expect(
                 try client.call(.create, ["collection": "c", "data": Self.document("small", byteCount: 200_000)]).type == .success
@@ -104,12 +104,12 @@ struct LargePayloadTests {
                 .encode(into: output)
             output.endFrameCompressed(mark)
             #expect(output.byteCount < 10_000)
-            let before = node.context.metricsSnapshot()[.jobs]
+            let before = node.context.telemetry.metricsSnapshot()[.jobs]
             try client.send(Array(output.bytes) + RawClient.frame(.read, ["collection": "c", "key": "k"]))
             #expect(try client.receive()?.type == .success)
             let read = try #require(try client.receive())
             #expect(read.header.flags == .compressed && read.type == .success)
-            #expect(node.context.metricsSnapshot()[.jobs] == before + 1)
+            #expect(node.context.telemetry.metricsSnapshot()[.jobs] == before + 1)
             // One byte less than there is.
             var lying = Array(output.bytes)
             lying[15] &-= 1

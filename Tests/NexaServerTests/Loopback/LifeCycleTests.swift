@@ -15,8 +15,8 @@ import Testing
         var identity = ""
         for round in 0..<3 {
             let node = try await LoopbackNode.start(directory)
-            if round > 0 { #expect(node.context.identity.id == identity) }
-            identity = node.context.identity.id
+            if round > 0 { #expect(node.context.membership.identity.id == identity) }
+            identity = node.context.membership.identity.id
             let port = node.port
             let client = try RawClient(port: port)
             for earlier in 0..<round {

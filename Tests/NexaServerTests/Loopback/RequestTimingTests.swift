@@ -36,7 +36,7 @@ struct RequestTimingTests {
             // The answer to this comes behind the timing of all the others.
             _ = try client.call(.ping)
 
-            let snapshot = node.context.metricsSnapshot()
+            let snapshot = node.context.telemetry.metricsSnapshot()
             func count(_ latencyClass: LatencyClass) -> Int { snapshot.latencies(latencyClass).counts.reduce(0) { $0 + Int($1) } }
             let sent = 1 + reads.count + writes.count + scans.count + 2 + 1
             #expect(snapshot.requestCount == UInt64(sent))

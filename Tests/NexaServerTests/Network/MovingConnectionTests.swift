@@ -46,7 +46,7 @@ import Testing
                     for answer in answers { #expect(try client.receive()?["n"] ?? .null == answer) }
                 }
             }
-            #expect(node.context.metricsSnapshot()[.connectionsMoved] > 100)
+            #expect(node.context.telemetry.metricsSnapshot()[.connectionsMoved] > 100)
         }
     }
 }

@@ -46,14 +46,14 @@ package struct DocumentView {
     }
 }
 
-/// How a document is written into an answer: the differences between the dialects.
+/// How a document is written into a response.
 public struct DocumentShape: OptionSet, Sendable {
     public let rawValue: UInt8
     @inlinable public init(rawValue: UInt8) { self.rawValue = rawValue }
 
     /// Put `id`, equal to `_id`, in front if the document has no `id` (CREATE in the plain dialect).
     @inlinable public static var addsID: DocumentShape { DocumentShape(rawValue: 1) }
-    /// Leave the top-level field `vector` out (envelope dialect without `include_vector`).
+    /// Leave the top-level field `vector` out (`include_vector: false`).
     @inlinable public static var dropsVector: DocumentShape { DocumentShape(rawValue: 2) }
     /// Add `_rev` (the request asked with `rev: true`).
     @inlinable public static var addsRevision: DocumentShape { DocumentShape(rawValue: 4) }
@@ -61,6 +61,5 @@ public struct DocumentShape: OptionSet, Sendable {
     @inlinable public static var dropsTimes: DocumentShape { DocumentShape(rawValue: 8) }
 
     @inlinable public static var plain: DocumentShape { [] }
-    @inlinable public static var envelope: DocumentShape { dropsVector }
     @inlinable public static var verbatim: DocumentShape { dropsTimes }
 }

@@ -108,7 +108,8 @@ package final class Authenticator: Sendable {
         }
     }
 
-    var hasDatabaseLimits: Bool { catalog.view.hasDatabaseLimits || catalog.hasClosedDatabases || hasDirectory }
+    var hasDatabaseLimits: Bool { catalog.view.hasDatabaseLimits }
+    var hasForeignDatabases: Bool { catalog.hasClosedDatabases || hasDirectory }
 
     /// Re-evaluates `principal` against the current users. The result is valid while the catalog
     /// has `usersVersion`.

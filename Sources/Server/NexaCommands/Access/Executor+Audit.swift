@@ -92,7 +92,9 @@ extension Executor {
             let others: [String] = otherCollections(type, payload).filter {
                 outputs.contains($0) || catalog.view.collection(database: database, name: $0) != nil
             }.sorted()
-            let isChosen: (String) -> Bool = { self.node.audit?.collections.includes(database: database, collection: $0) == true }
+            let isChosen: (String) -> Bool = {
+                self.telemetry.audit?.collections.includes(database: database, collection: $0) == true
+            }
             let shown: [String] = others.filter(isChosen) + others.filter { !isChosen($0) }
             if !shown.isEmpty { record.details.append(.init("collections", .array(shown.prefix(64).map { .string($0) }))) }
         }
@@ -124,14 +126,14 @@ extension Executor {
     /// With `audit-required`, nothing that needs a record is done while the log cannot take it.
     @inline(never)
     func requireAuditLog(_ type: MessageType, _ payload: Bytes, _ session: Session) throws(DocumentError) {
-        guard node.audit?.isFailing == true, type != .abort, isAudited(type, payload, session) else { return }
+        guard telemetry.audit?.isFailing == true, type != .abort, isAudited(type, payload, session) else { return }
         throw DocumentError(
             .overloaded, "The audit log cannot be written, and audit-required is true", details: [.init("retryable", .bool(true))]
         )
     }
 
     private func isAudited(_ type: MessageType, _ payload: Bytes, _ session: Session) -> Bool {
-        guard let chosen = node.audit?.collections else { return false }
+        guard let chosen = telemetry.audit?.collections else { return false }
         switch AuditRule(type) {
         case .always:
             guard type == .moveOut || type == .moveIn else { return true }

@@ -10,8 +10,8 @@ import NexaWire
 extension Call {
     /// Records what the response to this write must wait for besides the local WAL.
     @inline(__always)
-    mutating func applyWriteConcern(_ fields: RequestFields, _ node: NodeContext) throws(DocumentError) {
-        if fields.has(.writeConcern) || node.replication != nil { try setWriteConcern(fields, node) }
+    mutating func applyWriteConcern(_ fields: RequestFields, _ policy: RequestPolicy) throws(DocumentError) {
+        if fields.has(.writeConcern) || policy.isClustered { try setWriteConcern(fields, policy) }
     }
 
     /// The durability of the current write. Other nodes acknowledge only what this one has
@@ -20,8 +20,8 @@ extension Call {
     func durability(_ asked: Durability) -> Durability { concern == nil ? asked : .disk }
 
     /// The request's `w`, or else the node's default.
-    static func writeConcern(_ fields: RequestFields, _ node: NodeContext) throws(DocumentError) -> WriteConcern {
-        guard let raw = fields.raw(.writeConcern) else { return node.defaultWriteConcern }
+    static func writeConcern(_ fields: RequestFields, _ policy: RequestPolicy) throws(DocumentError) -> WriteConcern {
+        guard let raw = fields.raw(.writeConcern) else { return policy.defaultWriteConcern }
         var reader = MessagePackReader(raw)
         switch reader.nextKind {
         case .int:
@@ -35,20 +35,20 @@ extension Call {
     }
 
     @inline(never)
-    private mutating func setWriteConcern(_ fields: RequestFields, _ node: NodeContext) throws(DocumentError) {
-        let need = try Self.writeConcern(fields, node)
+    private mutating func setWriteConcern(_ fields: RequestFields, _ policy: RequestPolicy) throws(DocumentError) {
+        let need = try Self.writeConcern(fields, policy)
         if need == .nodes(1) { return }
-        guard node.replication != nil else {
+        guard policy.isClustered else {
             if need == .majority { return }
             throw DocumentError(
                 .badRequest, "'w' requires more nodes, but this node is standalone", details: [.init("field", "w")])
         }
-        let asked = try fields.count(.writeTimeoutMilliseconds) ?? node.requestLimit.milliseconds
+        let asked = try fields.count(.writeTimeoutMilliseconds) ?? policy.requestLimit.milliseconds
         let timeout = min(asked, RequestFields.timeMillisecondsMax)
         // The leadership is read before the gate: if it ends in between, positions of the next leadership must not count for this
         // write.
-        let leadership = node.replicationState.leadership
-        guard node.replicationState.leads else { throw node.replicationState.refusal }
+        let leadership = policy.replicationState.leadership
+        guard policy.replicationState.leads else { throw policy.replicationState.refusal }
         concern = PendingConcern(
             need: need, timeoutMilliseconds: timeout == 0 ? nil : timeout, leadership: leadership, isWrite: true)
     }
@@ -57,13 +57,5 @@ extension Call {
         DocumentError(
             .badRequest, "'w' must be a number of nodes up to \(WriteConcern.nodeCountMax), or \"majority\"",
             details: [.init("field", "w")])
-    }
-}
-
-extension NodeContext {
-    /// The write concern of a request that names no `w`.
-    @inline(__always)
-    var defaultWriteConcern: WriteConcern {
-        writeConcern.resolved(hasAutomaticFailover: replicationState.hasAutomaticFailover)
     }
 }

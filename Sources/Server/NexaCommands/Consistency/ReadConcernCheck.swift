@@ -13,18 +13,21 @@ import NexaWire
 /// releases its thread and is executed again when the position has advanced. Unless its concern is
 /// `local`, its response then waits until what it shows is committed.
 struct ReadConcernCheck {
-    let node: NodeContext
-    let fields: RequestFields
-    /// `default-read-concern`. On a standalone node all read concerns are the same.
-    private let defaultConcern: DefaultReadConcern
+    private let policy: RequestPolicy
+    private let membership: Membership
+    private let engine: Engine
+    private let fields: RequestFields
     let hasStrongerDefault: Bool
 
-    init(node: NodeContext, fields: RequestFields) {
-        self.node = node
+    init(_ policy: RequestPolicy, _ membership: Membership, _ engine: Engine, _ fields: RequestFields) {
+        self.policy = policy
+        self.membership = membership
+        self.engine = engine
         self.fields = fields
-        defaultConcern = node.replication == nil ? .local : node.configuration.defaultReadConcern
-        hasStrongerDefault = defaultConcern != .local
+        hasStrongerDefault = policy.defaultReadConcern != .local
     }
+
+    @inline(__always) private var replicationState: ReplicationState { membership.replicationState }
 
     /// How long a read on a node of a cluster waits for its token, when it does not say.
     private static let waitMillisecondsDefault = 1_000
@@ -53,30 +56,30 @@ struct ReadConcernCheck {
     }
 
     /// For a request that shows only the catalog, and takes no read fields.
-    func awaitCatalog(_ call: inout Call) throws(DocumentError) { try awaitCommit(of: 0, &call, defaultConcern) }
+    func awaitCatalog(_ call: inout Call) throws(DocumentError) { try awaitCommit(of: 0, &call, policy.defaultReadConcern) }
 
     private func awaitCommit(of lsn: LSN, _ call: inout Call, _ concern: DefaultReadConcern) throws(DocumentError) {
-        guard node.replication != nil else { return }
+        guard policy.isClustered else { return }
         var fallback: Int = Self.waitMillisecondsDefault
         switch concern {
         case .local: return
         case .committed, .linearizable: break
         case .auto:
-            guard node.replicationState.mayRollBack else { return }
+            guard replicationState.mayRollBack else { return }
             // No other node could serve it sooner, so it waits as long as a write does.
-            if node.replicationState.leads {
-                fallback = node.requestLimit.isOff ? Self.waitMillisecondsMax : max(fallback, node.requestLimit.milliseconds)
+            if replicationState.leads {
+                fallback = policy.requestLimit.isOff ? Self.waitMillisecondsMax : max(fallback, policy.requestLimit.milliseconds)
             }
         }
         call.concern = PendingConcern(
             need: .majority, timeoutMilliseconds: try waitMilliseconds(default: fallback),
-            leadership: node.replicationState.leadership, isWrite: false, lsn: lsn,
-            latest: fields.has(.timeoutMilliseconds) ? try fields.deadline(of: call, node) : nil)
+            leadership: replicationState.leadership, isWrite: false, lsn: lsn,
+            latest: fields.has(.timeoutMilliseconds) ? try fields.deadline(of: call, policy) : nil)
     }
 
     /// Returns if the request may read at `lsn`.
     private func passGate(_ request: ReadRequest, _ call: inout Call, visible lsn: LSN) throws(DocumentError) {
-        let view = node.replicationState.readView(node.engine, visible: lsn)
+        let view = replicationState.readView(engine, visible: lsn)
         switch ReadGate.decide(request, view) {
         case .read: return
         case .wait:
@@ -102,16 +105,16 @@ struct ReadConcernCheck {
     /// waits until the snapshot at `lsn` is committed. A read index shows that a leader was not
     /// already deposed when it took the snapshot.
     func confirm(_ call: inout Call, _ lsn: LSN, asLeader: Bool) throws(DocumentError) {
-        guard node.replication != nil, try Call.writeConcern(fields, node) != .nodes(1) else { return }
+        guard policy.isClustered, try Call.writeConcern(fields, policy) != .nodes(1) else { return }
         var request = ReadRequest()
         if asLeader { try addReadIndex(&call, &request) }
         call.concern = PendingConcern(
-            need: .majority, timeoutMilliseconds: try waitMilliseconds(), leadership: node.replicationState.leadership,
+            need: .majority, timeoutMilliseconds: try waitMilliseconds(), leadership: replicationState.leadership,
             isWrite: false, lsn: lsn)
     }
 
     private func concern() throws(DocumentError) -> DefaultReadConcern {
-        guard let text = try fields.text(.readConcern) else { return defaultConcern }
+        guard let text = try fields.text(.readConcern) else { return policy.defaultReadConcern }
         if text.isEqual(to: "local") { return .local }
         if text.isEqual(to: "committed") { return .committed }
         if text.isEqual(to: "linearizable") { return .linearizable }
@@ -122,15 +125,15 @@ struct ReadConcernCheck {
 
     /// Without the cluster's data the node would report existing documents as missing.
     private func refuseWithoutData(visible lsn: LSN) throws(DocumentError) {
-        guard node.replicationState.refusesReads else { return }
+        guard replicationState.refusesReads else { return }
         let cause =
-            node.replicationState.isOfAnotherCluster
+            replicationState.isOfAnotherCluster
             ? ReplicationState.otherClusterAdvice : "it has not caught up since it joined the cluster"
-        throw stale(.position, "This node serves no reads: " + cause, node.replicationState.readView(node.engine, visible: lsn))
+        throw stale(.position, "This node serves no reads: " + cause, replicationState.readView(engine, visible: lsn))
     }
 
     private func waitMilliseconds(default milliseconds: Int = Self.waitMillisecondsDefault) throws(DocumentError) -> Int {
-        let fallback = node.replication == nil ? 0 : milliseconds
+        let fallback = !policy.isClustered ? 0 : milliseconds
         let wait = min(try fields.count(.waitMilliseconds) ?? fallback, Self.waitMillisecondsMax)
         // The time for the whole request bounds the wait in it.
         guard let whole = try fields.count(.timeoutMilliseconds), whole > 0 else { return wait }
@@ -139,12 +142,12 @@ struct ReadConcernCheck {
 
     /// Requests a read index from the leader first; a standalone node is its own leader.
     private func addReadIndex(_ call: inout Call, _ request: inout ReadRequest) throws(DocumentError) {
-        guard node.replication != nil else { return }
+        guard policy.isClustered else { return }
         switch call.wait.index {
         case 0:
             throw call.waiting(for: .readIndex, until: try waitDeadline(call))
         case .max:
-            node.replication?.counters.recordStaleRead(.leader)
+            membership.replication?.counters.recordStaleRead(.leader)
             throw DocumentError(
                 .staleRead, "No leader confirmed its leadership in time, so this read cannot be linearizable",
                 details: [.init("retryable", .bool(true))])
@@ -166,7 +169,7 @@ struct ReadConcernCheck {
     }
 
     private func stale(_ reason: ReplicationCounters.StaleReason, _ message: String, _ view: ReadView) -> DocumentError {
-        node.replication?.counters.recordStaleRead(reason)
+        membership.replication?.counters.recordStaleRead(reason)
         return DocumentError(
             .staleRead, message,
             details: [

@@ -8,29 +8,32 @@ import NexaWire
 /// delayed while followers lag, and is rejected on a node that is not the leader. Writes bypass
 /// this while the gate is open.
 struct WriteAdmitter {
-    let node: NodeContext
+    let policy: RequestPolicy
+    let membership: Membership
     let fields: RequestFields
+
+    private var replicationState: ReplicationState { membership.replicationState }
 
     /// Returns when the write may continue; throws `mustWait` if it has to wait.
     @inline(never)
     func admitWrite(_ call: inout Call) throws(DocumentError) {
         let now = MonotonicClock.nanoseconds()
         // Read before the gate is asked, so that a change after that ends the wait at once.
-        let changes = node.replicationState.admissionChanges
-        switch node.replicationState.admit(call.wait, now: now) {
+        let changes = replicationState.admissionChanges
+        switch replicationState.admit(call.wait, now: now) {
         case .admit: return
-        case .refuse: throw node.replicationState.refusal
+        case .refuse: throw replicationState.refusal
         case .wait(let longest):
-            throw try waitAtGate(&call, changes: changes, until: longest) ?? node.replicationState.refusal
+            throw try waitAtGate(&call, changes: changes, until: longest) ?? replicationState.refusal
         case .delay(let nanoseconds):
-            node.replication?.counters.throttled(nanoseconds: nanoseconds)
+            membership.replication?.counters.throttled(nanoseconds: nanoseconds)
             throw call.waiting(for: .time, until: now &+ nanoseconds)
         }
     }
 
     /// Returns nil if the write has no time left.
     private func waitAtGate(_ call: inout Call, changes: UInt64, until longest: UInt64) throws(DocumentError) -> DocumentError? {
-        let deadline = min(longest, try fields.deadline(of: call, node) ?? .max)
+        let deadline = min(longest, try fields.deadline(of: call, policy) ?? .max)
         guard MonotonicClock.nanoseconds() < deadline else { return nil }
         return call.waiting(for: .gate(changes: changes), until: deadline)
     }
@@ -41,9 +44,9 @@ struct WriteAdmitter {
     /// then the disk budget may also have freed space.
     @inline(never)
     func refusedAsReadOnly(_ error: DocumentError, _ call: inout Call) -> DocumentError {
-        guard let replication = node.replication, !error.isDeferral else { return error }
-        guard node.replicationState.isParked || !node.replicationState.leads else {
-            let changes = node.replicationState.admissionChanges
+        guard let replication = membership.replication, !error.isDeferral else { return error }
+        guard replicationState.isParked || !replicationState.leads else {
+            let changes = replicationState.admissionChanges
             let longest = MonotonicClock.nanoseconds() &+ ReplicationState.parkNanosecondsMax
             replication.writeWasRefused()
             guard call.wait.gateDeadline == 0 else { return error }

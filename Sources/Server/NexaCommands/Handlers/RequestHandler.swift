@@ -6,8 +6,9 @@ import NexaSystem
 import NexaWire
 
 /// The commands of one subject. A handler is a value that `Dispatch.swift` makes for each request.
-/// It has no state of its own, and uses the thread's `Executor` through what is declared here and in
-/// the extensions for framing, read positions and retries.
+/// It has no state of its own. It uses the thread's `Executor` through what is declared here and in
+/// the extensions for framing, read positions and retries, and declares any other component of the
+/// node as a property.
 protocol RequestHandler {
     var executor: Executor { get }
 }
@@ -17,7 +18,7 @@ extension Executor: RequestHandler {
 }
 
 extension RequestHandler {
-    @inline(__always) var node: NodeContext { executor.node }
+    @inline(__always) var policy: RequestPolicy { executor.policy }
     @inline(__always) var engine: Engine { executor.engine }
     @inline(__always) var catalog: Catalog { executor.catalog }
     @inline(__always) var replicationState: ReplicationState { executor.replicationState }
@@ -42,10 +43,10 @@ extension RequestHandler {
 
     func writeOptions(_ call: Call, _ session: Session) throws(DocumentError) -> WriteOptions {
         var options = WriteOptions()
-        options.durability = call.durability(try fields.durability(default: node.durability))
-        options.isVerbatim = session.features.contains(.verbatim)
-        options.allowsNullID = session.dialect == .plain && !options.isVerbatim
-        options.takesMarkers = session.takesMarkers
+        options.durability = call.durability(try fields.durability(default: policy.durability))
+        options.isVerbatim = session.dialect.isVerbatim
+        options.allowsNullID = session.dialect.has(.allowsNullID)
+        options.takesMarkers = session.dialect.has(.takesMarkers)
         if session.features.contains(.import) { (options.timeRules, options.takesPaths) = (.exact, false) }
         options.mayBlock = mayBlock
         options.transaction = call.transaction

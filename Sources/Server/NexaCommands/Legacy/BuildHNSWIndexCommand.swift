@@ -15,7 +15,7 @@ struct BuildHNSWIndexCommand: RequestHandler {
         guard let collection = try collection(call, session, create: false, missing: "Missing 'collection' field") else {
             throw VectorCount.noVectors(fields.requestedNames(session).collection)
         }
-        let deadline = try fields.deadline(of: call, node)
+        let deadline = try fields.deadline(of: call, policy)
         let filterBytes = VectorKeyScan.filter
         let cursor = try filterBytes.span.withUnsafeBytes { filter throws(DocumentError) in
             var spec = QuerySpec()

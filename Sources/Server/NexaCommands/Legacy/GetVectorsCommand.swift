@@ -120,8 +120,8 @@ struct GetVectorsCommand: RequestHandler {
         _ = try fields.text(.database)
         let database = fields.requestedDatabase(session)
         let position = try readPosition(&call)
-        let collections = try node.store.catalog.view.collections(of: database, worker.context)
-        let deadline = try fields.deadline(of: call, node)
+        let collections = try catalog.view.collections(of: database, worker.context)
+        let deadline = try fields.deadline(of: call, policy)
         return .continuing(VectorKeyScan(database: database, collections: collections, atLeast: position, deadline: deadline))
     }
 }
@@ -129,7 +129,7 @@ struct GetVectorsCommand: RequestHandler {
 extension VectorKeyScan: LongOperation {
     func step(_ slice: inout OperationSlice) throws(DocumentError) -> OperationStep {
         let (executor, output) = (slice.executor, slice.output)
-        guard try step(executor.worker, budget: slice.budget, limit: executor.node.limits.frameByteCountMax) == .done else {
+        guard try step(executor.worker, budget: slice.budget, limit: executor.policy.frameByteCountMax) == .done else {
             return .paused
         }
         let mark = executor.begin(.success, slice.call, lsn: lsn, output)

@@ -29,7 +29,7 @@ private final class ToonQuery: LongOperation {
     }
 
     func step(_ slice: inout OperationSlice) throws(DocumentError) -> OperationStep {
-        let (budget, limit) = (slice.budget, slice.executor.node.limits.frameByteCountMax)
+        let (budget, limit) = (slice.budget, slice.executor.policy.frameByteCountMax)
         if !isCollected {
             let (count, outcome) = try cursor.next(into: page, budget: budget)
             documentCount += count
@@ -137,9 +137,9 @@ struct ToonCommands: RequestHandler {
             try AccessCheck.authorize(
                 call.type, session.principal, needs: .write, in: .collection(names.database, names.collection))
         }
-        try call.applyWriteConcern(fields, node)
-        let durability = call.durability(try fields.durability(default: node.durability))
-        let documents = try ToonImport(text, byteCountMax: node.limits.frameByteCountMax, worker.context)
+        try call.applyWriteConcern(fields, policy)
+        let durability = call.durability(try fields.durability(default: policy.durability))
+        let documents = try ToonImport(text, byteCountMax: policy.frameByteCountMax, worker.context)
         let (collection, keys, lsn) = try write(documents, replaces: replaces, durability, session)
         let mark = begin(.success, call, lsn: lsn, output)
         MessagePackValue.map([
@@ -170,7 +170,7 @@ struct ToonCommands: RequestHandler {
             guard let collection = try executor.lookUpCollection(session, create: true, missing: missing, transaction: nil) else {
                 throw DocumentError(.internal, "The collection was dropped right after its creation")
             }
-            if documents.documentCount == 0 { return (collection, [], node.store.catalog.view.lsn) }
+            if documents.documentCount == 0 { return (collection, [], catalog.view.lsn) }
             var request = BatchRequest(
                 items: .documents(documents.list.bytes), database: Bytes(start: nil, count: 0), collection: collection)
             request.options = options

@@ -9,7 +9,7 @@ extension NodeContext {
     func writeDatabaseLoad(_ text: inout PrometheusText) {
         let catalog: CatalogView = store.catalog.view
         let busiest = LoadCounts.sums(
-            load.counts.compactMap { id, counts in catalog.collection(id: id).map { ($0.database, counts) } }
+            telemetry.load.counts.compactMap { id, counts in catalog.collection(id: id).map { ($0.database, counts) } }
         )
         .prefix(Self.databaseSeriesCountMax)
         guard !busiest.isEmpty else { return }

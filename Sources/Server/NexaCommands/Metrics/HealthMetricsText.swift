@@ -30,7 +30,7 @@ extension NodeContext {
         text.gauge("nexadb_memory_budget_bytes", "The setting memory.", configuration.memory.value)
         text.gauge(
             "nexadb_memory_suggested_bytes", "A larger memory that would avoid block cache misses; 0 if none.",
-            memoryAdvisor.suggestedByteCount.load(ordering: .relaxed))
+            jobs.memoryAdvisor.suggestedByteCount.load(ordering: .relaxed))
         if let limit = configuration.memoryLimit {
             text.gauge("nexadb_memory_limit_bytes", "The cgroup limit or physical memory, at startup.", limit.byteCount)
         }

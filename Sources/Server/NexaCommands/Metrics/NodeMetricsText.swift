@@ -16,13 +16,13 @@ import Synchronization
 extension NodeContext {
     package func metricsText() -> String {
         var text = PrometheusText()
-        let counters = metricsSnapshot()
+        let counters = telemetry.metricsSnapshot()
         writeRequests(counters, &text)
         writeConnections(counters, &text)
         writeSecurity(&text)
         writeChanges(&text)
         writeEngine(engine.metrics(), &text)
-        space.sizes().write(&text)
+        jobs.space.sizes().write(&text)
         writeDatabaseLoad(&text)
         writeIntegrity(&text)
         writeHealth(&text)
@@ -32,12 +32,15 @@ extension NodeContext {
         writeOperations(&text)
         writeWork(&text)
         writeIndexes(&text)
-        if configuration.httpAddress != nil { http.write(&text) }
-        tracer?.counters.write(&text)
+        if configuration.httpAddress != nil { telemetry.http.write(&text) }
+        telemetry.tracer?.counters.write(&text)
         ReplicationReport(self)?.write(&text)
+        let identity: NodeIdentity = membership.identity
         text.family("nexadb_info", "gauge", "Version and identity of the node.")
         text.sample("nexadb_info", "version=\"\(identity.version)\",node_id=\"\(identity.id)\"", 1)
-        text.gauge("nexadb_uptime_seconds", "Seconds since the node started.", uptimeSeconds)
+        text.gauge("nexadb_uptime_seconds", "Seconds since the node started.", telemetry.uptimeSeconds)
+        text.gauge(
+            "nexadb_cluster_version", "The cluster version: 6 is 1.1, 7 is 2.0.", store.catalog.clusterVersion.current.rawValue)
         text.gauge("process_resident_memory_bytes", "Resident memory.", ProcessFigures.residentByteCount())
         text.gauge("process_open_fds", "Open file descriptors.", ProcessFigures.openFileCount())
         return text.text
@@ -78,7 +81,7 @@ extension NodeContext {
     }
 
     private func writeOperations(_ text: inout PrometheusText) {
-        text.counter("nexadb_slow_queries_total", "Entries of the slow-query log.", profiler.slowQueries.count)
+        text.counter("nexadb_slow_queries_total", "Entries of the slow-query log.", telemetry.profiler.slowQueries.count)
         text.gauge("nexadb_transactions_open", "Open transactions.", transactions.openCount)
         text.family("nexadb_transactions_total", "counter", "Ended transactions by result.")
         for result in TransactionManager.Result.allCases {
@@ -136,7 +139,7 @@ extension NodeContext {
         text.gauge(
             "nexadb_subscription_memory_bytes", "Memory charged to change streams and their filters.",
             changes.counters.memoryByteCount)
-        consumers.writeMetrics(to: &text)
+        jobs.consumers.writeMetrics(to: &text)
         text.family("nexadb_subscriptions_lost_total", "counter", "Change streams terminated by the node, by reason.")
         for end in SubscriptionEnd.allCases {
             text.sample("nexadb_subscriptions_lost_total", "reason=\"\(end.rawValue)\"", changes.counters.ended(end))

@@ -20,7 +20,7 @@ extension NodeContext {
                 plaintext.open)
             text.counter("nexadb_tls_plaintext_accepted_total", "Connections accepted without TLS.", UInt64(plaintext.accepted))
         }
-        if let audit {
+        if let audit = telemetry.audit {
             text.gauge(
                 "nexadb_audit_log_failing", "1 while the audit log cannot be written or falls behind.", audit.isFailing ? 1 : 0)
             text.counter(

@@ -10,6 +10,7 @@ import NexaWire
 /// ADOPT_DATABASE. Without the secret a request costs one lookup on the event loop, and learns nothing.
 struct AdoptCommand: RequestHandler {
     let executor: Executor
+    let moves: MoveKeeper
 
     func run(_ call: inout Call, _ payload: Bytes) throws(DocumentError) -> Reply {
         let database: String = try fields.requiredDatabase()
@@ -20,15 +21,15 @@ struct AdoptCommand: RequestHandler {
         guard mayBlock else { throw .mustOffload }
         let leadership: UInt64 = replicationState.leadership
         guard replicationState.leads else { throw replicationState.refusal }
-        if node.replication != nil {
+        if policy.isClustered {
             call.concern = PendingConcern(need: .majority, timeoutMilliseconds: 30_000, leadership: leadership, isWrite: true)
         }
-        return try node.moves.withLock(of: database) { () throws(DocumentError) in
+        return try moves.withLock(of: database) { () throws(DocumentError) in
             let (placement, lsn) = try catalog.changePlacement(of: database) { current, batch throws(DocumentError) in
                 if current?.phase == .ready { MoveProgress.store(nil, of: database, in: batch) }
                 return try Placement.adopting(current, secret: secret)
             }
-            node.logMove(of: database, step: "adopt", placement)
+            logMove(of: database, step: "adopt", placement)
             return Reply(["database": .string(database)], at: lsn, hold: lsn)
         }
     }

@@ -16,7 +16,7 @@ extension Executor {
 
     /// Returns if a database without a placement may be served, and so created, here.
     func checkDirectory(_ database: String, _ need: DirectoryCache.Need, _ call: inout Call) throws(DocumentError) {
-        guard let directory = node.directory, case let view = catalog.view, !view.hasDatabase(database),
+        guard let directory = membership.directory, case let view = catalog.view, !view.hasDatabase(database),
             view.placement(of: database) == nil, Array(database.utf8).withUnsafeBytes(NameRules.isValidName)
         else { return }
         var need: DirectoryCache.Need = need
@@ -33,7 +33,7 @@ extension Executor {
 
     /// While the entry names this cluster, only the placement keeps it from creating the database again.
     func checkDirectory(forForgetting database: String, _ call: inout Call) throws(DocumentError) {
-        guard let directory = node.directory, try lookUp(database, .read, &call) == nil,
+        guard let directory = membership.directory, try lookUp(database, .read, &call) == nil,
             directory.cachedEntry(of: database) != nil
         else { return }
         throw DocumentError(
@@ -48,7 +48,7 @@ extension Executor {
     {
         let since: UInt64? = call.wait.since == 0 ? nil : call.wait.since
         let reason: String
-        switch node.directoryID.flatMap({ node.directory?.locate(database, need, from: $0, since: since) }) {
+        switch membership.directoryID.flatMap({ membership.directory?.locate(database, need, from: $0, since: since) }) {
         case .here?: return nil
         case .elsewhere(let cluster, let generation)?: return (cluster, generation)
         case .unavailable(let cause)?: reason = cause
@@ -100,7 +100,7 @@ extension Executor {
 
     /// Nil unless the directory is known to name another cluster. Does not wait.
     private func listedOwner(of database: String) -> (DirectoryCluster, generation: UInt64)? {
-        guard let directory = node.directory, let own = node.directoryID,
+        guard let directory = membership.directory, let own = membership.directoryID,
             case .elsewhere(let cluster, let generation) = directory.locate(database, .read, from: own, since: nil)
         else { return nil }
         return (cluster, generation)

@@ -85,7 +85,7 @@ extension Executor {
     func park(_ call: inout Call, forAtMost nanoseconds: UInt64) throws(DocumentError) -> DocumentError? {
         let now: UInt64 = MonotonicClock.nanoseconds()
         let end: UInt64 = min(
-            (call.wait.since == 0 ? now : call.wait.since) + nanoseconds, try fields.deadline(of: call, node) ?? .max)
+            (call.wait.since == 0 ? now : call.wait.since) + nanoseconds, try fields.deadline(of: call, policy) ?? .max)
         return now + Self.pollNanoseconds < end ? call.waiting(for: .time, until: now + Self.pollNanoseconds) : nil
     }
 }

@@ -12,6 +12,10 @@ struct MoveInCommand: RequestHandler {
     private static let stagedByteCountMax: Int = 64 << 20
 
     let executor: Executor
+    let moves: MoveKeeper
+    let log: ChangeLog
+    let indexes: IndexLauncher
+    let authenticator: Authenticator
 
     func run(_ call: inout Call, _ payload: Bytes) throws(DocumentError) -> Reply {
         let step: MoveStep = try MoveStep(&call, payload, executor)
@@ -23,16 +27,16 @@ struct MoveInCommand: RequestHandler {
             }
             entries = bytes
         }
-        return try node.moves.withLock(of: step.database) { () throws(DocumentError) in
-            switch step.name {
-            case "check": try check(step)
-            case "begin": try begin(step)
-            case "schema": try synchronize(step)
-            case "write": try write(entries, step)
-            case "hash": try hash(step)
-            case "ready": try ready(step)
-            case "discard": try discard(step)
-            default: throw step.unknown
+        return try moves.withLock(of: step.database) { () throws(DocumentError) in
+            switch MoveInStep(rawValue: step.name) {
+            case .check: try check(step)
+            case .begin: try begin(step)
+            case .schema: try synchronize(step)
+            case .write: try write(entries, step)
+            case .hash: try hash(step)
+            case .ready: try ready(step)
+            case .discard: try discard(step)
+            case nil: throw step.unknown
             }
         }
     }
@@ -56,7 +60,7 @@ struct MoveInCommand: RequestHandler {
 
     /// An account without grants does not move, since it would get access to all databases of the target.
     private func loginProblem(_ source: MoveFields, _ users: UserTable) throws(DocumentError) -> String? {
-        let isRequired: Bool = node.authenticator.isRequired
+        let isRequired: Bool = authenticator.isRequired
         guard isRequired == source.flag("requires_login") else {
             return "Only the \(isRequired ? "target" : "source") requires a login: give both the same `auth`"
         }
@@ -74,7 +78,7 @@ struct MoveInCommand: RequestHandler {
             return try Placement.importing(
                 current, hasDatabase: catalog.view.hasDatabase(step.database), from: source, at: cluster)
         }
-        node.logMove(of: step.database, step: step.name, placement)
+        logMove(of: step.database, step: step.name, placement)
         return step.reply(
             placement, at: lsn, [.init("progress", try MoveProgress.load(of: step.database, engine)?.value ?? .null)])
     }
@@ -113,7 +117,7 @@ struct MoveInCommand: RequestHandler {
                     continue
                 }
                 missing.remove(at: place)
-                let status = index.status(in: collection, node.indexes.host)
+                let status = index.status(in: collection, indexes.host)
                 if case .failed(let reason) = status.state {
                     throw DocumentError(.duplicate, "The index '\(index.name)' of '\(member.name)' cannot be built: \(reason)")
                 }
@@ -135,7 +139,7 @@ struct MoveInCommand: RequestHandler {
             request.collection = { collection }
             let definition = try catalog.accessMethods.definition(in: request)
             let index = try catalog.createIndex(definition, database: collection.database, collection: collection.name).index
-            node.indexes.launch(index, of: collection, wakes: true)
+            indexes.launch(index, of: collection, wakes: true)
         }
     }
 
@@ -144,13 +148,13 @@ struct MoveInCommand: RequestHandler {
         let (ticket, stagedCount): (UInt64, UInt64) = (try step.arguments.number("ticket"), try step.arguments.number("staged"))
         var staged: [UInt8] = []
         if stagedCount > 0 {
-            staged = node.moves.staged.withLock { $0[step.database].flatMap { $0.ticket == ticket ? $0.bytes : nil } } ?? []
+            staged = moves.staged.withLock { $0[step.database].flatMap { $0.ticket == ticket ? $0.bytes : nil } } ?? []
             guard staged.count == stagedCount, staged.count + entries.count <= Self.stagedByteCountMax else {
                 throw DocumentError(.conflict, "The first parts of the chunk are missing", details: [.init("reason", "phase")])
             }
         }
         guard step.arguments.has("progress") else {
-            node.moves.staged.withLock { $0[step.database] = (ticket, staged + entries) }
+            moves.staged.withLock { $0[step.database] = (ticket, staged + entries) }
             return step.reply(nil, at: catalog.view.lsn)
         }
         let progress: MoveProgress = try MoveProgress(try step.arguments.fields("progress"))
@@ -162,7 +166,7 @@ struct MoveInCommand: RequestHandler {
             try staged.span.withUnsafeBytes { whole throws(DocumentError) in try ChunkWriter(worker).write(whole, to: collections)
             }
         }
-        node.moves.staged.withLock { $0[step.database] = nil }
+        moves.staged.withLock { $0[step.database] = nil }
         let stored = try catalog.changePlacement(of: step.database) { current, batch in
             MoveProgress.store(progress, of: step.database, in: batch)
             return current
@@ -194,7 +198,7 @@ struct MoveInCommand: RequestHandler {
             return try step.existing(current).readying(
                 ticket: try arguments.number("ticket"), fence: fence, secret: Placement.randomText())
         }
-        return step.reply(placement, at: lsn, [.init("position", StreamPosition(node.changes.log.position(at: lsn)).token)])
+        return step.reply(placement, at: lsn, [.init("position", StreamPosition(log.position(at: lsn)).token)])
     }
 
     private func discard(_ step: MoveStep) throws(DocumentError) -> Reply {
@@ -203,14 +207,14 @@ struct MoveInCommand: RequestHandler {
         guard let current, current.discarding(after: source) != current else {
             return step.reply(current, at: max(catalog.view.lsn, engine.visibleLSN))
         }
-        node.moves.staged.withLock { $0[step.database] = nil }
+        moves.staged.withLock { $0[step.database] = nil }
         try catalog.changePlacement(of: step.database) { _, batch throws(DocumentError) in
             MoveProgress.store(nil, of: step.database, in: batch)
             return try current.reopening(ticket: current.ticket)
         }
         try catalog.dropCopy(of: step.database)
         let (placement, lsn) = try catalog.changePlacement(of: step.database) { current, _ in current?.discarding(after: source) }
-        node.logMove(of: step.database, step: step.name, placement)
+        logMove(of: step.database, step: step.name, placement)
         return step.reply(placement, at: lsn)
     }
 }

@@ -16,31 +16,34 @@ struct MoveOutCommand: RequestHandler {
     private static let logByteCountMax: Int = 32 << 20
 
     let executor: Executor
-
-    private var log: ChangeLog { node.changes.log }
+    let moves: MoveKeeper
+    let log: ChangeLog
+    let consumers: ConsumerRetention
+    let authenticator: Authenticator
+    let running: RunningOperations
 
     func run(_ call: inout Call, _ payload: Bytes) throws(DocumentError) -> Reply {
         let step: MoveStep = try MoveStep(&call, payload, executor)
-        switch step.name {
-        case "status":
+        switch MoveOutStep(rawValue: step.name) {
+        case .status:
             try executor.checkDirectory(step.database, .read, &call)
             return try status(step)
-        case "begin": return try begin(step)
-        case "schema": return try schema(step)
-        case "scan": return try scan(step)
-        case "log": return try readLog(step)
-        case "fence": return try fence(step)
-        case "release": return try release(step)
-        case "abort":
+        case .begin: return try begin(step)
+        case .schema: return try schema(step)
+        case .scan: return try scan(step)
+        case .log: return try readLog(step)
+        case .fence: return try fence(step)
+        case .release: return try release(step)
+        case .abort:
             return try change(step) { current, batch throws(DocumentError) in endRetention(step, batch, try current?.aborting()) }
-        case "confirm":
+        case .confirm:
             return try change(step) { current, _ throws(DocumentError) in
                 current?.confirming(ticket: try step.arguments.number("ticket"))
             }
-        case "drop":
+        case .drop:
             if step.arguments.flag("forgets") { try executor.checkDirectory(forForgetting: step.database, &call) }
             return try drop(step)
-        default: throw step.unknown
+        case nil: throw step.unknown
         }
     }
 
@@ -48,8 +51,8 @@ struct MoveOutCommand: RequestHandler {
         throws(DocumentError) -> Reply
     {
         let (placement, lsn) = try catalog.changePlacement(of: step.database, body)
-        try node.consumers.refresh(at: lsn)
-        node.logMove(of: step.database, step: step.name, placement)
+        try consumers.refresh(at: lsn)
+        logMove(of: step.database, step: step.name, placement)
         return step.reply(placement, at: lsn, [.init("position", StreamPosition(log.position(at: lsn)).token)])
     }
 
@@ -68,7 +71,7 @@ struct MoveOutCommand: RequestHandler {
             view.placement(of: step.database), at: max(view.lsn, lsn),
             [
                 .init("exists", .bool(view.hasDatabase(step.database))), .init("documents", .int(Int64(documentCount))),
-                .init("bytes", .uint(byteCount)), .init("requires_login", .bool(node.authenticator.isRequired)),
+                .init("bytes", .uint(byteCount)), .init("requires_login", .bool(authenticator.isRequired)),
                 .init("users", .array(unconfined.map { .string($0.name) })),
             ])
     }
@@ -99,7 +102,7 @@ struct MoveOutCommand: RequestHandler {
         let consumer = Consumer(
             database: step.database, name: Self.consumerName,
             position: StreamPosition(position, generation: placement.generation),
-            isLive: false, updatedAt: node.store.clock.microseconds())
+            isLive: false, updatedAt: worker.store.clock.microseconds())
         ConsumerTable.put(consumer, in: batch)
     }
 
@@ -113,7 +116,7 @@ struct MoveOutCommand: RequestHandler {
         let view: CatalogView = catalog.view
         try step.existing(view.placement(of: step.database)).check(
             ticket: try step.arguments.number("ticket"), in: .moving, .fenced)
-        if step.name != "schema", try node.moves.digest(of: step.database, in: view) != step.arguments.text("digest") {
+        if step.name != "schema", try moves.digest(of: step.database, in: view) != step.arguments.text("digest") {
             throw DocumentError(.conflict, "The schema has changed", details: [.init("reason", "schema")])
         }
         return view
@@ -199,7 +202,7 @@ struct MoveOutCommand: RequestHandler {
     private func fence(_ step: MoveStep) throws(DocumentError) -> Reply {
         // Unlike other writes, it cannot continue on the target.
         if !step.arguments.flag("interrupts"),
-            node.running.all.contains(where: { $0.kind == MessageType.materialize.name && $0.status.database == step.database })
+            running.all.contains(where: { $0.kind == MessageType.materialize.name && $0.status.database == step.database })
         {
             throw DocumentError(.conflict, "A $merge or $out is running", details: [.init("reason", "busy")])
         }
@@ -207,7 +210,7 @@ struct MoveOutCommand: RequestHandler {
             _ = try currentView(step)
             return try step.existing(current).fencing(ticket: try step.arguments.number("ticket"))
         }
-        let consumers: [MessagePackValue] = try node.consumers.table.list(in: step.database, at: lsn)
+        let consumers: [MessagePackValue] = try self.consumers.table.list(in: step.database, at: lsn)
             .filter { $0.name != Self.consumerName }.map(\.portable)
         return step.reply(placement, at: lsn, [.init("consumers", .array(consumers))])
     }
@@ -223,7 +226,7 @@ struct MoveOutCommand: RequestHandler {
 
     /// Drops the copy of a released database. `forgets` also ends its redirects.
     private func drop(_ step: MoveStep) throws(DocumentError) -> Reply {
-        try node.moves.withLock(of: step.database) { () throws(DocumentError) in
+        try moves.withLock(of: step.database) { () throws(DocumentError) in
             let released: Placement = try step.existing(catalog.view.placement(of: step.database))
             try released.check(ticket: try step.arguments.number("ticket"), in: .released)
             guard released.peerSecret.isEmpty else {
@@ -235,9 +238,9 @@ struct MoveOutCommand: RequestHandler {
     }
 }
 
-extension NodeContext {
+extension RequestHandler {
     func logMove(of database: String, step: String, _ placement: Placement?) {
-        logger.notice(
+        executor.telemetry.logger.notice(
             "step of a move",
             metadata: [
                 "database": "\(database)", "step": "\(step)", "phase": "\(placement?.phase.rawValue ?? "none")",

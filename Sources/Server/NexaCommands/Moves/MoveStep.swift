@@ -33,8 +33,7 @@ struct MoveStep {
         guard try fields.durability(default: .disk) == .disk else {
             throw DocumentError.badField(.durability, "A move is always synced: 'durability' must be \"disk\"")
         }
-        try executor.replicationState.requireFormatsOf11(for: "A move")
-        try call.applyWriteConcern(fields, executor.node)
+        try call.applyWriteConcern(fields, executor.policy)
     }
 
     var unknown: DocumentError {

@@ -10,31 +10,20 @@ import Synchronization
 
 /// What a node tells the directory about its cluster.
 extension NodeContext {
-    /// Clients pin this id for life, so it is nil while it is tentative: an empty node that does
-    /// not lead may still join another cluster.
-    var settledClusterID: String? {
-        guard replication != nil, let status = replicationState.status, status.clusterID != .none,
-            status.end > 0 || status.role == NodeRole.leader.rawValue
-        else { return nil }
-        return Hex.string(status.clusterID.high) + Hex.string(status.clusterID.low)
-    }
-
-    var directoryID: String? { replication == nil ? identity.id : settledClusterID }
-
     /// `port` and `gatewayPort` are those that the node listens on.
     package func joinDirectory(port: Int, gatewayPort: Int?) {
-        guard let directory else { return }
+        guard let directory = membership.directory else { return }
         let own: String = configuration.advertisedAddress ?? "\(HostText.bracketed(configuration.host)):\(port)"
         let host: String = HostText.bracketed(ClusterMember.hostAndPort(own)?.host ?? configuration.host)
         let gateway: String? = gatewayPort.map { "\(tls == nil ? "http" : "https")://\(host):\($0)" }
         directory.start(
             DirectoryAgent.Host(
-                id: { self.directoryID }, leading: { self.asLeader(at: own, gateway: gateway) },
+                id: { self.membership.directoryID }, leading: { self.asLeader(at: own, gateway: gateway) },
                 owned: { self.store.catalog.view.ownedGenerations }, version: { self.store.catalog.view.lsn }))
     }
 
     private func asLeader(at own: String, gateway: String?) -> DirectoryCluster? {
-        guard replicationState.holdsLease, !isDraining, let id = directoryID else { return nil }
+        guard replicationState.holdsLease, !isDraining, let id = membership.directoryID else { return nil }
         let members: [String] = replicationState.status?.members.map(\.address).sorted() ?? []
         var disk: statvfs = statvfs()
         let hasRoom: Bool = !engine.isLowOnSpace && !logHasFailed && statvfs(configuration.dataDirectory, &disk) == 0
@@ -44,7 +33,7 @@ extension NodeContext {
     }
 
     func writeDirectory(_ text: inout PrometheusText) {
-        guard let directory else { return }
+        guard let directory = membership.directory else { return }
         text.gauge("nexadb_directory_reachable", "1 while the directory in etcd can be used.", directory.isReachable ? 1 : 0)
         text.gauge(
             "nexadb_directory_leased", "1 on a leader whose cluster holds its lease in the directory.",

@@ -103,7 +103,7 @@ extension NodeContext {
     func integrityStatus(for visibility: DatabaseVisibility) -> MessagePackValue {
         .map([
             .init("damage", damageReport(for: visibility)?.value ?? .null),
-            .init("scrub_passes", .uint(scrubber.passCount.load(ordering: .relaxed))),
+            .init("scrub_passes", .uint(jobs.scrubber.passCount.load(ordering: .relaxed))),
             .init("resync_pending", .bool(replication?.counters.repairs.isRequested ?? false)),
             .init("repairs", .uint(replication?.counters.repairs.count ?? 0)),
         ])
@@ -111,12 +111,13 @@ extension NodeContext {
 
     func writeIntegrity(_ text: inout PrometheusText) {
         text.gauge("nexadb_damaged_tables", "Tables in use that are known to be damaged.", engine.damagedTables.count)
-        let foundCount = scrubber.foundCount + (replication?.counters.repairs.earlierFoundCount.load(ordering: .relaxed) ?? 0)
+        let foundCount =
+            jobs.scrubber.foundCount + (replication?.counters.repairs.earlierFoundCount.load(ordering: .relaxed) ?? 0)
         text.counter("nexadb_damaged_tables_found_total", "Tables found damaged.", UInt64(foundCount))
         text.counter(
-            "nexadb_scrub_bytes_total", "Bytes verified by the scrub.", scrubber.scrubbedByteCount.load(ordering: .relaxed))
+            "nexadb_scrub_bytes_total", "Bytes verified by the scrub.", jobs.scrubber.scrubbedByteCount.load(ordering: .relaxed))
         text.counter(
-            "nexadb_scrub_passes_total", "Completed passes of the scrub.", scrubber.passCount.load(ordering: .relaxed))
+            "nexadb_scrub_passes_total", "Completed passes of the scrub.", jobs.scrubber.passCount.load(ordering: .relaxed))
         guard let repairs = replication?.counters.repairs else { return }
         text.counter("nexadb_repairs_total", "Snapshots installed because of damage or a resync.", repairs.count)
     }

@@ -72,8 +72,8 @@ struct ScanAdvice {
         (self.cursor, self.collection, filter, sort) = (cursor, collection, spec.filter, spec.sort)
     }
 
-    func log(found: Int, _ node: NodeContext) {
+    func log(found: Int, _ advisor: IndexAdvisor) {
         guard cursor.scannedCount >= IndexAdvisor.documentCountMin, case .collection = cursor.plan.access else { return }
-        node.indexAdvisor.consider(collection, examined: cursor.scannedCount, found: found, filter: filter, sort: sort)
+        advisor.consider(collection, examined: cursor.scannedCount, found: found, filter: filter, sort: sort)
     }
 }

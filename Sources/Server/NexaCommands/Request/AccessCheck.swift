@@ -9,18 +9,19 @@ import NexaWire
 /// databases and collections that it names afterwards. Requests of an admin, or on a node without authentication,
 /// bypass this with one comparison.
 struct AccessCheck {
-    let node: NodeContext
+    let authenticator: Authenticator
+    let catalog: Catalog
     let fields: RequestFields
 
     /// Brings the session up to date with changed users, and refuses a request that needs a log-in if the connection has none.
     @inline(never)
     func authenticate(_ type: MessageType, _ session: inout Session, countsAnonymous: Bool) throws(DocumentError) {
-        if session.usersVersion != node.store.catalog.usersVersion { session.refresh(node.authenticator) }
-        if node.authenticator.mode == .transitional, session.principal == nil, type.need != .nothing, countsAnonymous {
-            node.authenticator.countAnonymousRequest()
+        if session.usersVersion != catalog.usersVersion { session.refresh(authenticator) }
+        if authenticator.mode == .transitional, session.principal == nil, type.need != .nothing, countsAnonymous {
+            authenticator.countAnonymousRequest()
         }
         if session.isUnlimited || type.need == .nothing || session.principal != nil || endsStream(type, session) { return }
-        throw node.store.catalog.view.users.isEmpty ? noUsers : Self.notAuthenticated
+        throw catalog.view.users.isEmpty ? noUsers : Self.notAuthenticated
     }
 
     /// A stream whose login has ended fails at its next step. Refusing the credit for that step would
@@ -69,17 +70,12 @@ struct AccessCheck {
         }
     }
 
-    /// The right that the request needs. By one of its fields, a legacy client's request can be
-    /// another one.
     private func need(of type: MessageType) throws(DocumentError) -> Need {
-        if type == .dropCollection, try isSet(.dropDatabase) { return MessageType.dropDatabase.need }
-        if type == .create, try isSet(.createDatabase) { return MessageType.createDatabase.need }
-        return type.need
-    }
-
-    private func isSet(_ field: RequestField) throws(DocumentError) -> Bool {
-        guard fields.has(field) else { return false }
-        return try fields.flag(field) == true
+        // Whoever may begin an import may finish it.
+        if type == .dropChannel, let name = try fields.text(.name), ToolChannel.isName(name) {
+            return MessageType.openChannel.need
+        }
+        return try fields.meaning(of: type).need
     }
 
     /// MATERIALIZE only reads the collection that it names.
@@ -92,18 +88,16 @@ struct AccessCheck {
         func scope(_ names: CollectionNames) -> Scope {
             names.collection.isEmpty ? .database(names.database) : .collection(names.database, names.collection)
         }
-        switch type {
+        switch try fields.meaning(of: type) {
         case .connect, .ping, .disconnect, .status, .cancel, .cursorCredit, .unsubscribeChanges, .createUser, .deleteUser,
             .listUsers, .changePassword, .alterUser, .listDatabases, .snapshotBegin, .snapshotGet, .snapshotDone, .snapshotHash,
             .listOperations, .killOperation, .slowQueries, .collectionLoad, .compact, .begin, .commit, .abort, .leaseSnapshot,
             .listChannels:
             return (.node, nil)
-        case .listCollections:
-            return (fields.asksForDatabases ? .node : .anyCollection(of: fields.requestedDatabase(session)), nil)
+        case .listCollections: return (.anyCollection(of: fields.requestedDatabase(session)), nil)
         case .createDatabase, .dropDatabase: return (.database(namedDatabase(session)), nil)
-        case .create: return (try isSet(.createDatabase) ? .database(namedDatabase(session)) : scope(names), nil)
-        case .read, .update, .delete, .multiRead, .query, .count, .distinct, .updateByFilter, .deleteByFilter, .vectorSearch,
-            .textSearch, .hybridSearch:
+        case .create, .read, .update, .delete, .multiRead, .query, .count, .distinct, .updateByFilter, .deleteByFilter,
+            .vectorSearch, .textSearch, .hybridSearch:
             return (scope(names), nil)
         case .batchWrite where !fields.has(.operations): return (scope(names), nil)
         case .batchWrite:
@@ -111,7 +105,7 @@ struct AccessCheck {
             return (names.collection.isEmpty ? .anyCollection(of: database) : scope(names), .anyCollection(of: database))
         case .createCollection, .dropCollection, .collectionStats:
             // These also take the name from the field `name`, and no handle.
-            guard try !isSet(.getDatabaseStats), let (database, name) = try? fields.requiredCollection(session) else { break }
+            guard let (database, name) = try? fields.requiredCollection(session) else { break }
             return (.collection(database, name), nil)
         case .aggregate, .materialize, .explain, .splitPoints, .bind, .subscribeChanges,
             .describeCollection, .alterCollection, .renameCollection, .createIndex, .alterIndex, .dropIndex, .listIndexes,
@@ -136,7 +130,7 @@ struct AccessCheck {
         return found
     }
 
-    /// CREATE_DATABASE, DROP_DATABASE and a CREATE that makes a database also take its name from the field `name`.
+    /// CREATE_DATABASE and DROP_DATABASE also take its name from the field `name`.
     private func namedDatabase(_ session: Session) -> String {
         if !fields.has(.database), let name = (try? fields.text(.name)) ?? nil { return String(decoding: name, as: UTF8.self) }
         return fields.requestedDatabase(session)
@@ -151,7 +145,7 @@ struct AccessCheck {
         if let user, let password = try fields.text(.password) { return .password(user: user, Array(password)) }
         guard let certifiedUser else { return nil }
         guard user ?? certifiedUser.name == certifiedUser.name else {
-            if !node.authenticator.isRequired { return nil }
+            if !authenticator.isRequired { return nil }
             throw DocumentError(
                 .unauthenticated,
                 "The client certificate names '\(certifiedUser.name.prefix(120))': another user needs a password")
@@ -161,7 +155,7 @@ struct AccessCheck {
 
     /// The texts that legacy clients know.
     var missingCredentials: DocumentError {
-        if node.store.catalog.view.users.isEmpty { return noUsers }
+        if catalog.view.users.isEmpty { return noUsers }
         return DocumentError(
             .unauthenticated, "Missing 'username' or 'password' field in CONNECT message", details: [.init("field", "username")])
     }
@@ -172,7 +166,7 @@ struct AccessCheck {
 
     /// `has_users` tells a refused follower whether it must require a login itself.
     private var noUsers: DocumentError {
-        if node.authenticator.awaitsUsers {
+        if authenticator.awaitsUsers {
             return DocumentError(
                 .unauthenticated,
                 "Not authenticated. The cluster has users, which have not reached this node: it needs a replication-user "

@@ -6,14 +6,7 @@ import NexaWire
 
 typealias CollectionNames = (database: String, collection: String)
 
-extension Collection {
-    var names: CollectionNames { (database, name) }
-}
-
 extension RequestFields {
-    /// The names of `collection`, or the requested ones if it does not exist.
-    func names(of collection: Collection?, _ session: Session) -> CollectionNames { collection?.names ?? requestedNames(session) }
-
     /// The key of the id in a field; nil when absent. Valid until the next call.
     @inline(__always)
     func key(_ field: RequestField) throws(DocumentError) -> Bytes? {
@@ -80,15 +73,6 @@ extension RequestFields {
         return (requestedDatabase(session), String(decoding: name, as: UTF8.self))
     }
 
-    /// The text of `field`, which legacy clients call `name`.
-    private func textOrName(_ field: RequestField) throws(DocumentError) -> Bytes? {
-        guard has(field) else { return try text(.name) }
-        if let name = raw(.name), let own = raw(field), !name.elementsEqual(own) {
-            throw DocumentError.badField(.name, "'name' and '\(field.name)' differ: send one of them")
-        }
-        return try text(field)
-    }
-
     /// Calls `body` with each string that a field of this name has in the operations of a batch.
     func eachOperation(field name: StaticString, _ body: (Bytes) -> Void) {
         guard let list: Bytes = raw(.operations), MessagePackReader(list).nextKind == .array else { return }
@@ -98,7 +82,4 @@ extension RequestFields {
             while walk.next() { if walk.isNamed(name), let text = walk.value.textBytes { body(text) } }
         }
     }
-
-    /// `database: true` in LIST_COLLECTIONS: a legacy client asks for databases this way.
-    var asksForDatabases: Bool { raw(.database).map { $0.count == 1 && $0[0] == 0xC3 } ?? false }
 }

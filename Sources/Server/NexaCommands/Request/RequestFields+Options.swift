@@ -72,8 +72,8 @@ extension RequestFields {
 
     /// The durability of a change of the catalog. A request can only raise it, because `os` is often
     /// a client's default that is meant for documents.
-    func catalogDurability(_ node: NodeContext) throws(DocumentError) -> Durability {
-        try durability(default: node.durability) == .disk ? .disk : node.durability
+    func catalogDurability(_ policy: RequestPolicy) throws(DocumentError) -> Durability {
+        try durability(default: policy.durability) == .disk ? .disk : policy.durability
     }
 
     /// Longer time limits are cut to this, about eleven days.
@@ -97,9 +97,11 @@ extension RequestFields {
     /// The form of documents in the response, by the dialect and the fields of the request.
     @inline(__always)
     func shape(_ session: Session) throws(DocumentError) -> DocumentShape {
-        var shape = session.shape
+        var shape = session.dialect.shape
         if has(.rev), try flag(.rev) == true { shape.insert(.addsRevision) }
-        if has(.includeVector), try flag(.includeVector) == true { shape.remove(.dropsVector) }
+        if has(.includeVector), let includesVector = try flag(.includeVector) {
+            shape = includesVector ? shape.subtracting(.dropsVector) : shape.union(.dropsVector)
+        }
         return shape
     }
 
@@ -157,8 +159,8 @@ extension RequestFields {
     }
 
     /// When the request times out. Time that it has spent waiting counts.
-    func deadline(of call: Call, _ node: NodeContext) throws(DocumentError) -> UInt64? {
-        try deadline(limit: node.requestLimit, from: call.wait.since)
+    func deadline(of call: Call, _ policy: RequestPolicy) throws(DocumentError) -> UInt64? {
+        try deadline(limit: policy.requestLimit, from: call.wait.since)
     }
 }
 

@@ -8,14 +8,6 @@ import NexaTLS
 import NexaTransactions
 import NexaWire
 
-/// The layout of responses (docs/reference/protocol.md, "Two dialects").
-package enum Dialect: String, Sendable {
-    /// The result itself: the document, the list of documents.
-    case plain
-    /// A map that names database and collection and holds the result.
-    case envelope
-}
-
 /// What CONNECT negotiated.
 package struct Features: OptionSet, Sendable {
     package let rawValue: UInt16
@@ -32,9 +24,9 @@ package struct Features: OptionSet, Sendable {
     package static let batchGuard = Features(rawValue: 128)
     /// Every request takes `traceparent`, also those that reject unknown fields.
     package static let traceparent = Features(rawValue: 256)
-    /// A client must not send `txn` without this: an older node would ignore the field.
+    /// Requests take `txn`.
     package static let transactions = Features(rawValue: 512)
-    /// Nor must it send `collation` without this.
+    /// Requests take `collation`.
     package static let collation = Features(rawValue: 1024)
     /// For `nexadb backup restore --into`: batches take stored documents, and CONNECT returns the
     /// node's history.
@@ -61,10 +53,10 @@ package struct BoundCollection: Sendable {
 }
 
 package struct Session: Sendable {
-    package var dialect = Dialect.plain
+    var dialect = Dialect.plain
     package var features: Features = []
-    /// CONNECT named no dialect, as upstream's published clients do: see `WriteOptions.takesMarkers`.
-    package var takesMarkers = false
+    /// The client is the HTTP gateway, without a socket.
+    package var isInProcess: Bool = false
     /// The database of requests that name none; empty: `default`.
     package var database: [UInt8] = []
     package var username = ""
@@ -78,8 +70,10 @@ package struct Session: Sendable {
     package var usersVersion: UInt64 = 0
     /// Everything is allowed: an admin, or a node that asks for no log-in.
     package var isUnlimited = false
-    /// Its user or some database has limits, or a move has closed a database.
+    /// Its user or some database has limits.
     package private(set) var hasLimits = false
+    /// Another cluster may own a database: a move has closed one, or the node has a directory.
+    private(set) var mayBeRedirected: Bool = false
     /// Its places within `max_connections`. Copies of the session share them.
     package var leases = ConnectionLeases()
     /// A handle is an index into this array.
@@ -98,6 +92,7 @@ package struct Session: Sendable {
         let hadAccess: Bool = principal != nil || isUnlimited
         (principal, isUnlimited, usersVersion) = authenticator.renew(principal)
         hasLimits = authenticator.hasDatabaseLimits || principal?.user.limits.isEmpty == false
+        mayBeRedirected = authenticator.hasForeignDatabases
         if hadAccess, principal == nil, !isUnlimited { hasLostLogIn = true }
     }
 
@@ -129,12 +124,4 @@ package struct Session: Sendable {
         let scope: Scope = .database(String(decoding: database, as: UTF8.self))
         return isUnlimited || Authorization.decide(principal, .batchWrite, needs: .write, in: scope) == .allowed
     }
-
-    var writer: ResponseWriter { ResponseWriter(dialect) }
-
-    /// Whether a duplicate key is reported in a DUPLICATE frame, which legacy clients cannot parse.
-    package var takesDuplicateFrames: Bool { writer.sendsDuplicateFrames || features.contains(.duplicate) }
-
-    /// The default form of documents in responses.
-    package var shape: DocumentShape { features.contains(.verbatim) ? .verbatim : writer.shape }
 }

@@ -60,13 +60,13 @@ struct AnyOrderTrial: RequestHandler {
             guard fields.orderingField == nil, let filter = fields.raw(.filters) else { return nil }
             var spec = QuerySpec()
             (spec.filter, spec.limit, spec.hint) = (filter, 1, hint)
-            (spec.collation, spec.shape) = (try fields.collation(), session.shape)
+            (spec.collation, spec.shape) = (try fields.collation(), session.dialect.shape)
             return try worker.makeQuery(collection, spec, transaction: nil)
         case .aggregate, .materialize, .explain:
             guard let pipeline = fields.raw(.pipeline) else { return nil }
             var spec = AggregateSpec(pipeline: pipeline)
             (spec.anyOrder, spec.hint, spec.database) = (true, hint, collection.database)
-            (spec.collation, spec.shape) = (try fields.collation(), session.shape)
+            (spec.collation, spec.shape) = (try fields.collation(), session.dialect.shape)
             try spec.takeSnapshot(worker)
             // An aggregation only produces the rows of a `$out` or `$merge`; it writes nothing.
             return try Aggregation(worker, collection, spec)

@@ -98,7 +98,7 @@ extension RequestHandler {
     /// Lets the scan of the current request use helpers.
     func allowHelpers(_ call: Call) {
         if mayBlock, call.transaction == nil {
-            worker.context.parallelism = HelperPool.parallelism(workerCount: node.workerCount)
+            worker.context.parallelism = HelperPool.parallelism(workerCount: policy.workerCount)
         }
     }
 }

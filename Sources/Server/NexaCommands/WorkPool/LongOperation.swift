@@ -26,6 +26,8 @@ protocol LongOperation {
     func respondToCancellation(_ slice: OperationSlice) -> OperationStep
     /// Cleans up after a failure. Returns the error for the client.
     func fail(with error: DocumentError) -> DocumentError
+    /// The result, if it can become a stream.
+    var rows: RowStream? { get }
 }
 
 extension LongOperation {
@@ -35,6 +37,7 @@ extension LongOperation {
     var hasPartialResult: Bool { false }
     func respondToCancellation(_ slice: OperationSlice) -> OperationStep { preconditionFailure("no partial result") }
     func fail(with error: DocumentError) -> DocumentError { error }
+    var rows: RowStream? { nil }
 }
 
 enum OperationStep: Equatable {

@@ -26,7 +26,9 @@ extension PoolTask {
         if let error = executor.errorCode { meter.audit?.result = error.rawValue }
         executor.load.count(type, of: meter.collectionID)
         // The shape is made here, since that reads the whole filter.
-        if wantsProfile(executor.node, at: now) { meter.profile = makeProfile(executor.node, error: executor.errorCode) }
+        if wantsProfile(executor.telemetry, at: now) {
+            meter.profile = makeProfile(executor.telemetry, error: executor.errorCode)
+        }
     }
 
     /// Syncs the WAL on a pool thread, which counts as the request's disk time.
@@ -41,7 +43,7 @@ extension PoolTask {
     @inline(never)
     package func syncAuditRecord(_ executor: Executor) {
         guard type.syncsAuditRecord, executor.errorCode != .forbidden, executor.errorCode != .unauthenticated,
-            let log = executor.node.audit, var record = meter.audit.take()
+            let log = executor.telemetry.audit, var record = meter.audit.take()
         else { return }
         let start = MonotonicClock.nanoseconds()
         record.address = meter.auditAddress
@@ -54,10 +56,11 @@ extension PoolTask {
     package func takeAuditRecord() -> AuditRecord? { meter.audit.take() }
 
     /// Ends the measurement. Returns nil unless the request is traced or may be slow.
-    package func takeProfile(_ node: NodeContext) -> RequestProfile? {
+    package func takeProfile(_ telemetry: NodeTelemetry) -> RequestProfile? {
         meter.endWait()
         let now = MonotonicClock.nanoseconds()
-        guard let profile = meter.profile.take() ?? (wantsProfile(node, at: now) ? makeProfile(node, error: nil) : nil) else {
+        guard let profile = meter.profile.take() ?? (wantsProfile(telemetry, at: now) ? makeProfile(telemetry, error: nil) : nil)
+        else {
             return nil
         }
         profile.times = meter.times
@@ -65,22 +68,22 @@ extension PoolTask {
         return profile
     }
 
-    func isSlow(_ node: NodeContext) -> Bool {
-        meter.elapsed(since: arrival, at: MonotonicClock.nanoseconds()) >= node.profiler.thresholdNanoseconds
+    func isSlow(_ telemetry: NodeTelemetry) -> Bool {
+        meter.elapsed(since: arrival, at: MonotonicClock.nanoseconds()) >= telemetry.profiler.thresholdNanoseconds
     }
 
-    private func wantsProfile(_ node: NodeContext, at now: UInt64) -> Bool {
-        meter.elapsed(since: arrival, at: now) >= node.profiler.thresholdNanoseconds / Self.detailDivisor
-            || node.profiler.traces(meter.parts.trace, isSampled: meter.isSampled)
+    private func wantsProfile(_ telemetry: NodeTelemetry, at now: UInt64) -> Bool {
+        meter.elapsed(since: arrival, at: now) >= telemetry.profiler.thresholdNanoseconds / Self.detailDivisor
+            || telemetry.profiler.traces(meter.parts.trace, isSampled: meter.isSampled)
     }
 
     /// Without its times and client.
-    private func makeProfile(_ node: NodeContext, error: ErrorCode?) -> RequestProfile {
+    private func makeProfile(_ telemetry: NodeTelemetry, error: ErrorCode?) -> RequestProfile {
         let shape: NormalizedQuery? = NormalizedQuery(meter.parts)
-        let profile: RequestProfile = node.makeProfile(
+        let profile: RequestProfile = telemetry.makeProfile(
             type, arrival: arrival, collectionID: meter.collectionID, session, meter.parts, shape)
         profile.error = error
-        profile.isTraced = node.profiler.traces(meter.parts.trace, isSampled: meter.isSampled)
+        profile.isTraced = telemetry.profiler.traces(meter.parts.trace, isSampled: meter.isSampled)
         guard let status = operation?.status else { return profile }
         if profile.collection == nil, !status.collection.isEmpty {
             profile.database = status.database.truncated(to: RunningOperation.textByteCountMax)
@@ -92,7 +95,7 @@ extension PoolTask {
             plan.summary.truncated(to: RunningOperation.textByteCountMax), status.resultCount
         )
         if IndexAdvice.wouldHelp(examined: status.examinedCount, needed: status.neededCount) {
-            profile.advice = node.store.catalog.view.collection(id: meter.collectionID)?.unlessIndexed(shape?.advice)
+            profile.advice = telemetry.catalog.view.collection(id: meter.collectionID)?.unlessIndexed(shape?.advice)
         }
         return profile
     }

@@ -342,7 +342,7 @@ package final class PoolTask: @unchecked Sendable {
         }
         measure(turn, executor, start: start, diskStart: diskStart)
         if case .finished = turn {
-            if let profile = meter.profile, isSlow(executor.node) {
+            if let profile = meter.profile, isSlow(executor.telemetry) {
                 profile.suggestsAnyOrder = execution.anyOrderHelps(self, executor)
             }
             execution.dropWork()

@@ -100,7 +100,7 @@ struct TaskExecution: ~Copyable {
     /// ends the work like a cancellation, so a change by filter reports its progress.
     private mutating func revocation(_ task: PoolTask, _ executor: Executor) throws(DocumentError) -> DocumentError? {
         if work != nil, task.type.addsDataInSlices, session.hasLimits {
-            do throws(DocumentError) { try executor.node.checkStorage(of: task.database) } catch { return error }
+            do throws(DocumentError) { try executor.tenants.checkStorage(of: task.database) } catch { return error }
         }
         let version = executor.accessVersion
         guard work != nil, version != authorizedVersion else { return nil }
@@ -144,7 +144,7 @@ struct TaskExecution: ~Copyable {
         OperationSlice(executor: executor, call: call, session: session, output: task.output, streamID: task.streamID)
     }
 
-    var rows: RowStream? { work?.operation as? RowStream }
+    var rows: RowStream? { work?.operation.rows }
 
     private func step(_ task: PoolTask, _ work: LongWork, _ slice: inout OperationSlice) throws(DocumentError) -> OperationStep {
         func step(in transaction: Transaction?) throws(DocumentError) -> OperationStep {

@@ -61,7 +61,7 @@ final class ChangePump {
                     .overloaded,
                     "A connection has at most \(node.configuration.subscriptionCountMax) subscriptions (max-subscriptions)")
             }
-            lease = try node.takeStream(connection.session, in: request.database)
+            lease = try node.tenants.takeStream(connection.session, in: request.database)
             try feed.counters.admit(byteCount: request.byteCount, countMax: node.configuration.nodeSubscriptionCountMax)
         } catch {
             return connection.refuse(error, requestID: requestID)

@@ -16,7 +16,7 @@ extension ConnectionHandler {
     }
 
     func audit(_ attempt: LogInAttempt, as principal: Principal?, error: ErrorCode?) {
-        guard loop.node.audit != nil else { return }
+        guard loop.node.telemetry.audit != nil else { return }
         var record = AuditRecord("LOGIN", user: principal?.user.name)
         record.details = [.init("method", .string(attempt.credentials.method))]
         if principal == nil || attempt.credentials.method == "api_key" {
@@ -35,12 +35,12 @@ extension ConnectionHandler {
         var record: AuditRecord = record
         record.address = peer?.hostAndPort
         if let error { record.result = error.rawValue }
-        loop.node.audit?.write(record)
+        loop.node.telemetry.audit?.write(record)
     }
 
     /// For the administrative requests of a connection that replication takes over.
     func adminAudit(_ principal: Principal?) -> AdminAudit.Sink? {
-        guard let log = loop.node.audit else { return nil }
+        guard let log = loop.node.telemetry.audit else { return nil }
         return { [user = principal?.user.name, address = peer?.hostAndPort] type, payload, target, result in
             var record = AuditRecord(type.name, user: user, address: address)
             record.result = result

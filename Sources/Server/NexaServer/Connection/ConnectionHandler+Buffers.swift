@@ -67,7 +67,7 @@ extension ConnectionHandler {
     /// connections go unnoticed.
     func expireInputWait(_ now: UInt64) -> Bool {
         guard let frame = largeFrame, !frame.hasRoom else { return false }
-        let limit = loop.node.requestLimit
+        let limit = loop.node.policy.requestLimit
         guard !limit.isOff, now - min(now, frame.claimedAt) > UInt64(limit.milliseconds), frame.claim.isPending else {
             return false
         }

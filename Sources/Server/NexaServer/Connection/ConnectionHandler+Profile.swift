@@ -16,7 +16,7 @@ extension ConnectionHandler {
     /// unless it was sampled.
     @inline(never)
     func observe(_ type: MessageType, _ executor: Executor, start: UInt64, isHeld: Bool) {
-        let profiler: Profiler = loop.node.profiler
+        let profiler: Profiler = loop.node.telemetry.profiler
         guard type != .ping, start != 0 || profiler.tracer != nil else { return }
         let now: UInt64 = MonotonicClock.nanoseconds()
         if sample.contains(.timed) {
@@ -26,7 +26,7 @@ extension ConnectionHandler {
         guard sample.contains(.traced) || executor.fields.has(.traceparent) else { return }
         let parts: QueryParts = executor.queryParts
         guard profiler.traces(parts.trace, isSampled: sample.contains(.traced)) else { return }
-        let profile: RequestProfile = loop.node.makeProfile(
+        let profile: RequestProfile = loop.node.telemetry.makeProfile(
             type, arrival: arrival, collectionID: executor.collectionID, session, parts, NormalizedQuery(parts))
         (profile.isTraced, profile.error) = (true, executor.errorCode)
         profile.times.execute = now &- (start != 0 ? start : max(arrival, observedAt))
@@ -48,7 +48,7 @@ extension ConnectionHandler {
     /// The task has ended, with `error` if it was not its last turn that ended it.
     func observe(_ task: PoolTask, error: ErrorCode? = nil, isHeld: Bool = false) {
         if let record = task.takeAuditRecord() { audit(record, error: error) }
-        guard let profile = task.takeProfile(loop.node) else { return }
+        guard let profile = task.takeProfile(loop.node.telemetry) else { return }
         if let error { profile.error = error }
         finish(profile, at: MonotonicClock.nanoseconds(), isHeld: isHeld)
     }
@@ -62,7 +62,7 @@ extension ConnectionHandler {
         for profile in heldProfiles.prefix(held.profileCount) {
             profile.times.hold(from: profile.readyAt, durable: durableAt, until: now)
             if let error = held.error { profile.error = error }
-            loop.node.profiler.finish(profile)
+            loop.node.telemetry.profiler.finish(profile)
         }
         heldProfiles.removeFirst(held.profileCount)
         guard held.count > held.profileCount, now &- held.arrival >= loop.slowNanoseconds else { return }
@@ -84,13 +84,13 @@ extension ConnectionHandler {
     }
 
     private func makeProfile(_ tag: RequestTag, arrival: UInt64) -> RequestProfile {
-        loop.node.makeProfile(tag.type, arrival: arrival, collectionID: tag.collectionID, session)
+        loop.node.telemetry.makeProfile(tag.type, arrival: arrival, collectionID: tag.collectionID, session)
     }
 
     /// `isHeld`: the response is the last in the queue, and the profile is completed on its release.
     private func finish(_ profile: RequestProfile, at now: UInt64, isHeld: Bool) {
         profile.client = peer
-        guard isHeld else { return loop.node.profiler.finish(profile) }
+        guard isHeld else { return loop.node.telemetry.profiler.finish(profile) }
         profile.readyAt = now
         heldProfiles.append(profile)
         machine.responses.countProfile()

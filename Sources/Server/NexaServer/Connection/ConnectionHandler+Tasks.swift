@@ -90,7 +90,7 @@ extension ConnectionHandler {
                 }
             }
         case .indexBuilt(let id):
-            let isRegistered = loop.node.indexes.notifyWhenBuilt(id, deadline: wait.deadline) {
+            let isRegistered = loop.node.jobs.indexes.notifyWhenBuilt(id, deadline: wait.deadline) {
                 home.eventLoop.execute { home.handler.value.unpark(task) }
             }
             if !isRegistered { end(task, DocumentError(.overloaded, "Too many requests are waiting for indexes")) }
@@ -172,7 +172,7 @@ extension ConnectionHandler {
             let start = MonotonicClock.nanoseconds()
             let turn = task.turn(executor) { pool.queuedCount > 0 }
             let isCheap = !isContinued && MonotonicClock.nanoseconds() &- start < 2 * LongWork.sliceNanoseconds
-            let admission = task.admitOutput(of: turn, in: executor.node.buffers, weight: home.responseWeight, isCheap: isCheap)
+            let admission = task.admitOutput(of: turn, in: executor.buffers, weight: home.responseWeight, isCheap: isCheap)
             if case .finished(_, let commitCount) = turn, commitCount > 0, task.lane.isPoint || !executor.engine.hasPointWriters {
                 // A pool thread may block on I/O, so it syncs the WAL itself. The response can then
                 // be sent as soon as the task is back on its loop. At a low priority it would hold
@@ -234,7 +234,9 @@ extension ConnectionHandler {
                             .overloaded, "A connection has at most \(machine.limits.streamCountMax) streams (max-streams)"))
                     break
                 }
-                do throws(DocumentError) { task.becomeStream(try loop.node.takeStream(task.session, in: task.database)) } catch {
+                do throws(DocumentError) {
+                    task.becomeStream(try loop.node.tenants.takeStream(task.session, in: task.database))
+                } catch {
                     end(task, error)
                     break
                 }

@@ -58,7 +58,7 @@ final class LoopContext {
     init(node: NodeContext, pools: RequestPools, eventLoop: SocketLoop, policy: LogSyncPolicy) {
         eventLoop.preconditionInEventLoop()
         self.node = node
-        (sampler, slowNanoseconds) = (node.profiler.makeSampler(), node.profiler.thresholdNanoseconds)
+        (sampler, slowNanoseconds) = (node.telemetry.profiler.makeSampler(), node.telemetry.profiler.thresholdNanoseconds)
         self.pools = pools
         self.eventLoop = eventLoop
         eventLoop.partNanosecondsMax = policy.partNanosecondsMax
@@ -115,7 +115,7 @@ final class LoopContext {
     var connectionCount: Int { connections.count }
 
     private func tick() {
-        now = (MonotonicClock.nanoseconds() &- node.startedNanoseconds) / 1_000_000
+        now = (MonotonicClock.nanoseconds() &- node.telemetry.startedNanoseconds) / 1_000_000
         // From the end: `remove` puts the last connection, which was checked already, in the place
         // of a closed one.
         var index = connections.count - 1
@@ -200,7 +200,7 @@ final class LoopContext {
     }
 
     private func prepareSync() {
-        if node.durability == .disk { node.engine.linkBacklogMeanwhile() }
+        if node.policy.durability == .disk { node.engine.linkBacklogMeanwhile() }
         metrics.add(to: .inlineSyncs)
         // The loop needs no wake-up for its own sync.
         port.endWaiting()

@@ -58,6 +58,7 @@ final class LocalConnection {
         self.address = address
         handler = ConnectionHandler(loop: loop)
         handler.session.certifiedUser = certifiedUser
+        handler.session.isInProcess = true
         handler.open(.local(self))
         handler.start()
     }

@@ -132,6 +132,6 @@ extension SocketConnection {
     }
 
     private func noteFailedHandshake(_ failure: TLSFailure?) {
-        handler.loop.node.noteFailedHandshake(failure, from: handler.peer, handler.loop.metrics)
+        handler.loop.node.telemetry.noteFailedHandshake(failure, from: handler.peer, handler.loop.metrics)
     }
 }

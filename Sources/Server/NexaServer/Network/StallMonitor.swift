@@ -34,7 +34,7 @@ final class StallMonitor: Sendable {
 
     init(_ node: NodeContext) {
         logger = node.logger
-        metrics = Mutex(node.makeMetrics())
+        metrics = Mutex(node.telemetry.makeMetrics())
     }
 
     private func report(_ nanoseconds: UInt64, cpu: UInt64) {

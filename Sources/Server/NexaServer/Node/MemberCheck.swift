@@ -49,7 +49,8 @@ struct MemberCheck: Sendable {
         let configuration: ServerConfiguration = node.configuration
         let logIn: NodeCredentials? = try NodeCredentials(configuration)
         var own = MemberAccess(
-            name: configuration.nodeName ?? node.identity.id, authentication: configuration.authentication, user: logIn?.user,
+            name: configuration.nodeName ?? node.membership.identity.id, authentication: configuration.authentication,
+            user: logIn?.user,
             password: logIn?.password.map { Array($0.utf8) })
         own.usesCertificate = logIn != nil && own.password == nil
         self.own = own
@@ -173,8 +174,7 @@ struct MemberCheck: Sendable {
 
     /// Why this node would refuse the connections of a member that accepts those of this node.
     private func inboundConflict(_ fields: MessagePackValue) -> String? {
-        // The port of an earlier release accepts one transport, and its node dials with the same.
-        let dialsTLS: Bool = fields["replication_tls"]?.boolValue ?? (tls != nil)
+        let dialsTLS: Bool = fields["replication_tls"]?.boolValue == true
         if dialsTLS, node.tls == nil { return "connects with TLS: set tls-cert and tls-key here" }
         if !dialsTLS, node.tls?.allowsPlaintext == false {
             return "connects without TLS: set tls-mode allow here until every member has replication-tls"

@@ -82,8 +82,7 @@ package final class NexaNode: Sendable {
         do {
             try configuration.checkExposure(asksForLogIn: context.authenticator.isAlwaysRequired)
         } catch {
-            context.tracer?.stop()
-            context.audit?.stop()
+            context.telemetry.stop()
             context.authenticator.stop()
             IOErrorLog.attempt("closing the store", context.engine.close)
             throw error
@@ -145,15 +144,14 @@ package final class NexaNode: Sendable {
             if let tls {
                 group.next().scheduleRepeatedTask(initialDelay: .hours(6), delay: .hours(6)) { _ in tls.warnOfExpiry(logger) }
             }
-            context.startJobs()
+            context.jobs.start()
             return NexaNode(
                 context: context, group: group, pools: pools, http: http, sockets: sockets, listener: listener, admin: admin,
                 observer: observer, slots: slots)
         } catch {
             await context.replication?.stop()
             pools.stop()
-            context.tracer?.stop()
-            context.audit?.stop()
+            context.telemetry.stop()
             context.authenticator.stop()
             IOErrorLog.attempt("closing the store", context.engine.close)
             sockets.stop()
@@ -181,7 +179,6 @@ package final class NexaNode: Sendable {
         }
         options.retainedSegmentCount = configuration.changeLogByteCount.value.dividedUp(by: options.segmentByteCount)
         options.reserveByteCount = UInt64(configuration.diskReserve.value)
-        options.tableFormatVersion = UInt16(configuration.tableFormat)
         options.follows = configuration.replicates
         options.retention[RetentionNames.consumers] = 1
         if configuration.replicates { options.retention[RetentionNames.start] = 1 }
@@ -228,13 +225,15 @@ package final class NexaNode: Sendable {
                     replicationState: replicationState, logger: logger, identity: identity, fileSystem: fileSystem,
                     counters: counters, checkpoints: checkpoints) : nil
             let audit = try AuditLog.open(configuration, node: configuration.nodeName ?? identity.id, logger: logger)
+            let tracer = try Tracer(configuration, identity: identity, logger: logger)
+            let directory = try configuration.directory.map { try DirectoryAgent($0, configuration, logger: logger) }
             return NodeContext(
-                configuration: configuration, store: store, logger: logger, identity: identity,
-                replicationState: replicationState,
-                replication: replication, checkpoints: checkpoints, tls: tls,
-                tracer: try Tracer(configuration, identity: identity, logger: logger), audit: audit,
-                lastLogins: LastLogins(directory: configuration.dataDirectory, fileSystem: fileSystem),
-                directory: try configuration.directory.map { try DirectoryAgent($0, configuration, logger: logger) })
+                configuration: configuration, store: store,
+                membership: Membership(
+                    identity: identity, replicationState: replicationState, replication: replication, directory: directory),
+                telemetry: NodeTelemetry(configuration, catalog: store.catalog, tracer: tracer, audit: audit, logger: logger),
+                checkpoints: checkpoints, tls: tls,
+                lastLogins: LastLogins(directory: configuration.dataDirectory, fileSystem: fileSystem), logger: logger)
         } catch {
             IOErrorLog.attempt("closing the store", engine.close)
             throw error
@@ -253,10 +252,12 @@ package final class NexaNode: Sendable {
 
     /// For SIGHUP: reopens the audit log, and reads the TLS files again for connections from now on.
     package func reloadFiles() {
-        context.audit?.reopen()
+        context.telemetry.audit?.reopen()
         guard let tls = context.tls else { return }
         do throws(TLSFailure) {
-            let outbound: [ClientTLS?] = [context.replication?.tls, context.replication?.coordinatorTLS, context.directory?.tls]
+            let outbound: [ClientTLS?] = [
+                context.replication?.tls, context.replication?.coordinatorTLS, context.membership.directory?.tls,
+            ]
             try ReloadableContext.reload(
                 [(tls.context, context.configuration.certificateUses)] + outbound.compactMap { $0.map { ($0.context, []) } })
             context.logger.notice("certificate reloaded")
@@ -281,11 +282,12 @@ package final class NexaNode: Sendable {
         }
         _ = await isShut
         await forEachLoop { $0.stopConnections(isForced: true) }
-        context.tracer?.beginStop()
+        context.telemetry.tracer?.beginStop()
         await backups.withLock { $0.take() }?.stop(deadline: deadline)
         await admin?.close()
         await context.replication?.stop()
-        context.stopJobs()
+        context.membership.directory?.stop()
+        context.jobs.stop()
         pools.stop()
         context.checkpoints.removeAll()
         context.authenticator.stop()
@@ -294,8 +296,7 @@ package final class NexaNode: Sendable {
         sockets.stop()
         http.stop()
         try? await group.shutdownGracefully()
-        context.tracer?.stop()
-        context.audit?.stop()
+        context.telemetry.stop()
         try result.get()
     }
 

@@ -65,7 +65,7 @@ package struct NodeService: Sendable {
                 guard restart == .diskSpaceRecovered else { throw error }
             }
             if case .snapshot = restart { counters.repairs.recordSnapshotInstalled(wasDamaged: node.context.isDamaged()) }
-            counters.repairs.earlierFoundCount.add(node.context.scrubber.foundCount, ordering: .relaxed)
+            counters.repairs.earlierFoundCount.add(node.context.jobs.scrubber.foundCount, ordering: .relaxed)
             configuration.follow = restart.upstream ?? configuration.follow
             configuration.startsWithSnapshot = try restart.prepareDirectory(configuration, logger, counters)
             (node, gateway) = try await start(configuration, counters)
@@ -91,7 +91,7 @@ package struct NodeService: Sendable {
         } catch {
             throw DamageReport.explaining(error, configuration)
         }
-        node.context.scrubber.start(on: node.context.jobs)
+        node.context.jobs.scrubber.start(on: node.context.jobs.scheduler)
         do {
             try node.startBackups(startBackups)
             let gateway: (any NodeGateway)? = try await openGateway(node)
@@ -107,7 +107,7 @@ package struct NodeService: Sendable {
     private func end(
         of node: NexaNode, _ stop: StopRequest, _ lastDiskFullRestart: ContinuousClock.Instant?
     ) async -> RestartReason? {
-        let hasFiles: Bool = node.context.tls != nil || node.context.audit != nil
+        let hasFiles: Bool = node.context.tls != nil || node.context.telemetry.audit != nil
         let reloading =
             hasFiles ? Task { for await _ in await UnixSignalsSequence(trapping: .sighup) { node.reloadFiles() } } : nil
         defer { reloading?.cancel() }

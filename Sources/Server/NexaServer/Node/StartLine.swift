@@ -19,7 +19,7 @@ package struct StartLine {
             ? "disk (acknowledged after fdatasync)" : "os (acknowledged after write; a power cut may lose recent writes)"
         let origin: String = configuration.memoryOrigin.map { " (\($0))" } ?? ""
         text =
-            "nexadb \(node.context.identity.version) listening on \(host):\(node.port)\(admin)\(http)\(console), "
+            "nexadb \(node.context.membership.identity.version) listening on \(host):\(node.port)\(admin)\(http)\(console), "
             + "data in \(configuration.dataDirectory), durability \(durability), memory \(configuration.memory.text)\(origin)"
     }
 

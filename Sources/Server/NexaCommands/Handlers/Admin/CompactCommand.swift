@@ -8,13 +8,15 @@ import NexaWire
 /// COMPACT: starts a manual compaction of this node's tables, or reports on one. It is not
 /// replicated, so a follower accepts it too.
 struct CompactCommand {
-    let node: NodeContext
+    let compactor: Compactor
+    let catalog: Catalog
+    let engine: Engine
     let fields: RequestFields
 
     func run(_ payload: Bytes, _ session: Session) throws(DocumentError) -> Reply {
         let job: Compactor.Job
         if let id = try fields.operationNumber(payload) {
-            guard let found = node.compactor[id] else {
+            guard let found = compactor[id] else {
                 throw DocumentError(
                     .badRequest, "No compaction \(id) on this node: it may have restarted", details: [.init("field", "operation")]
                 )
@@ -24,7 +26,7 @@ struct CompactCommand {
             job = try startCompaction(session)
         }
         let progress: (doneByteCount: UInt64, totalByteCount: UInt64) = job.compaction.progress
-        let usage: DiskUsage = node.engine.diskUsage
+        let usage: DiskUsage = engine.diskUsage
         let state: String =
             switch job.state {
             case .running: "running"
@@ -40,27 +42,27 @@ struct CompactCommand {
             .init("table_bytes", .uint(usage.tableByteCount)),
             .init("log_bytes", .uint(usage.logByteCount + usage.spareLogByteCount)),
         ])
-        return Reply(response, at: node.engine.visibleLSN)
+        return Reply(response, at: engine.visibleLSN)
     }
 
     private func startCompaction(_ session: Session) throws(DocumentError) -> Compactor.Job {
         var scope = Compactor.Scope()
-        let view: CatalogView = node.store.catalog.view
-        var compaction: ManualCompaction = node.engine.makeCompaction()
+        let view: CatalogView = catalog.view
+        var compaction: ManualCompaction = engine.makeCompaction()
         if try fields.text(.collection) != nil {
             let (database, name): (String, String) = try fields.requiredCollection(session)
             guard let collection = view.collection(database: database, name: name) else {
                 throw Catalog.noSuchCollection(name, database: database)
             }
             scope = Compactor.Scope(database: database, collection: name)
-            compaction = node.engine.makeCompaction(under: collection.keySpaceIDs)
+            compaction = engine.makeCompaction(under: collection.keySpaceIDs)
         } else if try fields.text(.database) != nil {
             let database: String = fields.requestedDatabase(session)
             guard let collections = view.unsortedCollections(of: database) else { throw Catalog.noSuchDatabase(database) }
             scope.database = database
-            compaction = node.engine.makeCompaction(under: collections.flatMap(\.keySpaceIDs))
+            compaction = engine.makeCompaction(under: collections.flatMap(\.keySpaceIDs))
         }
-        let job: Compactor.Job = try node.compactor.start(scope, compaction, user: session.principal?.user.name)
+        let job: Compactor.Job = try compactor.start(scope, compaction, user: session.principal?.user.name)
         guard job.scope == scope else {
             throw DocumentError(
                 .conflict, "Another compaction is running on this node (operation \(job.id)): wait for it or kill it",

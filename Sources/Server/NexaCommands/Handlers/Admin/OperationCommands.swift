@@ -12,15 +12,17 @@ import NexaWire
 /// LIST_OPERATIONS and KILL_OPERATION. Both run on the event loop, so they respond while the work
 /// pool is saturated. An entry has names and counters only: no filter, key or document.
 struct OperationCommands {
-    let node: NodeContext
+    let running: RunningOperations
+    let store: DocumentStore
+    let logger: Logger
     let fields: RequestFields
 
     /// Bounds the response to about 1 MiB.
     private static let listedCountMax: Int = 1_000
 
     func list(_ session: Session) -> Reply {
-        let visible: [RunningOperation] = node.running.all.filter { $0.isVisible(to: session) }
-        let (now, memory) = (MonotonicClock.nanoseconds(), node.store.memory)
+        let visible: [RunningOperation] = running.all.filter { $0.isVisible(to: session) }
+        let (now, memory) = (MonotonicClock.nanoseconds(), store.memory)
         let load = memory.counters.load
         let totals: MessagePackValue = .map([
             .init("limit_bytes", .int(Int64(memory.policy.capacity))),
@@ -34,13 +36,13 @@ struct OperationCommands {
             .init("truncated", .bool(visible.count > Self.listedCountMax)),
             .init("memory", totals),
         ])
-        return Reply(response, at: node.engine.visibleLSN)
+        return Reply(response, at: store.engine.visibleLSN)
     }
 
     func kill(_ payload: Bytes, _ session: Session) throws(DocumentError) -> Reply {
         guard let id = try fields.operationNumber(payload) else { throw RequestFields.badOperationNumber }
-        guard let operation = node.running[id], operation.isVisible(to: session) else {
-            return Reply(["killed": .bool(false)], at: node.engine.visibleLSN)
+        guard let operation = running[id], operation.isVisible(to: session) else {
+            return Reply(["killed": .bool(false)], at: store.engine.visibleLSN)
         }
         guard let kill = operation.kill else {
             throw DocumentError(
@@ -49,13 +51,13 @@ struct OperationCommands {
                 details: [.init("field", "operation")])
         }
         kill()
-        node.logger.notice(
+        logger.notice(
             "operation killed",
             metadata: [
                 "operation": "\(id)", "type": "\(operation.kind)", "user": "\(operation.user ?? "anonymous")",
                 "client": "\(operation.client?.hostAndPort ?? "none")", "by": "\(session.principal?.user.name ?? "anonymous")",
             ])
-        return Reply(["killed": .bool(true)], at: node.engine.visibleLSN)
+        return Reply(["killed": .bool(true)], at: store.engine.visibleLSN)
     }
 }
 

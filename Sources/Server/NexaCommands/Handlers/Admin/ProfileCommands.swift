@@ -8,33 +8,35 @@ import NexaWire
 /// SLOW_QUERIES and COLLECTION_LOAD. Both run on the event loop, so they respond while the work
 /// pool is saturated.
 struct ProfileCommands {
-    let node: NodeContext
+    let telemetry: NodeTelemetry
+    let catalog: Catalog
+    let engine: Engine
     let fields: RequestFields
 
     private static let collectionCountMax: Int = 1_000
 
     func slowQueries(_ session: Session) throws(DocumentError) -> Reply {
         let limit: Int = try fields.count(.limit) ?? 100
-        let (log, catalog): (SlowQueryLog, CatalogView) = (node.profiler.slowQueries, node.store.catalog.view)
+        let (log, catalog): (SlowQueryLog, CatalogView) = (telemetry.profiler.slowQueries, self.catalog.view)
         func isVisible(_ profile: RequestProfile) -> Bool { session.owns(profile.user, in: profile.database) }
         func missing(_ advice: IndexAdvice?, _ profile: RequestProfile) -> IndexAdvice? {
             guard advice != nil, let database = profile.database, let name = profile.collection else { return nil }
             return catalog.collection(database: database, name: name)?.unlessIndexed(advice)
         }
         let (queries, shapes): ([SlowQuery], [ShapeTotals]) = (log.queries(where: isVisible), log.shapes(where: isVisible))
-        let threshold: UInt64 = node.profiler.thresholdNanoseconds
+        let threshold: UInt64 = telemetry.profiler.thresholdNanoseconds
         let response: MessagePackValue = [
             "threshold_ms": threshold == .max ? .null : .init(millisecondsOf: threshold),
             "total": .int(Int64(shapes.reduce(0) { $0 + $1.count })),
             "queries": .array(queries.prefix(limit).map { $0.encoded(advice: missing($0.profile.advice, $0.profile)) }),
             "shapes": .array(shapes.prefix(limit).map { $0.encoded(advice: missing($0.advice, $0.last.profile)) }),
         ]
-        return Reply(response, at: node.engine.visibleLSN)
+        return Reply(response, at: engine.visibleLSN)
     }
 
     func collectionLoad(_ session: Session) -> Reply {
-        let catalog: CatalogView = node.store.catalog.view
-        let visible: [(collection: Collection, counts: LoadCounts)] = node.load.counts.compactMap { id, counts in
+        let catalog: CatalogView = self.catalog.view
+        let visible: [(collection: Collection, counts: LoadCounts)] = telemetry.load.counts.compactMap { id, counts in
             guard let collection = catalog.collection(id: id),
                 session.isUnlimited
                     || Authorization.decide(
@@ -50,8 +52,8 @@ struct ProfileCommands {
         let databases: [MessagePackValue] = LoadCounts.sums(visible.map { ($0.collection.database, $0.counts) })
             .prefix(Self.collectionCountMax).map { .map([.init("database", .string($0.key))] + Self.entries($0.value)) }
         return Reply(
-            ["uptime_seconds": .double(node.uptimeSeconds), "collections": .array(rows), "databases": .array(databases)],
-            at: node.engine.visibleLSN)
+            ["uptime_seconds": .double(telemetry.uptimeSeconds), "collections": .array(rows), "databases": .array(databases)],
+            at: engine.visibleLSN)
     }
 
     private static func entries(_ counts: LoadCounts) -> [MessagePackValue.Entry] {

@@ -12,7 +12,9 @@ import NexaWire
 /// chunks, with the messages that followers use (docs/internals/replication.md). They run in the
 /// work pool, on any node.
 struct SnapshotCommands {
-    let node: NodeContext
+    let checkpoints: HeldCheckpoints
+    let replicationState: ReplicationState
+    let logger: Logger
 
     /// `notFound` writes the response for a checkpoint or file that does not exist.
     func run(_ call: Call, _ payload: Bytes, _ output: OutputBytes, notFound: () -> Void) throws(DocumentError) -> Outcome {
@@ -34,7 +36,7 @@ struct SnapshotCommands {
             }
             piece.writeFrame(for: get, requestID: call.requestID, into: output)
         case .snapshotDone(let done):
-            node.checkpoints.release(done.id, by: nil)
+            checkpoints.release(done.id, by: nil)
             let mark = output.beginFrame(.success, requestID: call.requestID)
             output.writeMapHeader(0)
             output.endFrame(mark)
@@ -45,22 +47,22 @@ struct SnapshotCommands {
 
     /// A new checkpoint has every write that was acknowledged before it was asked for; one that is asked for again is the same.
     private func manifest(_ begin: SnapshotBegin) throws(DocumentError) -> MessagePackValue {
-        let known = node.checkpoints.join(begin.slot) { $0.purpose == .backup && $0.id == begin.resume }
+        let known = checkpoints.join(begin.slot) { $0.purpose == .backup && $0.id == begin.resume }
         let held: HeldCheckpoints.Held
         if let known {
             held = known
         } else {
             do throws(StorageError) {
-                held = try node.checkpoints.make(.backup, for: [begin.slot])
+                held = try checkpoints.make(.backup, for: [begin.slot])
             } catch {
                 throw DocumentError(error)
             }
-            node.logger.notice(
+            logger.notice(
                 "checkpoint for a backup", metadata: ["lsn": "\(held.checkpoint.manifest.point.lsn)", "for": "\(begin.slot)"])
         }
-        let cluster = node.replicationState.status?.clusterID ?? .none
+        let cluster = replicationState.status?.clusterID ?? .none
         guard let manifest = SnapshotManifest(held.checkpoint.manifest, id: held.id, clusterID: cluster) else {
-            node.checkpoints.release(held.id, by: nil)
+            checkpoints.release(held.id, by: nil)
             throw DocumentError(.tooLarge, "The store has more than \(SnapshotManifest.fileCountMax) files")
         }
         return manifest.value
@@ -68,7 +70,7 @@ struct SnapshotCommands {
 
     private func readPiece(_ get: SnapshotGet) throws(DocumentError) -> HeldCheckpoints.Chunk? {
         do throws(StorageError) {
-            return try node.checkpoints.read(get)
+            return try checkpoints.read(get)
         } catch {
             throw DocumentError(error)
         }

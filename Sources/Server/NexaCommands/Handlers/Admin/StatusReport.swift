@@ -7,6 +7,7 @@ import NexaReplication
 import NexaResources
 import NexaSettings
 import NexaStorage
+import NexaSystem
 import NexaWire
 import Synchronization
 
@@ -28,27 +29,28 @@ struct StatusReport {
     var reply: Reply { Reply(value, at: engine.visibleLSN) }
 
     private var value: MessagePackValue {
-        let counters = node.metricsSnapshot()
+        let counters = node.telemetry.metricsSnapshot()
         let catalog = node.store.catalog.view
         let replication = ReplicationReport(node)
         var optional: [MessagePackValue.Entry] = []
         if let replication { optional.append(.init("replication", replication.value(for: visibility))) }
-        if case let byteCount = node.memoryAdvisor.suggestedByteCount.load(ordering: .relaxed), byteCount > 0 {
+        if case let byteCount = node.jobs.memoryAdvisor.suggestedByteCount.load(ordering: .relaxed), byteCount > 0 {
             optional.append(.init("suggested_memory", .string(ByteCount(byteCount).text)))
         }
-        if let consumers = node.consumers.status(visibility.showsAll) { optional.append(.init("consumers", consumers)) }
+        if let consumers = node.jobs.consumers.status(visibility.showsAll) { optional.append(.init("consumers", consumers)) }
         if let backups = node.backups.withLock({ $0 }) { optional.append(.init("backup", backups.value)) }
         return .map(
             [
                 .init("status", .string(engine.refusal == nil && node.engine.damagedTables.isEmpty ? "ok" : "degraded")),
                 .init("server", .string("NexaDB")),
-                .init("version", .string(node.identity.version)),
-                .init("node_id", .string(node.identity.id)),
+                .init("version", .string(node.membership.identity.version)),
+                .init("node_id", .string(node.membership.identity.id)),
                 .init("role_in_cluster", .string(replication?.status.role ?? (node.replication == nil ? "single" : "follower"))),
-                .init("uptime_seconds", .double(node.uptimeSeconds)),
+                .init("uptime_seconds", .double(node.telemetry.uptimeSeconds)),
+                .init("cluster_version", .string(node.store.catalog.clusterVersion.current.description)),
                 .init("data_dir", .string(node.configuration.dataDirectory)),
-                .init("durability", .string(node.durability == .disk ? "disk" : "os")),
-                .init("default_write_concern", .string(DefaultWriteConcern.fixed(node.defaultWriteConcern).text)),
+                .init("durability", .string(node.policy.durability == .disk ? "disk" : "os")),
+                .init("default_write_concern", .string(DefaultWriteConcern.fixed(node.policy.defaultWriteConcern).text)),
                 .init("databases", .int(Int64(catalog.databaseCount))),
                 .init("collections", .int(Int64(catalog.collectionCount))),
                 .init("connections", .int(Int64(node.connectionCount.load(ordering: .relaxed)))),

@@ -12,7 +12,10 @@ import NexaWire
 /// Legacy clients display the texts and fields of these responses. No password or API key appears
 /// in a log line or an error.
 struct UserCommands {
-    let node: NodeContext
+    let authenticator: Authenticator
+    let catalog: Catalog
+    let policy: RequestPolicy
+    let logger: Logger
     let fields: RequestFields
 
     func create(_ call: inout Call, _ payload: Bytes, _ session: Session) throws(DocumentError) -> Reply {
@@ -23,21 +26,20 @@ struct UserCommands {
         let databases = try request.databases(for: role) ?? [:]
         let lifetime = try request.seconds("api_key_ttl_s", hasNewKey: true)
         let limits = try request.limits(for: role)
-        try requireFormats(role, databases, limits)
-        try call.applyWriteConcern(fields, node)
+        try call.applyWriteConcern(fields, policy)
         // Checked before the password is hashed, which is expensive. The catalog checks it again when it commits.
-        if node.store.catalog.view.users[name] != nil {
+        if catalog.view.users[name] != nil {
             throw DocumentError(.conflict, "User '\(name)' already exists", details: [.init("username", .string(name))])
         }
         // The catalog refuses a first user that is no admin.
-        let isFirst: Bool = node.store.catalog.view.users.isEmpty && role == .admin
+        let isFirst: Bool = catalog.view.users.isEmpty && role == .admin
         try refuseLockout(.add(password: password, role: role, isFirst: isFirst), of: name)
         let (key, now) = (APIKey(), WallClock.system.microseconds())
         var user = User(
             name: name, role: role, databases: databases, passwordHash: PasswordHash(of: password).text,
             apiKey: key.stored(lifetime: lifetime, from: now), createdAt: now)
         user.limits = limits ?? TenantLimits()
-        let lsn = try node.store.catalog.addUser(user, durability: fields.catalogDurability(node))
+        let lsn = try catalog.addUser(user, durability: fields.catalogDurability(policy))
         log("user created", name, session, ["role": "\(role.rawValue)"])
         let entries: [MessagePackValue.Entry] = [
             .init("message", .string("User '\(name)' created successfully")), .init("username", .string(name)),
@@ -49,20 +51,20 @@ struct UserCommands {
 
     func delete(_ call: inout Call, _ payload: Bytes, _ session: Session) throws(DocumentError) -> Reply {
         let name = try UserRequest(payload).username()
-        try call.applyWriteConcern(fields, node)
+        try call.applyWriteConcern(fields, policy)
         try refuseLockout(.remove, of: name)
         let others: String = otherAccounts(of: name)
-        let lsn = try node.store.catalog.removeUser(name, durability: fields.catalogDurability(node))
+        let lsn = try catalog.removeUser(name, durability: fields.catalogDurability(policy))
         log("user deleted", name, session)
         return Reply(["message": .string("User '\(name)' deleted successfully" + others)], committedAt: lsn)
     }
 
     func list() -> Reply {
-        let view = node.store.catalog.view
+        let view = catalog.view
         let users = view.users.all
         return Reply(
             .map([
-                .init("users", .map(users.map { .init($0.name, $0.publicValue(lastLogin: node.authenticator.lastLogins[$0])) })),
+                .init("users", .map(users.map { .init($0.name, $0.publicValue(lastLogin: authenticator.lastLogins[$0])) })),
                 .init("count", .int(Int64(users.count))),
             ]), at: view.lsn, hold: view.lsn)
     }
@@ -80,11 +82,11 @@ struct UserCommands {
                 "Permission denied. A login by a certificate or by an API key that expires cannot change the password.")
         }
         let password = try request.password("new_password")
-        try call.applyWriteConcern(fields, node)
+        try call.applyWriteConcern(fields, policy)
         try refuseLockout(.alter(password: password, role: nil), of: name)
         let hash = PasswordHash(of: password).text
         let now = WallClock.system.microseconds()
-        let lsn = try node.store.catalog.changeUser(name, durability: fields.catalogDurability(node)) { user in
+        let lsn = try catalog.changeUser(name, durability: fields.catalogDurability(policy)) { user in
             user.passwordHash = hash
             user.passwordChangedAt = now
         }
@@ -97,21 +99,20 @@ struct UserCommands {
     func alter(_ call: inout Call, _ payload: Bytes, _ session: inout Session) throws(DocumentError) -> Reply {
         let request = try UserRequest(payload)
         let name = try request.username()
-        guard let before = node.store.catalog.view.users[name] else { throw Catalog.noSuchUser(name) }
+        guard let before = catalog.view.users[name] else { throw Catalog.noSuchUser(name) }
         let role = try request.role()
         let databases = try request.changedDatabases(for: role ?? before.role)
         let limits = try request.limits(for: role ?? before.role)
-        try requireFormats(role, databases, limits)
         let password = try request.optionalPassword("new_password")
         let key = try request.flag("new_api_key") ? APIKey() : nil
         let lifetime = try request.seconds("api_key_ttl_s", hasNewKey: key != nil)
         let overlap = try request.seconds("api_key_overlap_s", hasNewKey: key != nil)
-        try call.applyWriteConcern(fields, node)
+        try call.applyWriteConcern(fields, policy)
         try refuseLockout(.alter(password: password, role: role), of: name)
         let others: String = otherAccounts(of: name)
         let hash = password.map { PasswordHash(of: $0).text }
         let now = WallClock.system.microseconds()
-        let lsn = try node.store.catalog.changeUser(name, durability: fields.catalogDurability(node)) {
+        let lsn = try catalog.changeUser(name, durability: fields.catalogDurability(policy)) {
             (user: inout User) throws(DocumentError) in
             if let hash {
                 user.passwordHash = hash
@@ -133,7 +134,7 @@ struct UserCommands {
 
     /// The end of a message: a change here does not reach the accounts that moves have made elsewhere.
     private func otherAccounts(of name: String) -> String {
-        let view: CatalogView = node.store.catalog.view
+        let view: CatalogView = catalog.view
         let placements: [Placement] = (view.users[name]?.databases.keys.sorted() ?? []).compactMap {
             view.placement(of: String($0.prefix { $0 != "/" }))
         }
@@ -142,22 +143,10 @@ struct UserCommands {
             ? "" : "; after a move it may also exist on \(clusters.sorted().joined(separator: " and ")): repeat this there"
     }
 
-    /// Release 1.0 cannot read the role `write_data`, and would ignore limits and grants on collections.
-    private func requireFormats(_ role: Role?, _ databases: [String: Role]?, _ limits: TenantLimits?) throws(DocumentError) {
-        let state: ReplicationState = node.replicationState
-        if role == .writeData || databases?.values.contains(.writeData) == true {
-            try state.requireFormatsOf11(for: "The role write_data")
-        }
-        if databases?.keys.contains(where: { $0.contains("/") }) == true {
-            try state.requireFormatsOf11(for: "A grant on a collection")
-        }
-        if limits?.isEmpty == false { try state.requireFormatsOf11(for: "A limit") }
-    }
-
     /// CONFLICT for a change after which one member of the cluster could not log in to another.
     private func refuseLockout(_ change: Lockout.Change, of name: String) throws(DocumentError) {
-        if !change.isAddition, node.store.catalog.view.users[name] == nil { throw Catalog.noSuchUser(name) }
-        guard let reason = Lockout.reason(change, of: name, members: node.authenticator.members.known) else { return }
+        if !change.isAddition, catalog.view.users[name] == nil { throw Catalog.noSuchUser(name) }
+        guard let reason = Lockout.reason(change, of: name, members: authenticator.members.known) else { return }
         throw DocumentError(.conflict, reason, details: [.init("username", .string(name))])
     }
 
@@ -172,7 +161,7 @@ struct UserCommands {
         var metadata = more
         metadata["user"] = "\(name)"
         metadata["by"] = "\(session.principal?.user.name ?? "anonymous")"
-        node.logger.notice("\(what)", metadata: metadata)
+        logger.notice("\(what)", metadata: metadata)
     }
 }
 

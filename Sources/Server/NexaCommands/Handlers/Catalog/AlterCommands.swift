@@ -13,15 +13,15 @@ import NexaWire
 
 struct AlterCommands: RequestHandler {
     let executor: Executor
+    let storage: StorageMeters
 
     func alter(_ call: inout Call, _ payload: Bytes, _ session: Session) throws(DocumentError) -> Reply {
         _ = try fields.text(.database)
         let (database, collection): CollectionNames = fields.requestedNames(session)
         guard !collection.isEmpty else { throw DocumentError(RequestFields.missing(.collection)) }
         let name = CollectionName(database: database, collection: collection)
-        try call.applyWriteConcern(fields, node)
-        try replicationState.requireCurrentFormats(for: call.type.name)
-        let durability: Durability = try fields.catalogDurability(node)
+        try call.applyWriteConcern(fields, policy)
+        let durability: Durability = try fields.catalogDurability(policy)
         func run(
             _ kind: IdempotencyRecord.Kind, _ subject: String, _ result: CollectionName, _ message: MessagePackValue,
             _ change: (OperationNote?) throws(DocumentError) -> LSN
@@ -57,11 +57,7 @@ struct AlterCommands: RequestHandler {
             }
             return try run(.alterCollection, "", name, "Collection altered") { note throws(DocumentError) in
                 try catalog.alterSettings(of: name, durability: durability, note: note) { current throws(DocumentError) in
-                    let settings: CollectionSettings = try options.settings(replacing: current)
-                    if settings.hasBeforeImages, !current.hasBeforeImages {
-                        try replicationState.requireFormatsOf11(for: "'before_images'")
-                    }
-                    return settings
+                    try options.settings(replacing: current)
                 }
             }
         default:
@@ -81,10 +77,9 @@ struct AlterCommands: RequestHandler {
             throw DocumentError(.badRequest, "'limits' must be an object: {} removes them", details: [.init("field", "limits")])
         }
         let limits = try TenantLimits(requested: value)
-        try call.applyWriteConcern(fields, node)
-        if !limits.isEmpty { try replicationState.requireFormatsOf11(for: "A limit") }
-        let lsn: LSN = try catalog.setLimits(limits, of: database, durability: try fields.catalogDurability(node))
-        if let byteCountMax = limits[.storedBytes] { _ = node.storage.size(of: database, limit: byteCountMax) }
+        try call.applyWriteConcern(fields, policy)
+        let lsn: LSN = try catalog.setLimits(limits, of: database, durability: try fields.catalogDurability(policy))
+        if let byteCountMax = limits[.storedBytes] { _ = storage.size(of: database, limit: byteCountMax) }
         return Reply(["database": .string(database), "message": "Database altered"], committedAt: lsn)
     }
 
@@ -92,9 +87,8 @@ struct AlterCommands: RequestHandler {
         let source: String = try fields.requiredDatabase()
         let (target, kind) = try CollectionOptions(fields, payload, known: ["to", "swap", "move_grants"]).databaseRename()
         try executor.checkDirectory(target, .createHere, &call)
-        try call.applyWriteConcern(fields, node)
-        try replicationState.requireFormatsOf11(for: call.type.name)
-        let durability: Durability = try fields.catalogDurability(node)
+        try call.applyWriteConcern(fields, policy)
+        let durability: Durability = try fields.catalogDurability(policy)
         let lsn: LSN = try IdempotentWriter(worker).changeCatalog(
             .renameDatabase, database: source, index: "\(target) \(kind.name)", operation: try fields.idempotencyKey(),
             durability: durability

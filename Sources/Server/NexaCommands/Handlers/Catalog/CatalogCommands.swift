@@ -24,7 +24,7 @@ struct CatalogCommands: RequestHandler {
     func listDatabases(_ call: inout Call, _ session: Session, _ output: OutputBytes) throws(DocumentError) -> Outcome {
         // Before the catalog's view is taken: this may wait for a position, and the view is as new as what is visible.
         _ = try readPosition(&call)
-        let view = node.store.catalog.view
+        let view = catalog.view
         if !mayBlock, view.databaseCount > Self.inlineNameCountMax { throw .mustOffload }
         let names = view.databaseNames.filter { [visibility = session.visibility] in
             visibility.shows($0) && view.placement(of: $0)?.servesReads ?? true
@@ -40,12 +40,10 @@ struct CatalogCommands: RequestHandler {
     }
 
     func listCollections(_ call: inout Call, _ session: Session, _ output: OutputBytes) throws(DocumentError) -> Outcome {
-        // A legacy client asks for databases this way: `database: true`.
-        if fields.asksForDatabases { return try listDatabases(&call, session, output) }
         _ = try fields.text(.database)
         let database = fields.requestedDatabase(session)
         _ = try readPosition(&call)
-        let view = node.store.catalog.view
+        let view = catalog.view
         let count: Int = view.collectionCount(of: database)
         if !mayBlock, count > Self.inlineNameCountMax { throw .mustOffload }
         var memory = MemoryReservation(worker.context, for: "The list of collections")
@@ -74,15 +72,17 @@ struct CatalogCommands: RequestHandler {
 
     // MARK: Changes
 
-    func createDatabase(_ call: inout Call, _ session: Session, _ output: OutputBytes) throws(DocumentError) -> Outcome {
+    func createDatabase(
+        _ call: inout Call, mayExist: Bool = false, _ session: Session, _ output: OutputBytes
+    ) throws(DocumentError) -> Outcome {
         let name = try fields.requiredDatabase()
-        try call.applyWriteConcern(fields, node)
-        let (catalog, durability) = (node.store.catalog, try fields.catalogDurability(node))
+        try call.applyWriteConcern(fields, policy)
+        let durability = try fields.catalogDurability(policy)
         let lsn = try IdempotentWriter(worker).changeCatalog(
             .createDatabase, database: name, operation: try fields.idempotencyKey(), durability: durability
         ) { note throws(DocumentError) in
             let (isNew, lsn) = try catalog.createDatabase(name, durability: durability, note: note)
-            if !isNew && call.type == .createDatabase {
+            if !isNew && !mayExist {
                 throw DocumentError(.conflict, "Database '\(name)' already exists", details: [.init("database", .string(name))])
             }
             return lsn
@@ -97,28 +97,20 @@ struct CatalogCommands: RequestHandler {
         return .responded(hold: lsn, commitCount: 1)
     }
 
-    func dropDatabase(_ call: inout Call, _ session: Session, _ output: OutputBytes) throws(DocumentError) -> Outcome {
+    /// The response begins with the fields `leading`.
+    func dropDatabase(_ call: inout Call, leading: [MessagePackValue.Entry] = []) throws(DocumentError) -> Reply {
         let name = try fields.requiredDatabase()
-        try call.applyWriteConcern(fields, node)
-        let (catalog, durability) = (node.store.catalog, try fields.catalogDurability(node))
+        try call.applyWriteConcern(fields, policy)
+        let durability = try fields.catalogDurability(policy)
         let lsn = try IdempotentWriter(worker).changeCatalog(
             .dropDatabase, database: name, operation: try fields.idempotencyKey(), durability: durability
         ) { note throws(DocumentError) in
             try catalog.dropDatabase(name, durability: durability, note: note)
         }
-        let mark = begin(.success, call, lsn: lsn, output)
-        let rides = call.type == .dropCollection
-        output.writeMapHeader(rides ? 3 : 2)
-        if rides {
-            output.writeString("success")
-            output.writeBool(true)
-        }
-        output.writeString("database")
-        output.writeString(name)
-        output.writeString("message")
-        output.writeString("Database '\(name)' dropped successfully")
-        end(mark, session, output)
-        return .responded(hold: lsn, commitCount: 1)
+        let response: [MessagePackValue.Entry] = [
+            .init("database", .string(name)), .init("message", .string("Database '\(name)' dropped successfully")),
+        ]
+        return Reply(.map(leading + response), committedAt: lsn)
     }
 
     func createCollection(
@@ -128,10 +120,8 @@ struct CatalogCommands: RequestHandler {
         let dimensions = try fields.count(.dimensions)
         let settings: CollectionSettings = try CollectionOptions(fields, payload, known: CollectionOptions.settingFields)
             .settings(replacing: CollectionSettings())
-        if settings.validator != nil { try replicationState.requireCurrentFormats(for: "A validator") }
-        if settings.hasBeforeImages { try replicationState.requireFormatsOf11(for: "'before_images'") }
-        try call.applyWriteConcern(fields, node)
-        let (catalog, durability) = (node.store.catalog, try fields.catalogDurability(node))
+        try call.applyWriteConcern(fields, policy)
+        let durability = try fields.catalogDurability(policy)
         let lsn = try IdempotentWriter(worker).changeCatalog(
             .createCollection, database: database, collection: name, operation: try fields.idempotencyKey(),
             durability: durability
@@ -147,16 +137,13 @@ struct CatalogCommands: RequestHandler {
     }
 
     func dropCollection(_ call: inout Call, _ session: Session, _ output: OutputBytes) throws(DocumentError) -> Outcome {
-        if fields.has(.dropDatabase), try fields.flag(.dropDatabase) == true {
-            return try dropDatabase(&call, session, output)
-        }
         // Elsewhere an empty name means the connection's database. Here it would drop a collection that nobody named.
         if try fields.text(.database)?.isEmpty == true {
             throw DocumentError(.badRequest, "The 'database' of the collection is empty", details: [.init("field", "database")])
         }
         let (database, name) = try fields.requiredCollection(session)
-        try call.applyWriteConcern(fields, node)
-        let (catalog, durability) = (node.store.catalog, try fields.catalogDurability(node))
+        try call.applyWriteConcern(fields, policy)
+        let durability = try fields.catalogDurability(policy)
         let lsn = try IdempotentWriter(worker).changeCatalog(
             .dropCollection, database: database, collection: name, operation: try fields.idempotencyKey(), durability: durability
         ) { note throws(DocumentError) in

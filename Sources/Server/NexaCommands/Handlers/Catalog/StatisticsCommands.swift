@@ -9,15 +9,12 @@ struct StatisticsCommands: RequestHandler {
     let executor: Executor
 
     func collectionStatistics(_ call: inout Call, _ payload: Bytes, _ session: Session) throws(DocumentError) -> Outcome {
-        if fields.has(.getDatabaseStats), try fields.flag(.getDatabaseStats) == true {
-            return try databaseStatistics(&call, payload, session)
-        }
         let (database, name) = try fields.requiredCollection(session)
         let position = try readPosition(&call)
-        guard let collection = node.store.catalog.view.collection(database: database, name: name) else {
+        guard let collection = catalog.view.collection(database: database, name: name) else {
             throw Catalog.noSuchCollection(name, database: database)
         }
-        let scan = worker.makeStatistics([collection], atLeast: position, deadline: try fields.deadline(of: call, node))
+        let scan = worker.makeStatistics([collection], atLeast: position, deadline: try fields.deadline(of: call, policy))
         scan.readsDocuments = try wantsScan(payload)
         return .continuing(Statistics(scan: scan, database: database, collection: collection))
     }
@@ -26,10 +23,10 @@ struct StatisticsCommands: RequestHandler {
         _ = try fields.text(.database)
         let database = fields.requestedDatabase(session)
         let position = try readPosition(&call)
-        guard let collections = node.store.catalog.view.unsortedCollections(of: database) else {
+        guard let collections = catalog.view.unsortedCollections(of: database) else {
             throw Catalog.noSuchDatabase(database)
         }
-        let scan = worker.makeStatistics(collections, atLeast: position, deadline: try fields.deadline(of: call, node))
+        let scan = worker.makeStatistics(collections, atLeast: position, deadline: try fields.deadline(of: call, policy))
         scan.readsDocuments = try wantsScan(payload)
         return .continuing(Statistics(scan: scan, database: database, collection: nil))
     }

@@ -1,6 +1,5 @@
 /// BATCH_WRITE: small batches run on the event loop, large ones in the work pool; each is one record of the log.
 
-import NexaCluster
 import NexaDocumentModel
 import NexaDocuments
 import NexaWire
@@ -11,11 +10,6 @@ struct BatchWriteCommand: RequestHandler {
     /// Payloads above this do not run on an event loop.
     static let inlineBatchByteCountMax = 8 << 10
 
-    /// The check for values that an older member cannot read does not look into `stored`.
-    static var restoreNeedsUpgrade: DocumentError {
-        DocumentError(.unsupported, "A member of the cluster runs an older version: upgrade it before a restore")
-    }
-
     func batchWrite(
         _ call: inout Call, _ payload: Bytes, _ session: Session, _ output: OutputBytes
     ) throws(DocumentError) -> Outcome {
@@ -24,7 +18,6 @@ struct BatchWriteCommand: RequestHandler {
         if fields.raw(.returning) != nil, try !fields.returnsID() {
             throw DocumentError.badField(.returning, "'return' does not apply to a batch, which returns ids")
         }
-        if session.features.contains(.restore), replicationState.hasOlderNode { throw Self.restoreNeedsUpgrade }
         let missing: StaticString = "Missing 'collection' or 'documents' field"
         let operation = try fields.idempotencyKey()
         let items: BatchRequest.Items
@@ -47,7 +40,7 @@ struct BatchWriteCommand: RequestHandler {
         } else {
             throw DocumentError(.badRequest, "\(missing)", details: [.init("field", "documents")])
         }
-        try call.applyWriteConcern(fields, node)
+        try call.applyWriteConcern(fields, policy)
         let named = try fields.text(.database)
         return try session.database.span.withUnsafeBytes { sessionDatabase throws(DocumentError) in
             let database = named.flatMap { $0.isEmpty ? nil : $0 } ?? sessionDatabase
@@ -59,7 +52,7 @@ struct BatchWriteCommand: RequestHandler {
             request.operation = operation
             request.takesStored = session.mayRestore(into: database)
             let result = try BatchWriter(worker).write(request)
-            try respond(result, collection, call, session, output)
+            respond(result, call, session, output)
             return .responded(hold: result.lsn, commitCount: 1)
         }
     }
@@ -69,12 +62,13 @@ struct BatchWriteCommand: RequestHandler {
         try RequestFields.reading { () throws(WireError) in try fields.array(field) }
     }
 
-    private func respond(
-        _ result: BatchResult, _ collection: Collection?, _ call: Call, _ session: Session, _ output: OutputBytes
-    ) throws(DocumentError) {
+    private func respond(_ result: BatchResult, _ call: Call, _ session: Session, _ output: OutputBytes) {
         let mark = begin(.success, call, lsn: result.lsn, output)
-        let errorCount = result.errors.isEmpty ? 0 : 1
-        session.writer.beginBatch(result, extraFieldCount: errorCount, fields.names(of: collection, session), output)
+        output.writeMapHeader(result.errors.isEmpty ? 2 : 3)
+        output.writeString("ids")
+        result.keys.encode(into: output)
+        output.writeString("count")
+        output.writeInt(result.count)
         if !result.errors.isEmpty {
             output.writeString("errors")
             result.errors.encode(into: output)

@@ -17,7 +17,7 @@ struct ReadCommands: RequestHandler {
     func read(_ call: inout Call, _ session: Session, _ output: OutputBytes) throws(DocumentError) -> Outcome {
         let lsn = try readPosition(&call)
         let key = try fields.requiredKey("Missing 'collection' or 'key' field")
-        if !session.writer.needsCollection, call.transaction == nil, let collectionID = lastCollectionID(session) {
+        if call.transaction == nil, let collectionID = lastCollectionID(session) {
             executor.collectionID = collectionID
             guard let document = try worker.read(collectionID, key: key, at: lsn, mayBlock: mayBlock, transaction: nil) else {
                 respondNotFound(call, lsn: lsn, output)
@@ -27,7 +27,7 @@ struct ReadCommands: RequestHandler {
             call.narrowRead(to: document.lsn)
             let mark = begin(.success, call, lsn: lsn, output)
             document.append(to: output, shape: try fields.shape(session))
-            if isTooLarge(mark, output) { throw .documentTooLarge(node.limits.frameByteCountMax) }
+            try checkDocumentSize(mark, session, output)
             end(mark, session, output)
             return .responded(hold: 0, commitCount: 0)
         }
@@ -40,9 +40,8 @@ struct ReadCommands: RequestHandler {
         if document.bytes.count > Self.inlineResponseByteCountMax { try admitLargeResponse() }
         call.narrowRead(to: document.lsn)
         let mark = begin(.success, call, lsn: lsn, output)
-        session.writer.beginDocument(in: collection, output)
         document.append(to: output, shape: try fields.shape(session))
-        if session.writer.limitsDocumentSize, isTooLarge(mark, output) { throw .documentTooLarge(node.limits.frameByteCountMax) }
+        try checkDocumentSize(mark, session, output)
         end(mark, session, output)
         return .responded(hold: 0, commitCount: 0)
     }
@@ -63,12 +62,10 @@ struct ReadCommands: RequestHandler {
         if !mayBlock && keyCount > Self.inlineItemCountMax { throw .mustOffload }
         let found = try collection(call, session, create: false, missing: "Missing 'collection' or 'keys' field")
         let mark = begin(.success, call, lsn: lsn, output)
-        session.writer.beginArray("documents", fields.names(of: found, session), output)
-        var foundCount = 0
         if let found {
-            let limit = node.limits.frameByteCountMax
+            let limit = policy.frameByteCountMax
             do throws(DocumentError) {
-                foundCount = try worker.multiRead(
+                _ = try worker.multiRead(
                     found, keys: keys, at: lsn, shape: try fields.shape(session), mayBlock: mayBlock,
                     byteCountMax: mayBlock ? limit : min(limit, Self.inlineResponseByteCountMax),
                     into: output, transaction: call.transaction)
@@ -83,7 +80,6 @@ struct ReadCommands: RequestHandler {
             output.writeArrayHeader(keyCount)
             for _ in 0..<keyCount { output.writeNil() }
         }
-        session.writer.endArray(count: foundCount, output)
         try checkSize(mark, output)
         end(mark, session, output)
         return .responded(hold: 0, commitCount: 0)

@@ -16,14 +16,14 @@ struct WriteByFilterCommands: RequestHandler {
     {
         try checkPressure()
         if !mayBlock, try !namesItsDocument() { throw .mustOffload }
-        try call.applyWriteConcern(fields, node)
+        try call.applyWriteConcern(fields, policy)
         let spec = try filterChangeSpec(call, payload, session)
         let missing: StaticString = "Missing 'collection' field"
         if let collection = try collection(call, session, create: false, for: spec.operation, missing: missing) {
             try fields.checkHint(collection)
             let change = try FilterWriter(worker).begin(collection, spec)
             if try change.changeNamed(worker) {
-                respond(change, collection, isDone: true, call, session, output)
+                respond(change, isDone: true, call, session, output)
                 return .responded(hold: change.lsn, commitCount: change.commitCount)
             }
             if !mayBlock { throw .mustOffload }
@@ -34,7 +34,7 @@ struct WriteByFilterCommands: RequestHandler {
         if spec.options.upserts, let collection = try collection(call, session, create: true, missing: missing) {
             return .continuing(try FilterWriter(worker).begin(collection, spec))
         }
-        respond(nothing, nil, isDone: true, call, session, output)
+        respond(nothing, isDone: true, call, session, output)
         return .responded(hold: engine.appliedLSN, commitCount: 0)
     }
 
@@ -106,7 +106,7 @@ struct WriteByFilterCommands: RequestHandler {
             spec.defaultKey = key.bytes
         }
         spec.shape = try fields.shape(session)
-        spec.deadline = try fields.deadline(of: call, node)
+        spec.deadline = try fields.deadline(of: call, policy)
         spec.operation = try fields.idempotencyKey()
         return spec
     }
@@ -128,7 +128,7 @@ struct WriteByFilterCommands: RequestHandler {
             // Clients continue after `done: false`, by the collection's name; only an error stops their loop.
             executor.fail(stopped(change.progress, call.type), session, requestID: call.requestID, into: output)
         } else {
-            respond(change, change.collection, isDone: change.progress.isDone, call, session, output)
+            respond(change, isDone: change.progress.isDone, call, session, output)
         }
         return .responded(hold: change.lsn, commitCount: change.commitCount)
     }
@@ -145,15 +145,13 @@ struct WriteByFilterCommands: RequestHandler {
             .cancelled, "The request \(cause) after it had \(verb) \(progress.modifiedCount) documents", details: details)
     }
 
-    private func respond(
-        _ change: FilterChange, _ collection: Collection?, isDone: Bool, _ call: Call, _ session: Session, _ output: OutputBytes
-    ) {
+    private func respond(_ change: FilterChange, isDone: Bool, _ call: Call, _ session: Session, _ output: OutputBytes) {
         let progress = change.progress
         let isUpdate = call.type == .updateByFilter
         let hasDocument = change.answersDocument
         let mark = begin(.success, call, lsn: change.lsn > 0 ? change.lsn : engine.appliedLSN, output)
         let fieldCount = (isUpdate ? 3 : 2) + (progress.upsertedKey == nil ? 0 : 1) + (isDone ? 0 : 1) + (hasDocument ? 1 : 0)
-        session.writer.beginMap(fieldCount: fieldCount, fields.names(of: collection, session), output)
+        output.writeMapHeader(fieldCount)
         if isUpdate {
             output.writeString("matched")
             output.writeInt(progress.matchedCount)
@@ -190,7 +188,7 @@ extension FilterChange: LongOperation {
             let isDone = try slice.admitting { () throws(DocumentError) in
                 try step(executor.worker, budget: budget)
             }
-            guard isDone || (executor.node.isDraining && mayEnd) else { return .paused }
+            guard isDone || (executor.membership.isDraining && mayEnd) else { return .paused }
         } catch {
             guard !error.isDeferral, endsWell(with: error) else { throw error }
         }

@@ -12,17 +12,13 @@ struct WriteCommands: RequestHandler {
     let executor: Executor
 
     func create(_ call: inout Call, _ session: Session, _ output: OutputBytes) throws(DocumentError) -> Outcome {
-        if fields.has(.createDatabase), try fields.flag(.createDatabase) == true {
-            if !mayBlock { throw .mustOffload }
-            return try CatalogCommands(executor: executor).createDatabase(&call, session, output)
-        }
         var shape: DocumentShape? = try fields.returnedShape(session)
-        if !session.features.contains(.verbatim) { shape?.insert(.addsID) }
+        if session.dialect.has(.addsID) { shape?.insert(.addsID) }
         try checkPressure()
         guard let data = try fields.mapBytes(.data) else {
             throw DocumentError(.badRequest, "Missing 'collection' or 'data' field", details: [.init("field", "data")])
         }
-        try call.applyWriteConcern(fields, node)
+        try call.applyWriteConcern(fields, policy)
         let operation = try fields.idempotencyKey()
         guard
             let collection = try collection(
@@ -32,7 +28,7 @@ struct WriteCommands: RequestHandler {
         }
         let options = try writeOptions(call, session)
         let result = try worker.create(collection, document: data, options: options, operation: operation)
-        respondToWrite(result, collection, "Document inserted", shape, call, session, output)
+        respondToWrite(result, shape, call, session, output)
         return .responded(hold: result.lsn, commitCount: 1)
     }
 
@@ -44,7 +40,7 @@ struct WriteCommands: RequestHandler {
                 .badRequest, "Missing 'collection', 'key', or 'updates' field", details: [.init("field", "updates")])
         }
         let shape: DocumentShape? = try fields.returnedShape(session)
-        try call.applyWriteConcern(fields, node)
+        try call.applyWriteConcern(fields, policy)
         let options = try writeOptions(call, session)
         let operation = try fields.idempotencyKey()
         let collection = try self.collection(
@@ -56,16 +52,16 @@ struct WriteCommands: RequestHandler {
             respondNotFound(call, lsn: engine.appliedLSN, output)
             return .responded(hold: engine.appliedLSN, commitCount: 0)
         }
-        if result.isGone, shape != nil, session.writer.returnsStored { throw Self.resultLost }
-        respondToWrite(result, collection, "Document updated", shape, call, session, output)
+        if result.isGone, shape != nil { throw Self.resultLost }
+        respondToWrite(result, shape, call, session, output)
         return .responded(hold: result.lsn, commitCount: 1)
     }
 
     func delete(_ call: inout Call, _ session: Session, _ output: OutputBytes) throws(DocumentError) -> Outcome {
         try checkPressure()
         let key = try fields.requiredKey("Missing 'collection' or 'key' field")
-        let returnsID: Bool = try fields.returnsID()
-        try call.applyWriteConcern(fields, node)
+        let returnsID: Bool = try fields.returnsID() || !session.dialect.has(.returnsWritten)
+        try call.applyWriteConcern(fields, policy)
         let options = try writeOptions(call, session)
         let operation = try fields.idempotencyKey()
         let collection = try self.collection(
@@ -80,7 +76,11 @@ struct WriteCommands: RequestHandler {
         if returnsID {
             output.writeID(key: key)
         } else {
-            session.writer.writeDeleted(key, from: collection, output)
+            output.writeMapHeader(2)
+            output.writeString("id")
+            output.writeID(key: key)
+            output.writeString("deleted")
+            output.writeBool(true)
         }
         end(mark, session, output)
         return .responded(hold: lsn, commitCount: 1)
@@ -94,22 +94,31 @@ struct WriteCommands: RequestHandler {
     }
 
     private func respondToWrite(
-        _ result: WriteResult, _ collection: Collection, _ message: StaticString, _ shape: DocumentShape?, _ call: Call,
-        _ session: Session, _ output: OutputBytes
+        _ result: WriteResult, _ shape: DocumentShape?, _ call: Call, _ session: Session, _ output: OutputBytes
     ) {
         let mark = begin(.success, call, lsn: result.lsn, output)
         if let shape {
-            session.writer.writeStored(result, in: collection, message, shape: shape, output)
-            if session.writer.limitsDocumentSize, isTooLarge(mark, output) {
+            result.document.append(to: output, shape: shape)
+            if isTooLarge(mark, output), session.dialect.has(.limitsDocuments) {
                 guard call.type == .create else { return withholdDocument(mark, call, session, output) }
                 // The caller has sent the rest.
                 output.truncate(to: mark.payloadOffset)
-                PlainWriter.writeID(of: result.document, shape: shape, output)
+                writeID(of: result.document, shape: shape, output)
             }
         } else {
             output.writeID(key: result.document.key)
         }
         end(mark, session, output)
+    }
+
+    /// Stands in for a document that exceeds the frame limit.
+    private func writeID(of document: DocumentView, shape: DocumentShape, _ output: OutputBytes) {
+        let names: [StaticString] = shape.contains(.addsID) && !document.flags.contains(.ownID) ? ["id", "_id"] : ["_id"]
+        output.writeMapHeader(names.count)
+        for name in names {
+            output.writeString(name)
+            output.writeID(key: document.key)
+        }
     }
 }
 
@@ -118,7 +127,7 @@ extension RequestHandler {
     /// committed, so the error is not thrown: it has to wait for the write concern.
     @inline(never)
     func withholdDocument(_ mark: FrameMark, _ call: Call, _ session: Session, _ output: OutputBytes) {
-        var error: DocumentError = .documentTooLarge(node.limits.frameByteCountMax)
+        var error: DocumentError = .documentTooLarge(policy.frameByteCountMax)
         error.message = "The write was applied, but its result cannot be returned. " + error.message
         error.details.append(.init("applied", .bool(true)))
         output.truncate(to: mark.offset)
@@ -131,7 +140,9 @@ extension RequestFields {
     /// write, which must not fail once it is committed.
     @inline(__always)
     fileprivate func returnedShape(_ session: Session) throws(DocumentError) -> DocumentShape? {
-        try returnsID() ? nil : try shape(session)
+        if try returnsID() { return nil }
+        let returned: DocumentShape = try shape(session)
+        return session.dialect.has(.returnsWritten) ? returned : nil
     }
 
     /// The field `updates`: a map, or the array of a pipeline.

@@ -17,9 +17,9 @@ struct AggregateCommand: RequestHandler {
         spec.collation = try fields.collation()
         spec.anyOrder = try fields.anyOrder(payload, of: call.type)
         spec.transaction = call.transaction
-        spec.shape = session.shape
+        spec.shape = session.dialect.shape
         spec.hint = try fields.text(.hint).map { String(decoding: $0, as: UTF8.self) }
-        spec.deadline = try fields.deadline(of: call, node)
+        spec.deadline = try fields.deadline(of: call, policy)
         spec.database = fields.requestedNames(session).database
         if !session.isUnlimited {
             let access = PipelineAccess(call.type, session.principal)

@@ -15,7 +15,7 @@ struct CountCommand: RequestHandler {
         if !countsAll { try requireSpareTime(call) }
         var spec = try QueryCommand(executor: executor).querySpec(&call, session)
         guard let collection = try collection(call, session, create: false, missing: "Missing 'collection' field") else {
-            return try QueryCommand(executor: executor).respondEmpty(spec.filter, call, session, output)
+            return try QueryCommand(executor: executor).respondEmpty(spec.filter, call, output)
         }
         try fields.checkHint(collection)
         let window = CountWindow(spec)
@@ -28,14 +28,13 @@ struct CountCommand: RequestHandler {
                 : worker.documentCount(collection, at: spec.atLeast, transaction: call.transaction),
             lsn <= engine.shownLSN
         {
-            respondToCount(window.apply(to: count), at: lsn, collection, call, session, output)
+            respondToCount(window.apply(to: count), at: lsn, call, session, output)
             return .responded(hold: lsn, commitCount: 0)
         }
         if !mayBlock, countsAll || collection.secondaryIndexes.isEmpty { throw .mustOffload }
         spec.mayBlock = mayBlock
         let cursor = try worker.makeCount(collection, spec, transaction: call.transaction)
-        let counting = Counting(
-            cursor: cursor, collection: collection, window: window, advice: ScanAdvice(cursor, spec, collection))
+        let counting = Counting(cursor: cursor, window: window, advice: ScanAdvice(cursor, spec, collection))
         return try start(counting, cursor, call, session, output)
     }
 
@@ -46,11 +45,9 @@ struct CountCommand: RequestHandler {
         return filter.count == 1
     }
 
-    fileprivate func respondToCount(
-        _ count: Int, at lsn: LSN, _ collection: Collection, _ call: Call, _ session: Session, _ output: OutputBytes
-    ) {
+    fileprivate func respondToCount(_ count: Int, at lsn: LSN, _ call: Call, _ session: Session, _ output: OutputBytes) {
         let mark = begin(.success, call, lsn: lsn, output)
-        session.writer.beginMap(fieldCount: 1, collection.names, output)
+        output.writeMapHeader(1)
         output.writeString("count")
         output.writeInt(count)
         end(mark, session, output)
@@ -69,16 +66,15 @@ private struct CountWindow {
 
 private struct Counting: LongOperation {
     let cursor: QueryCursor
-    let collection: Collection
     let window: CountWindow
     let advice: ScanAdvice
 
     func step(_ slice: inout OperationSlice) throws(DocumentError) -> OperationStep {
         // A count appends no rows.
         guard try cursor.next(into: slice.output, budget: slice.budget).outcome == .done else { return .paused }
-        advice.log(found: cursor.matchedCount, slice.executor.node)
+        advice.log(found: cursor.matchedCount, slice.executor.telemetry.indexAdvisor)
         CountCommand(executor: slice.executor).respondToCount(
-            window.apply(to: cursor.matchedCount), at: cursor.lsn, collection, slice.call, slice.session, slice.output)
+            window.apply(to: cursor.matchedCount), at: cursor.lsn, slice.call, slice.session, slice.output)
         return .responded(hold: cursor.lsn)
     }
 

@@ -17,31 +17,30 @@ struct DistinctCommand: RequestHandler {
         if let filter = try fields.mapBytes(.filters) { spec.filter = filter }
         spec.collation = try fields.collation()
         spec.limit = try fields.count(.limit)
-        spec.shape = session.shape
+        spec.shape = session.dialect.shape
         spec.hint = try fields.text(.hint).map { String(decoding: $0, as: UTF8.self) }
         spec.atLeast = try readPosition(&call)
-        spec.deadline = try fields.deadline(of: call, node)
-        spec.resultByteCountMax = node.limits.frameByteCountMax
+        spec.deadline = try fields.deadline(of: call, policy)
+        spec.resultByteCountMax = policy.frameByteCountMax
         guard let collection = try collection(call, session, create: false, missing: "Missing 'collection' or 'field' field")
         else {
-            return try QueryCommand(executor: executor).respondEmpty(spec.filter, call, session, output)
+            return try QueryCommand(executor: executor).respondEmpty(spec.filter, call, output)
         }
         if !mayBlock, collection.secondaryIndexes.isEmpty { throw .mustOffload }
         spec.mayBlock = mayBlock
         let query = try worker.makeDistinct(collection, spec, transaction: call.transaction)
-        return try start(Distinct(query: query, collection: collection), query, call, session, output)
+        return try start(Distinct(query: query), query, call, session, output)
     }
 }
 
 private struct Distinct: LongOperation {
     let query: DistinctQuery
-    let collection: Collection
 
     func step(_ slice: inout OperationSlice) throws(DocumentError) -> OperationStep {
         guard try query.step(budget: slice.budget) == .done else { return .paused }
         let (executor, output) = (slice.executor, slice.output)
         let mark = executor.begin(.success, slice.call, lsn: query.lsn, output)
-        slice.session.writer.beginMap(fieldCount: 2, collection.names, output)
+        output.writeMapHeader(2)
         output.writeString("values")
         try query.appendValues(to: output)
         output.writeString("count")

@@ -13,13 +13,12 @@ struct MaterializeCommand: RequestHandler {
     let executor: Executor
 
     func materialize(_ call: inout Call, _ payload: Bytes, _ session: Session) throws(DocumentError) -> Outcome {
-        try call.applyWriteConcern(fields, node)
+        try call.applyWriteConcern(fields, policy)
         var spec: AggregateSpec = try AggregateCommand(executor: executor).aggregateSpec(call, payload, session)
         spec.atLeast = engine.appliedLSN
         let found = try AggregateCommand(executor: executor).openInput(
             of: &spec, call, session, missing: "Missing 'collection' field")
         let work: Materialization = try Materialization(worker, found, spec, writeOptions(call, session))
-        if work.isReplacing { try replicationState.requireCurrentFormats(for: "$out") }
         return .continuing(work)
     }
 }

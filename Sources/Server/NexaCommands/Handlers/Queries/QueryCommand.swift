@@ -21,7 +21,7 @@ struct QueryCommand: RequestHandler {
         if isTimedByChunk(mode) { spec.deadline = nil }
         let batchSize = try fields.batchSize()
         guard let collection = try collection(call, session, create: false, missing: "Missing 'collection' field") else {
-            return try respondEmpty(spec.filter, call, session, output)
+            return try respondEmpty(spec.filter, call, output)
         }
         // With an index, or with a limit and no filter, it may cost less than the hop to the pool.
         let mayBeShort = !collection.secondaryIndexes.isEmpty || (spec.limit != nil && spec.filter.count <= 1)
@@ -47,7 +47,7 @@ struct QueryCommand: RequestHandler {
     func makeStream(_ cursor: any RowCursor, _ mode: StreamMode, batchSize: Int, of collection: Collection) -> RowStream {
         let (rows, limit) = (
             RowStream(cursor, mode, batchSize: batchSize, of: collection, executor),
-            executor.task?.timeLimit?.time ?? node.requestLimit
+            executor.task?.timeLimit?.time ?? policy.requestLimit
         )
         if mayBlock, isTimedByChunk(mode), !limit.isOff { rows.flushNanoseconds = UInt64(limit.milliseconds) * 1_000_000 / 4 }
         return rows
@@ -62,9 +62,7 @@ struct QueryCommand: RequestHandler {
         guard try executor.finder.find(collection, spec, countMax: countMax) else { return nil }
         let (start, lsn) = (output.byteCount, executor.finder.lsn)
         let mark = begin(.success, call, lsn: lsn, output)
-        session.writer.beginArray("documents", collection.names, output)
         let isWhole = try executor.finder.appendDocuments(collection, shape: spec.shape, to: output)
-        session.writer.endArray(count: executor.finder.count, output)
         guard isWhole, !isTooLarge(mark, output) else {
             output.truncate(to: start)
             return nil
@@ -87,33 +85,30 @@ struct QueryCommand: RequestHandler {
         spec.shape = try fields.shape(session)
         allowHelpers(call)
         spec.atLeast = try readPosition(&call)
-        spec.deadline = try fields.deadline(of: call, node)
+        spec.deadline = try fields.deadline(of: call, policy)
         return spec
     }
 
     /// Validates the request and returns an empty result for a collection that does not exist.
-    func respondEmpty(
-        _ filter: Bytes, _ call: Call, _ session: Session, _ output: OutputBytes
-    ) throws(DocumentError) -> Outcome {
+    func respondEmpty(_ filter: Bytes, _ call: Call, _ output: OutputBytes) throws(DocumentError) -> Outcome {
         try CompiledFilter.validate(filter, worker.context)
-        let lsn = node.store.catalog.view.lsn
+        let lsn = catalog.view.lsn
         let mark = begin(.success, call, lsn: lsn, output)
         switch call.type {
         case .count:
-            session.writer.beginMap(fieldCount: 1, fields.requestedNames(session), output)
+            output.writeMapHeader(1)
             output.writeString("count")
             output.writeInt(0)
         case .distinct:
-            session.writer.beginMap(fieldCount: 2, fields.requestedNames(session), output)
+            output.writeMapHeader(2)
             output.writeString("values")
             output.writeArrayHeader(0)
             output.writeString("count")
             output.writeInt(0)
         default:
             let isPage = try fields.page() != nil
-            session.writer.beginArray("documents", isPage: isPage, fields.requestedNames(session), output)
+            if isPage { Self.beginPage(output) }
             output.writeArrayHeader(0)
-            session.writer.endArray(count: 0, output)
             if isPage { Self.writeNext(nil, output) }
         }
         output.endFrame(mark)
@@ -121,6 +116,12 @@ struct QueryCommand: RequestHandler {
     }
 
     // MARK: Responses
+
+    /// Precedes the array of a page.
+    static func beginPage(_ output: OutputBytes) {
+        output.writeMapHeader(2)
+        output.writeString("documents")
+    }
 
     /// The last field of a page.
     static func writeNext(_ token: [UInt8]?, _ output: OutputBytes) {

@@ -51,6 +51,7 @@ final class RowStream: LongOperation {
 
     func report(to status: inout RunningOperation.Status) { cursor.report(to: &status, resultCount: cursor.returnedCount) }
     func releaseIterators() { cursor.park() }
+    var rows: RowStream? { self }
 
     /// The client is slow: releases what need not be held meanwhile.
     func park() {
@@ -83,12 +84,12 @@ final class RowStream: LongOperation {
             guard outcome == .done, pageCount == 0 else { return .chunk }
             writeEnd(slice)
         }
-        advice?.log(found: cursor.returnedCount, slice.executor.node)
+        advice?.log(found: cursor.returnedCount, slice.executor.telemetry.indexAdvisor)
         return .responded(hold: cursor.lsn)
     }
 
     private func fillPage(_ slice: borrowing OperationSlice) throws(DocumentError) -> StepOutcome {
-        let limit = slice.executor.node.limits.frameByteCountMax
+        let limit = slice.executor.policy.frameByteCountMax
         var budget = slice.budget
         // On an event loop, the whole result is at most one chunk.
         budget.byteCountMax = max(1, Self.chunkByteCount - (mode == .never && slice.executor.mayBlock ? 0 : page.byteCount))
@@ -114,12 +115,12 @@ final class RowStream: LongOperation {
 
     /// Returns false, with nothing written, if the result has to be a stream because of its size.
     private func writeArray(_ slice: borrowing OperationSlice) throws(DocumentError) -> Bool {
-        let (output, writer) = (slice.output, slice.session.writer)
+        let output: OutputBytes = slice.output
         let mark = slice.executor.begin(.success, slice.call, lsn: cursor.lsn, output)
-        writer.beginArray("documents", isPage: cursor.isPage, collection.names, output)
+        if cursor.isPage { QueryCommand.beginPage(output) }
         output.writeArrayHeader(pageCount)
         output.append(page.bytes)
-        writer.endArray(count: cursor.returnedCount == 0 ? cursor.matchedCount : cursor.returnedCount, output)
+        if pageCount == 0 { slice.executor.unreturnedCount = cursor.matchedCount }
         if cursor.isPage { QueryCommand.writeNext(cursor.nextPage, output) }
         if mode == .whenLarge, slice.executor.isTooLarge(mark, output) {
             output.truncate(to: mark.offset)
@@ -152,14 +153,14 @@ final class RowStream: LongOperation {
     /// Moves as many rows from the page into a chunk as `max-frame` allows. A row that exceeds it
     /// alone is treated as by READ.
     private func writeChunk(_ slice: borrowing OperationSlice) throws(DocumentError) {
-        let limit = slice.executor.node.limits.frameByteCountMax
+        let limit = slice.executor.policy.frameByteCountMax
         let (count, byteCount) = leadingRows(within: limit - Self.framingByteCount)
         let (mark, output) = (beginFrame(.streamChunk, fieldCount: 1, slice), slice.output)
         output.writeString("documents")
         output.writeArrayHeader(count)
         output.append(UnsafeRawBufferPointer(rebasing: page.bytes[..<byteCount]))
-        if slice.session.writer.limitsDocumentSize, slice.executor.isTooLarge(mark, output) { throw .documentTooLarge(limit) }
-        slice.executor.end(mark, slice.session, output)
+        try slice.executor.checkDocumentSize(mark, slice.session, output)
+        slice.executor.endFinal(mark, slice.session, output)
         page.removeFirst(byteCount)
         pageCount -= count
     }

@@ -27,7 +27,7 @@ struct SplitPointsCommand: RequestHandler {
         var points: [DocumentKey] = []
         if let collection = try collection(call, session, create: false, missing: "Missing 'collection' field") {
             points = try worker.splitPoints(
-                of: collection, rangeCount: Int(count), at: lsn, deadline: try fields.deadline(of: call, node))
+                of: collection, rangeCount: Int(count), at: lsn, deadline: try fields.deadline(of: call, policy))
         }
         return respond(Reply(["points": .array(points.map(\.value))], at: lsn, hold: lsn), call, session, output)
     }

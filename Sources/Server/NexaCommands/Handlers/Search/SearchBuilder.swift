@@ -115,7 +115,7 @@ struct SearchBuilder {
         guard spec.skip <= SearchFields.countMax else { throw SearchFields.wrong("skip", "at most \(SearchFields.countMax)") }
         spec.shape = try fields.shape(session)
         (spec.atLeast, spec.deadline, spec.mayBlock) = (atLeast, deadline, executor.mayBlock)
-        spec.resultByteCountMax = executor.node.limits.frameByteCountMax
+        spec.resultByteCountMax = executor.policy.frameByteCountMax
         return spec
     }
 

@@ -26,9 +26,9 @@ struct TextSearchCommand: RequestHandler {
         let (builder, collection) = try prepareSearch(call.type, &call, payload, session)
         if mayBlock {
             let response = SearchResponse(
-                try builder.make(collection, session), byteCountMax: node.limits.frameByteCountMax, deadline: builder.deadline,
+                try builder.make(collection, session), byteCountMax: policy.frameByteCountMax, deadline: builder.deadline,
                 worker.context)
-            return .continuing(Searching(response: response, collection: collection))
+            return .continuing(Searching(response: response))
         }
         let (search, results) = try builder.makeText(collection, session)
         guard search.isShort, results.projection?.isCostly != true,
@@ -41,7 +41,7 @@ struct TextSearchCommand: RequestHandler {
         guard byteCount <= (results.highlighter == nil ? Self.shortResultByteCountMax : Self.shortHighlightByteCountMax) else {
             throw .mustOffload
         }
-        try respond(with: search, collection, call, session, output) { () throws(DocumentError) in
+        try respond(with: search, call, session, output) { () throws(DocumentError) in
             for index in indices { try results.appendResult(at: index, to: output) }
         }
         executor.releaseAfterResponse(search)
@@ -54,7 +54,7 @@ struct TextSearchCommand: RequestHandler {
     ) throws(DocumentError) -> (SearchBuilder, Collection) {
         var builder: SearchBuilder = try SearchBuilder(executor, type, fields, payload)
         builder.atLeast = try readPosition(&call)
-        builder.deadline = try fields.deadline(of: call, node)
+        builder.deadline = try fields.deadline(of: call, policy)
         return (builder, try existingCollection(call, session))
     }
 
@@ -90,14 +90,12 @@ struct TextSearchCommand: RequestHandler {
     /// `appendResults` appends the elements of the result array.
     @inline(__always)
     func respond(
-        with search: some RankedSearch, _ collection: Collection, _ call: Call, _ session: Session, _ output: OutputBytes,
+        with search: some RankedSearch, _ call: Call, _ session: Session, _ output: OutputBytes,
         appendResults: () throws(DocumentError) -> Void
     ) throws(DocumentError) {
         let mark: FrameMark = begin(.success, call, lsn: search.lsn, output)
-        session.writer.beginArray("results", collection.names, output)
         output.writeArrayHeader(search.resultCount)
         try appendResults()
-        session.writer.endArray(count: search.resultCount, output)
         try checkSize(mark, output)
         end(mark, session, output)
     }
@@ -105,12 +103,11 @@ struct TextSearchCommand: RequestHandler {
 
 private struct Searching: LongOperation {
     let response: SearchResponse
-    let collection: Collection
 
     func step(_ slice: inout OperationSlice) throws(DocumentError) -> OperationStep {
         guard try response.step(budget: slice.budget) == .done else { return .paused }
         let (search, output) = (response.results.search, slice.output)
-        try TextSearchCommand(executor: slice.executor).respond(with: search, collection, slice.call, slice.session, output) {
+        try TextSearchCommand(executor: slice.executor).respond(with: search, slice.call, slice.session, output) {
             output.append(response.encoded.bytes)
         }
         return .responded(hold: search.lsn)

@@ -9,12 +9,14 @@ import NexaWire
 /// without harm, so none takes an `op_id`.
 struct ConsumerCommands: RequestHandler {
     let executor: Executor
+    let consumers: ConsumerRetention
+    let changes: ChangeFeed
 
     func change(_ call: inout Call, _ payload: Bytes, _ session: Session) throws(DocumentError) -> Reply {
         _ = try fields.text(.database)
         guard let name = try fields.text(.name)?.text else { throw DocumentError(RequestFields.missing(.name)) }
         let (database, log, type): (String, ChangeLog, MessageType) = (
-            fields.requestedDatabase(session), node.changes.log, call.type
+            fields.requestedDatabase(session), changes.log, call.type
         )
         let token: StreamPosition? = try fields.resumeToken()
         let isLive: Bool = try fields.otherFlag("live", in: payload, of: type) ?? false
@@ -24,11 +26,10 @@ struct ConsumerCommands: RequestHandler {
         guard name != MoveOutCommand.consumerName else {
             throw DocumentError.badField(.name, "The consumer '\(name)' belongs to a move: `nexadb move --abort` ends that")
         }
-        if type == .createConsumer { try replicationState.requireFormatsOf11(for: "A consumer") }
-        try call.applyWriteConcern(fields, node)
-        let durability: Durability = call.durability(try fields.durability(default: node.durability))
+        try call.applyWriteConcern(fields, policy)
+        let durability: Durability = call.durability(try fields.durability(default: policy.durability))
         let placement: Placement? = catalog.view.placement(of: database)
-        let result = try node.consumers.table.change(name, in: database, durability: durability) { stored throws(DocumentError) in
+        let result = try consumers.table.change(name, in: database, durability: durability) { stored throws(DocumentError) in
             if type == .dropConsumer { return nil }
             if let stored, type == .createConsumer {
                 guard !isLive || stored.isLive else {
@@ -61,7 +62,7 @@ struct ConsumerCommands: RequestHandler {
             if isLocal { try log.checkRetained(token) }
             return ConsumerTable.Entry(token, isLive: isLive)
         }
-        if result.isChanged, type != .advanceConsumer { try node.consumers.refresh(at: result.lsn) }
+        if result.isChanged, type != .advanceConsumer { try consumers.refresh(at: result.lsn) }
         let verb: String = type == .createConsumer ? "created" : type == .dropConsumer ? "dropped" : "advanced"
         let entries: [MessagePackValue.Entry] =
             [.init("database", .string(database)), .init("name", .string(name)), .init(verb, .bool(result.isChanged))]
@@ -72,7 +73,7 @@ struct ConsumerCommands: RequestHandler {
     func list(_ call: inout Call, _ session: Session) throws(DocumentError) -> Reply {
         _ = try fields.text(.database)
         let (database, lsn): (String, LSN) = (fields.requestedDatabase(session), try readPosition(&call))
-        let lags: [ConsumerLag] = node.consumers.lags(of: try node.consumers.table.list(in: database, at: lsn))
+        let lags: [ConsumerLag] = consumers.lags(of: try consumers.table.list(in: database, at: lsn))
         let response: MessagePackValue = [
             "database": .string(database), "consumers": .array(lags.map(\.value)), "count": .int(Int64(lags.count)),
         ]

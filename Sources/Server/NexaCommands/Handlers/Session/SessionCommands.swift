@@ -13,17 +13,19 @@ import NexaWire
 
 struct SessionCommands: RequestHandler {
     let executor: Executor
+    let membership: Membership
+    let authenticator: Authenticator
+    let tenants: TenantLimiter
 
     /// Negotiates. A second CONNECT on a connection replaces what the first agreed on.
     func connect(
         _ call: Call, as principal: Principal?, _ session: inout Session, _ output: OutputBytes
     ) throws(DocumentError) -> Outcome {
         var agreed = Session()
-        agreed.dialect = try dialect()
-        agreed.takesMarkers = try fields.text(.dialect) == nil
-        agreed.features = try features()
-        if agreed.dialect != .plain { agreed.features.remove(.verbatim) }
-        if agreed.features.contains(.verbatim) { agreed.features.remove(.import) }
+        let dialect: String? = try fields.text(.dialect).map { String(decoding: $0, as: UTF8.self) }
+        var features: Features = try requestedFeatures()
+        agreed.dialect = try Dialect.negotiate(dialect, &features, isInProcess: session.isInProcess)
+        (agreed.features, agreed.isInProcess) = (features, session.isInProcess)
         if let database = try fields.text(.database), !database.isEmpty {
             guard NameRules.isValidName(database) else { throw DocumentError.badName("database") }
             agreed.database = Array(database)
@@ -32,19 +34,19 @@ struct SessionCommands: RequestHandler {
         (agreed.principal, agreed.certifiedUser) = (principal, session.certifiedUser)
         if principal == nil {
             if let credentials = try executor.access.credentials(certifiedUser: session.certifiedUser),
-                node.authenticator.checks(credentials)
+                authenticator.checks(credentials)
             {
                 return .logIn(credentials)
             }
-            if node.authenticator.isRequired { throw executor.access.missingCredentials }
+            if authenticator.isRequired { throw executor.access.missingCredentials }
         }
-        agreed.refresh(node.authenticator)
+        agreed.refresh(authenticator)
         if let purpose = try fields.text(.purpose), !purpose.isEmpty {
             guard purpose.isEqual(to: "replication") else {
                 throw DocumentError(
                     .badRequest, "'purpose' must be \"replication\" or absent", details: [.init("field", "purpose")])
             }
-            guard node.replication != nil else {
+            guard policy.isClustered else {
                 throw DocumentError(.unsupported, "This node accepts no followers: start it with --node-name NAME")
             }
             if !agreed.isUnlimited { try executor.access.authorize(.replHello, agreed) }
@@ -52,7 +54,7 @@ struct SessionCommands: RequestHandler {
         }
         agreed.leases = session.leases
         agreed.leases.removeAll()
-        if agreed.hasLimits { try node.countConnection(agreed, in: nil) }
+        if agreed.hasLimits { try tenants.countConnection(agreed, in: nil) }
         if agreed.features.contains(.transactions) { agreed.transactions = TransactionTable() }
         session.transactions?.removeAll()
         session = agreed
@@ -60,16 +62,8 @@ struct SessionCommands: RequestHandler {
         return .responded(hold: 0, commitCount: 0)
     }
 
-    private func dialect() throws(DocumentError) -> Dialect {
-        guard let text = try fields.text(.dialect) else { return .envelope }
-        guard let dialect = Dialect(rawValue: String(decoding: text, as: UTF8.self)) else {
-            throw DocumentError(.badRequest, "'dialect' must be \"plain\" or \"envelope\"", details: [.init("field", "dialect")])
-        }
-        return dialect
-    }
-
     /// The requested features that this node supports; unknown ones are ignored.
-    private func features() throws(DocumentError) -> Features {
+    private func requestedFeatures() throws(DocumentError) -> Features {
         guard let list = try RequestFields.reading({ () throws(WireError) in try fields.array(.features) }) else { return [] }
         var features: Features = []
         var reader = MessagePackReader(list)
@@ -87,13 +81,13 @@ struct SessionCommands: RequestHandler {
         let lsn = engine.visibleLSN
         let mark = begin(.success, call, lsn: lsn, output)
         let optionalCount: Int = session.features.intersection([.opID, .restore]).rawValue.nonzeroBitCount
-        output.writeMapHeader(16 + optionalCount + (node.directory == nil ? 0 : 1))
+        output.writeMapHeader(16 + optionalCount + (membership.directory == nil ? 0 : 1))
         output.writeString("status")
         output.writeString("connected")
         output.writeString("server")
         output.writeString("NexaDB")
         output.writeString("version")
-        output.writeString(node.identity.version)
+        output.writeString(membership.identity.version)
         output.writeString("authenticated")
         output.writeBool(true)
         output.writeString("username")
@@ -101,13 +95,13 @@ struct SessionCommands: RequestHandler {
         output.writeString("role")
         output.writeString((session.principal?.user.role ?? .admin).rawValue)
         output.writeString("node_id")
-        output.writeString(node.identity.id)
+        output.writeString(membership.identity.id)
         output.writeString("role_in_cluster")
-        output.writeString(node.roleInCluster)
+        output.writeString(membership.role)
         output.writeString("cluster_id")
-        if let id = node.settledClusterID { output.writeString(id) } else { output.writeNil() }
+        if let id = membership.settledClusterID { output.writeString(id) } else { output.writeNil() }
         output.writeString("leader")
-        if let leader = node.replication == nil ? nil : node.replicationState.leaderAddress {
+        if let leader = policy.isClustered ? replicationState.leaderAddress : nil {
             output.writeString(leader)
         } else {
             output.writeNil()
@@ -117,22 +111,22 @@ struct SessionCommands: RequestHandler {
         output.writeString("lsn")
         output.writeUInt(lsn)
         output.writeString("dialect")
-        output.writeString(session.dialect.rawValue)
+        output.writeString(session.dialect.name)
         output.writeString("features")
         let names = Features.names.filter { session.features.contains($0.feature) }
         output.writeArrayHeader(names.count)
         for (name, _) in names { output.writeString(name) }
         output.writeString("max_frame")
-        output.writeInt(node.limits.frameByteCountMax)
+        output.writeInt(policy.frameByteCountMax)
         output.writeString("durability")
-        output.writeString(node.durability == .disk ? "disk" : "os")
-        if node.directory != nil {
+        output.writeString(policy.durability == .disk ? "disk" : "os")
+        if membership.directory != nil {
             output.writeString("directory")
             output.writeBool(true)
         }
         if session.features.contains(.opID) {
             output.writeString("op_id_window_s")
-            output.writeInt(node.configuration.operationWindow.milliseconds / 1_000)
+            output.writeInt(policy.operationWindowMilliseconds / 1_000)
         }
         if session.features.contains(.restore) {
             output.writeString("history")

@@ -18,7 +18,7 @@ package struct SubscriptionRequest {
     let position: StreamPosition
     let trust: SubscriptionMachine.Trust
     let heartbeatMilliseconds: Int?
-    /// The options of the request that release 1.0 would have ignored.
+    /// The options of the request that select or shape events, which the response confirms.
     package let applied: [String]
     /// The memory of the idle subscription and its route.
     package let byteCount: Int
@@ -36,14 +36,16 @@ package enum SubscriptionTarget: Equatable, Sendable {
 
 /// Parses and validates SUBSCRIBE_CHANGES and UNSUBSCRIBE_CHANGES. The connection carries them out.
 struct SubscriptionCommands {
-    let node: NodeContext
+    let changes: ChangeFeed
+    let catalog: Catalog
+    let engine: Engine
     let fields: RequestFields
 
     /// Of a subscription and its route, without filters.
     private static let baseByteCount: Int = 1 << 10
 
     func subscribe(_ payload: Bytes, _ session: Session) throws(DocumentError) -> Outcome {
-        var shape = session.shape
+        var shape = session.dialect.shape
         // Events have whole documents, with the vector unless the client does not want it.
         shape.remove(.dropsVector)
         if fields.has(.includeVector), try fields.flag(.includeVector) == false { shape.insert(.dropsVector) }
@@ -111,7 +113,7 @@ struct SubscriptionCommands {
         guard let database = selector.scope.database, let name = selector.scope.collection else {
             throw DocumentError.badField(.filters, "'filters' need a 'collection', or 'operations' without \"delete\"")
         }
-        let collection: Collection? = node.store.catalog.view.collection(database: database, name: name)
+        let collection: Collection? = catalog.view.collection(database: database, name: name)
         // A stream that resumes may have the drop of its collection ahead of it.
         guard isPlaced, collection.map({ !$0.hasBeforeImages }) ?? isNew else { return }
         throw ChangeSelector.missingImages(
@@ -165,7 +167,7 @@ struct SubscriptionCommands {
     }
 
     private func start(in database: String?, isLive: Bool) throws(DocumentError) -> (StreamPosition, SubscriptionMachine.Trust) {
-        let (log, after): (ChangeLog, LogPosition?) = (node.changes.log, try fields.token())
+        let (log, after): (ChangeLog, LogPosition?) = (changes.log, try fields.token())
         let token: StreamPosition? = try fields.resumeToken()
         if token != nil, after != nil { throw DocumentError.badField(.resumeAfter, "'resume_after' cannot be used with 'after'") }
         if token?.scanKey != nil, !isLive {
@@ -174,9 +176,9 @@ struct SubscriptionCommands {
         // A node of a cluster that has just started does not know yet what is committed. The subscription then begins at the
         // visible position, and its events wait until that is committed.
         let committed: LSN = log.committedLSN
-        var first: LSN = committed > 0 ? committed : node.engine.visibleLSN
+        var first: LSN = committed > 0 ? committed : engine.visibleLSN
         // Read after the position, so that no stream begins beyond a release without noticing it.
-        let placement: Placement? = database.flatMap(node.store.catalog.view.placement)
+        let placement: Placement? = database.flatMap(catalog.view.placement)
         if let token {
             try Placement.checkHistory(placement, of: database ?? "", generation: token.generation)
         } else if let placement, let database {

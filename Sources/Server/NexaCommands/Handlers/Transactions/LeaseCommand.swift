@@ -10,6 +10,9 @@ import NexaWire
 /// LEASE_SNAPSHOT (docs/reference/protocol.md). It runs in the work pool.
 struct LeaseCommand: RequestHandler {
     let executor: Executor
+    let leases: SnapshotLeases
+    let scheduler: JobScheduler
+    let expiry: JobScheduler.Handle
 
     private static let millisecondsDefault: UInt64 = 600_000
     private static let millisecondsMax: UInt64 = 3_600_000
@@ -25,7 +28,7 @@ struct LeaseCommand: RequestHandler {
         let nanoseconds: UInt64 = try milliseconds(in: payload, mayBeZero: given != nil || fields.raw(.name) != nil) * 1_000_000
         if let name = try fields.text(.name) {
             guard name.count <= 128 else { throw DocumentError.badField(.name, "'name' must have at most 128 bytes") }
-            given = node.leases.bind(SnapshotLeases.Name(user: session.principal?.user.name, text: name.text), to: given)
+            given = leases.bind(SnapshotLeases.Name(user: session.principal?.user.name, text: name.text), to: given)
             if given == nil { throw Self.lost("no snapshot has that name") }
         }
         do throws(DocumentError) { return try lease(given, for: nanoseconds, &call, session) } catch var error {
@@ -43,19 +46,19 @@ struct LeaseCommand: RequestHandler {
         if let given {
             token = given
             if nanoseconds == 0 {
-                node.leases.release(given)
-            } else if node.leases.renew(given, for: nanoseconds) == nil {
-                node.leases.add(try take(given, &call), as: given, for: nanoseconds, user: session.principal?.user.name)
+                leases.release(given)
+            } else if leases.renew(given, for: nanoseconds) == nil {
+                leases.add(try take(given, &call), as: given, for: nanoseconds, user: session.principal?.user.name)
             }
         } else {
-            let transaction: Transaction = try TransactionCommands(executor: executor).makeTransaction(
+            let transaction: Transaction = try executor.transactionCommands.makeTransaction(
                 atLeast: visible, isReadOnly: true)
             token = SnapshotToken(
                 epoch: replicationState.token(at: transaction.lsn, engine).epoch, lsn: transaction.lsn,
                 microseconds: transaction.workspace.microseconds)
-            node.leases.add(transaction, as: token, for: nanoseconds, user: session.principal?.user.name)
+            leases.add(transaction, as: token, for: nanoseconds, user: session.principal?.user.name)
         }
-        node.jobs.wake(node.leaseExpiry)
+        scheduler.wake(expiry)
         let lsn: LSN = given == nil ? token.lsn : visible
         call.concern?.lsn = lsn
         return Reply(
@@ -67,10 +70,10 @@ struct LeaseCommand: RequestHandler {
         let position = LogPosition(epoch: token.epoch, lsn: token.lsn)
         _ = try executor.readConcern.position(&call, visible: engine.visibleLSN, after: position)
         // An old time would show documents that have long expired.
-        guard token.microseconds > node.store.clock.expiryMicroseconds() - Int64(Self.millisecondsMax) * 1_000 else {
+        guard token.microseconds > worker.store.clock.expiryMicroseconds() - Int64(Self.millisecondsMax) * 1_000 else {
             throw Self.lost("it is too old to be leased again")
         }
-        guard let transaction = Transaction(node.store, exactly: token.lsn, microseconds: token.microseconds) else {
+        guard let transaction = Transaction(worker.store, exactly: token.lsn, microseconds: token.microseconds) else {
             throw Self.lost("a flush, a compaction or a change of the catalog has passed it")
         }
         return transaction

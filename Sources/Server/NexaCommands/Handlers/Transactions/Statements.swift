@@ -32,11 +32,10 @@ struct Statements: RequestHandler {
                 throw error
             }
         }
-        let commands = TransactionCommands(executor: executor)
         switch call.type {
-        case .begin: return try commands.begin(number, in: table, &call, payload, session, output)
-        case .commit: return try commands.commit(number, in: table, &call, session, output)
-        case .abort: return commands.abort(number, in: table, call, session, output)
+        case .begin: return try executor.transactionCommands.begin(number, in: table, &call, payload, session, output)
+        case .commit: return try executor.transactionCommands.commit(number, in: table, &call, session, output)
+        case .abort: return executor.transactionCommands.abort(number, in: table, call, session, output)
         default: break
         }
         guard let open = table[number] else { throw OpenTransaction.notOpen }
@@ -47,7 +46,7 @@ struct Statements: RequestHandler {
             defer { call.transaction = nil }
             try checkStatement(call.type, payload)
             try executor.admit(&call, payload, session, task, isStatement: true)
-            if node.directory != nil { open.isPlaced.store(true, ordering: .relaxed) }
+            if executor.membership.directory != nil { open.isPlaced.store(true, ordering: .relaxed) }
             return try executor.dispatch(&call, payload, &session, nil, output)
         }
         if case .responded = outcome { return .responded(hold: 0, commitCount: 0) }

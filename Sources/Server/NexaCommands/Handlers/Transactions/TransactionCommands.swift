@@ -15,6 +15,9 @@ import Synchronization
 
 struct TransactionCommands: RequestHandler {
     let executor: Executor
+    let manager: TransactionManager
+    let leases: SnapshotLeases
+    let running: RunningOperations
 
     static var leadershipChanged: DocumentError { lost("the leadership has changed") }
 
@@ -37,12 +40,11 @@ struct TransactionCommands: RequestHandler {
         let options: BeginOptions = try BeginOptions(fields, payload)
         if !options.isReadOnly, replicationState.isClosed { try executor.admitter.admitWrite(&call) }
         // Read before the snapshot: if it changes in between, the commit fails.
-        let leadership: UInt64? = node.replication != nil && replicationState.leads ? replicationState.leadership : nil
+        let leadership: UInt64? = policy.isClustered && replicationState.leads ? replicationState.leadership : nil
         // COMMIT confirms a leadership by read index, but a follower's snapshot may be stale.
-        if options.requiresLeader, node.replication != nil, leadership == nil { throw replicationState.notLeader }
+        if options.requiresLeader, policy.isClustered, leadership == nil { throw replicationState.notLeader }
         let visible: LSN = try readPosition(&call)
-        let manager: TransactionManager = node.transactions
-        let (id, now): (UInt64, UInt64) = (call.wait.claimOwner ?? node.running.takeID(), MonotonicClock.nanoseconds())
+        let (id, now): (UInt64, UInt64) = (call.wait.claimOwner ?? running.takeID(), MonotonicClock.nanoseconds())
         let deadline: UInt64 = try fields.deadline(limit: manager.timeout, from: now) ?? .max
         let targets: [RetryToken.Target] = options.retry.targets.filter {
             !options.isReadOnly && mayWrite(session, in: .collection($0.collection.database, $0.collection.collection))
@@ -62,13 +64,13 @@ struct TransactionCommands: RequestHandler {
             let open: OpenTransaction = try OpenTransaction(
                 transaction, id: id, leadership: leadership, retry: options.retry,
                 claimed: options.retry.isStarving || call.wait.claimOwner != nil ? targets : [], deadline: deadline, manager,
-                node.store.memory
-            ) { [running = node.running] in running.remove(id) }
+                worker.store.memory
+            ) { [running] in running.remove(id) }
             let operation = RunningOperation(
                 id: id, kind: "TRANSACTION", user: session.principal?.user.name, client: table.client, open.context
             ) { [weak open] in open?.abort(DocumentError(.cancelled, "It was killed (KILL_OPERATION)")) }
             operation.update { $0.state = .idle }
-            node.running.add(operation)
+            running.add(operation)
             table[number] = open
             if options.isReadOnly {
                 call.concern?.lsn = transaction.lsn
@@ -85,7 +87,7 @@ struct TransactionCommands: RequestHandler {
     }
 
     private func share(_ token: SnapshotToken) throws(DocumentError) -> Transaction {
-        guard let leased = node.leases.renew(token) else {
+        guard let leased = leases.renew(token) else {
             throw LeaseCommand.lost("its lease has ended, the node has restarted, or it was leased on another node")
         }
         return Transaction(sharing: leased)
@@ -94,10 +96,10 @@ struct TransactionCommands: RequestHandler {
     /// A transaction that may write reads everything applied, durable or not: it would conflict with
     /// those writes otherwise, and its own record follows them in the log.
     func makeTransaction(atLeast lsn: LSN, isReadOnly: Bool) throws(DocumentError) -> Transaction {
-        let limit: Int? = isReadOnly ? nil : node.transactions.readByteCountMax
+        let limit: Int? = isReadOnly ? nil : manager.readByteCountMax
         for _ in 0..<1_000 {
             let least: LSN = isReadOnly ? lsn : max(lsn, engine.appliedLSN)
-            if let transaction = Transaction(node.store, atLeast: least, readByteCountMax: limit) { return transaction }
+            if let transaction = Transaction(worker.store, atLeast: least, readByteCountMax: limit) { return transaction }
             guard mayBlock else { throw .mustOffload }
             try engine.waitUntilApplied(max(least, catalog.view.lsn), mayBlock: true)
             catalog.waitForRename()
@@ -155,9 +157,9 @@ struct TransactionCommands: RequestHandler {
         let byteCount: Int = transaction.workspace.writes.byteCount + transaction.readByteCount
         if !mayBlock && byteCount > BatchWriteCommand.inlineBatchByteCountMax { throw .mustOffload }
         try checkPressure()
-        try call.applyWriteConcern(fields, node)
+        try call.applyWriteConcern(fields, policy)
         try checkLeadership()
-        if node.replication != nil, open.leadership == nil { throw Self.leadershipChanged }
+        if policy.isClustered, open.leadership == nil { throw Self.leadershipChanged }
         guard let writes = TransactionCommitter(worker).finalWrites(of: transaction) else {
             throw open.error(for: TransactionConflict(nil, .catalog))
         }
@@ -200,7 +202,7 @@ struct TransactionCommands: RequestHandler {
             throw DocumentError(.forbidden, "Permission denied: resolving a COMMIT needs the role write")
         }
         try checkPressure()
-        try call.applyWriteConcern(fields, node)
+        try call.applyWriteConcern(fields, policy)
         return respond(
             to: try TransactionCommitter(worker).resolve(operation, options: try writeOptions(call, session)), call, session,
             output)

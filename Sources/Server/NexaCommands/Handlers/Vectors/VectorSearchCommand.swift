@@ -24,16 +24,16 @@ struct VectorSearchCommand: RequestHandler {
         spec.mayBlock = mayBlock
         guard let collection = try collection(call, session, create: false, missing: "Missing 'collection' or 'vector' field")
         else {
-            return try respondNoResults(spec, call, session, output)
+            return try respondNoResults(spec, call, output)
         }
         if !mayBlock, collection.vectorIndex(where: { _ in true }) == nil || spec.isExact { throw .mustOffload }
         let search = try worker.makeVectorSearch(collection, spec)
         logWarnings(of: search, in: collection)
-        if mayBlock { return .continuing(VectorSearching(search: search, collection: collection)) }
+        if mayBlock { return .continuing(VectorSearching(search: search)) }
         guard search.isShort, try search.step(budget: StepBudget(nanoseconds: Self.shortSearchNanoseconds)) == .done else {
             throw .mustOffload
         }
-        try respondToSearch(search, collection, call, session, output)
+        try respondToSearch(search, call, session, output)
         executor.releaseAfterResponse(search)
         return .responded(hold: search.lsn, commitCount: 0)
     }
@@ -41,7 +41,7 @@ struct VectorSearchCommand: RequestHandler {
     /// Logs that a search cannot use the index, and later that it has skipped vectors which no index counts.
     func logWarnings(of search: VectorSearch, in collection: Collection) {
         if !search.isFieldIndexed {
-            search.didSkipInvalid = { [logger = node.logger] count, id in
+            search.didSkipInvalid = { [logger = executor.telemetry.logger] count, id in
                 guard collection.invalidVectorWarnings.admits(at: MonotonicClock.nanoseconds()) else { return }
                 logger.warning(
                     "a vector search skips documents with invalid vectors",
@@ -53,7 +53,7 @@ struct VectorSearchCommand: RequestHandler {
         }
         guard let index: VectorIndex = search.unusableIndex, index.unusableWarnings.admits(at: MonotonicClock.nanoseconds())
         else { return }
-        node.logger.warning(
+        executor.telemetry.logger.warning(
             "a vector search cannot use the index and scans the documents",
             metadata: [
                 "database": "\(collection.database)", "collection": "\(collection.name)", "index": "\(index.definition.name)",
@@ -66,7 +66,7 @@ struct VectorSearchCommand: RequestHandler {
         var spec: VectorSearchSpec = try vectorSpec(fields, options, session)
         if let projection: Bytes = fields.raw(.projection) { spec.projection = projection }
         spec.atLeast = try readPosition(&call)
-        spec.deadline = try fields.deadline(of: call, node)
+        spec.deadline = try fields.deadline(of: call, policy)
         return spec
     }
 
@@ -75,7 +75,7 @@ struct VectorSearchCommand: RequestHandler {
         -> VectorSearchSpec
     {
         var spec = try options.spec(vector: fields.raw(.vector))
-        spec.cache = node.store.vectorCache
+        spec.cache = worker.store.vectorCache
         if let filter = try fields.mapBytes(.filters) { spec.filter = filter }
         if let field = try fields.text(.field) { spec.field = field }
         if let limit = try fields.count(.limit) { spec.limit = SearchLimit.searched(limit) }
@@ -88,29 +88,27 @@ struct VectorSearchCommand: RequestHandler {
             spec.metric = metric
         }
         spec.shape = try fields.shape(session)
-        spec.resultByteCountMax = node.limits.frameByteCountMax
+        spec.resultByteCountMax = policy.frameByteCountMax
         return spec
     }
 
     // MARK: Responses
 
     fileprivate func respondToSearch(
-        _ search: VectorSearch, _ collection: Collection, _ call: Call, _ session: Session, _ output: OutputBytes
+        _ search: VectorSearch, _ call: Call, _ session: Session, _ output: OutputBytes
     ) throws(DocumentError) {
         for target in 0..<search.targetCount { try SearchLimit.check(resultCount: search.resultCount(of: target)) }
         var memory = MemoryReservation(worker.context, for: "The result")
-        let byteCount: Int = min(responseByteCount(of: search), node.limits.frameByteCountMax)
+        let byteCount: Int = min(responseByteCount(of: search), policy.frameByteCountMax)
         // The response exists twice while it is copied to its connection.
         try memory.grow(to: 2 * byteCount)
         if byteCount > 64 << 10 { output.reserve(byteCount) }
         let mark = begin(.success, call, lsn: search.lsn, output)
-        session.writer.beginArray("results", collection.names, output)
         if search.hasVectorList { output.writeArrayHeader(search.targetCount) }
         for target in 0..<search.targetCount {
             if target > 0 { try search.context.check() }
-            try write(search, target, session.writer, mark, output)
+            try write(search, target, mark, output)
         }
-        session.writer.endArray(count: search.hasVectorList ? search.targetCount : search.resultCount, output)
         try checkSize(mark, output)
         end(mark, session, output)
     }
@@ -127,22 +125,24 @@ struct VectorSearchCommand: RequestHandler {
     }
 
     /// The list of results for one vector.
-    private func write(
-        _ search: VectorSearch, _ target: Int, _ writer: ResponseWriter, _ mark: FrameMark, _ output: OutputBytes
-    ) throws(DocumentError) {
+    private func write(_ search: VectorSearch, _ target: Int, _ mark: FrameMark, _ output: OutputBytes) throws(DocumentError) {
         let count = search.resultCount(of: target)
         output.writeArrayHeader(count)
         for index in 0..<count {
-            writer.beginSearchResult(search.key(at: index, of: target), score: search.score(at: index, of: target), output)
+            output.writeMapHeader(3)
+            output.writeString("id")
+            output.writeID(key: search.key(at: index, of: target))
+            output.writeString("score")
+            output.writeDouble(search.score(at: index, of: target))
+            output.writeString("document")
             try search.appendDocument(at: index, of: target, to: output)
             try checkSize(mark, output)
         }
     }
 
     /// Validates the request and returns an empty result for a collection that does not exist.
-    private func respondNoResults(
-        _ spec: VectorSearchSpec, _ call: Call, _ session: Session, _ output: OutputBytes
-    ) throws(DocumentError) -> Outcome {
+    private func respondNoResults(_ spec: VectorSearchSpec, _ call: Call, _ output: OutputBytes) throws(DocumentError) -> Outcome
+    {
         try CompiledFilter.validate(spec.filter, worker.context)
         _ = try Projection.compile(spec.projection, shape: spec.shape, filter: spec.filter)
         var listCount: Int?
@@ -150,11 +150,9 @@ struct VectorSearchCommand: RequestHandler {
             var reader = MessagePackReader(list)
             listCount = try? reader.readArrayHeader()
         }
-        let mark = begin(.success, call, lsn: node.store.catalog.view.lsn, output)
-        session.writer.beginArray("results", fields.requestedNames(session), output)
+        let mark = begin(.success, call, lsn: catalog.view.lsn, output)
         output.writeArrayHeader(listCount ?? 0)
         for _ in 0..<(listCount ?? 0) { output.writeArrayHeader(0) }
-        session.writer.endArray(count: listCount ?? 0, output)
         output.endFrame(mark)
         return .responded(hold: 0, commitCount: 0)
     }
@@ -162,12 +160,10 @@ struct VectorSearchCommand: RequestHandler {
 
 private struct VectorSearching: LongOperation {
     let search: VectorSearch
-    let collection: Collection
 
     func step(_ slice: inout OperationSlice) throws(DocumentError) -> OperationStep {
         guard try search.step(budget: slice.budget) == .done else { return .paused }
-        try VectorSearchCommand(executor: slice.executor).respondToSearch(
-            search, collection, slice.call, slice.session, slice.output)
+        try VectorSearchCommand(executor: slice.executor).respondToSearch(search, slice.call, slice.session, slice.output)
         return .responded(hold: search.lsn)
     }
 
