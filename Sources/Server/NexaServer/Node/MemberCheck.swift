@@ -8,8 +8,7 @@
 /// The connection is then closed. Its handshake tests one direction. For the other, each side
 /// verifies the other's certificate chain as it would if the member had connected.
 ///
-/// A node of a release without the check responds as to any replication CONNECT. A member that does
-/// not respond in time counts for nothing.
+/// A member that does not respond in time counts for nothing.
 
 import Logging
 import NIOCore
@@ -154,9 +153,7 @@ struct MemberCheck: Sendable {
                 ? "does not accept TLS: set replication-tls only when every member has tls-cert (with tls-mode allow)"
                 : "fails the TLS handshake: \(reason); check its tls-cert and tls-ca, and replication-tls-ca here"
         case .success(let response) where response.isSuccess:
-            if response.fields["auth"] != nil {
-                node.authenticator.members.record(MemberAccess(name: member.name, fields: response.fields))
-            }
+            node.authenticator.members.record(MemberAccess(name: member.name, fields: response.fields))
             conflict = inboundConflict(response.fields)
         case .success(let response):
             let message: String = response.fields["error"]?.stringValue ?? ""
