@@ -11,7 +11,6 @@ import (
 // is reported by the call that takes it. Every kind takes WithCollection.
 type Op struct {
 	encoded   codec.Raw
-	hasGuard  bool
 	textKeyAt int // as in request
 	err       error
 }
@@ -59,7 +58,7 @@ func (r *request) operation(opts []Option) Op {
 	if r.textKeyAt > 0 {
 		r.textKeyAt += len(header)
 	}
-	return Op{append(header, r.body...), contains(r.names, "filters"), r.textKeyAt, r.err}
+	return Op{append(header, r.body...), r.textKeyAt, r.err}
 }
 
 func (op Op) check(index int64) error {
@@ -79,7 +78,7 @@ func (r *request) setOperations(ops []Op) *request {
 		if r.err == nil {
 			r.err = op.check(int64(i))
 		}
-		encoded[i], r.hasGuard = op.encodedFor(r.client), r.hasGuard || op.hasGuard
+		encoded[i] = op.encodedFor(r.client)
 	}
 	return r.set("operations", encoded)
 }

@@ -90,11 +90,6 @@ func (c *Collection[T]) OpenChannel(ctx context.Context, name string, config Cha
 	return w, nil
 }
 
-// ListChannels lists the ingest channels of the collection with their offsets, and fences none.
-func (c *Collection[T]) ListChannels(ctx context.Context, opts ...Option) ([]Channel, error) {
-	return resultField[[]Channel](ctx, c.request(CommandListChannels).with(opts), "channels")
-}
-
 // Offset returns the last acknowledged offset, and false if the channel has none.
 func (w *ChannelWriter[T]) Offset() (string, bool) {
 	if offset := w.window.state().SourceOffset; offset != nil {

@@ -142,7 +142,6 @@ func (c *Client) Do(ctx context.Context, command Command, fields M, result any, 
 	}
 	all = append(all, opts...)
 	r.returnsDocument = find(all, "return") != nil && find(all, "return") != "count"
-	r.hasGuard = command == CommandBatchWrite && fields["operations"] != nil
 	payload, err := r.with(all).do(ctx)
 	if err != nil {
 		return err

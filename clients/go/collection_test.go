@@ -188,7 +188,7 @@ func TestCatalog(t *testing.T) {
 	}
 	ok(t, client.Do(ctx, CommandListOperations, nil, &operations))
 	equal(t, *operations.Truncated, false)
-	fails(t, client.Do(ctx, 0x5f, nil, nil), ErrServer, "too old")
+	fails(t, client.Do(ctx, 0x5f, nil, nil), ErrServer, "UNKNOWN_TYPE")
 	ok(t, client.DropDatabase(ctx, database))
 	equal(t, try(c.Count(ctx, nil))(t), 0)
 }

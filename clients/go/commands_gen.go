@@ -291,8 +291,8 @@ var specs = [256]*spec{
 
 	CommandChannelWrite: {"CHANNEL_WRITE", true, false, []string{
 		"collection", "name", "owner", "sequence", "source_offset", "documents", "operations",
-		"dead_letters", "record_sizes", "rejected", "database", "durability", "w", "wtimeout_ms",
-		"timeout_ms",
+		"dead_letters", "all_errors", "record_sizes", "rejected", "database", "durability", "w",
+		"wtimeout_ms", "timeout_ms",
 	}},
 
 	CommandDropChannel: {"DROP_CHANNEL", true, false, []string{
@@ -487,6 +487,9 @@ var specs = [256]*spec{
 		"database", "after", "wait_ms", "max_staleness_ms", "read_concern", "timeout_ms",
 	}},
 }
+
+// The oldest release of a node that this client connects to.
+const oldestMajor, oldestMinor = 1, 1
 
 var batchOperationSpec = &spec{"a batch operation", true, true, []string{
 	"op", "collection", "key", "data", "updates", "upsert", "if_match", "filters", "created_at",

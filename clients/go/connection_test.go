@@ -52,7 +52,7 @@ func TestRandomDeadlinesNeverMismatchResponses(t *testing.T) {
 	c := fresh[item](t, func(config *Config) { config.PoolSize = 2 })
 	fill(t, c, 32)
 	// The tickets wrap around during the test.
-	first := try(c.client.topology.acquire(ctx, time.Time{}, Primary))(t)
+	first := try(c.client.topology.acquire(ctx, time.Time{}, Primary, ""))(t)
 	first.mu.Lock()
 	first.ticket = ticketMax - 100
 	first.mu.Unlock()
@@ -94,7 +94,7 @@ func TestAWriteWhoseResponseIsLostIsAppliedOnce(t *testing.T) {
 }
 
 func TestAWriteIsNotRetriedBeyondHalfTheWindow(t *testing.T) {
-	info := &nodeInfo{Role: "leader", Features: []string{"op_id"}, OpIDWindowSeconds: 600}
+	info := &nodeInfo{Role: "leader", OpIDWindowSeconds: 600}
 	for age, want := range map[time.Duration]bool{4 * time.Minute: true, 6 * time.Minute: false} {
 		r := &request{spec: specs[CommandUpdate], opID: []byte{1}}
 		r.progress = progress{attempts: 1, isSent: true, sentAt: time.Now().Add(-age)}
@@ -260,8 +260,15 @@ func TestTheTraceContextIsSent(t *testing.T) {
 	const parent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
 	c := fresh[item](t, func(c *Config) { c.TraceParent = func(context.Context) string { return parent } })
 	fill(t, c, 1)
-	for want, info := range map[bool]*nodeInfo{true: {Features: []string{"traceparent"}}, false: {}} {
-		r := c.request(CommandRead)
-		equal(t, strings.Contains(string(r.appendObject(nil, info, r.traceParent(ctx))), parent), want)
+	r := c.request(CommandRead)
+	equal(t, strings.Contains(string(r.appendObject(nil, &nodeInfo{}, r.traceParent(ctx))), parent), true)
+}
+
+func TestOnlyNodesFromTheOldestReleaseOnAreAccepted(t *testing.T) {
+	for _, version := range []string{"1.1.0", "1.10.2", "1.2.0-rc1", "2.0.0"} {
+		ok(t, checkVersion(version))
+	}
+	for _, version := range []string{"1.0.9", "0.3.0", "1", "new", ""} {
+		fails(t, checkVersion(version), ErrProtocol, `"`+version+`"`, "1.1.0", "upgrade the nodes first")
 	}
 }

@@ -5,58 +5,6 @@ import (
 	"sync/atomic"
 )
 
-// A Consumer is a position in the log that the cluster stores, and after which it retains the log.
-type Consumer struct {
-	Database    string `nexadb:"database"`
-	Name        string `nexadb:"name"`
-	ResumeToken []byte `nexadb:"resume_token"`
-	Epoch       uint64 `nexadb:"epoch"`
-	LSN         uint64 `nexadb:"lsn"`
-	// UpdatedAt is when it was created or last advanced, in Unix seconds.
-	UpdatedAt float64 `nexadb:"updated_at"`
-	// LagRecords counts the log records after its position, of all collections.
-	LagRecords    int64 `nexadb:"lag_records"`
-	RetainedBytes int64 `nexadb:"retained_bytes"`
-	// RetentionUsed is its share, from 0 to 1, of the log that the node can retain.
-	RetentionUsed float64 `nexadb:"retention_used"`
-	// Lost is set if the log of the node no longer has its position.
-	Lost bool `nexadb:"lost"`
-	// Live is set if it was created for a live query.
-	Live bool `nexadb:"live"`
-}
-
-// CreateConsumer creates a named consumer unless it exists, and returns its position as a resume
-// token. A new one starts now, at WithResumeAfter, or WithLive before the matches of a live query.
-func (c *Client) CreateConsumer(ctx context.Context, name string, opts ...Option) ([]byte, error) {
-	return createConsumer(ctx, c.consumerRequest(CommandCreateConsumer, name).with(opts))
-}
-
-// ListConsumers lists the consumers of a database, with their lag.
-func (c *Client) ListConsumers(ctx context.Context, opts ...Option) ([]Consumer, error) {
-	return resultField[[]Consumer](ctx, c.request(CommandListConsumers).with(opts), "consumers")
-}
-
-// DropConsumer drops a consumer, which releases its log, and reports whether it existed.
-func (c *Client) DropConsumer(ctx context.Context, name string, opts ...Option) (bool, error) {
-	return resultField[bool](ctx, c.consumerRequest(CommandDropConsumer, name).with(opts), "dropped")
-}
-
-func (c *Client) consumerRequest(command Command, name string) *request {
-	r := c.request(command).set("name", name)
-	if name == "" {
-		r.reject("the name of the consumer is empty")
-	}
-	return r
-}
-
-func createConsumer(ctx context.Context, r *request) ([]byte, error) {
-	created, err := result[Consumer](ctx, r)
-	if err == nil && created.ResumeToken == nil {
-		err = newError(ErrProtocol, "a consumer has no resume token")
-	}
-	return created.ResumeToken, err
-}
-
 // A consumerPosition holds the acknowledgements of one change stream.
 type consumerPosition struct {
 	client         *Client
@@ -67,7 +15,7 @@ type consumerPosition struct {
 }
 
 func (p *consumerPosition) request(command Command, opts ...Option) *request {
-	r := p.client.consumerRequest(command, p.name)
+	r := p.client.request(command).setName(p.name)
 	r.defaults = p.defaults
 	return r.with(opts)
 }

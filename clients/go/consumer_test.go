@@ -17,7 +17,7 @@ func (s *script) consume(opts ...Option) (stream *ChangeStream[item], subscripti
 	create.succeed(M{"resume_token": []byte{1}})
 	subscription = s.next()
 	equal(s.t, subscription.fields["resume_after"], any([]byte{1}))
-	subscription.succeed(M{"resume_token": []byte{1}, "applied": []string{"filters"}})
+	subscription.succeed(M{"resume_token": []byte{1}})
 	ok(s.t, wait())
 	s.t.Cleanup(stream.Close)
 	return stream, subscription
@@ -67,20 +67,9 @@ func TestAfterALostConnectionAnAckIsRetriedAndTheStreamResumesAsItBegan(t *testi
 	wait = s.start(func() error { return errOf(stream.Next(ctx)) })
 	again := s.next()
 	equal(t, []any{again.fields["resume_after"], again.fields["filters"]}, []any{[]byte{2}, M{"tenant": "a"}})
-	again.succeed(M{"resume_token": []byte{2}, "applied": []string{"filters"}})
+	again.succeed(M{"resume_token": []byte{2}})
 	again.emit("insert", 3)
 	ok(t, wait())
-}
-
-func TestAStreamFailsIfTheNodeHasIgnoredItsOptions(t *testing.T) {
-	s := play(t, "leader")
-	for _, option := range []Option{WithFilter(M{"n": 1}), WithProjection(M{"n": 1}), WithLive()} {
-		wait := s.start(func() error { return errOf(s.items.Watch(ctx, option)) })
-		s.next().succeed(M{"resume_token": []byte{1}})
-		err := wait()
-		fails(t, err, ErrServer)
-		equal(t, asError(err).Code, "UNSUPPORTED")
-	}
 }
 
 func TestInvalidArgumentsOfStreamsAndConsumersSendNothing(t *testing.T) {

@@ -3,6 +3,7 @@ package nexadb
 import (
 	"context"
 	"crypto/tls"
+	"fmt"
 	"io"
 	"net"
 
@@ -18,6 +19,7 @@ type nodeInfo struct {
 	ClusterID         string   `nexadb:"cluster_id"`
 	Leader            string   `nexadb:"leader"`
 	Epoch             uint64   `nexadb:"epoch"`
+	Version           string   `nexadb:"version"`
 	Features          []string `nexadb:"features"`
 	MaxFrame          int      `nexadb:"max_frame"`
 	OpIDWindowSeconds float64  `nexadb:"op_id_window_s"`
@@ -26,9 +28,8 @@ type nodeInfo struct {
 	hasLZ4 bool
 }
 
-func (i *nodeInfo) has(feature string) bool { return contains(i.Features, feature) }
-func (i *nodeInfo) isSingle() bool          { return i.Role == "single" }
-func (i *nodeInfo) leads() bool             { return i.Role == "leader" || i.isSingle() }
+func (i *nodeInfo) isSingle() bool { return i.Role == "single" }
+func (i *nodeInfo) leads() bool    { return i.Role == "leader" || i.isSingle() }
 
 func contains[T comparable](list []T, value T) bool {
 	for _, each := range list {
@@ -144,11 +145,20 @@ func greet(socket net.Conn, config *Config) (*nodeInfo, error) {
 	info := &nodeInfo{Role: "single", MaxFrame: defaultMaxFrame}
 	if err := decodeResponse(f.payload, info); err != nil {
 		return nil, err
-	} else if !info.has("request_id") || !info.has("compact") {
-		return nil, newError(ErrProtocol, "the node is too old: it lacks request ids or the compact form")
-	} else if config.Verbatim && !info.has("verbatim") {
-		return nil, newError(ErrProtocol, "the node is too old for the option verbatim")
+	} else if err := checkVersion(info.Version); err != nil {
+		return nil, err
 	}
-	info.hasLZ4 = config.Compress && info.has("lz4")
+	info.hasLZ4 = config.Compress && contains(info.Features, "lz4")
 	return info, nil
+}
+
+// checkVersion refuses an older node, which would ignore fields that it does not know.
+func checkVersion(version string) error {
+	var major, minor int
+	_, err := fmt.Sscanf(version, "%d.%d", &major, &minor)
+	if err == nil && (major > oldestMajor || major == oldestMajor && minor >= oldestMinor) {
+		return nil
+	}
+	return newError(ErrProtocol, "the node has version %q, and this client needs %d.%d.0 or newer: upgrade the nodes first",
+		version, oldestMajor, oldestMinor)
 }

@@ -188,8 +188,6 @@ func (f *frame) err() error {
 	message, _ := details["error"].(string)
 	if f.kind == responseDuplicate {
 		code = "DUPLICATE"
-	} else if code == "UNKNOWN_TYPE" {
-		message = "the node is too old for this request: " + message
 	}
 	e := codeError(code, "%s (%s)", message, code)
 	e.Details = details

@@ -15,12 +15,6 @@ var (
 
 // submit sends one attempt of the request.
 func (r *request) submit(ctx context.Context, c *conn, w *waiter) error {
-	if r.hasGuard && !c.info.has("guard") {
-		return codeError("UNSUPPORTED", "the node is too old for a filter on an operation of a batch")
-	}
-	if r.hasCollation && !c.info.has("collation") {
-		return codeError("UNSUPPORTED", "the node is too old for a collation")
-	}
 	buffer := frameBuffers.Get().(*[]byte)
 	b := r.appendObject(beginFrame((*buffer)[:0], r.command, r.flags(c.info)), c.info, r.traceParent(ctx))
 	if cap(b) <= retainedSizeMax {

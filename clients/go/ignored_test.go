@@ -40,6 +40,9 @@ var sampleOptions = map[string]Option{
 	"VectorIndex": WithVectorIndex(VectorIndex{}), "Wait": WithWait(false), "Weights": WithWeights(FusionWeights{}),
 	"WriteConcern": WithWriteConcern(Majority), "WriteConcernTimeout": WithWriteConcernTimeout(time.Hour),
 	"BeforeImages": WithBeforeImages(false), "Consumer": WithConsumer("other"), "Live": WithLive(),
+	"AllDatabases": WithAllDatabases(), "APIKeyOverlap": WithAPIKeyOverlap(time.Hour), "APIKeyTTL": WithAPIKeyTTL(time.Hour),
+	"EventFilter": WithEventFilter(M{"n": 7}), "Limits": WithLimits(Limits{}), "NewAPIKey": WithNewAPIKey(),
+	"NewPassword": WithNewPassword("other"), "Node": WithNode("follower"), "Operation": WithOperation(7), "ToEnd": WithToEnd(),
 }
 
 // optionFunctions has the functions with options. Reflection finds only methods.
@@ -118,8 +121,8 @@ func (r *recorder) take() string {
 func (r *recorder) observe(function reflect.Value, opts ...Option) string {
 	c := NewCollection[M](r.client, "c")
 	samples := []any{
-		"name", 1, CommandListCollections, []byte(nil), M{"n": 1}, []M{{"n": 1}}, []string{"k"}, []any{"k"}, Sort{"n"}, Vector{1},
-		[]Op{DeleteOp("k")}, []WriteModel{InsertOneModel(M{}), DeleteOneModel(M{})}, ctx, r.client, c, ChannelConfig{},
+		"name", 1, int64(1), CommandListCollections, []byte(nil), M{"n": 1}, []M{{"n": 1}}, []string{"k"}, []any{"k"}, Sort{"n"}, Vector{1},
+		[]Op{DeleteOp("k")}, []WriteModel{InsertOneModel(M{}), DeleteOneModel(M{})}, ctx, r.client, c, ChannelConfig{}, Limits{},
 		func(tx *Tx) error { return c.In(tx).Delete(ctx, "k") },
 	}
 	var arguments []reflect.Value

@@ -206,7 +206,7 @@ func TestAnUpsertGeneratesAKeyOfTheDeclaredType(t *testing.T) {
 		try(c.BulkWrite(ctx, []WriteModel{ReplaceOneModel(M{"n": 5}, order{N: 5}, upsert)}))(t)
 		equal(t, len(try(c.FindAll(ctx, nil))(t)), 5)
 	}
-	for _, named := range []M{{"_id": ObjectID{1}}, {"_id": M{"$in": []ObjectID{{1}}}}} {
+	for _, named := range []M{{"_id": ObjectID{1}}, {"_id": M{"$in": []ObjectID{{1}}}}, {"_id": M{"$in": []ObjectID{{1}, {1}}}}} {
 		equal(t, try(c.UpdateOne(ctx, named, M{"n": 6}, upsert))(t).UpsertedIDValue, any(ObjectID{1}))
 		ok(t, c.Delete(ctx, ObjectID{1}))
 	}
@@ -216,13 +216,13 @@ func TestAnUpsertGeneratesAKeyOfTheDeclaredType(t *testing.T) {
 	try(numbers.UpdateOne(ctx, M{"$and": []M{{"_id": M{"$eq": 1}}}}, M{"n": 1}, upsert))(t)
 	try(numbers.UpdateOne(ctx, M{"n": 2}, M{"$setOnInsert": M{"_id": 2}}, upsert))(t)
 	try(numbers.ReplaceOne(ctx, M{"n": 3}, keyed[int]{3}, upsert))(t)
-	for _, named := range []M{{"_id": M{"$in": []int{4}}}, {"_id": M{"$all": []int{5}}}, {"$or": []M{{"_id": 6}}}} {
+	for _, named := range []M{{"_id": M{"$in": []int{4}}}, {"_id": M{"$all": []int{5}}}, {"$or": []M{{"_id": 6}}}, {"_id": M{"$in": []any{7, 7.0}}}} {
 		try(numbers.UpdateOne(ctx, named, M{"n": 1}, upsert))(t)
 	}
 	for _, open := range []M{{"_id": M{"$in": []int{8, 9}}}, {"$or": []M{{"_id": 8}, {"n": 9}}}, {"_id": Regex{Pattern: "a"}}} {
 		fails(t, errOf(numbers.UpdateOne(ctx, open, M{"n": 1}, upsert)), ErrValidation, "cannot be generated")
 	}
-	equal(t, try(numbers.FindAll(ctx, nil))(t), []keyed[int]{{1}, {2}, {3}, {4}, {5}, {6}})
+	equal(t, try(numbers.FindAll(ctx, nil))(t), []keyed[int]{{1}, {2}, {3}, {4}, {5}, {6}, {7}})
 }
 
 func TestAFieldNamedIDIsNoKey(t *testing.T) {

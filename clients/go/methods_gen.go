@@ -44,12 +44,6 @@ type Explanation struct {
 	Stages []any `nexadb:"stages,omitempty"`
 }
 
-// DropChannel drops a channel with its offset, and fences its owner.
-func (c *Collection[T]) DropChannel(ctx context.Context, name string, opts ...Option) (bool, error) {
-	r := c.request(CommandDropChannel).set("name", name).with(opts)
-	return resultField[bool](ctx, r, "dropped")
-}
-
 // ListDatabases lists the databases.
 func (c *Client) ListDatabases(ctx context.Context, opts ...Option) ([]string, error) {
 	r := c.request(CommandListDatabases).with(opts)
@@ -59,6 +53,13 @@ func (c *Client) ListDatabases(ctx context.Context, opts ...Option) ([]string, e
 // CreateDatabase creates a database.
 func (c *Client) CreateDatabase(ctx context.Context, database string, opts ...Option) error {
 	r := c.request(CommandCreateDatabase).set("database", database).with(opts)
+	_, err := r.do(ctx)
+	return err
+}
+
+// AlterDatabase replaces the limits of a database.
+func (c *Client) AlterDatabase(ctx context.Context, database string, limits Limits, opts ...Option) error {
+	r := c.request(CommandAlterDatabase).set("database", database).set("limits", limits).with(opts)
 	_, err := r.do(ctx)
 	return err
 }
@@ -97,7 +98,7 @@ type DatabaseStats struct {
 	// Up to 100 collections.
 	LargestCollections []CollectionSize `nexadb:"largest_collections"`
 	// Absent if it has none.
-	Limits any `nexadb:"limits,omitempty"`
+	Limits Limits `nexadb:"limits,omitempty"`
 }
 
 // DatabaseStats returns the size of a database.
@@ -190,14 +191,14 @@ func (c *Collection[T]) SplitPoints(ctx context.Context, count int, opts ...Opti
 
 // AlterIndex sets the TTL of an index on one field, without rebuilding it.
 func (c *Collection[T]) AlterIndex(ctx context.Context, name string, expireAfter int, opts ...Option) error {
-	r := c.request(CommandAlterIndex).set("name", name).set("expire_after", expireAfter).with(opts)
+	r := c.request(CommandAlterIndex).setName(name).set("expire_after", expireAfter).with(opts)
 	_, err := r.do(ctx)
 	return err
 }
 
 // DropIndex drops an index.
 func (c *Collection[T]) DropIndex(ctx context.Context, name string, opts ...Option) error {
-	r := c.request(CommandDropIndex).set("name", name).with(opts)
+	r := c.request(CommandDropIndex).setName(name).with(opts)
 	_, err := r.do(ctx)
 	return err
 }
@@ -206,6 +207,56 @@ func (c *Collection[T]) DropIndex(ctx context.Context, name string, opts ...Opti
 func (c *Collection[T]) ListIndexes(ctx context.Context, opts ...Option) ([]Index, error) {
 	r := c.request(CommandListIndexes).with(opts)
 	return resultField[[]Index](ctx, r, "indexes")
+}
+
+// CreateConsumer creates a named consumer unless it exists, and returns its position.
+func (c *Client) CreateConsumer(ctx context.Context, name string, opts ...Option) ([]byte, error) {
+	r := c.request(CommandCreateConsumer).setName(name).with(opts)
+	return resultField[[]byte](ctx, r, "resume_token")
+}
+
+// AdvanceConsumerResult is the result of AdvanceConsumer.
+type AdvanceConsumerResult struct {
+	// Whether its position has moved.
+	Advanced bool `nexadb:"advanced"`
+	// Its position.
+	ResumeToken []byte `nexadb:"resume_token"`
+}
+
+// AdvanceConsumer acknowledges the events of a consumer up to a position.
+func (c *Client) AdvanceConsumer(ctx context.Context, name string, opts ...Option) (AdvanceConsumerResult, error) {
+	r := c.request(CommandAdvanceConsumer).setName(name).with(opts)
+	return result[AdvanceConsumerResult](ctx, r)
+}
+
+// DropConsumer drops a consumer, and releases the WAL that was retained for it.
+func (c *Client) DropConsumer(ctx context.Context, name string, opts ...Option) (bool, error) {
+	r := c.request(CommandDropConsumer).setName(name).with(opts)
+	return resultField[bool](ctx, r, "dropped")
+}
+
+// ListConsumers lists the consumers of a database, with their lag on this node.
+func (c *Client) ListConsumers(ctx context.Context, opts ...Option) ([]Consumer, error) {
+	r := c.request(CommandListConsumers).with(opts)
+	return resultField[[]Consumer](ctx, r, "consumers")
+}
+
+// DropChannel drops a channel with its offset, and fences its owner.
+func (c *Collection[T]) DropChannel(ctx context.Context, name string, opts ...Option) (bool, error) {
+	r := c.request(CommandDropChannel).setName(name).with(opts)
+	return resultField[bool](ctx, r, "dropped")
+}
+
+// ListChannels lists channels with their offsets, and fences none.
+func (c *Collection[T]) ListChannels(ctx context.Context, opts ...Option) ([]Channel, error) {
+	r := c.request(CommandListChannels).with(opts)
+	return resultField[[]Channel](ctx, r, "channels")
+}
+
+// ListChannels lists channels with their offsets, and fences none.
+func (c *Client) ListChannels(ctx context.Context, opts ...Option) ([]Channel, error) {
+	r := c.request(CommandListChannels).with(opts)
+	return resultField[[]Channel](ctx, r, "channels")
 }
 
 // CreateUserResult is the result of CreateUser.
@@ -220,6 +271,20 @@ type CreateUserResult struct {
 func (c *Client) CreateUser(ctx context.Context, username string, password string, opts ...Option) (CreateUserResult, error) {
 	r := c.request(CommandCreateUser).set("username", username).set("password", password).with(opts)
 	return result[CreateUserResult](ctx, r)
+}
+
+// AlterUserResult is the result of AlterUser.
+type AlterUserResult struct {
+	// The role of the user.
+	Role Role `nexadb:"role"`
+	// The new API key.
+	APIKey string `nexadb:"api_key,omitempty"`
+}
+
+// AlterUser changes the given properties of a user atomically.
+func (c *Client) AlterUser(ctx context.Context, username string, opts ...Option) (AlterUserResult, error) {
+	r := c.request(CommandAlterUser).set("username", username).with(opts)
+	return result[AlterUserResult](ctx, r)
 }
 
 // ChangePassword changes a password.
@@ -246,4 +311,100 @@ func (c *Client) ListUsers(ctx context.Context, opts ...Option) (map[string]User
 func (c *Client) Status(ctx context.Context, opts ...Option) (M, error) {
 	r := c.request(CommandStatus).with(opts)
 	return result[M](ctx, r)
+}
+
+// ListOperationsResult is the result of ListOperations.
+type ListOperationsResult struct {
+	// Up to 1,000 operations, oldest first.
+	Operations []RunningOperation `nexadb:"operations"`
+	// Whether there are more.
+	Truncated bool `nexadb:"truncated"`
+	// The node's work memory.
+	Memory WorkMemory `nexadb:"memory"`
+	// The address of the node that responded, for WithNode.
+	Node string `nexadb:"node,omitempty"`
+}
+
+// ListOperations lists the node's running operations. It goes to the leader, or to WithNode.
+func (c *Client) ListOperations(ctx context.Context, opts ...Option) (ListOperationsResult, error) {
+	r := c.request(CommandListOperations).withNode(opts)
+	value, err := result[ListOperationsResult](ctx, r)
+	value.Node = r.askedNode
+	return value, err
+}
+
+// KillOperation kills a running operation. It goes to the leader, or to WithNode.
+func (c *Client) KillOperation(ctx context.Context, operation int64, opts ...Option) (bool, error) {
+	r := c.request(CommandKillOperation).set("operation", operation).withNode(opts)
+	return resultField[bool](ctx, r, "killed")
+}
+
+// SlowQueriesResult is the result of SlowQueries.
+type SlowQueriesResult struct {
+	// The setting slow-query-threshold; null if the log is off.
+	ThresholdMS *float64 `nexadb:"threshold_ms"`
+	// The slow queries that shapes counts, including those beyond limit.
+	Total int64 `nexadb:"total"`
+	// The most recent slow queries, newest first.
+	Queries []SlowQuery `nexadb:"queries"`
+	// Totals by query shape since the node started, by descending total_ms.
+	Shapes []SlowQueryShape `nexadb:"shapes"`
+	// The address of the node that responded, for WithNode.
+	Node string `nexadb:"node,omitempty"`
+}
+
+// SlowQueries returns the node's slow-query log. It goes to the leader, or to WithNode.
+func (c *Client) SlowQueries(ctx context.Context, opts ...Option) (SlowQueriesResult, error) {
+	r := c.request(CommandSlowQueries).withNode(opts)
+	value, err := result[SlowQueriesResult](ctx, r)
+	value.Node = r.askedNode
+	return value, err
+}
+
+// CollectionLoadResult is the result of CollectionLoad.
+type CollectionLoadResult struct {
+	// The time since the node started, when all counters were 0.
+	UptimeSeconds float64 `nexadb:"uptime_seconds"`
+	// Up to 1,000 collections, the busiest first.
+	Collections []CollectionLoad `nexadb:"collections"`
+	// Up to 1,000 databases, the busiest first.
+	Databases []DatabaseLoad `nexadb:"databases,omitempty"`
+	// The address of the node that responded, for WithNode.
+	Node string `nexadb:"node,omitempty"`
+}
+
+// CollectionLoad returns the node's request counters by collection, for the databases that the user
+// may read. It goes to the leader, or to WithNode.
+func (c *Client) CollectionLoad(ctx context.Context, opts ...Option) (CollectionLoadResult, error) {
+	r := c.request(CommandCollectionLoad).withNode(opts)
+	value, err := result[CollectionLoadResult](ctx, r)
+	value.Node = r.askedNode
+	return value, err
+}
+
+// CompactResult is the result of Compact.
+type CompactResult struct {
+	// The id of the compaction.
+	Operation int64 `nexadb:"operation"`
+	// Its state.
+	State CompactionState `nexadb:"state"`
+	// The bytes processed.
+	DoneBytes int64 `nexadb:"done_bytes"`
+	// The bytes to process.
+	TotalBytes int64 `nexadb:"total_bytes"`
+	// The size of all the node's table files.
+	TableBytes int64 `nexadb:"table_bytes"`
+	// The size of the node's log.
+	LogBytes int64 `nexadb:"log_bytes"`
+	// The address of the node that responded, for WithNode.
+	Node string `nexadb:"node,omitempty"`
+}
+
+// Compact starts a manual compaction, or returns its progress. It goes to the leader, or to
+// WithNode.
+func (c *Client) Compact(ctx context.Context, opts ...Option) (CompactResult, error) {
+	r := c.request(CommandCompact).withNode(opts)
+	value, err := result[CompactResult](ctx, r)
+	value.Node = r.askedNode
+	return value, err
 }

@@ -125,7 +125,8 @@ func WithExpireAfter(ttl time.Duration) Option {
 	return Option{"expire_after", roundUp(ttl, time.Second)}
 }
 
-// WithCollection directs an operation of a batch to another collection of the same database.
+// WithCollection directs an operation of a batch to another collection of the same database, or
+// limits Compact to a collection.
 func WithCollection(name string) Option { return Option{"collection", name} }
 
 // WithBeforeImages sets whether a collection logs the old document of each update and delete, for
@@ -142,6 +143,13 @@ const consumerOption = "consumer"
 // WithConsumer starts a change stream at the position of a named consumer, which is created if it
 // is new. ChangeStream.Ack advances it.
 func WithConsumer(name string) Option { return Option{consumerOption, name} }
+
+// nodeOption is applied by the client and never sent.
+const nodeOption = "node"
+
+// WithNode sends a call that concerns one node, such as ListOperations, to this "host:port" of the
+// cluster instead of the leader.
+func WithNode(address string) Option { return Option{nodeOption, address} }
 
 // roundUp keeps the sign, so that the node rejects a negative duration.
 func roundUp(d, unit time.Duration) int64 {

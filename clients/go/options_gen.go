@@ -2,6 +2,8 @@
 
 package nexadb
 
+import "time"
+
 // WithDatabase sets "database". The database.
 func WithDatabase(value string) Option {
 	return Option{"database", value}
@@ -177,53 +179,14 @@ func WithWait(value bool) Option {
 	return Option{"wait", value}
 }
 
-// WithDimensions sets "dimensions". Declares the length of its vectors.
-func WithDimensions(value int) Option {
-	return Option{"dimensions", value}
-}
-
 // WithScan sets "scan". false reads no document and omits documents_count and storage_bytes.
 func WithScan(value bool) Option {
 	return Option{"scan", value}
 }
 
-// WithValidator sets "validator". The new validator; an empty map removes it.
-func WithValidator(value M) Option {
-	return Option{"validator", value}
-}
-
-// WithValidationLevel sets "validation_level". strict, or moderate, which exempts stored documents
-// that are invalid.
-func WithValidationLevel(value string) Option {
-	return Option{"validation_level", value}
-}
-
-// WithToDatabase sets "to_database". Moves the collection to this database.
-func WithToDatabase(value string) Option {
-	return Option{"to_database", value}
-}
-
-// WithDropTarget sets "drop_target". Drops a collection that has the new name, instead of failing
-// with CONFLICT.
-func WithDropTarget() Option {
-	return Option{"drop_target", true}
-}
-
-// WithSwap sets "swap". Exchanges the collections of two existing databases. Their grants and
-// limits stay.
-func WithSwap() Option {
-	return Option{"swap", true}
-}
-
-// WithMoveGrants sets "move_grants". Rewrites the grants that name the database, so that its users
-// keep their access.
-func WithMoveGrants() Option {
-	return Option{"move_grants", true}
-}
-
-// WithRole sets "role". Default: read.
-func WithRole(value Role) Option {
-	return Option{"role", value}
+// WithEventFilter sets "event_filters". A filter on the fields of the event, like MongoDB's $match.
+func WithEventFilter(value M) Option {
+	return Option{"event_filters", value}
 }
 
 // WithDatabaseRoles sets "databases". Restricts the user to these databases, and to collections
@@ -240,4 +203,92 @@ func WithResumeAfter(value []byte) Option {
 // WithOperations sets "operations". Default: all. Drops and renames are always sent.
 func WithOperations(value ...ChangeType) Option {
 	return Option{"operations", value}
+}
+
+// WithSwap sets "swap". Exchanges the collections of two existing databases. Their grants and
+// limits stay.
+func WithSwap() Option {
+	return Option{"swap", true}
+}
+
+// WithMoveGrants sets "move_grants". Rewrites the grants that name the database, so that its users
+// keep their access.
+func WithMoveGrants() Option {
+	return Option{"move_grants", true}
+}
+
+// WithDimensions sets "dimensions". Declares the length of its vectors.
+func WithDimensions(value int) Option {
+	return Option{"dimensions", value}
+}
+
+// WithValidator sets "validator". A validator.
+func WithValidator(value M) Option {
+	return Option{"validator", value}
+}
+
+// WithValidationLevel sets "validation_level". strict (default) or moderate.
+func WithValidationLevel(value string) Option {
+	return Option{"validation_level", value}
+}
+
+// WithToDatabase sets "to_database". Moves the collection to this database.
+func WithToDatabase(value string) Option {
+	return Option{"to_database", value}
+}
+
+// WithDropTarget sets "drop_target". Drops a collection that has the new name, instead of failing
+// with CONFLICT.
+func WithDropTarget() Option {
+	return Option{"drop_target", true}
+}
+
+// WithToEnd sets "to_end". Instead of resume_after: moves the consumer to the end of the log, even
+// if its events are no longer retained. A live query then reads its matches again.
+func WithToEnd() Option {
+	return Option{"to_end", true}
+}
+
+// WithAllDatabases sets "all_databases". Lists the channels of every database that the user may
+// read.
+func WithAllDatabases() Option {
+	return Option{"all_databases", true}
+}
+
+// WithRole sets "role". Default: read.
+func WithRole(value Role) Option {
+	return Option{"role", value}
+}
+
+// WithAPIKeyTTL sets "api_key_ttl_s". The API key expires after this many seconds. Default: never.
+// It is rounded up to seconds.
+func WithAPIKeyTTL(value time.Duration) Option {
+	return Option{"api_key_ttl_s", roundUp(value, time.Second)}
+}
+
+// WithLimits sets "limits". Default: none.
+func WithLimits(value Limits) Option {
+	return Option{"limits", value}
+}
+
+// WithNewPassword sets "new_password". The new password.
+func WithNewPassword(value string) Option {
+	return Option{"new_password", value}
+}
+
+// WithNewAPIKey sets "new_api_key". Replaces the API key.
+func WithNewAPIKey() Option {
+	return Option{"new_api_key", true}
+}
+
+// WithAPIKeyOverlap sets "api_key_overlap_s". With new_api_key: the old key holds for this many
+// seconds more. Default: it ends at once. It is rounded up to seconds.
+func WithAPIKeyOverlap(value time.Duration) Option {
+	return Option{"api_key_overlap_s", roundUp(value, time.Second)}
+}
+
+// WithOperation sets "operation". Polls this compaction instead of starting one. database and
+// collection then have no effect.
+func WithOperation(value int64) Option {
+	return Option{"operation", value}
 }

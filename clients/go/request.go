@@ -50,11 +50,9 @@ type request struct {
 	body       []byte
 	err        error
 	preference ReadPreference
-	hasGuard   bool
+	node       string // the address of the only node that may serve it; empty for any
 	opID       []byte
-	// hasCollation keeps the request from a node that would ignore the field.
-	hasCollation bool
-	isInsert     bool // an unset key of "data" is generated
+	isInsert   bool // an unset key of "data" is generated
 	// textKeyAt is the offset of "data" in body if a verbatim client has to add a key; otherwise 0.
 	textKeyAt int
 	keyType   codec.KeyType // of the document that an upsert by filter inserts
@@ -91,6 +89,14 @@ func (r *request) set(name string, value any) *request {
 		return r.reject("%s has no field %q%s", r.spec.name, name, suggestion(name, r.spec.fields))
 	}
 	return r.add(name, value)
+}
+
+// setName adds the name of an index, a consumer or a channel.
+func (r *request) setName(name string) *request {
+	if name == "" {
+		r.reject("the name is empty")
+	}
+	return r.set("name", name)
 }
 
 // setNew adds the document of an insert.
@@ -147,20 +153,18 @@ func (r *request) add(name string, value any) *request {
 		if w, _ := value.(WriteConcern); w < 0 {
 			return r.reject("the write concern must be a number of nodes or Majority, not %d", w)
 		}
-	case "collation":
-		r.hasCollation = true
 	case "data":
 		if mode = codec.Document; r.isInsert {
 			mode = codec.NewDocument
 		}
-	case "filters", "pipeline":
+	case "filters", "event_filters", "pipeline":
 		mode = codec.Filter
 	}
 	start := len(r.body)
 	var err error
 	if r.body, err = codec.Append(r.body, value, mode, depthMax-1-r.depth); err != nil && r.err == nil {
 		r.err = newError(ErrValidation, "cannot encode %s", name).because(err)
-	} else if name == "filters" && !codec.IsObject(r.body[start:]) {
+	} else if (name == "filters" || name == "event_filters") && !codec.IsObject(r.body[start:]) {
 		r.reject("the filter is nil or not an object; M{} matches all documents")
 	} else if (name == "data" || name == "updates") && !codec.IsObject(r.body[start:]) {
 		r.reject("%s must be a struct or a map, and not nil", name)
@@ -260,6 +264,24 @@ func (r *request) with(opts []Option) *request {
 	return r
 }
 
+// withNode is with for a request that concerns one node.
+func (r *request) withNode(opts []Option) *request {
+	named, others := partition(opts, nodeOption)
+	if r.with(others); named == nil {
+		return r
+	} else if len(named) > 1 || find(others, readPreferenceOption) != nil {
+		return r.reject("the node is given twice, or together with a read preference")
+	}
+	address, err := parseHost(named[0].value.(string))
+	if err != nil {
+		return r.reject("invalid node: %s", describe(err))
+	}
+	// This preference makes the topology include read replicas.
+	r.node, r.preference = address, Nearest
+	r.topology = r.client.router.clusterOf(address)
+	return r
+}
+
 // transactionOptions belong to a transaction as a whole, and not to its statements.
 var transactionOptions = []string{
 	"w", "wtimeout_ms", "durability", "read_concern", "max_staleness_ms", readPreferenceOption,
@@ -305,10 +327,10 @@ func (r *request) appendObject(b []byte, info *nodeInfo, traceParent string) []b
 			b = codec.AppendUint(codec.AppendUint(append(field("after"), 0x92), r.after.epoch), r.after.lsn)
 		}
 	}
-	if r.opID != nil && info.has("op_id") {
+	if r.opID != nil {
 		b = append(append(field("op_id"), 0xc4, byte(len(r.opID))), r.opID...)
 	}
-	if traceParent != "" && utf8.ValidString(traceParent) && info.has("traceparent") {
+	if traceParent != "" && utf8.ValidString(traceParent) {
 		b = codec.AppendString(field("traceparent"), traceParent)
 	}
 	b[start+1], b[start+2] = byte(count>>8), byte(count)
@@ -325,7 +347,7 @@ func responseTime(left time.Duration) time.Duration {
 
 // flags asks for the position of a response if a later read may go to a node that lacks it.
 func (r *request) flags(info *nodeInfo) byte {
-	if (r.spec.isWrite || r.preference != Primary) && r.tx == nil && !info.isSingle() && info.has("token") {
+	if (r.spec.isWrite || r.preference != Primary) && r.tx == nil && !info.isSingle() {
 		return flagToken
 	}
 	return 0

@@ -18,6 +18,7 @@ type progress struct {
 	attempts  int
 	redirects int       // attempts that reached the wrong node, and count against no other limit
 	isSent    bool      // the latest attempt was handed to a connection
+	askedNode string    // the address to which the latest attempt went
 	isInDoubt bool      // an attempt of this write may have been applied
 	sentAt    time.Time // of the first such attempt
 	after     position  // that the latest attempt required
@@ -64,7 +65,7 @@ func (r *request) retry(ctx context.Context, attempt func(*conn) error) error {
 				return r.outcome(err)
 			}
 		}
-		c, err := r.topology.acquire(ctx, r.deadline, r.preference)
+		c, err := r.topology.acquire(ctx, r.deadline, r.preference, r.node)
 		if err != nil && r.unreachable(asError(err)) {
 			continue
 		} else if err != nil {
@@ -78,7 +79,7 @@ func (r *request) retry(ctx context.Context, attempt func(*conn) error) error {
 			c = r.topology.leastLoadedBeside(c)
 		}
 		r.attempts++
-		r.isSent, r.after = false, position{}
+		r.isSent, r.after, r.askedNode = false, position{}, c.node.address
 		if err = attempt(c); err == nil || err == errNoDocument {
 			return err
 		}
@@ -165,7 +166,7 @@ func (r *request) retryDelay(e *Error, config *Config, info *nodeInfo) (time.Dur
 // the node's window, and reads the wall clock too, which continues while the machine sleeps.
 func (r *request) isDeduplicated(info *nodeInfo) bool {
 	window := time.Duration(info.OpIDWindowSeconds * float64(time.Second) / 2)
-	return r.opID != nil && info.has("op_id") &&
+	return r.opID != nil &&
 		(window <= 0 || time.Since(r.sentAt) < window && time.Since(r.sentAt.Round(0)) < window)
 }
 

@@ -85,6 +85,18 @@ func (r *router) follow(e *Error, from *topology) (target *topology, isOutdated 
 	return target, false, nil
 }
 
+// clusterOf returns the cluster that is known to have a node, or else the configured one.
+func (r *router) clusterOf(address string) *topology {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, t := range r.clusters {
+		if t.has(address) {
+			return t
+		}
+	}
+	return r.home
+}
+
 // clusterAt returns the cluster that has one of the addresses, or a new one. It requires r.mu.
 func (r *router) clusterAt(addresses []string) (*topology, error) {
 	if r.home.ctx.Err() != nil {
@@ -126,6 +138,12 @@ func (r *router) close() {
 	for _, t := range clusters[1:] {
 		t.close()
 	}
+}
+
+func (t *topology) has(address string) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return nodeAt(t.nodes, address) != nil
 }
 
 // claim reports whether one of the addresses is of this cluster, and then adds the others.
@@ -176,6 +194,9 @@ func (r *request) databaseName() string {
 // isRouted reports whether the request goes to the owner of a database. Any other stays with the
 // cluster that it was given, which by default is the configured one.
 func (r *request) isRouted() bool {
+	if r.node != "" {
+		return false
+	}
 	switch r.command {
 	case commandBegin:
 		return r.database != ""

@@ -49,7 +49,6 @@ type script struct {
 	refusals atomic.Int32
 	// passesAll also hands the test STATUS and PING.
 	passesAll    bool
-	hasDirectory bool
 	dialDeadline atomic.Pointer[time.Time] // of the latest dial that had one
 }
 
@@ -89,11 +88,7 @@ func (s *script) serve(socket net.Conn, role string) {
 			s.refusals.Add(1)
 			c.fail("UNAUTHENTICATED")
 		case c.command == commandConnect:
-			info := M{"node_id": role, "role_in_cluster": role, "epoch": 1, "features": c.fields["features"]}
-			if s.hasDirectory {
-				info["directory"] = true
-			}
-			c.succeed(info)
+			c.succeed(M{"version": Version, "node_id": role, "role_in_cluster": role, "epoch": 1, "features": c.fields["features"]})
 		case (c.command == CommandStatus || c.command == CommandPing) && !s.passesAll || c.command == commandCancel:
 			c.succeed(M{})
 		default:

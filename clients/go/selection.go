@@ -73,6 +73,16 @@ func choose(nodes []*node, preference ReadPreference, threshold time.Duration) *
 	return first
 }
 
+// nodeAt returns the node with an address, or nil.
+func nodeAt(nodes []*node, address string) *node {
+	for _, n := range nodes {
+		if n.address == address {
+			return n
+		}
+	}
+	return nil
+}
+
 // measured updates the round-trip time. Noise only adds time, so a shorter sample counts in full. A
 // longer one is ignored while requests queue, or one idle node would displace all busy ones.
 func (n *node) measured(sample time.Duration) {

@@ -18,7 +18,7 @@ func TestQueueingDoesNotRaiseTheRoundTrip(t *testing.T) {
 func TestANodeThatSeemsFarIsMeasuredAgain(t *testing.T) {
 	// Every sample exceeds a threshold of 0.
 	topology := play(t, "leader?localThresholdMS=0").items.client.topology
-	c := try(topology.acquire(ctx, time.Now().Add(patience), Primary))(t)
+	c := try(topology.acquire(ctx, time.Now().Add(patience), Primary, ""))(t)
 	eventually(t, "the extra samples", func() bool {
 		topology.mu.Lock()
 		defer topology.mu.Unlock()

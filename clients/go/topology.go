@@ -102,13 +102,23 @@ func (t *topology) openConns() map[*conn]bool {
 	return conns
 }
 
-// acquire returns a shared connection to a node that suits the preference.
-func (t *topology) acquire(ctx context.Context, deadline time.Time, preference ReadPreference) (*conn, error) {
+// acquire returns a shared connection to a node that suits the preference or, unless address is
+// empty, to the node with that address.
+func (t *topology) acquire(ctx context.Context, deadline time.Time, preference ReadPreference, address string) (*conn, error) {
+	wanted := string(preference)
+	if address != "" {
+		wanted = address
+	}
 	var started time.Time
 	for {
 		t.mu.Lock()
 		t.isInUse = true
 		n := t.choose(preference)
+		if n != nil && address != "" {
+			if n = nodeAt(t.nodes, address); n != nil && !n.isReady {
+				n = nil
+			}
+		}
 		if n != nil && (preference == Primary || !t.awaitsFirstProbe()) {
 			c := leastLoaded(n.pool(t.config.PoolSize))
 			if len(n.conns) < t.config.PoolSize && c.load.Load() >= growthLoad && !n.isShared &&
@@ -124,7 +134,7 @@ func (t *topology) acquire(ctx context.Context, deadline time.Time, preference R
 		}
 		var err error
 		if n == nil {
-			err = t.search(preference, started, now)
+			err = t.search(wanted, started, now)
 		}
 		changed := t.changed
 		t.mu.Unlock()
@@ -134,7 +144,7 @@ func (t *topology) acquire(ctx context.Context, deadline time.Time, preference R
 		if err = pause(ctx, deadline, searchInterval/4, changed); err == errDeadline {
 			t.mu.Lock()
 			defer t.mu.Unlock()
-			return nil, newError(ErrTimeout, "%s", t.explain(preference, time.Since(started)))
+			return nil, newError(ErrTimeout, "%s", t.explain(wanted, time.Since(started)))
 		} else if err != nil {
 			return nil, err
 		}
@@ -219,7 +229,7 @@ func (t *topology) awaitsFirstProbe() bool {
 }
 
 // search probes the nodes that are due, or returns why an operation should stop looking.
-func (t *topology) search(preference ReadPreference, started, now time.Time) error {
+func (t *topology) search(wanted string, started, now time.Time) error {
 	if t.ctx.Err() != nil {
 		return errClientClosed
 	}
@@ -237,12 +247,12 @@ func (t *topology) search(preference ReadPreference, started, now time.Time) err
 		return refusal
 	}
 	if waited := now.Sub(started); waited > t.config.ServerSelectionTimeout {
-		return newError(ErrServerSelection, "%s", t.explain(preference, waited))
+		return newError(ErrServerSelection, "%s", t.explain(wanted, waited))
 	}
 	return nil
 }
 
-func (t *topology) explain(preference ReadPreference, waited time.Duration) string {
+func (t *topology) explain(wanted string, waited time.Duration) string {
 	var states []string
 	for _, n := range t.nodes {
 		state := "no response yet"
@@ -256,7 +266,7 @@ func (t *topology) explain(preference ReadPreference, waited time.Duration) stri
 	if t.identity.conflict != "" {
 		states = []string{t.identity.conflict}
 	}
-	return "found no " + string(preference) + " node in " + waited.Round(time.Millisecond).String() +
+	return "found no " + wanted + " node in " + waited.Round(time.Millisecond).String() +
 		": " + strings.Join(states, "; ")
 }
 
@@ -442,11 +452,9 @@ func (t *topology) discover(address string, isReplica bool) *node {
 	if err != nil || t.ctx.Err() != nil {
 		return nil
 	}
-	for _, n := range t.nodes {
-		if n.address == address {
-			n.isReplica = n.isReplica && isReplica
-			return n
-		}
+	if n := nodeAt(t.nodes, address); n != nil {
+		n.isReplica = n.isReplica && isReplica
+		return n
 	}
 	n := &node{address: address, isReplica: isReplica}
 	t.nodes = append(t.nodes, n)

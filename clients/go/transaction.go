@@ -115,9 +115,6 @@ func (tx *Tx) begin(ctx context.Context) error {
 		r.set("require_leader", true).preference = Primary
 	}
 	return r.run(ctx, func(c *conn) error {
-		if !c.info.has("transactions") {
-			return codeError("UNSUPPORTED", "the node is too old for transactions")
-		}
 		_, err := r.roundTrip(ctx, c)
 		if err != nil {
 			tx.abortOn(c)

@@ -334,7 +334,7 @@ type User struct {
 	// The databases and collections that the user is restricted to; empty for all.
 	DatabasePermissions map[string]DatabaseRole `nexadb:"database_permissions"`
 	// Absent if it has none.
-	Limits any `nexadb:"limits,omitempty"`
+	Limits Limits `nexadb:"limits,omitempty"`
 	// The start of the API key.
 	APIKeyPrefix string `nexadb:"api_key_prefix"`
 	// In Unix seconds.
@@ -370,3 +370,215 @@ type Channel struct {
 	// When it last committed a batch or, before that, was created, in Unix seconds.
 	UpdatedAt float64 `nexadb:"updated_at"`
 }
+
+// Consumer is a named consumer of change streams.
+type Consumer struct {
+	// The database.
+	Database string `nexadb:"database"`
+	// Its name.
+	Name string `nexadb:"name"`
+	// Whether it serves a live query.
+	Live bool `nexadb:"live"`
+	// Its position.
+	ResumeToken []byte `nexadb:"resume_token"`
+	// The epoch of the position.
+	Epoch uint64 `nexadb:"epoch"`
+	// The log sequence number of the position.
+	LSN uint64 `nexadb:"lsn"`
+	// When it was created or last advanced, in Unix seconds.
+	UpdatedAt float64 `nexadb:"updated_at"`
+	// The WAL records after its position, of all collections.
+	LagRecords int64 `nexadb:"lag_records"`
+	// The WAL that this node retains for it, in whole segments.
+	RetainedBytes int64 `nexadb:"retained_bytes"`
+	// Its share, from 0 to 1, of the WAL that this node can retain.
+	RetentionUsed float64 `nexadb:"retention_used"`
+	// Whether the WAL of this node no longer has its position.
+	Lost bool `nexadb:"lost"`
+}
+
+// Limits is the limits of a database or user. One that is absent is off.
+type Limits struct {
+	// Only for a database: the size of its documents.
+	MaxStoredBytes int64 `nexadb:"max_stored_bytes,omitempty"`
+	// On each node.
+	MaxConnections int64 `nexadb:"max_connections,omitempty"`
+	// Cursors and change streams, on each node.
+	MaxStreams int64 `nexadb:"max_streams,omitempty"`
+	// The time of a request, or of a chunk of a stream.
+	MaxRequestMS int64 `nexadb:"max_request_ms,omitempty"`
+}
+
+// RunningOperation is a request, stream or background job on a node.
+type RunningOperation struct {
+	// Its id, for KILL_OPERATION.
+	ID int64 `nexadb:"id"`
+	// The request type or the name of the job.
+	Type string `nexadb:"type"`
+	// The user.
+	User string `nexadb:"user"`
+	// The client.
+	Client string `nexadb:"client"`
+	// The database.
+	Database string `nexadb:"database"`
+	// The collection.
+	Collection string `nexadb:"collection"`
+	// The time since it started.
+	AgeMS int64 `nexadb:"age_ms"`
+	// What it is doing.
+	State string `nexadb:"state"`
+	// A summary of its query plan.
+	Plan string `nexadb:"plan"`
+	// Its work memory.
+	MemoryBytes int64 `nexadb:"memory_bytes"`
+	// The size of its temporary files.
+	TemporaryBytes int64 `nexadb:"temporary_bytes"`
+	// Documents read so far.
+	DocumentsExamined int64 `nexadb:"documents_examined"`
+	// Documents returned so far.
+	DocumentsReturned int64 `nexadb:"documents_returned"`
+	// The time remaining.
+	TimeoutMS *int64 `nexadb:"timeout_ms"`
+}
+
+// WorkMemory is the work memory and temporary files of a node.
+type WorkMemory struct {
+	// The limit of work memory.
+	LimitBytes int64 `nexadb:"limit_bytes"`
+	// The work memory in use.
+	GrantedBytes int64 `nexadb:"granted_bytes"`
+	// Requests that wait for memory.
+	Waiting int64 `nexadb:"waiting"`
+	// The size of all temporary files.
+	TemporaryBytes int64 `nexadb:"temporary_bytes"`
+	// Their limit.
+	TemporaryLimitBytes *int64 `nexadb:"temporary_limit_bytes"`
+}
+
+// SlowQuery is a request that took at least slow-query-threshold.
+type SlowQuery struct {
+	// Its number in the log.
+	ID int64 `nexadb:"id"`
+	// When it completed, in Unix seconds.
+	Time float64 `nexadb:"time"`
+	// The request type.
+	Type string `nexadb:"type"`
+	// The database.
+	Database string `nexadb:"database"`
+	// The collection.
+	Collection string `nexadb:"collection"`
+	// The user.
+	User string `nexadb:"user"`
+	// The client's address.
+	Client string `nexadb:"client"`
+	// The time from its arrival until its response was ready to send: the sum of the next four.
+	DurationMS float64 `nexadb:"duration_ms"`
+	// Waiting for a thread, for memory or for earlier requests.
+	QueueMS float64 `nexadb:"queue_ms"`
+	// Running.
+	ExecuteMS float64 `nexadb:"execute_ms"`
+	// Waiting for reads and for the sync of the WAL.
+	DiskMS float64 `nexadb:"disk_ms"`
+	// Waiting for other nodes.
+	ReplicationMS float64 `nexadb:"replication_ms"`
+	// A summary of its query plan.
+	Plan string `nexadb:"plan"`
+	// Documents read.
+	DocumentsExamined int64 `nexadb:"documents_examined"`
+	// Documents returned, counted or modified.
+	DocumentsReturned int64 `nexadb:"documents_returned"`
+	// The query with ? for each value.
+	Shape string `nexadb:"shape"`
+	// A hash of the type, collection and shape.
+	ShapeID string `nexadb:"shape_id"`
+	// The keys of an index that would help.
+	SuggestedIndex map[string]int64 `nexadb:"suggested_index"`
+	// any_order, if that would help.
+	SuggestedOption string `nexadb:"suggested_option"`
+	// The error code, if it failed.
+	Error string `nexadb:"error"`
+	// The trace that it belongs to.
+	TraceID string `nexadb:"trace_id"`
+	// With slow-query-values: the query with its values.
+	Request string `nexadb:"request"`
+}
+
+// SlowQueryShape is the totals of the slow queries of one shape.
+type SlowQueryShape struct {
+	// A hash of the type, collection and shape.
+	ShapeID string `nexadb:"shape_id"`
+	// The request type.
+	Type string `nexadb:"type"`
+	// The database.
+	Database string `nexadb:"database"`
+	// The collection.
+	Collection string `nexadb:"collection"`
+	// The query with ? for each value.
+	Shape string `nexadb:"shape"`
+	// The number of slow queries.
+	Count int64 `nexadb:"count"`
+	// The sum of their durations.
+	TotalMS float64 `nexadb:"total_ms"`
+	// The longest duration.
+	MaxMS float64 `nexadb:"max_ms"`
+	// The sum of documents read.
+	DocumentsExamined int64 `nexadb:"documents_examined"`
+	// The sum of documents returned, counted or modified.
+	DocumentsReturned int64 `nexadb:"documents_returned"`
+	// The plan of the last one.
+	Plan string `nexadb:"plan"`
+	// The keys of an index that would help.
+	SuggestedIndex map[string]int64 `nexadb:"suggested_index"`
+	// any_order, if that would help.
+	SuggestedOption string `nexadb:"suggested_option"`
+	// When the last one completed, in Unix seconds.
+	LastTime float64 `nexadb:"last_time"`
+}
+
+// CollectionLoad is the request counters of one collection.
+type CollectionLoad struct {
+	// The database.
+	Database string `nexadb:"database"`
+	// The collection.
+	Collection string `nexadb:"collection"`
+	// Requests that read by key.
+	Reads int64 `nexadb:"reads"`
+	// Write requests; a batch counts once.
+	Writes int64 `nexadb:"writes"`
+	// Queries, counts, pipelines and searches.
+	Queries int64 `nexadb:"queries"`
+	// Documents read by scans.
+	DocumentsExamined int64 `nexadb:"documents_examined"`
+	// Index entries read by scans.
+	KeysExamined int64 `nexadb:"keys_examined"`
+	// The time that threads spent on its requests, partly sampled.
+	BusyMS float64 `nexadb:"busy_ms"`
+}
+
+// DatabaseLoad is the sums of the request counters of a database's collections.
+type DatabaseLoad struct {
+	// The database.
+	Database string `nexadb:"database"`
+	// Requests that read by key.
+	Reads int64 `nexadb:"reads"`
+	// Write requests; a batch counts once.
+	Writes int64 `nexadb:"writes"`
+	// Queries, counts, pipelines and searches.
+	Queries int64 `nexadb:"queries"`
+	// Documents read by scans.
+	DocumentsExamined int64 `nexadb:"documents_examined"`
+	// Index entries read by scans.
+	KeysExamined int64 `nexadb:"keys_examined"`
+	// The time that threads spent on its requests, partly sampled.
+	BusyMS float64 `nexadb:"busy_ms"`
+}
+
+// CompactionState is the state of a manual compaction.
+type CompactionState string
+
+// The values of CompactionState.
+const (
+	CompactionStateRunning   CompactionState = "running"
+	CompactionStateDone      CompactionState = "done"
+	CompactionStateCancelled CompactionState = "cancelled"
+)

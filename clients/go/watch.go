@@ -81,10 +81,9 @@ type changeEvent struct {
 			Size  int    `nexadb:"newSize"`
 		} `nexadb:"truncatedArrays"`
 	} `nexadb:"updateDescription"`
-	Timestamp float64  `nexadb:"timestamp"`
-	LSN       uint64   `nexadb:"lsn"`
-	Token     []byte   `nexadb:"resume_token"`
-	Applied   []string `nexadb:"applied"` // only in the response to the subscription
+	Timestamp float64 `nexadb:"timestamp"`
+	LSN       uint64  `nexadb:"lsn"`
+	Token     []byte  `nexadb:"resume_token"`
 }
 
 // A ChangeStream delivers committed writes in order. If its node fails or its database moves, it
@@ -94,9 +93,7 @@ type changeEvent struct {
 type ChangeStream[T any] struct {
 	// template is encoded once, so that a later change of the filter does not affect a resumption.
 	template *request
-	// isSelective is set if the node has to confirm that it applies the options.
-	isSelective bool
-	consumer    *consumerPosition // nil without WithConsumer
+	consumer *consumerPosition // nil without WithConsumer
 
 	token    []byte
 	conn     *conn // nil while it is not subscribed
@@ -119,8 +116,8 @@ type historySearch struct {
 // Watch subscribes to the changes of the collection from now on. The deadline of ctx, or else
 // Config.Timeout, bounds this call and not the stream.
 //
-// Options: WithFilter, WithProjection, WithLive, WithBeforeImages, WithOperations,
-// WithReadPreference, and WithResumeAfter or WithConsumer.
+// Options: WithFilter, WithEventFilter, WithProjection, WithLive, WithBeforeImages,
+// WithOperations, WithReadPreference, and WithResumeAfter or WithConsumer.
 func (c *Collection[T]) Watch(ctx context.Context, opts ...Option) (*ChangeStream[T], error) {
 	if c.tx != nil {
 		return nil, codeError("UNSUPPORTED", "a change stream cannot be part of a transaction")
@@ -148,15 +145,14 @@ func watch[T any](ctx context.Context, r *request, opts []Option) (*ChangeStream
 		defer cancel()
 	}
 	live, _ := partition(opts, "live")
-	projection, _ := find(opts, "projection").(M)
 	s := &ChangeStream[T]{template: r}
-	s.isSelective = live != nil || projection != nil || find(opts, "filters") != nil
 	s.token, _ = find(start, "resume_after").([]byte)
 	if name, ok := find(start, consumerOption).(string); ok {
 		database, _ := partition(opts, "database")
 		s.consumer = &consumerPosition{client: r.client, name: name, defaults: append(database, r.defaults...)}
+		create := s.consumer.request(CommandCreateConsumer, live...)
 		var err error
-		if s.token, err = createConsumer(ctx, s.consumer.request(CommandCreateConsumer, live...)); err != nil {
+		if s.token, err = resultField[[]byte](ctx, create, "resume_token"); err != nil {
 			return nil, err
 		}
 	}
@@ -256,9 +252,6 @@ func (s *ChangeStream[T]) subscribeOn(ctx context.Context, r *request, c *conn) 
 	}
 	if err == nil {
 		err = decodeEvent(f, responseSuccess, &start)
-	}
-	if err == nil && s.isSelective && start.Applied == nil {
-		err = codeError("UNSUPPORTED", "the node is too old for a filter, a projection or a live query")
 	}
 	if err != nil {
 		c.close(errCursorClosed)

@@ -1,9 +1,11 @@
 package codec
 
 import (
+	"bytes"
 	"crypto/rand"
 	"encoding/binary"
 	"fmt"
+	"math/big"
 	"reflect"
 	"strings"
 	"sync"
@@ -148,7 +150,7 @@ func isOneValue(condition []byte) bool {
 		return isLiteral(condition)
 	}
 	return isLiteral(condition) || find(condition, "$eq") != nil ||
-		isLiteral(onlyElement(find(condition, "$in"))) || isLiteral(onlyElement(find(condition, "$all")))
+		isLiteral(onlyValue(find(condition, "$in"))) || isLiteral(onlyValue(find(condition, "$all")))
 }
 
 // isLiteral reports whether raw begins with a value that is neither an object of operators nor a
@@ -172,6 +174,45 @@ func onlyElement(raw []byte) []byte {
 		return nil
 	}
 	return s.skip()
+}
+
+// onlyValue returns the first element of an array whose elements are all equal, or nil.
+func onlyValue(raw []byte) []byte {
+	s := scanner{data: raw}
+	k, n := s.next()
+	if k != arrayKind || n == 0 {
+		return nil
+	}
+	first := s.skip()
+	for ; n > 1; n-- {
+		if other := s.skip(); !bytes.Equal(first, other) && !areEqualNumbers(first, other) {
+			return nil
+		}
+	}
+	return first
+}
+
+// areEqualNumbers compares integers and floats by their exact values.
+func areEqualNumbers(left, right []byte) bool {
+	a, b := exactNumber(left), exactNumber(right)
+	return a != nil && b != nil && a.Cmp(b) == 0
+}
+
+// exactNumber returns nil for a value that is neither an integer nor a finite float.
+func exactNumber(raw []byte) *big.Rat {
+	var value any
+	if Decode(raw, &value) != nil {
+		return nil
+	}
+	switch number := reflect.ValueOf(value); {
+	case number.CanInt():
+		return new(big.Rat).SetInt64(number.Int())
+	case number.CanUint():
+		return new(big.Rat).SetUint64(number.Uint())
+	case number.CanFloat():
+		return new(big.Rat).SetFloat64(number.Float())
+	}
+	return nil
 }
 
 // isUnset reports whether the value of a field is missing, omitted or null.
