@@ -138,17 +138,17 @@ class Attempt {
   }
 
   #sendBegin(host, connection) {
-    const { dispatcher: { session, required, settings }, readOnly, readPreference, retry, deadline } = this.#shared;
+    const { dispatcher: { positions: { latest, required }, settings }, readOnly, readPreference, retry, deadline } = this.#shared;
     const fields = { txn: this.number };
     if (readOnly) fields.read_only = true;
     if (readOnly && readPreference === 'primary') fields.require_leader = true;
     if (retry !== undefined) fields.retry = retry;
     if (deadline !== Infinity) fields.timeout_ms = Math.max(1, Math.ceil(deadline - performance.now()));
     if (readOnly && settings.maxStalenessSeconds > 0) fields.max_staleness_ms = settings.maxStalenessSeconds * 1000;
-    if (settings.readYourWrites && session.lsn !== 0 && host.role !== 'single') {
-      fields.after = [session.epoch, session.lsn];
-      this.#followsRead = session !== required;
-      this.#after = session;
+    if (settings.readYourWrites && latest.lsn !== 0 && host.role !== 'single') {
+      fields.after = [latest.epoch, latest.lsn];
+      this.#followsRead = latest !== required;
+      this.#after = latest;
     }
     const answer = (_, type, value) => {
       if (type === Type.ERROR) this.beginError = errors.errorFromAnswer(value);

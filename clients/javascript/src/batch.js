@@ -7,29 +7,20 @@ const { checkOptions, checkRevision } = require('./request');
 const { checkFilter, checkUpdate } = require('./filter');
 const { ValidationError, BulkWriteError, errorFromAnswer } = require('./errors');
 
-/** The names that the node accepts for the key of an operation. */
-const KEY_NAMES = ['key', 'document_id', '_id', 'id'];
-const FIELDS = new Set(['op', 'collection', ...KEY_NAMES, 'data', 'document', 'updates', 'upsert']);
-const CONDITIONS = ['filters', 'ifMatch', 'if_match'];
+const FIELDS = new Set(['op', 'collection', 'key', 'data', 'updates', 'upsert', 'filters', 'ifMatch']);
 
 /** Converts `{op: 'create' | 'put' | 'update' | 'delete', ...}`. Updates and deletes need a key. */
 function toOperation(operation, ignoreUndefined) {
-  checkOptions(checkMap(operation, 'An operation'), FIELDS, CONDITIONS);
+  checkOptions(checkMap(operation, 'An operation'), FIELDS, []);
   const { ifMatch: _, ...rest } = operation;
-  let isKeyGiven = false;
-  for (const name of KEY_NAMES) {
-    if (rest[name] === undefined) continue;
-    rest[name] = checkKey(name === '_id' ? { _id: rest._id } : rest[name], name);
-    isKeyGiven = true;
-  }
   // A put with an undefined key would create another document instead of replacing one.
-  const isKeyLost = rest.op === 'put' && 'key' in rest && !ignoreUndefined && (rest.data ?? rest.document)?._id === undefined;
-  if (!isKeyGiven && (rest.op === 'update' || rest.op === 'delete' || isKeyLost)) checkKey(rest.key);
-  if (rest.op === 'update') checkUpdate(rest.updates ?? rest.data ?? rest.document, ignoreUndefined);
+  const isKeyLost = rest.op === 'put' && 'key' in rest && !ignoreUndefined && rest.data?._id === undefined;
+  if (rest.key !== undefined || rest.op === 'update' || rest.op === 'delete' || isKeyLost) rest.key = checkKey(rest.key);
+  if (rest.op === 'update') checkUpdate(rest.updates, ignoreUndefined);
   if ('filters' in rest && !(ignoreUndefined && rest.filters === undefined)) {
     checkFilter(rest.filters, ignoreUndefined, "The guard 'filters' of an operation");
   }
-  const revision = checkRevision(operation, ignoreUndefined) ?? checkRevision(operation, ignoreUndefined, 'if_match');
+  const revision = checkRevision(operation, ignoreUndefined);
   if (revision !== undefined) rest.if_match = revision;
   if (rest.op === 'create' && (revision !== undefined || rest.filters !== undefined)) {
     throw new ValidationError('A create operation takes no filters or ifMatch: there is no document to check');

@@ -23,19 +23,12 @@ const PART_MS = 50;
 const WHOLE_MS = 0x7fff_ffff;
 
 class ByFilter {
-  #read;
-  #write;
-  #timeoutMS;
+  #sender;
 
-  /**
-   * @param {Function} read @param {Function} write the client's functions for sending requests
-   * @param {() => number} timeoutMS the client's time limit
-   */
-  constructor(read, write, timeoutMS, isTransaction) {
-    this.#timeoutMS = timeoutMS;
-    this.isTransaction = isTransaction;
-    this.#read = read;
-    this.#write = write;
+  /** @param {object} sender of the client */
+  constructor(sender) {
+    this.#sender = sender;
+    this.isTransaction = sender.attempt !== null;
   }
 
   /**
@@ -55,7 +48,7 @@ class ByFilter {
   async changeAll(name, collection, filter, change, { startAfter, signal, ...options }) {
     const part = { startAfter, partMS: signal && !this.isTransaction ? PART_MS : WHOLE_MS };
     const total = { matched: 0, modified: 0, upsertedId: null };
-    const timeoutMS = (options.timeoutMS ?? this.#timeoutMS()) || Infinity;
+    const timeoutMS = (options.timeoutMS ?? this.#sender.options.timeoutMS) || Infinity;
     let advancedAt = performance.now();
     const count = (told) => {
       total.matched += told.deleted ?? told.matched ?? told.modified;
@@ -86,7 +79,7 @@ class ByFilter {
 
   /** The distinct values at a path, sorted. */
   distinct(collection, field, filter, { limit, hint, collation, ...options }) {
-    return this.#read('distinct', Type.DISTINCT, collection, options, ['limit', 'hint', 'collation'], (writer) => {
+    return this.#sender.read('distinct', Type.DISTINCT, collection, options, ['limit', 'hint', 'collation'], (writer) => {
       writer.field(checkText(field, 'field')).filters(filter).limit(limit);
       writer.hint(hint).collation(collation);
     }, (answer) => answer.values);
@@ -95,7 +88,7 @@ class ByFilter {
   /** @returns {Promise<{documents: object[], next: Buffer | null}>} */
   async page(collection, filter, { size = 100, sort, projection, token, hint, collation, ...options }) {
     const known = ['size', 'sort', 'projection', 'token', 'hint', 'collation'];
-    const answer = await this.#read('page', Type.QUERY, collection, options, known, (writer) => {
+    const answer = await this.#sender.read('page', Type.QUERY, collection, options, known, (writer) => {
       writer.filters(filter).page(token ?? true).limit(size);
       writer.sort(toSort(sort)).projection(projection).hint(hint).collation(collation);
     });
@@ -111,7 +104,7 @@ class ByFilter {
       'collation',
       ...(part === undefined ? ['returnDocument', 'sort', 'projection', 'anyOrder'] : ['startAfter']),
     ];
-    return this.#write(name, type, collection, options, known, (writer, operation) => {
+    return this.#sender.write(name, type, collection, options, known, (writer, operation) => {
       if (change?.updates !== undefined) checkUpdate(change.updates, options.ignoreUndefined === true);
       writer.filters(filter);
       if (change !== null) writer.updates(change.updates).data(change.data);

@@ -324,6 +324,11 @@ class Collection {
     return this.#client.collectionStats(this.name, this.#with(options));
   }
 
+  /** Keys that divide the collection into `count` ranges of similar size. */
+  splitPoints(count, options = {}) {
+    return this.#client.splitPoints(this.name, count, this.#with(options));
+  }
+
   /** The options of a call. If `database` is undefined, the database of this collection is used, not that of the client. */
   #with(options) {
     return checkObject(options).database === undefined ? { ...options, ...this.#common } : options;
@@ -356,7 +361,7 @@ limitArguments(Collection, {
     1: 'estimatedDocumentCount listChannels listIndexes dropIndexes describe alter drop stats',
     2: `findOne countDocuments page vectorSearch vectorSearchMany explainVectorSearch textSearch explainTextSearch
         insertOne insertMany deleteOne deleteMany findOneAndDelete bulkWrite createIndex createIndexes indexExists alterIndex
-        dropIndex explain materialize rename channel dropChannel`,
+        dropIndex explain materialize rename channel dropChannel splitPoints`,
     3: 'distinct hybridSearch explainHybridSearch updateOne updateMany replaceOne findOneAndUpdate findOneAndReplace',
   },
 });

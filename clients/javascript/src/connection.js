@@ -18,6 +18,7 @@ const { FrameReader } = require('./wire/frames');
 const { Outbox } = require('./wire/outbox');
 const { decompress } = require('./wire/lz4');
 const { Type, Flag, ANSWER_FLAGS, MAX_FRAME_BYTES } = require('./wire/protocol');
+const { OLDEST_NODE } = require('./wire/messages');
 const { ConnectionError, ProtocolError, TooLargeError, NexaError, errorFromAnswer } = require('./errors');
 const { formatHost } = require('./address');
 const { lookup } = require('./resolver');
@@ -43,15 +44,12 @@ const PENDING_MAX = 1 << 17;
  */
 const SWALLOWED_MAX = 8;
 
-/** The oldest release of a node that has every request and feature that this client uses. */
-const OLDEST = { major: 1, minor: 1 };
-
 const isFinal = (type) => type !== Type.STREAM_START && type !== Type.STREAM_CHUNK && type !== Type.CHANGE_EVENT;
 
 class Connection {
   /**
    * @param {{host: string, port: number}} target
-   * @param {object} settings the content of CONNECT and the options for TLS, see `settingsOf`
+   * @param {object} settings the content of CONNECT and the options for TLS, see `configure`
    * @param {(connection: Connection, error: NexaError) => void} onClose called once, before the receivers
    */
   constructor(target, settings, onClose) {
@@ -352,8 +350,8 @@ class Connection {
 function checkVersion(address, version) {
   const text = typeof version === 'string' ? version : '';
   const [major, minor] = /^(\d+)\.(\d+)/.exec(text)?.slice(1).map(Number) ?? [0, 0];
-  if (major > OLDEST.major || (major === OLDEST.major && minor >= OLDEST.minor)) return;
-  const needed = `${OLDEST.major}.${OLDEST.minor}.0`;
+  if (major > OLDEST_NODE.major || (major === OLDEST_NODE.major && minor >= OLDEST_NODE.minor)) return;
+  const needed = `${OLDEST_NODE.major}.${OLDEST_NODE.minor}.0`;
   throw new ProtocolError(`${address} has version '${text}', and this client needs ${needed} or newer: upgrade the nodes first`);
 }
 

@@ -16,10 +16,9 @@ class KeySet {
   #hasEveryKey = false;
 
   /** @param {object} operation of `toOperation` */
-  add(operation) {
-    const { op, key, document_id, _id, id, data, document } = operation;
-    this.#addKey(key ?? document_id ?? _id ?? id);
-    if (op === 'create' || op === 'put') this.#addKey(ownValue(keyOfDocument(data ?? document)));
+  add({ op, key, data }) {
+    this.#addKey(key);
+    if (op === 'create' || op === 'put') this.#addKey(ownValue(keyOfDocument(data)));
   }
 
   /** @param {KeySet} other @returns {boolean} */

@@ -3,10 +3,11 @@
 /**
  * The state of an operation from the call to its result: the request, its time limit and its attempts.
  *
- * It settles exactly once. As the receiver of a connection, it passes responses to the dispatcher, and drops them after it has
+ * It settles exactly once. As the receiver of a connection, it passes responses on, and drops them after it has
  * settled. `next` and `previous` link the list of unfinished operations.
  */
 
+const { answered, lost } = require('./responses');
 const { Type, REPEATABLE } = require('./wire/messages');
 
 /** Writes that need no `op_id` to be sent again. */
@@ -103,11 +104,17 @@ class Operation {
   }
 
   answer(connection, type, value, flags, epoch, lsn) {
-    if (!this.isSettled) this.dispatcher.answered(this, connection, type, value, flags, epoch, lsn);
+    if (!this.isSettled) answered(this.dispatcher, this, connection, type, value, flags, epoch, lsn);
   }
 
   lost(error) {
-    if (!this.isSettled) this.dispatcher.lost(this, error);
+    if (!this.isSettled) lost(this.dispatcher, this, error);
+  }
+
+  leaveStreamQueue() {
+    if (this.streamQueue === null) return;
+    this.streamQueue.leave(this);
+    this.streamQueue = this.refusal = null;
   }
 }
 

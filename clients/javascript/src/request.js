@@ -153,16 +153,16 @@ function checkTimeout(timeoutMS) {
 }
 
 /**
- * Returns `options[name]`, the expected revision. null or text would not count as a condition, and the write would replace any
+ * Returns `options.ifMatch`, the expected revision. null or text would not count as a condition, and the write would replace any
  * revision. Neither would undefined, which is the `_rev` of a document that was read without `withRevision`.
  */
-function checkRevision(options, ignoreUndefined, name = 'ifMatch') {
-  const revision = options[name];
-  if (revision === undefined && (ignoreUndefined || !(name in options))) return undefined;
+function checkRevision(options, ignoreUndefined) {
+  const revision = options.ifMatch;
+  if (revision === undefined && (ignoreUndefined || !('ifMatch' in options))) return undefined;
   if (typeof revision === 'bigint' && revision >= 0n) return revision;
   if (Number.isSafeInteger(revision) && revision >= 0) return revision;
   const hint = revision === undefined ? ', not undefined. get() returns it with the option withRevision' : '';
-  throw new ValidationError(`${name} must be the _rev of a document: an integer${hint}`, { details: { field: name } });
+  throw new ValidationError(`ifMatch must be the _rev of a document: an integer${hint}`, { details: { field: 'ifMatch' } });
 }
 
 module.exports = {

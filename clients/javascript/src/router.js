@@ -7,19 +7,8 @@
  */
 
 const { readHost, formatHost } = require('./address');
-const { Type } = require('./wire/protocol');
+const { WITHOUT_DATABASE } = require('./wire/messages');
 
-/** Requests that concern no single database. */
-const WITHOUT_DATABASE = new Set([
-  Type.PING,
-  Type.STATUS,
-  Type.LIST_DATABASES,
-  Type.CREATE_USER,
-  Type.ALTER_USER,
-  Type.DELETE_USER,
-  Type.LIST_USERS,
-  Type.CHANGE_PASSWORD,
-]);
 const CLUSTERS_MAX = 256;
 const DATABASES_MAX = 100_000;
 const ADDRESSES_MAX = 128;
@@ -62,7 +51,7 @@ class Router {
       for (const target of targets) dispatcher.topology.discover(formatHost(target));
     }
     if (history === true) return dispatcher;
-    if (Number.isSafeInteger(epoch) && Number.isSafeInteger(lsn)) dispatcher.advance(epoch, lsn, null);
+    if (Number.isSafeInteger(epoch) && Number.isSafeInteger(lsn)) dispatcher.positions.advance(epoch, lsn, null);
     const known = this.#owners.get(database);
     // Older news counts only if the supposed owner itself tells it.
     if (known !== undefined && known.dispatcher !== from && generation < known.generation) return dispatcher;
@@ -83,7 +72,7 @@ class Router {
     const successors = new Map([[this.#home, home]]);
     for (const old of this.others) {
       const dispatcher = copy.#create([...old.topology.hosts.values()].map(({ target }) => target));
-      dispatcher.advance(old.session.epoch, old.session.lsn, null);
+      dispatcher.positions.advance(old.positions.latest.epoch, old.positions.latest.lsn, null);
       successors.set(old, dispatcher);
     }
     for (const [database, { dispatcher, generation }] of this.#owners) {
@@ -127,4 +116,4 @@ function targetsOf(cluster) {
   });
 }
 
-module.exports = { Router, WITHOUT_DATABASE };
+module.exports = { Router };

@@ -3,16 +3,37 @@
 /** Converts the options of a client to the settings of its connections: the nodes, the content of CONNECT, and TLS. */
 
 const net = require('node:net');
-const { readHost } = require('./address');
+const { parseAddress, readHost, INSECURE } = require('./address');
 const { encode } = require('./msgpack');
 const { DEFAULT_PORT } = require('./wire/protocol');
 const { ConfigurationError } = require('./errors');
-const { unknownOption } = require('./options');
+const { checkName } = require('./names');
+const { defaults, usesTLS, checkOptions, unknownOption } = require('./options');
 const { TlsFiles } = require('./tlsfiles');
 const { version } = require('../package.json');
 
 /** The features requested from every node; `lz4` and `verbatim` depend on the options. */
 const FEATURES = ['request_id', 'token', 'stream', 'duplicate', 'op_id', 'guard', 'traceparent', 'transactions', 'collation'];
+
+/**
+ * Checks the arguments of the client's constructor.
+ * @returns {{options: object, warnings: string[], database: string, targets: object[], settings: object}}
+ */
+function configure(address, given) {
+  const { uri, host, port, hosts, username, password, apiKey, database: named, ...rest } = mergeArguments(address, given);
+  const parsed = uri === undefined ? null : parseAddress(uri);
+  const checked = checkOptions(rest);
+  // `tlsInsecure: false` only repeats the default, so it does not ask for TLS.
+  const tls = usesTLS({ ...parsed?.options, ...checked, tlsInsecure: checked.tlsInsecure || undefined }, parsed?.tls === true);
+  const options = Object.freeze({ ...defaults, ...parsed?.options, ...checked, tls });
+  const warnings = [...(parsed?.warnings ?? [])];
+  if (checked.tlsInsecure && !parsed?.options.tlsInsecure) warnings.push(INSECURE);
+  const targets = targetsOf({ host, port, hosts }, parsed);
+  const database = checkName(named ?? parsed?.database ?? 'default', 'database');
+  const login = { username: username ?? parsed?.username, password: password ?? parsed?.password, apiKey };
+  const settings = { ...options, tls: tls ? tlsSettings(options) : null, greeting: greetingOf(options, database, login) };
+  return { options, warnings, database, targets, settings };
+}
 
 function targetsOf({ host, port, hosts }, parsed) {
   if (hosts !== undefined) {
@@ -90,4 +111,4 @@ function mergeArguments(address, options) {
   return { ...address, ...options };
 }
 
-module.exports = { mergeArguments, targetsOf, greetingOf, tlsSettings };
+module.exports = { configure };

@@ -3,6 +3,7 @@
 /** Full-text and hybrid search. */
 
 const { ValidationError } = require('./errors');
+const { asList } = require('./results');
 const { toFloat32 } = require('./vector');
 const { Type } = require('./wire/protocol');
 
@@ -10,36 +11,36 @@ const COMMON = ['limit', 'skip', 'filters', 'match', 'projection'];
 const TEXT = [...COMMON, 'minScore'];
 const HYBRID = [...COMMON, 'field', 'metric', 'effort', 'exact', 'weights', 'candidates', 'rankConstant'];
 
-class TextSearch {
-  #read;
-  #results;
+const asHits = (answer) => withUTF16Ranges(asList(answer));
 
-  /** @param {Function} read the client's function for sending reads @param {Function} asList checks a response */
-  constructor(read, asList) {
-    this.#read = read;
-    this.#results = (...response) => withUTF16Ranges(asList(...response));
+class TextSearch {
+  #sender;
+
+  /** @param {object} sender of the client */
+  constructor(sender) {
+    this.#sender = sender;
   }
 
   search(collection, text, options) {
-    return this.#read('textSearch', Type.TEXT_SEARCH, collection, options, [...TEXT, 'highlight'], (writer) => {
+    return this.#sender.read('textSearch', Type.TEXT_SEARCH, collection, options, [...TEXT, 'highlight'], (writer) => {
       writeCommon(writer, text, options).minScore(options.minScore).highlight(options.highlight);
-    }, this.#results);
+    }, asHits);
   }
 
   hybrid(collection, text, vector, options) {
-    return this.#read('hybridSearch', Type.HYBRID_SEARCH, collection, options, [...HYBRID, 'highlight'], (writer) => {
+    return this.#sender.read('hybridSearch', Type.HYBRID_SEARCH, collection, options, [...HYBRID, 'highlight'], (writer) => {
       writeHybrid(writer, text, vector, options).highlight(options.highlight);
-    }, this.#results);
+    }, asHits);
   }
 
   explain(collection, text, options) {
-    return this.#read('explainTextSearch', Type.EXPLAIN, collection, options, TEXT, (writer) => {
+    return this.#sender.read('explainTextSearch', Type.EXPLAIN, collection, options, TEXT, (writer) => {
       writeCommon(writer, text, options).minScore(options.minScore);
     });
   }
 
   explainHybrid(collection, text, vector, options) {
-    return this.#read('explainHybridSearch', Type.EXPLAIN, collection, options, HYBRID, (writer) => {
+    return this.#sender.read('explainHybridSearch', Type.EXPLAIN, collection, options, HYBRID, (writer) => {
       writeHybrid(writer, text, vector, options);
     });
   }

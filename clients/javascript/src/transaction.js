@@ -12,7 +12,7 @@ const { ServerError } = require('./errors');
 const READS = ['get', 'getMany', 'query', 'find', 'count', 'aggregate', 'explain', 'collection', 'db'];
 const WRITES = ['create', 'update', 'delete', 'batchWrite'];
 /** Methods that a transaction lacks, and whose refusal is a failed write. */
-const REFUSED_WRITE = /^(create|alter|rename|drop|delete|change|materialize|bulk|channel|transaction)/;
+const REFUSED_WRITE = /^(create|alter|advance|rename|drop|delete|change|materialize|bulk|channel|transaction)/;
 const COLLECTION_WRITE = /^(insert|update|replace|delete|findOneAnd|bulkWrite)/;
 
 class Transaction {

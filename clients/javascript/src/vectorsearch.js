@@ -4,41 +4,40 @@
 
 const { ValidationError } = require('./errors');
 const { checkKey } = require('./names');
+const { asList } = require('./results');
 const { toFloat32 } = require('./vector');
 const { Type } = require('./wire/protocol');
 
 const OPTIONS = ['limit', 'filters', 'metric', 'field', 'like', 'effort', 'exact', 'minScore', 'skip', 'projection'];
 
 class VectorSearch {
-  #read;
-  #asList;
+  #sender;
 
-  /** @param {Function} read the client's function for sending reads @param {Function} asList checks a response */
-  constructor(read, asList) {
-    this.#read = read;
-    this.#asList = asList;
+  /** @param {object} sender of the client */
+  constructor(sender) {
+    this.#sender = sender;
   }
 
   /** The neighbours of `vector`, or without it of the vector of the document `options.like`. */
   search(collection, vector, options) {
-    return this.#read('vectorSearch', Type.VECTOR_SEARCH, collection, options, OPTIONS, (writer) => {
+    return this.#sender.read('vectorSearch', Type.VECTOR_SEARCH, collection, options, OPTIONS, (writer) => {
       writeTarget(writer, vector, options);
       writeOptions(writer, options);
-    }, this.#asList);
+    }, asList);
   }
 
   /** Several searches in one request. */
   many(collection, vectors, options) {
     const known = OPTIONS.filter((name) => name !== 'like');
-    return this.#read('vectorSearchMany', Type.VECTOR_SEARCH, collection, options, known, (writer) => {
+    return this.#sender.read('vectorSearchMany', Type.VECTOR_SEARCH, collection, options, known, (writer) => {
       if (!Array.isArray(vectors)) throw new ValidationError('Vectors must be an array', { details: { field: 'vectors' } });
       writer.vectors(vectors.map(toFloat32));
       writeOptions(writer, options);
-    }, this.#asList);
+    }, asList);
   }
 
   explain(collection, vector, options) {
-    return this.#read('explainVectorSearch', Type.EXPLAIN, collection, options, [...OPTIONS, 'check'], (writer) => {
+    return this.#sender.read('explainVectorSearch', Type.EXPLAIN, collection, options, [...OPTIONS, 'check'], (writer) => {
       writeTarget(writer, vector, options);
       writeOptions(writer, options);
       writer.check(options.check);

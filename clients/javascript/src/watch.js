@@ -36,6 +36,7 @@ const UNANSWERED_MS = 900;
 const known = new Set([
   'operations',
   'filters',
+  'eventFilters',
   'projection',
   'live',
   'beforeImages',
@@ -69,8 +70,7 @@ const final = new Set([
 class ChangeStream {
   #client;
   #settings;
-  #home;
-  #ping;
+  #sender;
   #database;
   /** The dispatcher of the cluster that has the next events, and of the one of `startAfter`. */
   #cluster = null;
@@ -108,13 +108,11 @@ class ChangeStream {
   #onEnd;
 
   /**
-   * @param {object} client @param {object} settings of its connections @param {() => object} dispatcher
-   * @param {string | undefined} collection @param {object} options
+   * @param {object} client @param {object} sender of that client @param {string | undefined} collection @param {object} options
    * @param {(stream: ChangeStream) => void} onEnd called once, when the stream has released its connection
-   * @param {(name: string, token: Uint8Array, options: object) => Promise<unknown>} advanceConsumer
-   * @param {(dispatcher: object, options: object) => Promise<unknown>} ping
    */
-  constructor(client, settings, dispatcher, collection, options, onEnd, advanceConsumer, ping) {
+  constructor(client, sender, collection, options, onEnd) {
+    const { settings } = sender;
     checkOptions(options, known, []);
     checkConcerns(options);
     if (options.resumeAfter !== undefined) refuseOptions('watch', options, ['startAfter'], 'it has resumeAfter');
@@ -126,14 +124,13 @@ class ChangeStream {
       if (options.resumeAfter !== undefined || options.startAfter !== undefined) {
         throw new errors.ValidationError('A consumer has its own position: it takes no resumeAfter or startAfter');
       }
-      this.#consumer = new ConsumerPosition((token) => advanceConsumer(consumer, token, { database }));
+      this.#consumer = new ConsumerPosition((resumeAfter) => client.advanceConsumer(consumer, { resumeAfter, database }));
     }
     this.#client = client;
     this.#settings = settings;
-    this.#home = dispatcher;
-    this.#ping = ping;
+    this.#sender = sender;
     this.#database = database ?? client.database;
-    this.#startCluster = dispatcher().ownerOf(client.database);
+    this.#startCluster = sender.open().ownerOf(client.database);
     this.#collection = collection;
     this.#options = { resumeTimeoutMS: 60_000, readPreference: 'primary', ...options };
     this.#token = this.#sentToken = options.resumeAfter;
@@ -228,7 +225,7 @@ class ChangeStream {
   // One subscription
 
   #dispatcher() {
-    if (this.#cluster === null || this.#cluster.topology.isStopped) this.#cluster = this.#home().ownerOf(this.#database);
+    if (this.#cluster === null || this.#cluster.topology.isStopped) this.#cluster = this.#sender.open().ownerOf(this.#database);
     return this.#cluster;
   }
 
@@ -236,7 +233,10 @@ class ChangeStream {
   async #reach(readPreference) {
     const dispatcher = this.#dispatcher();
     try {
-      await this.#ping(dispatcher, { readPreference });
+      const ping = this.#sender.readOperation('ping', Type.PING, undefined, { readPreference }, () => {});
+      // It stays on the cluster on which it is started.
+      ping.database = null;
+      await dispatcher.run(ping);
     } catch (error) {
       if (!dispatcher.topology.isOpen) {
         dispatcher.forget(this.#database);
@@ -385,7 +385,7 @@ class ChangeStream {
 
   /** Directs the next subscription to the cluster that MOVED names. Returns whether it can. */
   #follow(error) {
-    this.#cluster = this.#home().follow(error, null);
+    this.#cluster = this.#sender.open().follow(error, null);
     this.#historyLost = null;
     this.#asked.clear();
     const { resume_token: token } = error.details;
@@ -433,9 +433,10 @@ class ChangeStream {
  * The options that select events, as names and encoded values.
  * @param {object} options @param {boolean} ignoreUndefined @returns {[string, Buffer][]}
  */
-function encodeSelection({ filters, projection, live }, ignoreUndefined) {
+function encodeSelection({ filters, eventFilters, projection, live }, ignoreUndefined) {
   if (filters !== undefined) checkFilter(filters, ignoreUndefined);
-  return encodeEntries({ filters, projection: projection ?? undefined, live: live || undefined });
+  if (eventFilters !== undefined) checkFilter(eventFilters, ignoreUndefined, 'The option eventFilters');
+  return encodeEntries({ filters, event_filters: eventFilters, projection: projection ?? undefined, live: live || undefined });
 }
 
 /** @param {object} fields @returns {[string, Buffer][]} */

@@ -24,7 +24,7 @@ it('a batch waits for an earlier one with the same key, however that is spelled'
   const pairs = [
     [put({ _id: 'a' }), put({ _id: 'a' })],
     [put({ _id: 'a', id: 'b' }), { op: 'delete', key: 'a' }],
-    [put(new Map([['_id', 'a']])), { op: 'update', document_id: 'a', updates: {} }],
+    [put(new Map([['_id', 'a']])), { op: 'update', key: 'a', updates: {} }],
     [put(new Model()), put({ _id: 'a' })],
     [put({ _id: 7 }), put({ _id: 7n })],
     [put({ _id: 7 }), put({ _id: new Decimal128('7.0') })],

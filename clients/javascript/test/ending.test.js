@@ -39,8 +39,6 @@ describe('a write', () => {
     const sent = [];
     const connection = {
       unsentByteCount: 0,
-      hasToken: false,
-      hasOperationID: true,
       repetitionMS: Infinity,
       send: (operation) => sent.push(operation),
       cancel() {},

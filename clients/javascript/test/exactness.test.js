@@ -85,7 +85,7 @@ describe('the conditions of a write', () => {
     await assert.rejects(db.update('users', 'a', { n: 1 }, { ifMatch: undefined }), { message: /ifMatch .* withRevision/ });
     await assert.rejects(db.delete('users', 'a', { ifMatch: undefined }), { message: /ifMatch/ });
     await assert.rejects(batch({ op: 'delete', key: 'a', ifMatch: undefined }), { message: /ifMatch/ });
-    await assert.rejects(batch({ op: 'delete', key: 'a', if_match: undefined }), { message: /if_match/ });
+    await assert.rejects(batch({ op: 'delete', key: 'a', ifMatch: undefined }), { message: /ifMatch/ });
     await assert.rejects(batch({ op: 'delete', key: 'a', filters: undefined }), { message: /filters/ });
     await assert.rejects(batch({ op: 'put', key: undefined, data: {} }), { message: /key/ });
     await assert.rejects(batch({ op: 'create', data: {}, filters: { a: 1 } }), { message: /filters/ });

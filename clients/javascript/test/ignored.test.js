@@ -2,13 +2,13 @@
 
 /**
  * No call accepts and ignores an argument: each one changes the requests or the result, or is
- * refused. The calls come from the exports, and the options from types/api.d.ts, so a new method
+ * refused. The calls come from the exports, and the options from types/, so a new method
  * fails here until it has an example.
  */
 
 const { it } = require('node:test');
 const assert = require('node:assert/strict');
-const { readFileSync } = require('node:fs');
+const { readdirSync, readFileSync } = require('node:fs');
 const { inspect } = require('node:util');
 const nexaclient = require('..');
 const { Type } = require('../src/wire/protocol');
@@ -29,6 +29,7 @@ const COLLECTION_AND_CLIENT = {
   'textSearch explainTextSearch': [['mug', O]],
   'hybridSearch explainHybridSearch': [['mug', VECTOR, O]],
   'createIndex alterIndex dropIndex channel dropChannel': [['n', O]],
+  splitPoints: [[2, O]],
   'aggregate materialize': [[[], O]],
   'watch bulk listIndexes listChannels': [[O]],
 };
@@ -38,9 +39,9 @@ const EXAMPLES = {
     'connect ping status listDatabases listCollections databaseStats listUsers listConsumers': [[O]],
     'listOperations slowQueries collectionLoad compact disconnect close': [[O]],
     'createCollection alterCollection describeCollection dropCollection collectionStats collection': [['c', O]],
-    'createDatabase dropDatabase alterUser deleteUser createConsumer dropConsumer': [['c', O]],
-    'get delete renameCollection createUser changePassword': [['c', 'k', O]],
-    'create query count': [['c', FILTER, O]],
+    'createDatabase dropDatabase alterUser deleteUser createConsumer advanceConsumer dropConsumer': [['c', O]],
+    'get delete renameCollection renameDatabase createUser changePassword': [['c', 'k', O]],
+    'create query count alterDatabase': [['c', FILTER, O]],
     getMany: [['c', ['k'], O]],
     update: [['c', 'k', FILTER, O]],
     batchWrite: [['c', [FILTER], O], [[{ op: 'delete', collection: 'c', key: 'k' }], O]],
@@ -117,6 +118,7 @@ const SAMPLES = {
   ...Object.fromEntries(['atomic', 'ordered', 'wait', 'includeVector', 'nameOnly'].map((name) => [name, false])),
   ...{ limit: 0, timeoutMS: -1, maxAttempts: 0, wtimeoutMS: 5, maxStalenessSeconds: 5, ifMatch: 5, bigints: 'bigint' },
   ...{ database: 'elsewhere', readPreference: 'primary', readConcern: 'local', filters: FILTER, partialFilterExpression: FILTER },
+  eventFilters: FILTER,
   token: Buffer.of(1),
   signal: AbortSignal.abort(),
   traceparent: '00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01',
@@ -130,7 +132,8 @@ const SITUATIONAL = [
   [/\.transaction$/, 'readPreference'],
   [/\.bulkWrite$/, 'byFilter'],
 ];
-const TYPES = readFileSync(require.resolve('../types/api.d.ts'), 'utf8');
+const TYPE_FILES = readdirSync(`${__dirname}/../types`).filter((name) => name !== 'local.d.ts');
+const TYPES = TYPE_FILES.map((name) => readFileSync(`${__dirname}/../types/${name}`, 'utf8')).join('');
 const OPTIONS = new Set(['surplus', ...[...TYPES.matchAll(/(?<![$\w])(\w+)\?:/g)].map(([, name]) => name)]);
 
 function respond(request, node) {
@@ -139,7 +142,8 @@ function respond(request, node) {
   if (isList.includes(type) && !value.page) return node.success(request, [KEY]);
   const counts = { count: 1, matched: 1, modified: 1, deleted: 1, done: true, ids: ['k'] };
   const lists = { documents: [KEY], indexes: [{ name: 'n' }], collections: ['c'], operations: [], channels: [] };
-  node.success(request, { ...KEY, ...counts, ...lists, resume_token: Buffer.of(1), sequence: 1, source_offset: '1' });
+  const others = { databases: [], consumers: [], points: [], users: {}, dropped: true, killed: true };
+  node.success(request, { ...KEY, ...counts, ...lists, ...others, resume_token: Buffer.of(1), sequence: 1, source_offset: '1' });
 }
 
 /** Uses a result as a program would, which sends the requests of lazy objects. */

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from pathlib import Path
 
 from ..model import Field, Request, Table
 from ..text import NOTICE, camel, comma_lines, pascal, summary
+from . import javascript_calls
 
 HEADER = f"// {NOTICE}\n// deno-fmt-ignore-file\n'use strict';\n"
 #: The client writes these for every request.
@@ -13,7 +15,16 @@ IMPLICIT = ("database", "collection", "op_id")
 
 
 def files(table: Table) -> dict[str, str]:
-    return {"clients/javascript/src/wire/messages.js": constants(table), "clients/javascript/src/wire/builders.js": builders(table)}
+    return {
+        "clients/javascript/src/wire/messages.js": constants(table),
+        "clients/javascript/src/wire/builders.js": builders(table),
+        "clients/javascript/src/administration.js": HEADER + javascript_calls.methods(table),
+        "clients/javascript/types/administration.d.ts": f"// {NOTICE}\n\n{javascript_calls.declarations(table)}",
+    }
+
+
+def call_sources(table: Table, root: Path) -> dict[str, str]:
+    return {call.name: javascript_calls.method(call) for call in table.calls}
 
 
 def constants(table: Table) -> str:
@@ -25,6 +36,7 @@ def constants(table: Table) -> str:
         field = request.field("collection")
         return field is None or field.optional
 
+    of_cluster = {"PING", *(call.request.name for call in table.calls if call.scope == "cluster")}
     messages = sorted([*table.client_requests, *table.responses], key=lambda message: message.byte)
     lines = [
         HEADER,
@@ -33,8 +45,11 @@ def constants(table: Table) -> str:
         "});\n",
         subset("REPEATABLE", "Writes that take an `op_id`.", lambda request: request.field("op_id")),
         subset("WITHOUT_COLLECTION", "Requests that need no collection.", lacks_collection),
+        subset("WITHOUT_DATABASE", "Requests that concern no single database.", lambda request: request.name in of_cluster),
         subset("STRICT", "Requests in which the server rejects unknown fields.", lambda request: request.strict),
-        "module.exports = { Type, REPEATABLE, WITHOUT_COLLECTION, STRICT };\n",
+        "/** The oldest release of a node that this client connects to. */",
+        f"const OLDEST_NODE = Object.freeze({{ major: {table.oldest_node[0]}, minor: {table.oldest_node[1]} }});\n",
+        "module.exports = { Type, REPEATABLE, WITHOUT_COLLECTION, WITHOUT_DATABASE, STRICT, OLDEST_NODE };\n",
     ]
     return "\n".join(lines)
 

@@ -277,7 +277,7 @@ class Host {
             done(() => {
               this.roundTripMS = averaged(this.roundTripMS, performance.now() - askedAt, inFlight);
               if (type === Type.SUCCESS) {
-                this.learn({ ...status, ...positionOf(status), cluster_id: clusterOf(status, connection) });
+                this.learn({ ...status, ...positionOf(status), cluster_id: clusterOf(status) });
                 this.resample(silenceMS);
               } else this.lastError = errorFromAnswer(status);
               if (type === Type.ERROR && this.lastError.code === 'UNAUTHENTICATED') this.retire(connection, this.lastError);
@@ -330,9 +330,9 @@ function positionOf(status) {
 }
 
 /** The `cluster_id` that CONNECT would return now. An id is tentative in epoch 0. */
-function clusterOf(status, connection) {
+function clusterOf(status) {
   const { cluster_id: id, epoch } = status?.replication ?? {};
-  return connection.info.cluster_id !== undefined && typeof id === 'string' && epoch > 0 && /[^0]/.test(id) ? id : null;
+  return typeof id === 'string' && epoch > 0 && /[^0]/.test(id) ? id : null;
 }
 
 /** The addresses in a list of nodes from STATUS. */

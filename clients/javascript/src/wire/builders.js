@@ -269,6 +269,7 @@ class ChannelWriteBuilder extends Builder {
   operations(value) { this.writer.value('operations', value); return this; }
   encodedOperations(elements) { this.writer.encodedList('operations', elements); return this; }
   deadLetters(value) { this.writer.value('dead_letters', value); return this; }
+  allErrors(value) { this.writer.value('all_errors', value); return this; }
   recordSizes(value) { this.writer.value('record_sizes', value); return this; }
   rejected(value) { this.writer.value('rejected', value); return this; }
   encodedRejected(elements) { this.writer.encodedList('rejected', elements); return this; }

@@ -101,10 +101,19 @@ const WITHOUT_COLLECTION = new Set([
   Type.DROP_CONSUMER, Type.LIST_CONSUMERS
 ]);
 
+/** Requests that concern no single database. */
+const WITHOUT_DATABASE = new Set([
+  Type.LIST_DATABASES, Type.CREATE_USER, Type.ALTER_USER, Type.CHANGE_PASSWORD, Type.DELETE_USER, Type.LIST_USERS,
+  Type.PING, Type.STATUS
+]);
+
 /** Requests in which the server rejects unknown fields. */
 const STRICT = new Set([
   Type.BEGIN, Type.ALTER_DATABASE, Type.RENAME_DATABASE, Type.ALTER_COLLECTION, Type.RENAME_COLLECTION, Type.COMPACT,
   Type.MOVE_OUT, Type.MOVE_IN, Type.ADOPT_DATABASE
 ]);
 
-module.exports = { Type, REPEATABLE, WITHOUT_COLLECTION, STRICT };
+/** The oldest release of a node that this client connects to. */
+const OLDEST_NODE = Object.freeze({ major: 1, minor: 1 });
+
+module.exports = { Type, REPEATABLE, WITHOUT_COLLECTION, WITHOUT_DATABASE, STRICT, OLDEST_NODE };

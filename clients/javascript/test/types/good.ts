@@ -195,3 +195,12 @@ export async function verbatim(options: ClientOptions, foreign: { _bsontype: 'Ob
   await db.collection<{ n: number }>('rows').insertMany([{ n: 1 }], { ordered: false });
   return new NexaClient(options);
 }
+
+export async function administration(client: NexaClient) {
+  await client.alterDatabase('shop', { max_streams: 10 });
+  await client.renameDatabase('shop', 'store', { swap: true });
+  await client.createUser('ann', 'secret', { role: 'write_data', limits: { max_connections: 5 }, apiKeyTTLSeconds: 60 });
+  (await client.advanceConsumer('mailer', { toEnd: true })).resume_token.byteLength;
+  (await client.collection<{ _id: number }>('c').splitPoints(4))[0]?.toFixed();
+  client.watch('c', { eventFilters: { 'documentKey._id': 'k' } });
+}
