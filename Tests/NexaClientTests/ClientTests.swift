@@ -1,4 +1,5 @@
 import NexaClient
+import NexaRouting
 import Testing
 
 /// The client against a node in this process.

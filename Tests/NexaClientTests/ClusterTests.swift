@@ -1,4 +1,5 @@
 import NexaClient
+import NexaRouting
 import Testing
 
 /// Clusters as processes: the client finds its way between their nodes.

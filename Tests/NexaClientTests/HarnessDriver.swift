@@ -27,6 +27,7 @@ final class HarnessDriver: Sendable {
         var bulk: BulkWriter<Document>?
     }
 
+    private let replies: Mutex<FileHandle?> = Mutex(nil)
     private let clients: Mutex<[Int: NexaClient]> = Mutex([:])
     private let held: Mutex<[String: Held]> = Mutex([:])
 
@@ -39,14 +40,14 @@ final class HarnessDriver: Sendable {
         let exit = AsyncStream<Int32>.makeStream()
         process.terminationHandler = { exit.continuation.yield($0.terminationStatus) }
         try process.run()
-        let replies: Mutex<FileHandle> = Mutex(input.fileHandleForWriting)
+        replies.withLock { $0 = input.fileHandleForWriting }
         try await withThrowingDiscardingTaskGroup { group in
             for await line in Self.lines(of: output.fileHandleForReading) {
                 let step: Document = try Document(messagePack: line.withUnsafeBytes { try JSONParser.parse($0, depthMax: 100) })
                 group.addTask {
                     let text: String = JSONText.write(try MessagePackValue(decoding: await self.reply(to: step).messagePack))
                     // After a failure the harness may have ended; its exit status reports that.
-                    try? replies.withLock { try $0.write(contentsOf: Data((text + "\n").utf8)) }
+                    try? self.replies.withLock { try $0?.write(contentsOf: Data((text + "\n").utf8)) }
                 }
             }
             group.cancelAll()

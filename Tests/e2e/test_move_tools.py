@@ -48,7 +48,7 @@ class Redirecting(socketserver.StreamRequestHandler):
     def handle(self) -> None:
         while header := self.rfile.read(12):
             self.rfile.read(struct.unpack(">I", header[8:])[0])
-            kind, value = wire.SUCCESS, {"version": self.server.version, "features": []}
+            kind, value = wire.SUCCESS, {"version": self.server.version, "features": ["import"]}
             if header[5] != wire.CONNECT:
                 self.server.redirects += 1
                 kind, value = wire.ERROR, {"code": "MOVED", "error": "elsewhere", "database": "shop", "cluster": [address(self.server)], "generation": 0}

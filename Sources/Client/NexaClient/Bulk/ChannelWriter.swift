@@ -1,3 +1,4 @@
+import NexaRouting
 import NexaWire
 
 /// Writes the records of a source exactly once, through an ingest channel.

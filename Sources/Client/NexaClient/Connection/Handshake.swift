@@ -38,7 +38,7 @@ package enum Handshake {
 }
 
 extension ServerHello {
-    var hasCompression: Bool { features.contains("lz4") }
+    package var hasCompression: Bool { features.contains("lz4") }
 
     /// Whether the node certainly still remembers the id of an operation that began at `nanoseconds`. Only half of the window
     /// counts: the rest allows for differences between clocks and for waiting.
