@@ -20,9 +20,12 @@ TABLE = load(ROOT / FOLDER)
 
 @pytest.fixture
 def tree(tmp_path):
-    """A copy of the generator's inputs."""
-    for folder in (FOLDER, "Sources/Server/NexaGateway/OpenAPI/Parts", "Sources/Server/NexaConsole", "docs"):
-        shutil.copytree(ROOT / folder, tmp_path / folder)
+    """A copy of the generator's inputs, which include the hand-written calls of the clients."""
+    folders = (FOLDER, "Sources/Server/NexaGateway/OpenAPI/Parts", "Sources/Server/NexaConsole", "Sources/Client", "clients", "docs")
+    for name in subprocess.check_output(["git", "ls-files", "--cached", "--others", "--exclude-standard", *folders], cwd=ROOT, text=True).splitlines():
+        if (ROOT / name).is_file():
+            (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+            shutil.copy(ROOT / name, tmp_path / name)
     return tmp_path
 
 
@@ -55,6 +58,10 @@ def edit(path, old, new):
     ("requests/documents.toml", '"key": "ann"', '"key": 7', "READ: example.key must be key, not 7"),
     ("requests/documents.toml", '"NewDocument"', '"NewDocumnt"', "POST /collections/{collection}: unknown schema 'NewDocumnt'"),
     ("requests/documents.toml", "tag =", "tags =", "CREATE: http: unknown key 'tags'; did you mean 'tag'?"),
+    ("calls.toml", '"CONNECT", ', "", "calls.toml: CONNECT is neither in 'calls' nor in 'others'"),
+    ("calls.toml", '["databases"]', '["database"]', "list_databases: unknown field of the response 'database'"),
+    ("requests/node.toml", 'fields = [["operation", ', 'fields = [["forcibly?", "bool", "At once."], ["operation", ',
+     "client lacks the field 'forcibly' of the call kill_operation"),
     ("requests/users.toml", "POST /users/create", "POST /users", "duplicate route 'POST /users'"),
     ("messages.toml", "FENCE =", "READ =", "duplicate message 'READ'"),
     ("fields.toml", '"credit",', '"credit", "a", "b", "c",', "the server indexes at most 64 fields"),
@@ -63,7 +70,7 @@ def test_a_mistake_is_named_and_nothing_is_written(tree, file, old, new, message
     edit(tree / FOLDER / file, old, new)
     ran = generate(tree)
     assert ran.returncode == 2 and message in ran.stderr, ran.stderr
-    assert not (tree / "clients").exists()
+    assert not (tree / "Sources/Protocol/NexaWire/Frame").exists()
 
 
 def test_a_new_request_makes_every_output_stale_until_it_is_generated(tree):
@@ -78,6 +85,7 @@ help = "Greets."
 fields = [["first_name", "string", "Whom."]]
 example = '{"first_name": "Ann"}'
 """)
+    edit(tree / FOLDER / "calls.toml", "others = [", 'others = ["SAY_HELLO",')
     expected = {
         "Sources/Protocol/NexaWire/Frame/MessageType.swift": "case sayHello = 0x5F",
         "Sources/Protocol/NexaWire/Request/MessageRows.swift": 'MessageRow("SAY_HELLO", .login, .loop, others: "first_name")',

@@ -26,7 +26,7 @@ BATCH_WRITE, SUBSCRIBE_CHANGES, DELETE_BY_FILTER, CHANGE_EVENT = 0x08, 0x30, 0x3
 SUCCESS, ERROR, STREAM_START, STREAM_CHUNK, PONG = 0x81, 0x82, 0x85, 0x86, 0x88
 REQUEST_ID, TOKEN, COMPRESSED = 1, 2, 4
 MAX_FRAME = 16 << 20
-FEATURES = ["request_id", "token", "stream", "compact", "duplicate"]
+FEATURES = ["request_id", "token", "stream", "compact", "duplicate", "op_id", "guard", "traceparent", "transactions", "collation"]
 
 
 def pack(value) -> bytes:
@@ -116,7 +116,7 @@ class Line:
                 "status": "connected", "server": "NexaDB", "version": "1.1.0", "authenticated": True, "username": "anonymous", "role": "admin",
                 "node_id": node.address, "role_in_cluster": node.role, "cluster_id": node.cluster,
                 "leader": node.address if node.role == "leader" else None, "epoch": node.epoch, "lsn": 7, "dialect": "plain",
-                "features": FEATURES, "max_frame": MAX_FRAME, "durability": "disk", **node.greeting}))
+                "features": FEATURES, "max_frame": MAX_FRAME, "durability": "disk", "op_id_window_s": 600, **node.greeting}))
         elif request.type == STATUS:
             self.send(request.answer(node.status()))
         elif request.type == PING:
@@ -423,7 +423,6 @@ def remembering():
         is_retry = node.attempts[0] and node.attempts[-1] == node.attempts[0]
         (Line.proper if is_retry else refuse("BAD_REQUEST", "The request is no retry of the first"))(line, request)
     node = Node(act)
-    node.greeting = {"features": [*FEATURES, "op_id"], "op_id_window_s": 600}
     return [node]
 
 

@@ -4,8 +4,10 @@ import json
 from pathlib import Path
 from typing import Any
 
+from requestgen.calls import folded
 from requestgen.load import load
 from requestgen.outputs import TABLE
+
 from rig import wire
 
 from .driver import INCREMENT, STEP_SECONDS, Fields, call
@@ -45,9 +47,11 @@ def test_each_call_sends_its_arguments_and_returns_its_result(scene: Scene) -> N
             continue
         request = [each for each in relay.sent(CALLS[step["call"]].request.byte) if each.response is not None][-1]
         responses |= request.response
-        problems += [f"{step}: sent {name} = {request.fields.get(name)!r}" for name, value in (arguments | scope).items() if request.fields.get(name) != value]
-        shown = json.dumps(outcome.result()).replace("_", "").lower()
-        problems += [f"{step}: {word!r} is not in {shown}" for word in map(resolved, step.get("shows", ())) if str(word).replace("_", "").lower() not in shown]
+        # A method of a collection omits its name if it is asked for all databases.
+        expected = arguments if "all_databases" in arguments else arguments | scope
+        problems += [f"{step}: sent {request.fields}" for name, value in expected.items() if request.fields.get(name) != value]
+        shown = folded(json.dumps(outcome.result()))
+        problems += [f"{step}: {word!r} is not in {shown}" for word in map(resolved, step.get("shows", ())) if folded(str(word)) not in shown]
     assert not problems, "\n".join(problems)
 
 

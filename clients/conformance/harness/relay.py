@@ -9,6 +9,7 @@ from typing import Any
 
 import msgpack
 from channel_proxy import frames, request_id
+
 from rig import wire
 
 from .driver import STEP_SECONDS, Fields

@@ -8,9 +8,9 @@ from contextlib import suppress
 
 from nexadb._core.codec import decode, encode
 from nexadb._core.frames import FLAG_SLOW_DOWN, HEADER
-from nexadb._core.messages import ERROR, SUCCESS, Request
+from nexadb._core.messages import ERROR, NAMES, SUCCESS, Request
 
-GREETING = {"features": ["request_id", "compact"], "max_frame": 1 << 20, "role_in_cluster": "single"}
+GREETING = {"version": "1.1.0", "max_frame": 1 << 20, "role_in_cluster": "single"}
 
 
 def answer(request_id, value, kind=SUCCESS, flags=0):
@@ -18,10 +18,18 @@ def answer(request_id, value, kind=SUCCESS, flags=0):
     return HEADER.pack(b"NEXA", 1, kind, 1 | flags, len(body)) + body
 
 
+def fields_of(kind, payload):
+    """A payload as a map, also if it has the compact form. Its `collection` may be a handle."""
+    if isinstance(payload, dict):
+        return payload
+    names = ("collection", *NAMES[kind])
+    return dict(zip(names, payload, strict=False)) | (payload[-1] if len(payload) > len(names) else {})
+
+
 class Scripted:
     """Answers the first READ of a connection correctly. For the others it calls `script(send, ids)` with each new id.
 
-    Requests except CONNECT, BIND and READ are stored in `requests` as `(type, payload)` and passed to `others(send, kind, id)`.
+    Requests except CONNECT, BIND and READ are stored in `requests` as `(type, fields)` and passed to `others(send, kind, id)`.
     """
 
     def __init__(self, script, others=lambda send, kind, request_id: None, **greeting):
@@ -64,7 +72,7 @@ class Scripted:
                     if self.script(connection.sendall, self.ids) == "close":
                         return
                 else:
-                    self.requests.append((kind, decode(body[4:])))
+                    self.requests.append((kind, fields_of(kind, decode(body[4:]))))
                     self.others(connection.sendall, kind, request_id)
 
     def __enter__(self):
@@ -100,8 +108,6 @@ def before_last_words(send, ids):
 
 #: Each of them sends `{"_id": "k"}` as the response to the last read.
 ODD_ANSWERS = [in_pieces, behind_another, slowed, with_one_more, before_last_words]
-
-FEATURES = ["request_id", "token", "stream", "compact", "duplicate", "op_id"]
 
 
 def frame(kind, value, request_id=None, position=None):
@@ -141,7 +147,7 @@ ASKED = {
 }
 
 
-def answering(*answers, features=("request_id", "compact", "op_id")):
+def answering(*answers):
     """A node that sends these responses to the ASKED requests, in order. One with a code is an error."""
     left = list(answers)
 
@@ -150,4 +156,4 @@ def answering(*answers, features=("request_id", "compact", "op_id")):
             value = left.pop(0)
             send(answer(request_id, value, ERROR if isinstance(value, dict) and "code" in value else SUCCESS))
 
-    return Scripted(lambda send, ids: None, others, features=list(features), op_id_window_s=600)
+    return Scripted(lambda send, ids: None, others, op_id_window_s=600)

@@ -15,7 +15,7 @@ from decimal import Decimal
 import pyarrow as pa
 import pytest
 from faces import FLAVOURS, finish, run
-from scripted_node import Scripted, answer, sent
+from scripted_node import Scripted, answer, fields_of, sent
 
 import nexadb
 from nexadb import InsertOne, ValidationError
@@ -35,10 +35,10 @@ NAMES, NUMBERS, MAPS = ("a", "b"), (11, 12), ({"a": 1}, {"b": 1})
 VALUES = {
     **dict.fromkeys(["collection", "database", "name", "key", "to", "to_database", "field", "hint", "text", "like", "start_after"], NAMES),
     **dict.fromkeys(["username", "password", "new_password", "role", "metric", "match", "validation_level", "consumer"], NAMES),
-    **dict.fromkeys(["limit", "skip", "size", "count", "batch_size", "if_match", "expire_after", "min_score", "effort"], NUMBERS),
+    **dict.fromkeys(["limit", "skip", "size", "count", "batch_size", "if_match", "expire_after", "min_score", "effort", "dimensions"], NUMBERS),
     **dict.fromkeys(["w", "wtimeout_ms", "candidates", "rank_constant", "compact.operation", "api_key_ttl_s", "api_key_overlap_s"], NUMBERS),
     **dict.fromkeys(["filters", "sort", "projection", "collation", "updates", "data", "document", "validator", "databases"], MAPS),
-    **dict.fromkeys(["weights", "create_index.vector", "create_index.text"], MAPS),
+    **dict.fromkeys(["weights", "limits", "event_filters", "create_index.vector", "create_index.text"], MAPS),
     **dict.fromkeys(["token", "resume_after"], (b"a", b"b")),
     **dict.fromkeys(["dead_letters", "offset", "record", "reason"], NAMES),
     "keys": (["a"], ["b"]),
@@ -46,7 +46,7 @@ VALUES = {
     "pipeline": ([{"$skip": 1}], [{"$skip": 2}]),
     "vector": ([1.0], [2.0]),
     "vectors": ([[1.0]], [[2.0]]),
-    **dict.fromkeys(["rev", "alter.before_images"], (False, True)),
+    **dict.fromkeys(["rev", "scan", "alter.before_images"], (False, True)),
     "durability": ("disk", "os"),
     "read_concern": ("local", "committed"),
     "read_preference": ("primary", "nearest"),
@@ -144,9 +144,7 @@ class Observer:
 
     def __init__(self, flavour):
         self.flavour, self.requests, self.loop = flavour, [], asyncio.new_event_loop()
-        # Without the feature `compact`, a payload does not depend on earlier requests.
-        features = ["request_id", "stream", "op_id", "transactions", "guard", "collation"]
-        self.node = Scripted(lambda send, ids: send(answer(ids[-1], ROWS[0])), self._respond, features=features, op_id_window_s=600)
+        self.node = Scripted(lambda send, ids: send(answer(ids[-1], ROWS[0])), self._respond, op_id_window_s=600)
         self.db = class_of(flavour, "NexaClient")(host="127.0.0.1", port=self.node.port, timeout_ms=0)
 
     def close(self):
@@ -156,7 +154,7 @@ class Observer:
     def _respond(self, send, kind, request_id):
         value = {"_id": "a", "ids": ["a", "b"], "count": 1, "matched": 1, "modified": 1, "deleted": 1, "done": True, "state": "ready"}
         value |= {name: [] for name in ("values", "points", "indexes", "databases", "collections", "users", "operations", "documents")}
-        value |= {"consumers": [], "applied": [], "resume_token": b"a"}
+        value |= {"consumers": [], "created": True, "dropped": True, "resume_token": b"a"}
         value |= {"channels": [], "owner": 1, "sequence": 0, "source_offset": None, "written": 0, "rejected": 0}
         if kind in (Request.VECTOR_SEARCH, Request.TEXT_SEARCH, Request.HYBRID_SEARCH):
             value = []
@@ -166,7 +164,10 @@ class Observer:
 
     def record(self, call, frames):
         for kind, _, payload in sent(frames):
-            self.requests.append((kind, stable(payload), call.preference, call.deadline == math.inf))
+            # A handle depends on earlier requests, so the names stand in for it.
+            if kind != Request.BIND:
+                fields = fields_of(kind, payload) | {"database": call.database, "collection": call.collection}
+                self.requests.append((kind, stable(fields), call.preference, call.deadline == math.inf))
 
     def observe(self, owner, method, arguments, **options):
         self.requests = []

@@ -1,12 +1,10 @@
-"""Changes of many documents in several requests, and nodes that are too old for these requests. The nodes are scripted; the
-shared test cases use a real node.
-"""
+"""Changes of many documents in several requests. The nodes are scripted; the shared test cases use a real node."""
 
 import pytest
 from faces import FLAVOURS, with_collection
 from scripted_node import answering
 
-from nexadb import IncompleteWriteError, NexaClient, ReadOnlyError, ServerError, TimeoutError, UpdateResult, ValidationError
+from nexadb import IncompleteWriteError, NexaClient, ReadOnlyError, TimeoutError, UpdateResult, ValidationError
 from nexadb._core.by_filter import Progress
 from nexadb._core.messages import Request
 
@@ -18,10 +16,10 @@ def test_a_change_of_many_goes_on_behind_the_last_document_as_a_write_of_its_own
         result = with_collection(flavour, node, lambda c: c.update_many({"a": 1}, {"$inc": {"n": 1}}))
     assert result == UpdateResult(5, 4)
     first, second = [payload for kind, payload in node.requests if kind == Request.UPDATE_BY_FILTER]
-    assert first[1:3] == second[1:3] == [{"a": 1}, {"$inc": {"n": 1}}]
-    assert (first[3]["many"], first[3].get("start_after")) == (True, None)
-    assert (second[3]["many"], second[3]["start_after"]) == (True, "b")
-    assert first[3]["op_id"] != second[3]["op_id"]
+    assert [(each["filters"], each["updates"]) for each in (first, second)] == [({"a": 1}, {"$inc": {"n": 1}})] * 2
+    assert (first["many"], first.get("start_after")) == (True, None)
+    assert (second["many"], second["start_after"]) == (True, "b")
+    assert first["op_id"] != second["op_id"]
 
 
 @pytest.mark.parametrize("flavour", FLAVOURS)
@@ -37,7 +35,7 @@ def test_one_that_ends_in_the_middle_says_how_far_it_came(flavour):
             return await collection.delete_many({}, start_after=caught.value.next)
 
         assert with_collection(flavour, node, body) == 1
-    assert node.requests[-1][1][2]["start_after"] == "b"
+    assert node.requests[-1][1]["start_after"] == "b"
 
 
 def test_the_time_of_all_requests_is_one_and_leaves_some_for_the_last_answer():
@@ -57,31 +55,6 @@ def test_what_was_done_before_a_document_that_refuses_the_update_is_counted():
         progress.end(refusal)
     assert (caught.value.matched, caught.value.modified, caught.value.next) == (5, 3, "e")
     assert caught.value.__cause__ is refusal
-
-
-@pytest.mark.parametrize("flavour", FLAVOURS)
-@pytest.mark.parametrize(
-    "call",
-    [
-        lambda c: c.update_one({}, {"n": 1}),
-        lambda c: c.update_many({}, {"n": 1}),
-        lambda c: c.find_one_and_delete({}),
-        lambda c: c.distinct("n"),
-    ],
-)
-def test_an_older_node_is_named_as_the_reason(flavour, call):
-    with (
-        answering({"code": "UNKNOWN_TYPE", "error": "Unknown message type 0x32"}) as node,
-        pytest.raises(ServerError, match="the node is too old for this call") as caught,
-    ):
-        with_collection(flavour, node, call)
-    assert caught.value.code == "UNKNOWN_TYPE"
-
-
-@pytest.mark.parametrize("flavour", FLAVOURS)
-def test_an_older_node_that_ignores_pages_is_found_out(flavour):
-    with answering([{"_id": "a"}]) as node, pytest.raises(ServerError, match="the node is too old for this call"):
-        with_collection(flavour, node, lambda c: c.page())
 
 
 @pytest.mark.parametrize("filters", [None, "all", [("a", 1)]])

@@ -7,7 +7,7 @@ import pytest
 from faces import FLAVOURS, client, coming_true
 from scripted_node import Scripted, answer
 
-from nexadb import ChannelFencedError, ChannelGapError, ClosedError, ServerError, TooLargeError, UnknownOutcomeError, ValidationError
+from nexadb import ChannelFencedError, ChannelGapError, ClosedError, TooLargeError, UnknownOutcomeError, ValidationError
 from nexadb._core.messages import ERROR, Request
 
 pytestmark = pytest.mark.parametrize("flavour", FLAVOURS)
@@ -267,9 +267,3 @@ def test_an_invalid_option_fences_nobody(flavour, options):
     with pytest.raises(ValidationError, match=next(iter(options))):
         run(flavour, node, records(1), **options)
     assert node.requests == []
-
-
-def test_an_older_node_is_named_as_the_cause(flavour):
-    node = Scripted(None, lambda send, kind, request_id: send(answer(request_id, error("UNKNOWN_TYPE"), ERROR)))
-    with pytest.raises(ServerError, match=r"too old.*OPEN_CHANNEL"):
-        run(flavour, node, records(1))

@@ -35,7 +35,7 @@ HOSTS = (("a", 1), ("b", 2), ("c", 3))
 
 
 def info(role, epoch=1, node_id="", leader=None):
-    return ServerInfo("1", node_id, role, leader, epoch, frozenset(), 1 << 20, 600)
+    return ServerInfo("1", node_id, role, leader, epoch, 1 << 20, 600)
 
 
 def topology(*roles, trips=(0.001, 0.001, 0.001), **options):
@@ -221,8 +221,8 @@ def call(is_write=False, attempts=1, op_id=None):
     return made
 
 
-def decide(made, error, has_op_id=True, now=101.0, **options):
-    return after_failure(made, error, ClientOptions(**options), has_op_id, 600.0, now, random.Random(1))
+def decide(made, error, now=101.0, **options):
+    return after_failure(made, error, ClientOptions(**options), 600.0, now, random.Random(1))
 
 
 def test_a_read_is_tried_once_more():
@@ -237,7 +237,6 @@ def test_a_write_is_sent_again_only_where_its_repetition_is_recognised():
     assert decide(call(True, op_id=b"x"), lost()) == 0.0
     for case in [
         lambda: decide(call(True), lost()),
-        lambda: decide(call(True, op_id=b"x"), lost(), has_op_id=False),
         lambda: decide(call(True, op_id=b"x"), lost(), retry_writes=False),
         lambda: decide(call(True, op_id=b"x"), lost(), now=100.0 + 301),
         lambda: decide(call(True, op_id=b"x", attempts=4), lost()),
@@ -252,31 +251,29 @@ def test_a_refusal_after_a_lost_attempt_leaves_the_outcome_unknown():
     for refusal in (NotLeaderError("NOT_LEADER", "not me"), OverloadedError("OVERLOADED", "busy"), ServerError("SHUTTING_DOWN", "bye")):
         made = engine.call(requests.create(encode({})), "c")
         made.attempts, made.first_sent_at, made.deadline = 1, 100.0, 130.0
-        engine.failed(made, None, refusal, True, 100.0)
+        engine.failed(made, None, refusal, 100.0)
         assert after_unsuccessful_selection(made, selection) is selection, "nothing was done"
         made.attempts, made.first_sent_at = 2, 100.1
-        engine.failed(made, None, lost(), True, 100.1)
+        engine.failed(made, None, lost(), 100.1)
         made.attempts = 3
-        engine.failed(made, None, refusal, True, 100.2)
+        engine.failed(made, None, refusal, 100.2)
         assert isinstance(after_unsuccessful_selection(made, selection), UnknownOutcomeError)
         made.attempts = 41
         with pytest.raises(UnknownOutcomeError):
-            engine.failed(made, None, refusal, True, 100.3)
+            engine.failed(made, None, refusal, 100.3)
         made.attempts = 3
         with pytest.raises(UnknownOutcomeError):
-            engine.failed(made, None, refusal, True, made.deadline)
+            engine.failed(made, None, refusal, made.deadline)
 
 
-@pytest.mark.parametrize(("features", "seconds"), [([], 1), (["op_id"], 301)])
-def test_a_lost_write_is_not_sent_to_a_node_that_would_take_it_for_another(features, seconds):
+def test_a_lost_write_is_not_sent_to_a_node_that_would_take_it_for_another():
     engine, link = Engine(ClientOptions()), Link(ClientOptions())
     link.told(info("leader"))
-    link.has_op_ids = "op_id" in features
     made = engine.call(requests.create(encode({})), "c")
     made.attempts, made.first_sent_at, made.deadline = 1, 100.0, 1000.0
-    engine.failed(made, None, lost(), True, 100.0)
+    engine.failed(made, None, lost(), 100.0)
     with pytest.raises(UnknownOutcomeError):
-        engine.submit(link, made, None, 100.0 + seconds)
+        engine.submit(link, made, None, 401.0)
     assert not link.pending
 
 
@@ -290,10 +287,10 @@ def test_a_write_is_not_repeated_when_the_machine_has_slept_until_nodes_forgot_i
     made = engine.call(requests.create(encode({})), "c")
     made.deadline = 1000.0
     engine.submit(link, made, None, 100.0)
-    assert engine.failed(made, leader, lost(), True, 100.1) == 0.0
+    assert engine.failed(made, leader, lost(), 100.1) == 0.0
     asleep[0] += 3600
     with pytest.raises(UnknownOutcomeError):
-        engine.failed(made, leader, lost(), True, 100.2)
+        engine.failed(made, leader, lost(), 100.2)
     with pytest.raises(UnknownOutcomeError):
         engine.submit(link, made, None, 100.2)
 
@@ -306,13 +303,13 @@ def test_a_read_that_fails_on_a_cluster_member_is_retried_a_few_times(code, role
     engine, server = Engine(ClientOptions()), Server(("h", 1), info=info(role))
     made, error = engine.call(requests.read(encode("k")), "c"), ServerError(code, "no") if code else lost()
     made.attempts, made.deadline = 1, 1000.0
-    engine.failed(made, server, ServerError("SHUTTING_DOWN", "counts against no other limit"), True, 100.0)
+    engine.failed(made, server, ServerError("SHUTTING_DOWN", "counts against no other limit"), 100.0)
     for _ in range(retries):
         made.attempts += 1
-        engine.failed(made, server, error, True, 100.0)
+        engine.failed(made, server, error, 100.0)
     made.attempts += 1
     with pytest.raises(ServerError if code else ConnectionError):
-        engine.failed(made, server, error, True, 100.0)
+        engine.failed(made, server, error, 100.0)
 
 
 def test_a_lost_position_is_an_error_only_if_it_is_that_of_a_write():
@@ -323,11 +320,11 @@ def test_a_lost_position_is_an_error_only_if_it_is_that_of_a_write():
     engine.answered(read, (0, 0, b"", (1, 9)))
     read.deadline, error = 1000.0, ServerError("TOKEN_LOST", "rolled back")
     engine.submit(link, read, None, 100.0)
-    assert engine.failed(read, None, error, True, 100.0) == 0.0
+    assert engine.failed(read, None, error, 100.0) == 0.0
     assert engine.position == (1, 5)
     engine.submit(link, read, None, 100.0)
     with pytest.raises(ServerError, match="rolled back"):
-        engine.failed(read, None, error, True, 100.0)
+        engine.failed(read, None, error, 100.0)
     assert engine.position is None
 
 
@@ -344,7 +341,7 @@ def test_a_lost_position_does_not_erase_a_newer_one(is_lost_write, is_newer_writ
     respond(is_lost_write, (1, 5))
     if is_transaction:
         state = TransactionState(engine, True, None, {}, None, None)
-        Attempt(state).prepare(dataclasses.replace(info("follower"), features=frozenset({"transactions"})))
+        Attempt(state).prepare(info("follower"))
         read = state.route
     else:
         read = engine.call(requests.read(encode("k")), "c", preference="nearest")

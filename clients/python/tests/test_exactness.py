@@ -1,7 +1,6 @@
 """A value is stored exactly or refused with its path, and no condition is lost on the way."""
 
 import array
-import asyncio
 import dataclasses
 import datetime
 import decimal
@@ -12,10 +11,8 @@ import types
 import numpy
 import pydantic
 import pytest
-from faces import FLAVOURS, client
-from scripted_node import Scripted
 
-from nexadb import BulkWriteError, ConfigurationError, NexaClient, ServerError, ValidationError, Vector
+from nexadb import BulkWriteError, ConfigurationError, NexaClient, ValidationError, Vector
 from nexadb._core import codec
 
 ENCODERS = [codec._ormsgpack_encode, codec._msgpack_encode]
@@ -138,23 +135,6 @@ def test_an_unknown_name_is_refused_with_the_nearest_known_one(node, name):
         for wrong, right in (("filter", "filters"), ("ifMatch", "if_match")):
             with pytest.raises(ValidationError, match=f"'{wrong}' .* did you mean {right}"):
                 db.batch_write(name, operations=[{"op": "delete", "key": "a", wrong: 1}])
-
-
-@pytest.mark.parametrize("flavour", FLAVOURS)
-def test_a_guard_is_not_sent_to_a_node_that_would_ignore_it(flavour):
-    async def run(port):
-        async with client(flavour, host="127.0.0.1", port=port) as db:
-            with pytest.raises(ServerError, match="too old") as refused:
-                await db.batch_write("c", operations=[{"op": "delete", "key": "a", "filters": {"n": 1}}])
-            assert refused.value.code == "UNSUPPORTED"
-            with pytest.raises(ServerError, match="too old"):
-                async with db.collection("c").bulk_writer() as writer:
-                    await writer.delete("a", filters={"n": 1})
-
-    received = []
-    with Scripted(None, lambda *request: received.append(request), features=["request_id", "op_id"]) as node:
-        asyncio.run(run(node.port))
-    assert received == []
 
 
 def test_the_bulk_writer_sends_guards(node, name):

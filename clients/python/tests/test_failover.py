@@ -209,7 +209,7 @@ def test_w_is_sent_exactly_when_the_program_names_it(flavour, w):
                 async with collection.bulk_writer() as writer:
                     await writer.insert({})
 
-    with Scripted(None, succeed, features=["request_id"]) as node:
+    with Scripted(None, succeed) as node:
         asyncio.run(run(node.port))
     assert [fields.get("w", "absent") for _, fields in node.requests] == [w or "absent"] * 5
 
@@ -227,7 +227,7 @@ def test_other_write_concern_errors_reach_the_program(reason, options):
             with pytest.raises(WriteConcernError):
                 await db.create("c", {})
 
-    with Scripted(None, refuse, features=["request_id", "op_id"]) as node:
+    with Scripted(None, refuse) as node:
         asyncio.run(run(node.port))
     assert [kind for kind, _ in node.requests] == [Request.CREATE]
 

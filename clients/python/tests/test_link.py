@@ -1,7 +1,7 @@
 """A connection without its socket: each response is assigned to the right request."""
 
 import pytest
-from scripted_node import FEATURES, frame, sent
+from scripted_node import frame, sent
 
 from nexadb import ClientOptions, ConnectionError, ProtocolError, TooLargeError, UnknownOutcomeError
 from nexadb._core.calls import Call, timeout_field
@@ -11,9 +11,9 @@ from nexadb._core.link import Link
 from nexadb._core.messages import ERROR, STREAM_CHUNK, SUCCESS, Request
 
 
-def linked(features=FEATURES, **more) -> Link[str]:
+def linked(**more) -> Link[str]:
     link: Link[str] = Link(ClientOptions(**more))
-    assert link.greeted(frame(SUCCESS, {"features": features, "max_frame": 1 << 20, "role_in_cluster": "leader"})) is not None
+    assert link.greeted(frame(SUCCESS, {"version": "1.1.0", "max_frame": 1 << 20, "role_in_cluster": "leader"})) is not None
     return link
 
 
@@ -58,15 +58,6 @@ def test_a_request_that_was_given_up_shifts_no_answer_and_its_id_stays_taken():
     assert [(waiter, decode(reply[2])["n"]) for waiter, reply in link.receive(late)] == [("second", 2)]
     list(link.receive(frame(SUCCESS, {}, cancel[0][1])))
     assert not [each for each in link.pending if each in (first, second)]
-
-
-def test_without_ids_a_request_that_was_given_up_shifts_no_answer():
-    link = linked(features=[])
-    _, first = link.submit(read(), "first", 0, None, None)
-    link.submit(read(), "second", 0, None, None)
-    assert link.abandon(first) == b""
-    assert [waiter for waiter, _ in link.receive(frame(SUCCESS, {"n": 1}))] == []
-    assert [waiter for waiter, _ in link.receive(frame(SUCCESS, {"n": 2}))] == ["second"]
 
 
 def test_an_answer_twice_or_to_nobody_is_dropped():
@@ -119,12 +110,6 @@ def test_what_a_call_carries_beside_its_values():
     assert sent(data)[-1][2] == ["c", {"n": 1}, {"w": "majority", "timeout_ms": 1500, "op_id": b"i" * 24}]
     data = link.submit(read(), "b", 0, None, (3, 1 << 40))[0]
     assert sent(data)[-1][2] == ["c", "k", {"after": [3, 1 << 40]}]
-
-
-def test_an_op_id_is_sent_only_where_the_node_keeps_it():
-    link = linked(features=["request_id", "compact"])
-    call = create({})
-    assert sent(link.submit(call, "a", 0, b"i" * 24, None)[0])[-1][2] == ["c", {}]
 
 
 def test_the_position_of_a_write_comes_with_its_answer():

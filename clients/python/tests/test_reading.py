@@ -7,7 +7,7 @@ import asyncio
 from unittest.mock import patch
 
 import pytest
-from scripted_node import FEATURES, frame, sent
+from scripted_node import frame, sent
 
 from nexadb import ClientOptions, ClosedError
 from nexadb._async import connection
@@ -64,7 +64,7 @@ class Scene:
         self.connection._greeting = loop.create_future()
         self.line = Line()
         self.connection.connection_made(self.line)
-        self.connection.data_received(frame(SUCCESS, {"features": FEATURES, "max_frame": 1 << 20, "role_in_cluster": "leader"}))
+        self.connection.data_received(frame(SUCCESS, {"version": "1.1.0", "max_frame": 1 << 20, "role_in_cluster": "leader"}))
         self.line.written = b""
         self.call = Call(Request.QUERY, None, "c", (encode({}),))
         self.sink = self.connection.open_stream(self.call, clock(), StreamState())

@@ -14,7 +14,6 @@ from nexadb.telemetry import OpenTelemetryListener
 
 TRACE_ID = "4bf92f3577b34da6a3ce929d0e0e4736"
 PARENT = f"00-{TRACE_ID}-00f067aa0ba902b7-01"
-FEATURES = ["request_id", "compact", "traceparent"]
 
 
 def found(send, ids):
@@ -26,8 +25,7 @@ def sent(node):
 
 
 @pytest.mark.parametrize("flavour", FLAVOURS)
-@pytest.mark.parametrize("is_supported", [True, False])
-def test_a_valid_context_goes_to_a_node_that_takes_it(flavour, is_supported):
+def test_a_valid_context_goes_to_the_node(flavour):
     async def main(node):
         async with client(flavour, host="127.0.0.1", port=node.port) as db:
             await db.get("c", "first")
@@ -36,15 +34,15 @@ def test_a_valid_context_goes_to_a_node_that_takes_it(flavour, is_supported):
                     await db.get("c", "a")
             await db.get("c", "a")
 
-    with Scripted(found, features=FEATURES if is_supported else FEATURES[:-1]) as node:
+    with Scripted(found) as node:
         asyncio.run(main(node))
-    assert sent(node) == ([PARENT, None, None, None, "cc" + PARENT[2:], None] if is_supported else [None] * 6)
+    assert sent(node) == [PARENT, None, None, None, "cc" + PARENT[2:], None]
 
 
 def test_the_span_of_an_operation_is_the_parent_unless_one_is_named():
     spans, provider = InMemorySpanExporter(), TracerProvider()
     provider.add_span_processor(SimpleSpanProcessor(spans))
-    with Scripted(found, features=FEATURES) as node, NexaClient(host="127.0.0.1", port=node.port) as db:
+    with Scripted(found) as node, NexaClient(host="127.0.0.1", port=node.port) as db:
         db.get("c", "first")
         db.add_listener(OpenTelemetryListener(provider))
         with provider.get_tracer("test").start_as_current_span("request") as request:

@@ -9,7 +9,6 @@ from contextlib import suppress
 import pytest
 from faces import FLAVOURS, client
 from rig.node import tool
-from scripted_node import Scripted
 
 import nexadb
 from nexadb._core.codec import decode
@@ -275,13 +274,6 @@ def test_a_forgotten_write_or_a_cancellation_commits_nothing(node, name):
     with Relay(node.port) as relay:
         run("async", relay.port, main)
     assert (relay.kinds.count("ABORT"), relay.kinds.count("COMMIT")) == (2, 0)
-
-
-@both
-def test_an_older_node_gets_nothing(flavour):
-    with Scripted(None) as old, pytest.raises(nexadb.ServerError, match="too old for transactions"):
-        run(flavour, old.port, lambda db: db.transaction(lambda tx: tx.create("c", {})))
-    assert old.requests == []
 
 
 @both

@@ -1,18 +1,15 @@
 """The requests for vector indexes and vector searches, with a scripted node. End-to-end tests use real nodes."""
 
 import struct
-from functools import partial
 
 import pytest
-import scripted_node
 from faces import FLAVOURS, run
+from scripted_node import answering
 
 from nexadb import Hit, ValidationError
 from nexadb._core.messages import Request
 
 ASKED = {Request.CREATE_INDEX, Request.VECTOR_SEARCH, Request.EXPLAIN}
-FEATURES = ["request_id", "op_id"]
-answering = partial(scripted_node.answering, features=FEATURES)
 
 
 def asked(node):
@@ -40,11 +37,10 @@ def test_a_vector_index_has_its_own_options(flavour):
     assert "vector" not in third
 
 
-@pytest.mark.parametrize("features", [FEATURES, [*FEATURES, "compact"]])
 @pytest.mark.parametrize("flavour", FLAVOURS)
-def test_a_search_says_how_much_to_read(flavour, features):
+def test_a_search_says_how_much_to_read(flavour):
     hits = [{"id": "a", "score": 0.5, "document": {"_id": "a"}}]
-    with answering(hits, hits, hits, features=features) as node:
+    with answering(hits, hits, hits) as node:
 
         async def body(db):
             assert await db.vector_search("c", [1, 0.5], 3, effort="fast", min_score=0.25, skip=2) == hits
@@ -53,11 +49,7 @@ def test_a_search_says_how_much_to_read(flavour, features):
 
         run(flavour, node, body)
     first, second, third = asked(node)
-    if "compact" in features:
-        assert first[1:3] == [floats(1, 0.5), 3]
-        first, third = first[-1], third[-1] if isinstance(third[-1], dict) else {}
-    else:
-        assert (first["vector"], first["limit"]) == (floats(1, 0.5), 3)
+    assert (first["vector"], first["limit"]) == (floats(1, 0.5), 3)
     assert (first["effort"], first["min_score"], first["skip"]) == ("fast", 0.25, 2)
     assert (second["like"], second["limit"], second["exact"]) == ("a", 10, True)
     assert "vector" not in second

@@ -11,7 +11,7 @@ from faces import FLAVOURS, client
 from hostile_node import Hostile
 from scripted_node import Scripted, answer
 
-from nexadb import ClosedError, HistoryLostError, ServerError, StaleReadError, TimeoutError, ValidationError
+from nexadb import ClosedError, HistoryLostError, StaleReadError, TimeoutError, ValidationError
 from nexadb._core.messages import CHANGE_EVENT, ERROR, Request
 
 
@@ -256,7 +256,7 @@ def test_a_failure_to_advance_by_heartbeat_does_not_end_the_stream(flavour, capl
         async with db.collection("c").watch(consumer="billing") as stream:
             assert (await anext(stream)).operation == "insert"
 
-    with Scripted(None, respond, features=["request_id"]) as scripted:
+    with Scripted(None, respond) as scripted:
         faces.run(flavour, scripted, body)
     assert [fields.get("resume_after") for _, fields in scripted.requests] == [None, b"start", b"heartbeat"]
     assert "no longer a writer" in caplog.text
@@ -269,23 +269,9 @@ def test_the_write_of_a_consumer_is_repeated_after_a_lost_connection(flavour):
             raise ConnectionResetError
         send(answer(request_id, {"created": True}))
 
-    with Scripted(None, respond, features=["request_id"]) as scripted:
+    with Scripted(None, respond) as scripted:
         assert faces.run(flavour, scripted, lambda db: db.create_consumer("billing"))
     assert [(kind, "op_id" in fields) for kind, fields in scripted.requests] == [(Request.CREATE_CONSUMER, False)] * 2
-
-
-@pytest.mark.parametrize("flavour", FLAVOURS)
-@pytest.mark.parametrize("options", [{"filters": {"a": 1}}, {"projection": ["a"]}, {"live": True}], ids=str)
-def test_a_node_that_ignores_an_option_of_a_stream_is_reported(flavour, options):
-    async def body(db):
-        async with db.collection("c").watch(before_images=False) as plain:
-            assert plain.resume_token == b"start"
-        with pytest.raises(ServerError, match=next(iter(options))) as raised:
-            await db.collection("c").watch(**options).open()
-        assert raised.value.code == "UNSUPPORTED"
-
-    with Scripted(None, lambda send, kind, request_id: send(answer(request_id, {"resume_token": b"start"}))) as scripted:
-        faces.run(flavour, scripted, body)
 
 
 @pytest.mark.parametrize("flavour", FLAVOURS)

@@ -2,7 +2,8 @@
 """Generates the files of `NexaClient` from those of `AsyncNexaClient`, if they differ only in awaiting.
 
 With --check, it only reports whether the files are up to date. Connections, pools and
-`runner_base.py` differ more, so both versions are written by hand.
+`runner_base.py` differ more, so both versions are written by hand. Both versions of
+`administration.py` are generated from the request table.
 """
 
 import pathlib
@@ -16,7 +17,7 @@ FILES = [
     "client.py",
     "documents.py",
     "transaction.py",
-    "administration.py",
+    "nodes.py",
     "collection.py",
     "collection_base.py",
     "by_filter.py",
@@ -81,7 +82,7 @@ REPLACED = [
     (r"\basync (with|for)\b", r"\1"),
     (r"\bawait ", ""),
     (
-        r"\bAsync(NexaClient|Documents|Transaction|Administration|Indexes|Vectors|Text|Collection|CollectionBase|ByFilter|Cursor|BulkWriter|Channels|ChannelWriter|ChangeStream|ExitStack|Iterator)\b",
+        r"\bAsync(NexaClient|Documents|Transaction|Administration|CollectionAdministration|Nodes|Indexes|Vectors|Text|Collection|CollectionBase|ByFilter|Cursor|BulkWriter|Channels|ChannelWriter|ChangeStream|ExitStack|Iterator)\b",
         r"\1",
     ),
     (r"\benter_async_context\b", "enter_context"),

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
+from pathlib import Path
 
 from ..model import Field, Request, Table, Type
 from ..text import NOTICE, comma_lines, pascal, summary
+from . import python_calls
 
 HEADER = f"# {NOTICE}\n# fmt: off\n"
 SCALARS = {
@@ -16,7 +18,11 @@ SCALARS = {
 
 def files(table: Table) -> dict[str, str]:
     folder = "clients/python/src/nexadb/_core"
-    return {f"{folder}/messages.py": constants(table), f"{folder}/requests.py": builders(table)}
+    return {f"{folder}/messages.py": constants(table), f"{folder}/requests.py": builders(table)} | python_calls.files(table)
+
+
+def call_sources(table: Table, root: Path) -> dict[str, str]:
+    return python_calls.sources(table, root)
 
 
 def names_tuple(names: tuple[str, ...], quote: str = '"') -> str:
@@ -32,7 +38,8 @@ def constants(table: Table) -> str:
 
     lines = [
         f'{HEADER}"""The message types of the NEXA protocol and their properties."""\n',
-        "from enum import IntEnum\n\n",
+        "from enum import IntEnum\n",
+        f"#: The oldest release that this client connects to.\nOLDEST_NODE = {table.oldest_node}\n\n",
         "class Request(IntEnum):",
         *(f"    {request.name} = 0x{request.byte:02X}" for request in requests),
         "\n",

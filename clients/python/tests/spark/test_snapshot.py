@@ -174,16 +174,6 @@ def test_the_role_read_suffices(bank):
         assert len(leases(root)) == 1
 
 
-def test_an_older_node_is_read_without_a_snapshot(bank, monkeypatch):
-    _, url, db = bank()
-    # No version of the node has a request with this number.
-    monkeypatch.setattr(requests, "lease_snapshot", lambda options: (0x5F, (), options, ()))
-    with pytest.warns(RuntimeWarning, match="too old for snapshot leases"):
-        read = Read(url)
-    assert read.total(Task()) == 100 * COUNT
-    assert leases(db) == []
-
-
 def test_actions_without_a_query_id_are_told_apart():
     def name(read, stage, execution):
         task = Task()

@@ -54,8 +54,6 @@ class AsyncBulkWriter(Generic[T]):
         self._is_ordered, self._timeout_ms = ordered, timeout_ms
         self._batcher = Batcher(batch_size, batch_bytes - FRAME_OVERHEAD, batch_ms / 1000)
         self._holds_documents = True
-        #: Set by the first item with `filters`. From then on, batches go only to a node that checks guards.
-        self._has_guards = False
         self._told_errors = 0
         #: Held until a batch is answered, so that items are numbered in the order in which they are sent.
         self._lock = Lock()
@@ -76,15 +74,15 @@ class AsyncBulkWriter(Generic[T]):
 
         `filters` and `if_match` are conditions on the stored document. If it does not meet them, the item fails with CONFLICT.
         """
-        await self._add(self._guarded(put_operation(self._shape, key, document), filters, if_match))
+        await self._add(with_conditions(put_operation(self._shape, key, document), self._shape, filters, if_match))
 
     async def update(
         self, key: Key, updates: Update, *, upsert: bool = False, filters: Filter | None = None, if_match: int | None = None
     ) -> None:
-        await self._add(self._guarded(update_operation(self._shape, key, updates, upsert), filters, if_match))
+        await self._add(with_conditions(update_operation(self._shape, key, updates, upsert), self._shape, filters, if_match))
 
     async def delete(self, key: Key, *, filters: Filter | None = None, if_match: int | None = None) -> None:
-        await self._add(self._guarded(delete_operation(self._shape, key), filters, if_match))
+        await self._add(with_conditions(delete_operation(self._shape, key), self._shape, filters, if_match))
 
     async def flush(self) -> BulkResult:
         """Sends the remaining items and returns the result of all items so far."""
@@ -107,11 +105,6 @@ class AsyncBulkWriter(Generic[T]):
         finally:
             if self._process == detect_fork():
                 self._beside.stop()
-
-    def _guarded(self, item: bytes, filters: Filter | None, if_match: int | None) -> bytes:
-        item = with_conditions(item, self._shape, filters, if_match)
-        self._has_guards |= filters is not None
-        return item
 
     async def _add(self, item: bytes, *, is_document: bool = False) -> None:
         self._check_process()
@@ -181,7 +174,6 @@ class AsyncBulkWriter(Generic[T]):
         build = requests.batch_write if self._holds_documents else requests.batch_write_operations
         try:
             call = engine.call(build(packed, self._options), self._collection, database=self._database)
-            call.has_guards = self._has_guards
             answer = engine.result(await self._runner.run(call, self._timeout_ms))
             self.result.take(len(batch), answer, self._is_ordered)
             if self._is_ordered and self.result.errors:

@@ -5,11 +5,10 @@ from __future__ import annotations
 from typing import TypeVar
 
 from .._core import requests
-from .._core.arguments import checked_name, document_of, documents_of
+from .._core.arguments import checked_name
 from .._core.calls import Call
 from .._core.channels import Batch, ChannelBatcher, Progress, check_limits, counter
 from .._core.engine import clock
-from ..types import Document
 from .channel_pipeline import Pipeline
 from .channel_writer import AsyncChannelWriter
 from .collection_base import AsyncCollectionBase
@@ -51,12 +50,3 @@ class AsyncChannels(AsyncCollectionBase[T]):
         batcher = ChannelBatcher(batch_size, batch_bytes, batch_ms / 1000, max_frame, has_dead_letters=dead_letters is not None)
         pipeline = Pipeline(self._runner, Progress.of(opened), build, in_flight, self._timeout_ms)
         return AsyncChannelWriter(name, self.name, self._shape, batcher, pipeline, has_dead_letters=dead_letters is not None)
-
-    async def list_channels(self) -> list[Document]:
-        """The channels with `name`, `source_offset`, `written`, `rejected` and `updated_at`. Fences no writer."""
-        return documents_of(document_of(await self._result(self._call(requests.list_channels()))).get("channels"))
-
-    async def drop_channel(self, name: str) -> bool:
-        """Drops a channel with its offset, and fences its writer. Returns whether it existed."""
-        call = self._call(requests.drop_channel({"name": checked_name("channel", name)}))
-        return document_of(await self._result(call)).get("dropped") is True

@@ -235,7 +235,7 @@ class Runner(RunnerBase):
             pool.log_in_again(connection, error)
         elif isinstance(error, MovedError) and not self.router.follow(call, engine, error):
             raise refused(call, error)
-        return pool.changed(lambda: engine.failed(call, connection.server, error, connection.link.has_op_ids, clock()))
+        return pool.changed(lambda: engine.failed(call, connection.server, error, clock()))
 
     async def _connection(self, call: Call, started: float) -> Connection:
         if self._is_closed:

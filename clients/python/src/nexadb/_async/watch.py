@@ -11,7 +11,7 @@ from typing import Any, Generic, TypeVar
 
 from .._core import requests
 from .._core.arguments import named
-from .._core.changes import backoff, check_applied, consumer_token, event_of, is_resumable, is_stale, subscription_token
+from .._core.changes import backoff, consumer_token, event_of, is_resumable, is_stale, subscription_token
 from .._core.engine import Engine, clock, timeout_until
 from .._core.identity import reports_mismatch
 from .._core.messages import CHANGE_EVENT, ERROR, Request
@@ -238,7 +238,6 @@ class AsyncChangeStream(Generic[T]):
                 self._asked.add(sink.connection.server.address)
             raise error
         answer = self._runner.engine.result(reply)
-        check_applied(answer, [*self._selection, "live"] if fields.get("live") else self._selection)
         token = subscription_token(answer)
         if token is not None:
             self.resume_token = token

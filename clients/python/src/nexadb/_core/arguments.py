@@ -51,6 +51,11 @@ def named(what: str, name: str | None) -> str:
     return name
 
 
+def check_optional_name(what: str, name: str | None) -> None:
+    if name is not None:
+        named(what, name)
+
+
 def checked_name(what: str, name: object) -> str:
     if not isinstance(name, str) or not name:
         raise invalid(f"{what} must be a name, not {name!r:.100}", what)
@@ -86,9 +91,11 @@ def watch_fields(
     }
 
 
-def packed_selection(filters: Mapping[str, Any] | None, projection: Mapping[str, Any] | Sequence[str] | None) -> dict[str, bytes]:
+def packed_selection(
+    filters: Mapping[str, Any] | None, event_filters: Mapping[str, Any] | None, projection: Mapping[str, Any] | Sequence[str] | None
+) -> dict[str, bytes]:
     """Encodes these options of a change stream once, so that it resumes with the same even if the caller changes them."""
-    packed = {} if filters is None else {"filters": packed_conditions(filters)}
+    packed = {name: packed_conditions(each) for name, each in (("filters", filters), ("event_filters", event_filters)) if each is not None}
     return packed if projection is None else packed | {"projection": encode(projection)}
 
 
@@ -107,6 +114,12 @@ def document_of(value: Any) -> dict[str, Any]:
     if not isinstance(value, dict) or not value:
         raise ProtocolError("the response is not a document")
     return value  # pyright: ignore[reportUnknownVariableType]
+
+
+def field_of(response: Mapping[str, Any], name: str) -> Any:
+    if name not in response:
+        raise ProtocolError(f"the response lacks the field {name!r}")
+    return response[name]
 
 
 def inserted_of(value: Any) -> dict[str, Any]:
@@ -171,10 +184,8 @@ def batch_call(
     if documents is not None:
         return engine.call(requests.batch_write(encode([with_key(each) for each in documents]), options), collection, database=database)
     items = list(operations or ())
-    has_guards = check_operations(items)
+    check_operations(items)
     items = [with_unwrapped_key(each) for each in items]
     for action, prepare in (("put", with_declared_key), ("create", with_key)):
         items = [{**each, "data": prepare(each["data"])} if each.get("op") == action and "data" in each else each for each in items]
-    call = engine.call(requests.batch_write_operations(encode(items), options), collection, database=database)
-    call.has_guards = has_guards
-    return call
+    return engine.call(requests.batch_write_operations(encode(items), options), collection, database=database)

@@ -105,11 +105,4 @@ def page_of(answer: object) -> tuple[list[Any], bytes | None]:
         documents, token = fields.get("documents"), fields.get("next")
         if isinstance(documents, list) and isinstance(token, (bytes, type(None))):
             return cast("list[Any]", documents), token
-    if isinstance(answer, list):
-        raise no_pages()
     raise ProtocolError("the response is not a page")
-
-
-def no_pages() -> ServerError:
-    """The error for an older node, which ignores the field `page` and returns an ordinary result."""
-    return ServerError("UNKNOWN_TYPE", "the node is too old for this call: it does not support pages of a query")

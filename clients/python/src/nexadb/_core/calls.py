@@ -1,8 +1,7 @@
 """A call is one operation, which may be sent several times. This module also builds its payload.
 
-With the feature `compact`, a payload is `[collection, value..., {options}]`, where the collection is a handle from BIND or a
-name. Without it, the payload is a map with named fields. A call stores its values encoded, so that repeating it does not encode
-them again.
+A compact payload is `[collection, value..., {options}]`, where the collection is a handle from BIND or a name. Any other is a
+map with named fields. A call stores its values encoded, so that repeating it does not encode them again.
 """
 
 from __future__ import annotations
@@ -100,14 +99,10 @@ class Call:
     is_stepwise = False
     #: Whether the call is included in `engine.in_flight`.
     is_counted = False
-    #: Whether an operation of this batch has `filters`, which a node without the feature `guard` would ignore.
-    has_guards = False
-    #: Likewise for `collation`.
-    has_collation = False
     #: Set for a statement of a transaction.
     begin: Begin | None = None
     preference = "primary"
-    #: The caller's trace context; sent only to a node with the feature `traceparent`.
+    #: The caller's trace context.
     traceparent: str | None = None
     #: The listener that started a span for this call, and the span.
     span: tuple[Any, Any] | None = None
@@ -126,8 +121,6 @@ class Call:
     def set_options(self, options: Mapping[str, Any]) -> None:
         packed = encode(options)
         check_options(options)
-        if "collation" in options:
-            self.has_collation = True
         if packed[0] > 0x8F:
             raise invalid("too many options for a request")
         self.option_count, self.options = packed[0] & 0x0F, packed[1:]
@@ -139,7 +132,7 @@ COMPACT_HEADS = tuple(bytes((0x90 + count,)) for count in range(16))
 _MAPS = tuple(bytes((0x80 + count,) if count < 16 else (0xDE, 0, count)) for count in range(32))
 
 
-def payload(call: Call, prefix: bytes | None, remaining_ms: int, op_id: bytes | None, after: Position | None, traces: bool = False) -> bytes:
+def payload(call: Call, prefix: bytes | None, remaining_ms: int, op_id: bytes | None, after: Position | None) -> bytes:
     """The payload of a call. `prefix` is the encoded handle or name of the collection; None: the payload is a map."""
     count, values = call.option_count, call.values
     parts = [call.options]
@@ -152,7 +145,7 @@ def payload(call: Call, prefix: bytes | None, remaining_ms: int, op_id: bytes | 
     if after is not None:
         parts.append(_AFTER + _POSITION.pack(0x92, 0xCF, after[0], 0xCF, after[1]))
         count += 1
-    if traces and call.traceparent is not None:
+    if call.traceparent is not None:
         parts.append(_TRACEPARENT + encode(call.traceparent))
         count += 1
     if prefix is not None:

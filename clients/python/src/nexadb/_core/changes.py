@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import random
-from collections.abc import Collection
 from typing import TypeVar
 
 from ..errors import ConnectionError, NexaError, ProtocolError, ServerError, TimeoutError
@@ -54,12 +53,6 @@ def consumer_token(answer: object) -> bytes:
     if token is None:
         raise ProtocolError("the node sent a consumer without a resume token")
     return token
-
-
-def check_applied(answer: object, options: Collection[str]) -> None:
-    """Release 1.0 ignores these options of a subscription, and would send other events."""
-    if options and "applied" not in map_of(answer):
-        raise ServerError("UNSUPPORTED", f"the node is too old for a change stream with {' and '.join(options)}")
 
 
 def is_stale(error: NexaError) -> bool:

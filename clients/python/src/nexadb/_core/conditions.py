@@ -62,9 +62,8 @@ def _check_clauses(clauses: object, path: str) -> None:
             _check_filter(clause, f"{path}.{index}")
 
 
-def check_operations(operations: Iterable[Mapping[str, Any]]) -> bool:
-    """Checks the field names and conditions of operations. Returns whether any has a guard."""
-    has_guards = False
+def check_operations(operations: Iterable[Mapping[str, Any]]) -> None:
+    """Checks the field names and conditions of operations."""
     for operation in operations:
         if not _is_map(operation):
             name = type(operation).__name__
@@ -74,9 +73,7 @@ def check_operations(operations: Iterable[Mapping[str, Any]]) -> bool:
             raise invalid(f"{name!r} is not a field of an operation{suggestion(name, _OPERATION_FIELDS)}", name)
         if "filters" in operation:
             packed_conditions(operation["filters"])
-            has_guards = True
         elif "if_match" not in operation:
             continue
         if operation.get("op") == "create":
             raise invalid("a create operation takes no filters or if_match: there is no document to check", "operations")
-    return has_guards

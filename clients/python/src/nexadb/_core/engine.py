@@ -221,7 +221,7 @@ class Engine:
         """The frame for the next attempt of a call."""
         if call.is_in_doubt:
             window = link.info.op_id_window_seconds if link.info is not None else 0.0
-            retry.check_repetition(call, link.has_op_ids, window, now + slept() - call.slept)
+            retry.check_repetition(call, window, now + slept() - call.slept)
         call.attempts += 1
         if call.first_sent_at == 0.0:
             call.first_sent_at = now
@@ -321,12 +321,12 @@ class Engine:
             if self.position == call.after:
                 self.position = self.required
 
-    def failed(self, call: Call, server: Server | None, error: NexaError, has_op_id: bool, now: float) -> float:
+    def failed(self, call: Call, server: Server | None, error: NexaError, now: float) -> float:
         """The seconds until the next attempt of a failed call. Raises the error if there is none."""
         self.observe(call, server, error, now)
         window = server.info.op_id_window_seconds if server is not None and server.info is not None else 0.0
         awake_or_not = now + slept() - call.slept if call.is_write else now
-        pause = retry.after_failure(call, error, self.options, has_op_id, window, awake_or_not, self.rng)
+        pause = retry.after_failure(call, error, self.options, window, awake_or_not, self.rng)
         if now + pause + _ATTEMPT_SECONDS >= call.deadline:
             raise self.timed_out(call) if isinstance(error, (retry.Sent, retry.NotSent)) else retry.refused(call, error)
         return pause

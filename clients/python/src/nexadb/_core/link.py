@@ -1,4 +1,4 @@
-"""The state of a connection without its socket: the negotiated features, the requests in flight, and the bytes to send.
+"""The state of a connection without its socket: the requests in flight, and the bytes to send.
 
 The id of a request in flight is never used for another request, and a response goes only to the request with its id. A
 cancelled request keeps its id (as a tombstone) until its last response was received and dropped. So a cancelled request never
@@ -7,13 +7,14 @@ affects other responses or the connection. The owner makes sure that only one th
 
 from __future__ import annotations
 
+import re
 import struct
 from collections import deque
 from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any, Generic, TypeVar, cast
 
-from ..errors import ConnectionError, ProtocolError, ServerError, server_error
+from ..errors import ConnectionError, ProtocolError, server_error
 from ..options import ClientOptions
 from . import lz4
 from .calls import COMPACT_HEADS, Begin, Call, Position, payload, timeouts
@@ -31,8 +32,8 @@ from .frames import (
     VERSION,
     Framer,
 )
-from .messages import CHANGE_EVENT, DUPLICATE, ERROR, NOT_FOUND, STREAM_CHUNK, STREAM_START, SUCCESS, Request
-from .retry import too_large, too_old_for
+from .messages import CHANGE_EVENT, DUPLICATE, ERROR, NOT_FOUND, OLDEST_NODE, STREAM_CHUNK, STREAM_START, SUCCESS, Request
+from .retry import too_large
 
 Reply = tuple[int, int, bytes | memoryview, Position | None]
 """Message type, flags, payload (still encoded), and the position that a write reached."""
@@ -77,10 +78,9 @@ class ServerInfo:
     role: str
     leader: str | None
     epoch: int
-    features: frozenset[str]
     max_frame: int
     op_id_window_seconds: float
-    #: Empty for a standalone node, a node without an id yet, and an older server.
+    #: Empty for a standalone node, and for a node without an id yet.
     cluster_id: str = ""
     has_directory: bool = False
 
@@ -89,7 +89,6 @@ class ServerInfo:
         if not isinstance(answer, dict):
             raise ProtocolError("the response to CONNECT is not a map")
         fields = cast("dict[str, Any]", answer)
-        names = fields.get("features")
 
         def text(name: str) -> str:
             return value if isinstance(value := fields.get(name), str) else ""
@@ -103,12 +102,18 @@ class ServerInfo:
             role=text("role_in_cluster") or "single",
             leader=text("leader") or None,
             epoch=number("epoch", 0),
-            features=frozenset(map(str, cast("list[object]", names))) if isinstance(names, list) else frozenset(),
             max_frame=number("max_frame", 16 << 20),
             op_id_window_seconds=number("op_id_window_s", 0),
             cluster_id=text("cluster_id"),
             has_directory=fields.get("directory") is True,
         )
+
+
+def check_version(version: str) -> None:
+    """Every node that passes has all features that this client asks for."""
+    if tuple(map(int, re.findall(r"\d{1,9}", version)[:3])) < OLDEST_NODE:
+        oldest = ".".join(map(str, OLDEST_NODE))
+        raise ProtocolError(f"the node has version {version or 'unknown'}, and this client needs {oldest} or later: upgrade the nodes first")
 
 
 class Tombstone:
@@ -138,8 +143,7 @@ class Link(Generic[W]):
         self.framer = Framer(min(options.max_frame_bytes, 16 << 20))
         self.pending: dict[int, W | Tombstone | Bind | Begin] = {}
         self.info: ServerInfo | None = None
-        self.has_ids = self.has_compact = self.has_lz4 = self.has_tokens = self.has_op_ids = self.has_streams = False
-        self.has_traces = False
+        self.has_lz4 = options.compress == "lz4"
         #: The node is not in a cluster, so it always has the positions that it returned.
         self.is_alone = True
         self.is_slowed = False
@@ -156,7 +160,7 @@ class Link(Generic[W]):
     def greeting(self) -> bytes:
         options = self.options
         features = ["request_id", "token", "stream", "compact", "duplicate", "op_id", "guard", "traceparent", "transactions", "collation"]
-        if options.compress == "lz4":
+        if self.has_lz4:
             features.append("lz4")
         if options.verbatim:
             features.append("verbatim")
@@ -186,14 +190,8 @@ class Link(Generic[W]):
         if kind != SUCCESS:
             raise ProtocolError(f"the response to CONNECT has the unexpected type 0x{kind:02x}")
         info = ServerInfo.of(decode(body))
-        granted = info.features
-        if self.options.verbatim and "verbatim" not in granted:
-            raise ServerError("UNSUPPORTED", "the node is too old for the option verbatim, which nexadb.pymongo uses: upgrade it")
+        check_version(info.version)
         self.told(info)
-        self.has_ids, self.has_compact = "request_id" in granted, "compact" in granted
-        self.has_tokens, self.has_streams = "token" in granted, "stream" in granted
-        self.has_lz4 = "lz4" in granted and self.options.compress == "lz4"
-        self.has_op_ids, self.has_traces = "op_id" in granted, "traceparent" in granted
         self.framer.limit = min(self.options.max_frame_bytes, info.max_frame)
         self.request_max = info.max_frame
         return info
@@ -211,7 +209,7 @@ class Link(Generic[W]):
         if op_id is None and after is None and call.is_plain and request_id not in self.pending and request_id <= ID_MAX:
             # Most reads get here: all parts of the payload are already encoded.
             prefix, timeout = self.prefixes.get(call.collection), timeouts.get(remaining_ms)
-            if prefix is not None and timeout is not None and self.has_ids:
+            if prefix is not None and timeout is not None:
                 body = b"".join((COMPACT_HEADS[len(call.values) + 2], prefix, *call.values, b"\x81", timeout))
                 if len(body) + 4 <= self.request_max:
                     self.next_id = request_id + 1
@@ -220,25 +218,21 @@ class Link(Generic[W]):
         return self._submit(call, waiter, remaining_ms, op_id, after)
 
     def _submit(self, call: Call, waiter: W, remaining_ms: int, op_id: bytes | None, after: Position | None) -> tuple[bytes, int]:
-        if call.has_guards and (self.info is None or "guard" not in self.info.features):
-            raise too_old_for("filters on an operation of a batch", call)
-        if call.has_collation and (self.info is None or "collation" not in self.info.features):
-            raise too_old_for("a collation", call)
         prefix: bytes | None = None
         unbound: Name | None = None
         collection = call.collection
-        if collection is not None and self.has_compact and call.names is None:
+        if collection is not None and call.names is None:
             key = collection if call.database is None else (call.database, collection)
             prefix = self.prefixes.get(key)
             if prefix is None:
                 unbound = key
                 prefix = encode(collection) if call.database is None else None
-        body = payload(call, prefix, remaining_ms, op_id if self.has_op_ids else None, after, self.has_traces)
+        body = payload(call, prefix, remaining_ms, op_id, after)
         raw_count = len(body)
-        flags = FLAG_TOKEN if call.wants_position and self.has_tokens else 0
+        flags = FLAG_TOKEN if call.wants_position else 0
         if self.has_lz4 and len(body) >= lz4.WORTHWHILE_BYTE_COUNT and (smaller := lz4.compressed(body)) is not None:
             body, flags = smaller, flags | FLAG_COMPRESSED
-        byte_count = max(raw_count, len(body) + (_ID.size if self.has_ids else 0))
+        byte_count = max(raw_count, len(body) + _ID.size)
         if byte_count > self.request_max:
             # Nothing of this link may have changed yet, because nothing is sent.
             raise too_large(call, byte_count, self.request_max)
@@ -252,9 +246,7 @@ class Link(Generic[W]):
         return before + self._frame(call.type, flags, request_id, body), request_id
 
     def _frame(self, kind: int, flags: int, request_id: int, body: bytes) -> bytes:
-        if self.has_ids:
-            return REQUEST_HEADER.pack(MAGIC, VERSION, kind, flags | FLAG_REQUEST_ID, len(body) + 4, request_id) + body
-        return HEADER.pack(MAGIC, VERSION, kind, flags, len(body)) + body
+        return REQUEST_HEADER.pack(MAGIC, VERSION, kind, flags | FLAG_REQUEST_ID, len(body) + 4, request_id) + body
 
     def _free_id(self) -> int:
         request_id = self.next_id
@@ -304,8 +296,6 @@ class Link(Generic[W]):
             return b""
         self.pending[request_id] = Tombstone()
         self._subscriptions.discard(request_id)
-        if not self.has_ids:
-            return b""
         cancel_id = self._take_id()
         self.pending[cancel_id] = Tombstone()
         return self._frame(Request.CANCEL, 0, cancel_id, encode({"request_id": request_id}))
@@ -382,7 +372,7 @@ class Link(Generic[W]):
             self._subscriptions.discard(request_id)
         if isinstance(waiter, Tombstone):
             waiter.frames += 1
-            if waiter.frames > FLOOD_CHUNK_COUNT and self.has_ids:
+            if waiter.frames > FLOOD_CHUNK_COUNT:
                 raise ConnectionError("the node continued a stream that was cancelled")
         elif isinstance(waiter, Bind):
             self._bound(waiter, kind, body)
@@ -395,7 +385,7 @@ class Link(Generic[W]):
     def _unwrapped(self, kind: int, flags: int, body: bytes | memoryview) -> tuple[int, Position | None, bytes | memoryview]:
         """Decodes the fields that the flags announce. Returns the request id, the position and the payload."""
         position: Position | None = None
-        request_id = 0 if self.has_ids else next(iter(self.pending), 0)
+        request_id = 0
         prefix = _PREFIX.get(flags & (FLAG_REQUEST_ID | FLAG_TOKEN))
         if prefix is not None:
             if len(body) < prefix.size:

@@ -4,6 +4,9 @@
 
 from enum import IntEnum
 
+#: The oldest release that this client connects to.
+OLDEST_NODE = (1, 1, 0)
+
 
 class Request(IntEnum):
     CONNECT = 0x01

@@ -307,6 +307,7 @@ if TYPE_CHECKING:
         "documents": Sequence[object] | None,
         "operations": Sequence[Mapping[str, Any]] | None,
         "dead_letters": str | None,
+        "all_errors": bool | None,
         "record_sizes": Sequence[int] | None,
         "rejected": Sequence[Mapping[str, Any]] | None,
         "durability": str | None,

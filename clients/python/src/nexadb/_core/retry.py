@@ -22,7 +22,6 @@ from ..errors import (
 )
 from ..options import ClientOptions
 from .calls import IDEMPOTENT_WRITES, Call
-from .messages import Request
 
 #: The number of retries after an error that sends the call to another node or connection.
 _REDIRECTS_MAX = {"SHUTTING_DOWN": 40, "NOT_LEADER": 40, "UNAUTHENTICATED": 40}
@@ -47,14 +46,12 @@ class Interrupted(ConnectionError):
     """The client closed a working connection, because one of its threads was interrupted. Other calls are repeated."""
 
 
-def after_failure(
-    call: Call, error: NexaError, options: ClientOptions, has_op_id: bool, window: float, now: float, rng: random.Random
-) -> float:
+def after_failure(call: Call, error: NexaError, options: ClientOptions, window: float, now: float, rng: random.Random) -> float:
     """The seconds until the next attempt. Raises the error if there is none."""
     if isinstance(error, NotSent):
         return backoff(call.attempts, _LEADERLESS_BASE, _LEADERLESS_MAX, rng) if call.attempts > 1 else 0.0
     if isinstance(error, Sent):
-        return _after_loss(call, error, options, has_op_id, window, now, rng)
+        return _after_loss(call, error, options, window, now, rng)
     if not isinstance(error, ServerError):
         raise error
     tries = call.attempts - call.redirects
@@ -70,7 +67,7 @@ def after_failure(
         return backoff(tries, base, max(_OVERLOAD_MAX, base), rng)
     if (error.code == "STALE_READ" and tries <= 1) or (error.code == "TOKEN_LOST" and call.follows_read and tries < _LOST_ATTEMPTS_MAX):
         return 0.0
-    if needs_failover(call, error) and tries <= _FAILOVER_RETRIES_MAX[error.code] and _may_resend(call, options, has_op_id, window, now):
+    if needs_failover(call, error) and tries <= _FAILOVER_RETRIES_MAX[error.code] and _may_resend(call, options, window, now):
         # After a change of leadership, server selection does the waiting.
         return 0.0 if is_deposed(error) else backoff(tries, _FAILOVER_BASE, _FAILOVER_MAX, rng)
     raise refused(call, error)
@@ -95,26 +92,24 @@ def was_not_executed(error: ServerError) -> bool:
     return error.is_retryable or error.code in ("UNAUTHENTICATED", "MOVED")
 
 
-def _may_resend(call: Call, options: ClientOptions, has_op_id: bool, window: float, now: float) -> bool:
+def _may_resend(call: Call, options: ClientOptions, window: float, now: float) -> bool:
     """Whether a call that may have been executed can be sent again."""
     if not call.is_write:
         return options.retry_reads
     if call.type in IDEMPOTENT_WRITES:
         return options.retry_writes
-    return has_op_id and options.retry_writes and call.op_id is not None and _is_remembered(call, window, now)
+    return options.retry_writes and call.op_id is not None and _is_remembered(call, window, now)
 
 
 def refused(call: Call, error: NexaError) -> NexaError:
     """The error that the user gets. If an earlier attempt was lost, its outcome is unknown, whatever the last error says."""
-    if isinstance(error, ServerError) and error.code == "UNKNOWN_TYPE":
-        return ServerError(error.code, f"the node is too old for this call: it does not support {Request(call.type).name}", error.details)
     # TRANSACTION_LOST is about all requests with the `op_id`, not only about the last one.
     if call.is_in_doubt and isinstance(error, ServerError) and was_not_executed(error) and error.code != "TRANSACTION_LOST":
         return _still_unknown(error)
     return error
 
 
-def _after_loss(call: Call, error: Sent, options: ClientOptions, has_op_id: bool, window: float, now: float, rng: random.Random) -> float:
+def _after_loss(call: Call, error: Sent, options: ClientOptions, window: float, now: float, rng: random.Random) -> float:
     cause = error.__cause__
     if isinstance(cause, ProtocolError):
         raise cause
@@ -122,7 +117,7 @@ def _after_loss(call: Call, error: Sent, options: ClientOptions, has_op_id: bool
         call.attempts -= 1
     tries = call.attempts - call.redirects
     most = _LOST_ATTEMPTS_MAX if call.is_write or call.is_clustered else 2
-    if tries < most and _may_resend(call, options, has_op_id, window, now):
+    if tries < most and _may_resend(call, options, window, now):
         return backoff(tries, _LEADERLESS_BASE, _LEADERLESS_MAX, rng) if tries > 1 else 0.0
     if not call.is_write:
         raise ConnectionError(str(error)) from cause
@@ -134,9 +129,9 @@ def _is_remembered(call: Call, window: float, now: float) -> bool:
     return window <= 0 or now - call.first_sent_at < window / 2
 
 
-def check_repetition(call: Call, has_op_ids: bool, window: float, now: float) -> None:
+def check_repetition(call: Call, window: float, now: float) -> None:
     """Raises an error if the node may not know the `op_id` any more, because it would execute the write a second time."""
-    if call.type not in IDEMPOTENT_WRITES and not (has_op_ids and _is_remembered(call, window, now)):
+    if call.type not in IDEMPOTENT_WRITES and not _is_remembered(call, window, now):
         raise UnknownOutcomeError("a write was sent, no response arrived, and the node would not recognize a retry")
 
 
@@ -155,12 +150,6 @@ def closed(call: Call) -> NexaError:
     """The error if the client was closed before the response arrived."""
     error = ClosedError("this client was closed")
     return _still_unknown(error) if call.is_write and call.first_sent_at else error
-
-
-def too_old_for(what: str, call: Call) -> NexaError:
-    """The error for a request that is not sent, because the node would ignore a part of it."""
-    error = ServerError("UNSUPPORTED", f"the node is too old for {what}")
-    return _still_unknown(error) if call.is_in_doubt else error
 
 
 def too_large(call: Call, byte_count: int, limit: int) -> NexaError:

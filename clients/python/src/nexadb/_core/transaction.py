@@ -168,8 +168,7 @@ class Attempt:
 
     def prepare(self, info: ServerInfo | None, cluster: Engine | None = None) -> None:
         """Builds BEGIN for the selected node, by default one of the configured cluster."""
-        if info is None or "transactions" not in info.features:
-            raise ServerError("UNSUPPORTED", "the node is too old for transactions")
+        assert info is not None, "only a greeted connection is selected"
         state, engine = self.state, cluster or self.state.engine
         # A leased snapshot has its position already, however far the node lags by now.
         is_current = state.snapshot is None

@@ -8,16 +8,14 @@ from typing import Any, Literal, TypeVar
 
 from .._core import requests
 from .._core.arguments import document_of, packed_filter, row_of
-from .._core.by_filter import Progress, no_pages, packed_target, page_of, returned
+from .._core.by_filter import Progress, packed_target, page_of, returned
 from .._core.calls import array_header
-from .._core.codec import decode, encode
+from .._core.codec import encode
 from .._core.engine import clock
-from .._core.messages import SUCCESS
 from .._core.writes import BulkWriteResult, Change, Write, add_change, add_failure, checked, replacement_message, steps_of, update_message
 from ..errors import NexaError
 from ..types import Collation, Filter, Key, Page, Projection, Sort, Update, UpdateResult
 from .collection_base import CollectionBase
-from .connection import Expired
 
 T = TypeVar("T")
 
@@ -225,14 +223,7 @@ class ByFilter(CollectionBase[T]):
             "collation": collation,
         }
         call = self._call(requests.query(packed_filter(self._shape.filters(filters)), options))
-        try:
-            sink, reply = self._runner.open_stream(call, self._timeout_ms)
-        except Expired:
-            raise self._runner.engine.timed_out(call) from None
-        if reply[0] != SUCCESS:
-            sink.close()
-            raise no_pages()
-        documents, following = page_of(decode(reply[2]))
+        documents, following = page_of(self._result(call))
         return Page([self._shape.of(row_of(each)) for each in documents], following)
 
     def pages(

@@ -12,7 +12,6 @@ from .._core.arguments import (
     checked_preference,
     client_options,
     documents_of,
-    named,
     packed_selection,
     watch_fields,
 )
@@ -21,6 +20,7 @@ from .._core.engine import Engine
 from .._core.transaction import TransactionState
 from .._core.typed import Shape
 from .._core.vectors import search
+from ..administration import Index
 from ..errors import invalid
 from ..events import Listener
 from ..options import ClientOptions, Durability, Effort, ReadConcern, ReadPreference, WriteConcern
@@ -180,7 +180,7 @@ class NexaClient(Documents, Administration):
     def drop_index(self, collection: str, name: str, *, database: str | None = None) -> None:
         self.collection(collection, database=database).drop_index(name)
 
-    def list_indexes(self, collection: str, *, database: str | None = None) -> list[Document]:
+    def list_indexes(self, collection: str, *, database: str | None = None) -> list[Index]:
         """All indexes with `name`, `keys`, options, `state`, `entries`, `uses` and `last_used`."""
         return self.collection(collection, database=database).list_indexes()
 
@@ -192,6 +192,7 @@ class NexaClient(Documents, Administration):
         *,
         database: str | None = None,
         filters: Filter | None = None,
+        event_filters: Filter | None = None,
         projection: Projection | None = None,
         before_images: bool = True,
         consumer: str | None = None,
@@ -207,24 +208,6 @@ class NexaClient(Documents, Administration):
             heartbeat_ms,
             Shape[Document](None),
             checked_preference(read_preference),
-            selection=packed_selection(filters, projection),
+            selection=packed_selection(filters, event_filters, projection),
             consumer=consumer,
         )
-
-    def create_consumer(self, name: str, *, resume_after: bytes | None = None, live: bool = False, database: str | None = None) -> bool:
-        """Creates a named consumer, for which the nodes retain the log. False if it exists, and then its position stays.
-
-        It starts now, after the token `resume_after`, or with `live` before the current matches of a live query.
-        """
-        message = requests.create_consumer({"name": named("consumer", name), "resume_after": resume_after, "live": live or None})
-        return (self._map(message, database=database)).get("created") is True
-
-    def list_consumers(self, *, database: str | None = None) -> list[Document]:
-        """The consumers of a database with `name`, `resume_token`, `lag_records`, `retention_used` and `lost`."""
-        return documents_of((self._map(requests.list_consumers(), database=database)).get("consumers"))
-
-    def drop_consumer(self, name: str, *, database: str | None = None) -> bool:
-        """Drops a consumer, and releases the log that was retained for it. Returns whether it existed."""
-        if database is not None:
-            named("database", database)
-        return (self._map(requests.drop_consumer({"name": named("consumer", name)}), database=database)).get("dropped") is True

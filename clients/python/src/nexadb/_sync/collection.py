@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Sequence
 from typing import Any, Literal, TypeVar, cast
 
 from .._core import requests
@@ -13,7 +13,6 @@ from .._core.arguments import (
     document_of,
     documents_of,
     inserted_of,
-    named,
     packed_document,
     packed_filter,
     packed_selection,
@@ -26,6 +25,7 @@ from .._core.messages import NOT_FOUND
 from ..errors import invalid
 from ..options import Durability, ReadConcern, ReadPreference, WriteConcern
 from ..types import Collation, Document, Filter, Key, Projection, Sort, Update
+from .administration import CollectionAdministration
 from .bulk import BulkWriter
 from .channels import Channels
 from .cursor import Cursor
@@ -35,7 +35,7 @@ from .watch import ChangeStream
 T = TypeVar("T")
 
 
-class Collection(Text[T], Channels[T]):
+class Collection(Text[T], Channels[T], CollectionAdministration[T]):
     """Created by `client.collection(name)`. Documents are dicts, or instances of the class that was given there."""
 
     def with_options(
@@ -135,7 +135,7 @@ class Collection(Text[T], Channels[T]):
         with self.bulk_writer() as writer:
             slices, has_shapes = open_frame(frame, column, vectors, omit_nulls)
             own = [(self.database, self.name)] if replaces else []
-            sources = [] if has_shapes else dict.fromkeys([*own, *sources_of(self._runner.engine)])
+            sources = dict.fromkeys([] if has_shapes else [*own, *sources_of(self._runner.engine)])
             for rows, nans in with_keys(slices):
                 originals = Originals(rows, nans)
                 for source in sources:
@@ -217,15 +217,12 @@ class Collection(Text[T], Channels[T]):
         )
         return int(document_of(self._result(call))["count"])
 
-    def split_points(self, count: int) -> list[Any]:
-        """At most `count - 1` ascending keys that divide the collection into ranges of similar size."""
-        return list(document_of(self._result(self._call(requests.split_points({"count": count}))))["points"])
-
     def watch(
         self,
         operations: Iterable[str] | None = None,
         *,
         filters: Filter | None = None,
+        event_filters: Filter | None = None,
         projection: Projection | None = None,
         live: bool = False,
         before_images: bool = True,
@@ -237,6 +234,7 @@ class Collection(Text[T], Channels[T]):
         """The committed changes of this collection.
 
         `filters` apply to the new document of an insert or update, and to the old one of a delete.
+        `event_filters` apply to the event, such as `{"updateDescription.updatedFields.state": "paid"}`.
         With `live`, the stream begins with the current matches and `ready`, and then reports each
         document that enters, changes or leaves that set. `before_images=False` omits `before`.
         With a `consumer`, the stream starts at its position, and creates it if it is new.
@@ -248,46 +246,8 @@ class Collection(Text[T], Channels[T]):
             heartbeat_ms,
             self._shape,
             self._preference,
-            selection=packed_selection(self._shape.filters(filters), projection),
+            selection=packed_selection(self._shape.filters(filters), event_filters, projection),
             consumer=consumer,
             write=self._write,
             timeout_ms=self._timeout_ms,
         )
-
-    # The collection itself
-
-    def stats(self) -> Document:
-        named("collection", self.name)
-        return document_of(self._result(self._call(requests.collection_stats())))
-
-    def describe(self) -> Document:
-        """The options of the collection: `validator`, `validation_level`, `before_images` and `dimensions`, if it has them."""
-        return document_of(self._result(self._call(requests.describe_collection())))
-
-    def alter(
-        self, *, validator: Mapping[str, Any] | None = None, validation_level: str | None = None, before_images: bool | None = None
-    ) -> None:
-        """Sets the validator, `{"$jsonSchema": {...}}`, or removes it with `{}`. Stored documents are not checked.
-
-        With `validation_level="moderate"`, stored documents that are invalid can still be updated.
-        With `before_images`, the change events of updates and deletes have the old document.
-        """
-        fields: requests.AlterCollectionOptions = {"validator": validator, "validation_level": validation_level, "before_images": before_images}
-        self._result(self._call(requests.alter_collection(fields)))
-
-    def rename(self, to: str, *, to_database: str | None = None, drop_target: bool = False) -> None:
-        """Renames the collection atomically; `drop_target` replaces a collection of that name. This object keeps the old name."""
-        if self.database is not None:
-            named("database", self.database)
-        fields: requests.RenameCollectionOptions = {"to": to, "to_database": to_database, "drop_target": drop_target}
-        call = self._call(requests.rename_collection(fields))
-        if to_database:
-            self._runner.check_rename(self.database, to_database, self._timeout_ms)
-        self._result(call)
-
-    def drop(self) -> None:
-        if self.database is not None:
-            named("database", self.database)
-        name = named("collection", self.name)
-        call = self._runner.engine.call(requests.drop_collection(self._write), name, database=self.database)
-        self._result(call)

@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any, TypeVar
 
 from .._core import requests
-from .._core.arguments import document_of, named
+from .._core.arguments import document_of
 from .._core.indexes import index_fields, is_whole
 from .._core.typed import Shape
 from ..types import Collation, Document, Filter, IndexKeys, Projection, Sort
@@ -57,17 +57,6 @@ class Indexes(ByFilter[T]):
             index = document_of(self._result(call))
             if is_whole(index) or not wait or self._timeout_ms:
                 return index
-
-    def alter_index(self, name: str, *, expire_after: int) -> None:
-        """Sets the TTL of an index on one field, in seconds, without rebuilding it."""
-        self._result(self._call(requests.alter_index({"name": named("name", name), "expire_after": expire_after})))
-
-    def drop_index(self, name: str) -> None:
-        self._result(self._call(requests.drop_index({"name": named("name", name)})))
-
-    def list_indexes(self) -> list[Document]:
-        """All indexes with `name`, `keys`, options, `state`, `entries`, `uses` and `last_used`."""
-        return list(document_of(self._result(self._call(requests.list_indexes())))["indexes"])
 
     def explain(
         self,

@@ -40,7 +40,7 @@ _RESOLVE_BASE, _RESOLVE_MAX = 0.01, 0.25
 #: The beginnings of the names of methods that write, including those that a transaction refuses.
 _WRITES = (
     *("insert", "put", "update", "replace", "delete", "find_one_and", "create", "batch_write", "bulk_write"),
-    *("drop", "alter", "rename", "change", "materialize", "channel", "transaction"),
+    *("drop", "advance", "alter", "rename", "change", "materialize", "channel", "transaction"),
 )
 
 

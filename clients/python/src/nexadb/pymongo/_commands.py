@@ -143,8 +143,8 @@ def key_in(filters: Document) -> object:
 def any_order(fields: Document) -> Document:
     """The option `any_order` for a request with these fields, if MongoDB promises it no order.
 
-    Every node with the feature `verbatim` has the option. It is omitted for one `_id`, where it
-    would only make the request longer, and for the hint that stands for the `$natural` order.
+    It is omitted for one `_id`, where it would only make the request longer, and for the hint that
+    stands for the `$natural` order.
     """
     if fields.get("sort") is not None or fields.get("many") or fields.get("hint") == "none":
         return {}

@@ -38,7 +38,7 @@ class Changes(ChangeStream[Document]):
 
     def __init__(self, client: NexaClient, options: StreamReadOptions, token: bytes, projection: Document | None, has_before: bool):
         given = {"collection": options.target.collection} | watch_fields(options.operations or None, token, None, has_before)
-        selection = packed_selection(options.filter or None, projection)
+        selection = packed_selection(options.filter or None, None, projection)
         super().__init__(client._runner, given, _HEARTBEAT_MS, Shape[Document](None), None, selection=selection)
         self._silence_seconds = _SILENCE_SECONDS
         #: The position after the last event that `until` has yielded, or a later one before the next event.

@@ -13,7 +13,6 @@ import itertools
 import math
 import os
 import time
-import warnings
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import AbstractContextManager, ExitStack, nullcontext
 from dataclasses import dataclass
@@ -39,7 +38,7 @@ from .api import arrow_schema, datasource, retyped, spark_field, stored_schema, 
 from .filters import is_path_segment, translate
 from .options import PARTITIONS_MAX, ReadOptions
 from .retry import pause_or_raise
-from .snapshot import Action, Snapshot, has_leases
+from .snapshot import Action, Snapshot
 
 #: The default size of a partition in compressed table files. A task takes a few seconds for it.
 _PARTITION_DISK_BYTES = 16 << 20
@@ -125,18 +124,11 @@ class Reader(datasource.DataSourceReader):  # type: ignore[misc]
         with self._options.target.client() as client:
             name = self._options.target.collection
             # This also fails for a misspelled collection, which a query would find empty.
-            disk_bytes = client._map(requests.collection_stats({"scan": False}), collection=name)["disk_bytes"]
+            disk_bytes = client.collection_stats(name, scan=False)["disk_bytes"]
             count = self._options.partitions or min(int(disk_bytes) // _PARTITION_DISK_BYTES + 1, PARTITIONS_MAX)
             ranges, hosts = _ranges(client.collection(name), count), _nodes(client)
-        planned = (os.urandom(16).hex(), time.time()) if self._options.lease_seconds and self._has_leases(hosts) else None
+        planned = (os.urandom(16).hex(), time.time()) if self._options.lease_seconds else None
         return [KeyRange(each.low, each.high, hosts, planned=planned) for each in ranges]
-
-    def _has_leases(self, hosts: tuple[Address, ...]) -> bool:
-        with self._options.target.client(hosts=hosts) as client:
-            if has_leases(client, hosts):
-                return True
-        warnings.warn("a node is too old for snapshot leases, so the tasks of this read share no snapshot", RuntimeWarning, stacklevel=1)
-        return False
 
     def read(self, partition: KeyRange) -> Iterator[Any]:
         return self.read_in(require("pyspark", "spark").TaskContext.get(), partition)

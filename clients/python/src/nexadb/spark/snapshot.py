@@ -11,7 +11,6 @@ from __future__ import annotations
 
 import copy
 import hashlib
-import os
 import threading
 import time
 from collections.abc import Generator, Sequence
@@ -59,17 +58,6 @@ class Action:
             # The action of an RDD has no execution.
             identity, started_at = f"{read} {task.getLocalProperty('spark.sql.execution.id') or f'stage {task.stageId()}'}", planned_at
         return Action("spark-" + hashlib.blake2b(f"{identity} {url}".encode(), digest_size=16).hexdigest(), started_at)
-
-
-def has_leases(client: NexaClient, hosts: Sequence[Address]) -> bool:
-    """False if a node is too old for them."""
-    for node in _reachable(client, hosts):
-        try:
-            _ask(client, node, requests.lease_snapshot({"name": os.urandom(16).hex(), "read_concern": "local"}))
-        except NexaError as error:
-            if error.code == "UNKNOWN_TYPE":
-                return False
-    return True
 
 
 class Snapshot:
@@ -167,7 +155,7 @@ class Snapshot:
         try:
             return _ask(self._client, node, requests.lease_snapshot(options))["snapshot"], ""
         except NexaError as error:
-            if error.code not in ("SNAPSHOT_LOST", "UNKNOWN_TYPE") and not is_transient(error):
+            if error.code != "SNAPSHOT_LOST" and not is_transient(error):
                 raise
             return error.details.get("snapshot") if isinstance(error, ServerError) else None, f"{error.code}: {error}"
 

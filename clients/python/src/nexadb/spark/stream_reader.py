@@ -132,7 +132,7 @@ class StreamReader(datasource.DataSourceStreamReader, streaming.SupportsTriggerA
             # After a restart, Spark commits before it asks for an offset.
             if self._changes is None:
                 retried(lambda: self._consumer_token(name, token))
-            retried(lambda: self._client()._map(requests.advance_consumer({"name": name, "resume_after": token})))
+            retried(lambda: self._client().advance_consumer(name, resume_after=token))
 
     def stop(self) -> None:
         if self._changes is not None:
@@ -172,7 +172,7 @@ class StreamReader(datasource.DataSourceStreamReader, streaming.SupportsTriggerA
             return self._consumer_token(name, None)
         if start == "latest":
             # A stream of a misspelled collection would wait for ever.
-            client._map(requests.collection_stats({"scan": False}), collection=self._options.target.collection)
+            client.collection_stats(self._options.target.collection, scan=False)
         if isinstance(start, str):
             try:
                 with client.watch(after=(0, 0) if start == "earliest" else None, read_preference="primaryPreferred") as stream:
