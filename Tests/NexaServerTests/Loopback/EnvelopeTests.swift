@@ -88,6 +88,9 @@ import Testing
             try pad("b", 1_001 + room)
             #expect(try envelope.call(.query, query).code == "RESULT_TOO_LARGE")
             _ = try envelope.call(.connect, ["features": ["stream"]])
+            try pad("b", 1_000 + room)
+            #expect(try envelope.call(.query, ["collection": "c", "stream": false]).payload.count == limit)
+            try pad("b", 1_001 + room)
             #expect(try envelope.call(.query, query).type == .streamStart)
         }
     }

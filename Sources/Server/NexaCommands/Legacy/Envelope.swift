@@ -30,6 +30,8 @@ struct Envelope {
 
     let layout: Layout
     let names: CollectionNames
+    /// The handler turns a result that exceeds `max-frame` into a stream.
+    let streamsWhenLarge: Bool
 
     /// What `database` and `collection` take.
     var nameByteCount: Int {

@@ -24,9 +24,11 @@ extension Executor {
     func dispatchInEnvelope(
         _ call: inout Call, _ payload: Bytes, _ session: inout Session, _ principal: Principal?, _ output: OutputBytes
     ) throws(DocumentError) -> Outcome {
-        let envelope: Envelope? = layout(of: call.type).map { Envelope(layout: $0, names: fields.requestedNames(session)) }
+        let envelope: Envelope? = layout(of: call.type).map { [type = call.type, session] layout in
+            Envelope(layout: layout, names: fields.requestedNames(session), streamsWhenLarge: streamsWhenLarge(type, session))
+        }
         let start: Int = output.byteCount
-        if let envelope { makeRoom(for: envelope, session) }
+        if let envelope { makeRoom(for: envelope) }
         defer { releaseRoom() }
         let outcome: Outcome = try dispatchPlain(&call, payload, &session, principal, output)
         guard let envelope else { return outcome }
@@ -55,11 +57,17 @@ extension Executor {
         }
     }
 
+    private func streamsWhenLarge(_ type: MessageType, _ session: Session) -> Bool {
+        guard type == .query || type == .aggregate else { return false }
+        let isPage: Bool = type == .query && (try? fields.page()) != nil
+        return (try? fields.streamMode(session, isPage: isPage)) == .whenLarge
+    }
+
     /// Makes the handler's checks of `max-frame` count the envelope. That is exact for a map. A
     /// list is checked again when it is wrapped, which is too late to turn it into a stream.
-    fileprivate func makeRoom(for envelope: Envelope, _ session: Session) {
-        let mayStream: Bool = envelope.isList && session.features.contains(.stream)
-        responseByteCountMax = policy.frameByteCountMax - envelope.nameByteCount - (mayStream ? Envelope.listByteCountMax : 0)
+    fileprivate func makeRoom(for envelope: Envelope) {
+        let listByteCount: Int = envelope.streamsWhenLarge ? Envelope.listByteCountMax : 0
+        responseByteCountMax = policy.frameByteCountMax - envelope.nameByteCount - listByteCount
         defersCompression = true
         unreturnedCount = 0
     }
@@ -87,7 +95,7 @@ private struct EnvelopedOperation: LongOperation {
 
     func step(_ slice: inout OperationSlice) throws(DocumentError) -> OperationStep {
         let (executor, start): (Executor, Int) = (slice.executor, slice.output.byteCount)
-        executor.makeRoom(for: envelope, slice.session)
+        executor.makeRoom(for: envelope)
         defer { executor.releaseRoom() }
         let step: OperationStep = try plain.step(&slice)
         if case .responded = step { executor.wrap(responseAt: start, in: envelope, slice.call, slice.session, slice.output) }
@@ -96,7 +104,7 @@ private struct EnvelopedOperation: LongOperation {
 
     func respondToCancellation(_ slice: OperationSlice) -> OperationStep {
         let (executor, start): (Executor, Int) = (slice.executor, slice.output.byteCount)
-        executor.makeRoom(for: envelope, slice.session)
+        executor.makeRoom(for: envelope)
         defer { executor.releaseRoom() }
         let step: OperationStep = plain.respondToCancellation(slice)
         if case .responded = step { executor.wrap(responseAt: start, in: envelope, slice.call, slice.session, slice.output) }
