@@ -242,9 +242,12 @@ package struct CollectionCopy {
         try Self.onNode { () throws(ClientError) in try writer.open() }
         do throws(BackupError) {
             try copyDocuments(of: collection, to: name, engine, writer, poll)
-        } catch .interrupted {
-            try Self.onNode { () throws(ClientError) in try writer.drop() }
-            throw .interrupted
+        } catch {
+            if case .node(let failure) = error, FailureClass(failure) != .permanent { throw error }
+            // `writer` may have a batch in flight. The node bounds the channels that remain, so the
+            // first error is the one to report.
+            try? makeWriter(channel, of: name).drop()
+            throw error
         }
         try Self.onNode { () throws(ClientError) in try writer.drop() }
         if try !Self.channels(of: collection, engine).isEmpty {
