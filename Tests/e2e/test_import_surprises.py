@@ -85,6 +85,15 @@ def test_other_options_cannot_read_batches_again_that_have_skipped_records(node,
     assert summary(node, *options, code=1)["written"] == len(dump(node, name)) == 21
 
 
+def test_a_row_that_a_committed_batch_has_left_out_is_not_counted_as_written(node, name, tmp_path):
+    options, state = interrupted(node, name, tmp_path, "--skip-rows", 5)
+    first = {"position": {"batch": 0, "offset": 6, "record": 2, "line": 2}, "counts": {"written": 0, "rejected": 0}}
+    state.write_text(json.dumps(json.loads(state.read_text()) | first))
+    without = [each for each in options if each not in ("--skip-rows", 5)]
+    assert "only with its own options" in load(node, *without, code=2).stderr
+    assert summary(node, *options, code=1)["written"] == len(dump(node, name)) == 20
+
+
 def test_a_state_without_a_target_resumes(node, name, tmp_path):
     options, state = interrupted(node, name, tmp_path)
     saved = json.loads(state.read_text())

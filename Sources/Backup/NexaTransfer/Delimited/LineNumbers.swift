@@ -25,10 +25,10 @@ package struct LineNumbers: Equatable, Sendable {
         ranges.map { $0.count == 1 ? "\($0.lowerBound)" : "\($0.lowerBound)-\($0.upperBound)" }.joined(separator: ",")
     }
 
-    /// A line of the list that is before `end` and not in `earlier`; nil: there is none.
-    package func firstLine(before end: UInt64, notIn earlier: LineNumbers) -> UInt64? {
+    /// A line of the list that is in `start..<end` and not in `earlier`; nil: there is none.
+    package func firstLine(from start: UInt64 = 1, before end: UInt64, notIn earlier: LineNumbers) -> UInt64? {
         for range in ranges {
-            var line = range.lowerBound
+            var line = max(range.lowerBound, start)
             while line < end, let known = earlier.ranges.first(where: { $0.contains(line) }) {
                 line = min(known.upperBound, end - 1) + 1
             }

@@ -141,6 +141,14 @@ package struct ImportState: Equatable, Sendable {
         return UInt64(bitPattern: value.intValue ?? 0)
     }
 
+    /// Whether `other` settings may accept a record after `position` that was rejected or left out.
+    func mayAcceptMore(with other: [String: String]) -> Bool {
+        if skipsRejects { return other != settings }
+        let skipped: LineNumbers? = settings[ImportPlan.skippedRows].flatMap { LineNumbers($0) }
+        let skippedNow: LineNumbers = other[ImportPlan.skippedRows].flatMap { LineNumbers($0) } ?? LineNumbers()
+        return skipped?.firstLine(from: position.line ?? 1, before: .max, notIn: skippedNow) != nil
+    }
+
     /// The reason why an import of `input` with `settings` cannot continue from this state; nil if it can.
     package func objection(_ input: InputIdentity, _ settings: [(name: String, value: String)]) -> String? {
         if let difference = input.difference(from: self.input) {

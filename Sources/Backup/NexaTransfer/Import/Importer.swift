@@ -243,8 +243,8 @@ package final class Importer {
                 "the collection lacks batches of the earlier run: it wrote to another node or cluster, they were rolled back, "
                     + "or its channels were dropped")
         }
-        // Other options may accept a record that a channel has passed as rejected.
-        if earlier.skipsRejects, earlier.settings != state.settings,
+        // A valid record that a channel has passed would be counted as written.
+        if earlier.mayAcceptMore(with: state.settings),
             lanes.contains(where: { state.channels[$0] ?? 0 > earlier.position.record })
         {
             throw .unusable(
