@@ -37,7 +37,7 @@ class Originals:
 
     def __init__(self, rows: list[Document], nans: dict[int, list[str]]):
         self.rows, self._nans = rows, nans
-        self._pending = [index for index, row in enumerate(rows) if type(row.get("_created_at")) is Timestamp]
+        self._pending: list[int] = [index for index, row in enumerate(rows) if type(row.get("_created_at")) is Timestamp]
 
     def keys(self) -> list[Any]:
         """Those of the rows whose originals have not been found."""
@@ -48,7 +48,8 @@ class Originals:
         by_key = {digest(each["_id"]): each for each in stored}
         found = [by_key.get(digest(key), {}) for key in self.keys()]
         created, updated = (server_times([each.get(name) for each in found]) for name in ("_created_at", "_updated_at"))
-        pending, self._pending = self._pending, []
+        pending = self._pending
+        self._pending = []
         for index, original, at, until in zip(pending, found, created, updated, strict=True):
             row = self.rows[index]
             version = row.get("_updated_at")
