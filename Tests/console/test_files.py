@@ -109,7 +109,7 @@ def test_files_are_read_as_people_save_them(console, api):
         collection, message = upload(console, name, content)
         assert cause in message and "nexadb import" in message
         assert api("POST", f"/collections/{collection}/count", {})["count"] == 0
-    assert upload(console, "a.json", b'[{"a": 1}, {"a"')[1], "a file that ends in the middle is no success"
+    assert "the array does not end" in upload(console, "a.json", b'[{"a": 1}, {"a"')[1]
 
 
 def test_records_survive_the_boundaries_of_parts(console, api):
