@@ -22,8 +22,8 @@ struct TextOptions: ParsableArguments {
     var skipRows: String?
     @Option(
         help: ArgumentHelp(
-            "CSV and TSV: column types: string (default), int, double, decimal, bool, date, binary, uuid, objectId, regex, json "
-                + "or auto. In other formats and with --id-field, _id=string stores ids as text. May be repeated.",
+            "CSV and TSV: column types: string (default), int, double, decimal, bool, date, binary, uuid, objectId, regex, json, "
+                + "auto or exported. In other formats and with --id-field, _id=string stores ids as text. May be repeated.",
             valueName: "column=type,..."))
     var types: [String] = []
     @Flag(help: "CSV and TSV: convert unquoted numbers, true, false and empty cells to numbers, booleans and null.")
