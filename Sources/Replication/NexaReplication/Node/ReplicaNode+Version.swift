@@ -55,7 +55,7 @@ extension ReplicaNode {
     mutating func decideVersion() {
         guard case .leader(let leading) = state, versionLimit?.version != .latest else { return }
         let isNewLeader: Bool = now - leading.since < setup.options.deadAfter
-        let limit = VersionLimit.decide(setting: setup.clusterVersionMax, others: versionVoices(awaitsMembers: isNewLeader))
+        let limit = VersionLimit.decide(setting: setup.clusterVersionMax, others: versionVoices(isNewLeader: isNewLeader))
         if limit.version >= (versionLimit?.version ?? .oldestPeer) { versionLimit = limit }
     }
 
@@ -68,11 +68,14 @@ extension ReplicaNode {
         }
     }
 
-    /// The members, and the read replicas that are connected or were until `deadAfter` ago.
-    private func versionVoices(awaitsMembers: Bool) -> [VersionVoice] {
+    /// The members, and the read replicas that are connected or were until `deadAfter` ago. A new
+    /// leader awaits all that it knows, because their reports have aged while there was no leader.
+    private func versionVoices(isNewLeader: Bool) -> [VersionVoice] {
         let recent: Microseconds = setup.options.deadAfter
         var names: [String] = configuration.members.map(\.name) + downstreams.map(\.name)
-        names += directory.entries.filter { $0.age(at: now) < recent || durable(on: $0.id) != nil }.map(\.report.name)
+        for entry in directory.entries where isNewLeader || entry.age(at: now) < recent || durable(on: entry.id) != nil {
+            names.append(entry.report.name)
+        }
         names += slots.slots.filter { $0.node != nil && !$0.isTemporary && $0.away(now: now) < recent }.map(\.name)
         return Set(names).subtracting([setup.name]).sorted().map { name in
             let id = NodeID(name: name)
@@ -80,7 +83,7 @@ extension ReplicaNode {
             if let report: NodeReport = downstreams.first(where: { $0.node == id })?.report ?? relayed {
                 return VersionVoice(name, .connected(allows: report.allowedVersion))
             }
-            return VersionVoice(name, awaitsMembers || configuration.member(id) == nil ? .awaited : .absent)
+            return VersionVoice(name, isNewLeader || configuration.member(id) == nil ? .awaited : .absent)
         }
     }
 }
