@@ -68,11 +68,7 @@ package final class BlockingChannelWriter {
     package func open() throws(ClientError) {
         precondition(pending.isEmpty, "the batches belong to the previous owner")
         let opened: MessagePackValue = try leader.perform { connection throws(ClientError) in
-            // A node without it reports only the first rejected item, and changes some fields.
-            guard connection.hello.features.contains("import") else {
-                let message: String = "The node \(connection.endpoint) is older than this tool: upgrade the nodes first"
-                throw .refused(Refusal(payload: ["code": "UNSUPPORTED", "error": .string(message)]))
-            }
+            try Self.requireImport(of: connection)
             return try connection.request(.openChannel, .map(fields)).payload
         }
         guard let token = opened["owner"], let written = opened["written"]?.intValue, written >= 0 else { throw Self.malformed }
@@ -112,6 +108,14 @@ package final class BlockingChannelWriter {
         }
     }
 
+    /// A node without the feature reports only the first rejected item, and changes some fields.
+    private static func requireImport(of connection: ClientConnection) throws(ClientError) {
+        guard connection.hello.features.contains("import") else {
+            let message: String = "The node \(connection.endpoint) is older than this tool: upgrade the nodes first"
+            throw .refused(Refusal(payload: ["code": "UNSUPPORTED", "error": .string(message)]))
+        }
+    }
+
     private func notingDoubt<R>(_ body: () throws(ClientError) -> R) throws(ClientError) -> R {
         do throws(ClientError) {
             return try body()
@@ -125,6 +129,8 @@ package final class BlockingChannelWriter {
 
     private func transmit(over connection: ClientConnection) throws(ClientError) {
         if connection !== carrier {
+            // The channel stays open across a failover or a move, which may lead to an older node.
+            try Self.requireImport(of: connection)
             carrier = connection
             sentCount = 0
             staleCount = 0
