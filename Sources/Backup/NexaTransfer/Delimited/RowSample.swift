@@ -26,8 +26,6 @@ struct RowSample {
         /// Number of fields up to the last one that is not empty.
         var width: Int { (fields.lastIndex { !$0.isEmpty } ?? -1) + 1 }
         var hasUnquotedReturn: Bool { fields.contains { !$0.isQuoted && $0.text.utf8.contains(0x0D) } }
-        /// The beginning of the row, for messages.
-        var excerpt: String { printable(String(decoding: bytes, as: UTF8.self), characterCountMax: 60) }
     }
 
     /// More than the usual sample can hold, and than a header row with one row of data.
