@@ -28,8 +28,9 @@ def test_the_steps_cover_the_table(scene: Scene) -> None:
 def test_each_call_sends_its_arguments_and_returns_its_result(scene: Scene) -> None:
     node = scene.node()
     shop, relay = scene.shop(node), scene.relay(node)
-    client, responses, problems = scene.client(shop, relay.address), {"shop": shop}, []
     ask(node, wire.CREATE_INDEX, database=shop, collection="items", keys={"at": 1})
+    ask(node, wire.CREATE_USER, username="root", password="secret", role="admin")
+    client, responses, problems = scene.client(shop, f"root:secret@{relay.address}"), {"shop": shop}, []
     client.do("feed", collection="items", key="record", last=True)
 
     def resolved(value: Any) -> Any:

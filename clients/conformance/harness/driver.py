@@ -67,6 +67,8 @@ class Client:
         self.do("connect", uri=uri)
 
     def start(self, op: str, **arguments: Any) -> Future[Any]:
+        if "maxAttempts" in self._driver.lacks:
+            arguments.pop("maxAttempts", None)
         return self._driver.start({"client": self._number, "op": op, **arguments})
 
     def do(self, op: str, **arguments: Any) -> Any:

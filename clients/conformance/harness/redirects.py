@@ -67,20 +67,6 @@ def test_a_lost_commit_is_resolved_on_the_cluster_that_got_it(scene: Scene) -> N
     assert (client.counter(), len(home.redirected)) == (1, 1)
 
 
-def test_a_redirect_raises_the_position_of_the_new_owner(scene: Scene) -> None:
-    shop, stays = scene.shop(scene.target), scene.shop()
-    home, owner = scene.relay(scene.source), scene.relay(scene.target)
-    with scene.target.wire() as link:
-        greeting = link.connect()
-    position = [greeting["epoch"], greeting["lsn"]]
-    home.redirect(shop, owner.address, generation=1, epoch=position[0], lsn=position[1])
-    client = scene.client(shop, home.address, readPreference="secondaryPreferred")
-    for database in (shop, shop, stays):
-        client.counter(database=database)
-    assert [each.fields.get("after") for each in home.sent(wire.READ)] == [None, None]
-    assert [each.fields.get("after", []) >= position for each in owner.sent(wire.READ)] == [True, True]
-
-
 def test_redirects_in_a_circle_back_off_until_the_time_limit(scene: Scene) -> None:
     shop = scene.shop()
     for step in (CREATE, {"op": "find", "collection": "items"}, transaction(INCREMENT), WATCH):

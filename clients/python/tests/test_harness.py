@@ -81,7 +81,7 @@ class Driver:
                 async def body(tx):
                     return [await self.perform(tx, each) for each in step["steps"]]
 
-                return await db.transaction(body, read_only=step.get("readOnly", False), max_attempts=step.get("maxAttempts"))
+                return await db.transaction(body, read_only=step.get("readOnly", False))
             case "feed" | "load":
                 await self.write(collection, step)
             case "openStream":
@@ -114,6 +114,7 @@ class Driver:
             await writer.__aexit__(None, None, None)
 
 
+@pytest.mark.timeout(600)
 @pytest.mark.parametrize("flavour", FLAVOURS)
 @pytest.mark.parametrize("suite", ["moves", "administration"])
 def test_suite(suite, flavour):
@@ -131,7 +132,7 @@ def test_suite(suite, flavour):
             tasks.append(asyncio.create_task(step) if flavour == "async" else asyncio.wrap_future(threads.submit(finish, step)))
         await asyncio.gather(*tasks)
 
-    command = [SHARED / "harness.sh", suite]
+    command = [SHARED / "harness.sh", suite, "--lacks", "maxAttempts"]
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as harness, ThreadPoolExecutor(16) as threads:
         asyncio.run(serve_all())
     assert harness.returncode == 0

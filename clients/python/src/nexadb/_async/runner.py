@@ -296,6 +296,11 @@ class Runner(RunnerBase):
         """Opens a separate connection for a change stream, and returns the response to the subscription by `call.deadline`."""
         started = clock()
         chosen = await self._select(self.router.route(call).pool, call, started)
+        if chosen.link.is_alone and (remembered := self.router.of(chosen.engine)) is not self:
+            # An idle connection does not show that its node has gone, so the cluster would never be forgotten.
+            with suppress(NexaError):
+                await remembered.run(self.engine.call(requests.ping()), timeout_until(call.deadline))
+            chosen = await self._select(remembered.pool, call, started)
         call.cluster, owner = chosen.engine, self.router.of(chosen.engine)
         if not chosen.link.is_alone:
             # Connecting to a frozen leader would take `connectTimeoutMS`. A PING finds its successor.

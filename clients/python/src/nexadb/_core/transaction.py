@@ -28,7 +28,7 @@ from .codec import encode
 from .engine import Engine, clock
 from .link import ServerInfo
 from .messages import Request
-from .retry import NotSent, Sent, backoff
+from .retry import NotSent, Sent, after_move, backoff
 
 _STATEMENTS = frozenset(
     {Request.READ, Request.MULTI_READ, Request.QUERY, Request.COUNT, Request.DISTINCT, Request.AGGREGATE, Request.EXPLAIN}
@@ -104,7 +104,7 @@ class TransactionState:
         self.is_login_refused = False
         #: The router has refused a redirect, so another attempt would get the same one.
         self.is_stranded = False
-        self._attempts, self._max_attempts = 0, max_attempts or math.inf
+        self._attempts, self._moves, self._max_attempts = 0, 0, max_attempts or math.inf
 
     def remaining_ms(self) -> int:
         """The time that is left; 0 without a limit. Raises TimeoutError if it has run out."""
@@ -136,6 +136,9 @@ class TransactionState:
         pause = backoff(self._attempts, _BACKOFF_BASE, _BACKOFF_MAX, self.engine.rng)
         if isinstance(error, OverloadedError):
             pause += error.retry_after_seconds
+        elif error.code == "MOVED":
+            self._moves += 1
+            pause += after_move(self._moves, self.engine.rng)
         if self._attempts >= self._max_attempts or clock() + pause + _ATTEMPT_SECONDS >= self.deadline:
             raise public(error)
         return pause
