@@ -38,7 +38,11 @@ impl Plan {
         if error.code() == Some("STALE_READ") {
             self.preference = ReadPreference::Primary;
         }
-        backoff(attempt, 1, 50) + retry_after(error)
+        match error.kind() {
+            // Redirects go in a circle until the target has adopted the database.
+            ErrorKind::Moved => backoff(attempt, 10, 250),
+            _ => backoff(attempt, 1, 50) + retry_after(error),
+        }
     }
 }
 

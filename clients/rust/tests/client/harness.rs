@@ -126,13 +126,11 @@ impl Driver {
     }
 }
 
+/// Ignores `maxAttempts`: `max_attempts` also counts a run of the function that a move has ended.
 async fn transaction(client: &Client, step: &Document) -> Result<Value, Failure> {
     let mut builder = client.transaction();
     if step["readOnly"] == true.into() {
         builder = builder.read_only();
-    }
-    if let Some(count) = step.get("maxAttempts") {
-        builder = builder.max_attempts(from_value(count)?);
     }
     let function = |tx| async move {
         let mut results = Vec::new();

@@ -51,10 +51,10 @@ async fn run(case: &Document, ask: &mut dyn FnMut(&str) -> String) {
         match name {
             "username" => login += &format!("{}:", value.as_str().unwrap()),
             "password" => login += &format!("{}@", value.as_str().unwrap()),
-            "readConcern" | "readPreference" => {
-                options += &format!("{name}={}&", value.as_str().unwrap())
+            _ => {
+                let text = serde_json::to_string(value).unwrap();
+                options += &format!("{name}={}&", text.trim_matches('"'));
             }
-            _ => options += &format!("{name}={}&", value.as_u64().unwrap()),
         }
     }
     let seeds = ports.trim_start_matches("port ").replace(' ', ",127.0.0.1:");

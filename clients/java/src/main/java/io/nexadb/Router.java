@@ -59,7 +59,7 @@ final class Router {
      * Learns from MOVED. Returns the session of the cluster that it names, or null if it names none
      * or there is no room for it.
      *
-     * @param from who refused a request; null for a change stream, which may lag
+     * @param from who refused a request; null for a change stream that may lag
      */
     Session follow(NexaException moved, Session from) {
         Map<String, Object> details = moved.details();

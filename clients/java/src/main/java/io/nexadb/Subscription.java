@@ -61,8 +61,7 @@ final class Subscription<T> {
                 .append("database", scope.database()).append("heartbeat_ms", HEARTBEAT_MILLIS);
         this.convert = convert;
         Scheduler.limit(opened, Scheduler.deadline(scope.settings().timeoutMillis()),
-                () -> opened.completeExceptionally(new NexaTimeoutException("SUBSCRIBE_CHANGES timed out: "
-                        + (lastError == null ? scope.session().topology : lastError.getMessage()))));
+                () -> opened.completeExceptionally(timeout()));
         opened.whenComplete((ignored, error) -> {
             if (error != null) {
                 close();
@@ -84,6 +83,13 @@ final class Subscription<T> {
         });
         subscription.opened.whenComplete((ignored, error) -> start.cancel(false));
         return subscription.opened;
+    }
+
+    /** Redirects that went in a circle end with the last one, as for any other request. */
+    private NexaException timeout() {
+        NexaException last = lastError;
+        return failures > 1 && Router.isMoved(last) ? last : new NexaTimeoutException(
+                "SUBSCRIBE_CHANGES timed out: " + (last == null ? scope.session().topology : last.getMessage()));
     }
 
     private static boolean isLive(Document fields) {
@@ -224,7 +230,8 @@ final class Subscription<T> {
 
     /** Continues on the cluster that MOVED names, once the old reader has ended. */
     private void follow(NexaException moved, Connection old) {
-        cluster = scope.session().router.follow(moved, null);
+        // A stream without a token asks for the present, so it does not lag.
+        cluster = scope.session().router.follow(moved, receivedToken == null ? cluster : null);
         if (cluster == null) {
             end(moved);
             return;

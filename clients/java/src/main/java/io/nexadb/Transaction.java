@@ -125,9 +125,9 @@ final class Transaction {
             retryToken = token;
             retrySession = attempt.opening.session;
         }
-        moves += Router.isMoved(error) ? 1 : 0;
         preference = attempt.opening.preference;
-        long pause = Retry.backoff(++attempts, 1, 50) + Retry.requestedPause(error);
+        long pause = Router.isMoved(error)
+                ? Retry.backoff(++moves, 10, 250) : Retry.backoff(++attempts, 1, 50) + Retry.requestedPause(error);
         if (Scheduler.now() + pause + ATTEMPT_MILLIS_MIN >= deadline) {
             throw error;
         }

@@ -34,7 +34,7 @@ public class OptionsTest {
 
     @Test(timeout = 300_000)
     public void everyOptionOfEveryCallChangesItsRequest() throws Exception {
-        // The calls create users and rename databases.
+        // The calls rename and compact databases.
         TestNode node = TestNode.create().start();
         try (FaultyProxy proxy = new FaultyProxy(node);
                 NexaClient client = NexaClient.create(proxy.uri())) {
@@ -112,6 +112,10 @@ public class OptionsTest {
         private Object argument(Class<?> type) throws Exception {
             // An Object is a key, except for a replacement.
             boolean isDocument = type == Object.class && call.getName().toLowerCase().contains("replace");
+            if (type == String.class && call.getName().equals("createUser")) {
+                // A first user would turn logins on.
+                return "not\0valid";
+            }
             return isDocument ? Document.of("n", 1) : sample(type);
         }
     }

@@ -1,5 +1,6 @@
 package io.nexadb;
 
+import static org.junit.Assert.assertEquals;
 import static org.junit.Assert.assertNotSame;
 import static org.junit.Assert.assertNull;
 import static org.junit.Assert.assertSame;
@@ -14,6 +15,17 @@ import org.junit.Test;
 public class RouterTest {
     private static NexaException moved(String database, String address) {
         return new ServerException("MOVED", "moved", Map.of("database", database, "cluster", List.of(address)));
+    }
+
+    @Test
+    public void aRedirectRaisesOnlyThePositionOfTheNewOwner() {
+        try (NexaClient client = NexaClient.create("nexadb://home")) {
+            Session home = client.database().async().scope.session();
+            Map<String, Object> details = Map.of("database", "shop", "cluster", List.of("far"), "epoch", 2L, "lsn", 7L);
+            home.router.follow(new ServerException("MOVED", "moved", details), home);
+            assertEquals(new Position(2, 7), home.router.ownerOf("shop").written);
+            assertNull(home.written);
+        }
     }
 
     @Test
