@@ -20,13 +20,20 @@ TABLE = load(ROOT / FOLDER)
 
 @pytest.fixture
 def tree(tmp_path):
-    """A copy of the generator's inputs, which include the hand-written calls of the clients."""
-    folders = (FOLDER, "Sources/Server/NexaGateway/OpenAPI/Parts", "Sources/Server/NexaConsole", "Sources/Client", "clients", "docs")
-    for name in subprocess.check_output(["git", "ls-files", "--cached", "--others", "--exclude-standard", *folders], cwd=ROOT, text=True).splitlines():
-        if (ROOT / name).is_file():
-            (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
-            shutil.copy(ROOT / name, tmp_path / name)
+    """A copy of the generator's inputs, without the clients."""
+    for folder in (FOLDER, "Sources/Server/NexaGateway/OpenAPI/Parts", "Sources/Server/NexaConsole", "docs"):
+        shutil.copytree(ROOT / folder, tmp_path / folder)
     return tmp_path
+
+
+@pytest.fixture
+def clients(tree):
+    """Adds the clients, whose hand-written calls the generator reads."""
+    listing = ["git", "ls-files", "--cached", "--others", "--exclude-standard", "Sources/Client", "clients"]
+    for name in subprocess.check_output(listing, cwd=ROOT, text=True).splitlines():
+        if (ROOT / name).is_file():
+            (tree / name).parent.mkdir(parents=True, exist_ok=True)
+            shutil.copy(ROOT / name, tree / name)
 
 
 def generate(root, *options):
@@ -60,8 +67,6 @@ def edit(path, old, new):
     ("requests/documents.toml", "tag =", "tags =", "CREATE: http: unknown key 'tags'; did you mean 'tag'?"),
     ("calls.toml", '"CONNECT", ', "", "calls.toml: CONNECT is neither in 'calls' nor in 'others'"),
     ("calls.toml", '["databases"]', '["database"]', "list_databases: unknown field of the response 'database'"),
-    ("requests/node.toml", 'fields = [["operation", ', 'fields = [["forcibly?", "bool", "At once."], ["operation", ',
-     "client lacks the field 'forcibly' of the call kill_operation"),
     ("requests/users.toml", "POST /users/create", "POST /users", "duplicate route 'POST /users'"),
     ("messages.toml", "FENCE =", "READ =", "duplicate message 'READ'"),
     ("fields.toml", '"credit",', '"credit", "a", "b", "c",', "the server indexes at most 64 fields"),
@@ -70,10 +75,16 @@ def test_a_mistake_is_named_and_nothing_is_written(tree, file, old, new, message
     edit(tree / FOLDER / file, old, new)
     ran = generate(tree)
     assert ran.returncode == 2 and message in ran.stderr, ran.stderr
-    assert not (tree / "Sources/Protocol/NexaWire/Frame").exists()
+    assert not (tree / "clients").exists()
 
 
-def test_a_new_request_makes_every_output_stale_until_it_is_generated(tree):
+def test_a_field_that_a_hand_written_call_lacks_is_named(tree, clients):
+    edit(tree / FOLDER / "requests/node.toml", 'fields = [["operation", ', 'fields = [["forcibly?", "bool", "At once."], ["operation", ')
+    ran = generate(tree)
+    assert ran.returncode == 2 and "client lacks the field 'forcibly' of the call kill_operation" in ran.stderr, ran.stderr
+
+
+def test_a_new_request_makes_every_output_stale_until_it_is_generated(tree, clients):
     assert generate(tree).returncode == 0 and generate(tree, "--check").returncode == 0
     with (tree / FOLDER / "requests/node.toml").open("a") as file:
         file.write("""

@@ -56,8 +56,7 @@ def contents(root: Path) -> dict[str, str]:
     for emitter in (swift_wire, *clients, shell_help, docs):
         files |= emitter.files(table)
     for client in clients:
-        if hasattr(client, "call_sources"):
-            calls.check(table, client.__name__.rpartition(".")[2].removesuffix("_client"), client.call_sources(table, root))
+        calls.check(table, client.__name__.rpartition(".")[2].removesuffix("_client"), client.call_sources(table, root))
     for (path, name), body in docs.blocks(table, document).items():
         files[path] = with_block(path, files.get(path) or (root / path).read_text(encoding="utf-8"), name, body)
     return files
