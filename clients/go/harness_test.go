@@ -209,7 +209,7 @@ func administer(c *Collection[M], step M) (result any, err error) {
 		fields[name] = value
 	}
 	method := reflect.ValueOf(c).MethodByName(call[0])
-	if step["collection"] == nil {
+	if step["collection"] == nil || fields["all_databases"] == true {
 		method = reflect.ValueOf(c.client).MethodByName(call[0])
 		if step["database"] != nil {
 			fields["database"] = step["database"]

@@ -233,13 +233,20 @@ func (r *request) redirect(e *Error) (delay time.Duration, _ error) {
 	r.topology, r.moved = target, e
 	r.attempts, r.redirects = 0, 0
 	_ = r.leaveStreamQueue(nil)
-	if r.moves++; r.moves > 1 {
-		delay = backoff(r.moves-1, 10*time.Millisecond, 250*time.Millisecond)
-	}
-	if !hasTime(r.deadline, delay) {
+	r.moves++
+	if delay = redirectDelay(r.moves); !hasTime(r.deadline, delay) {
 		return 0, e
 	}
 	return delay, nil
+}
+
+// redirectDelay returns the pause after a number of redirects. Only the first is followed at once,
+// because clusters point at each other until the target has adopted the database.
+func redirectDelay(moves int) time.Duration {
+	if moves == 1 {
+		return 0
+	}
+	return backoff(moves-1, 10*time.Millisecond, 250*time.Millisecond)
 }
 
 // unreachable forgets the routes to a cluster in which the request found no node. It reports

@@ -58,7 +58,7 @@ func (c *Client) transact(ctx context.Context, fn func(*Tx) error, beginOpts, co
 	}
 	deadline := c.deadline(ctx)
 	var retryToken []byte
-	for attempts := 1; ; attempts++ {
+	for attempts, moves := 1, 0; ; attempts++ {
 		tx := &Tx{client: c, deadline: deadline, beginOpts: beginOpts, retryToken: retryToken}
 		tx.number = c.transactions.Add(1)
 		// Once a database has moved, only the first statement tells where to begin.
@@ -79,6 +79,10 @@ func (c *Client) transact(ctx context.Context, fn func(*Tx) error, beginOpts, co
 			retryToken = token
 		}
 		delay := retryAfter(failure) + backoff(attempts, time.Millisecond, 50*time.Millisecond)
+		if asError(failure).Kind == ErrMoved {
+			moves++
+			delay = redirectDelay(moves)
+		}
 		if !hasTime(deadline, delay) {
 			return failure
 		} else if err := pause(ctx, deadline, delay, nil); err != nil {

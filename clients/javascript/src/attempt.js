@@ -9,6 +9,7 @@
 
 const { setTimeout: sleep } = require('node:timers/promises');
 const { checkTimeout } = require('./request');
+const { redirectPauseMS } = require('./router');
 const { Type } = require('./wire/protocol');
 const errors = require('./errors');
 
@@ -292,9 +293,10 @@ async function runTransaction(dispatcher, options, commit, run, areTogether) {
     const { code, details } = attempt.failure;
     shared.retry = details?.retry ?? shared.retry;
     if (code === 'STALE_READ' && readPreference !== 'secondary') shared.readPreference = 'primary';
-    const pauseMS = backoff(count, BACKOFF_MS) + (Number(details?.retry_after_ms) || 0);
     // A redirect is no failure of the transaction.
-    if (code === 'MOVED') shared.moveCount++;
+    const pauseMS = code === 'MOVED'
+      ? redirectPauseMS(shared.moveCount++)
+      : backoff(count, BACKOFF_MS) + (Number(details?.retry_after_ms) || 0);
     if (count - shared.moveCount >= maxAttempts || performance.now() + pauseMS + ATTEMPT_MS >= deadline) throw attempt.failure;
     await sleep(pauseMS);
   }

@@ -8,14 +8,13 @@
 const { Collector } = require('./collector');
 const { MOVED_ANSWER_MS } = require('./payload');
 const { afterLoss, afterRefusal, isDeposed } = require('./retry');
+const { redirectPauseMS } = require('./router');
 const { isStreamLimit } = require('./streamqueue');
-const { backOff } = require('./topology/selection');
 const { Type, Flag } = require('./wire/protocol');
 const errors = require('./errors');
 
 /** If a node asks for slower writes, each write within this time is delayed. */
 const SLOW_FOR_MS = 100;
-const MOVED_PAUSE_MS_MAX = 250;
 
 function answered(dispatcher, operation, connection, type, value, flags, epoch, lsn) {
   if (lsn !== 0) dispatcher.positions.advance(epoch, lsn, operation.host, operation.isWrite);
@@ -118,8 +117,7 @@ function moved(dispatcher, operation, error) {
   operation.wasSent = false;
   operation.lossCount = 0;
   operation.moved = error;
-  const pauseMS = operation.moveCount === 0 ? 0 : backOff(operation.moveCount - 1, MOVED_PAUSE_MS_MAX);
-  operation.moveCount++;
+  const pauseMS = redirectPauseMS(operation.moveCount++);
   // An attempt without time for its response would leave a write in doubt.
   const isLate = operation.deadline !== 0 && performance.now() + pauseMS + MOVED_ANSWER_MS >= operation.deadline;
   if (isLate && pauseMS > 0) return dispatcher.fail(operation, error);

@@ -7,8 +7,10 @@
  */
 
 const { readHost, formatHost } = require('./address');
+const { backOff } = require('./topology/selection');
 const { WITHOUT_DATABASE } = require('./wire/messages');
 
+const MOVED_PAUSE_MS_MAX = 250;
 const CLUSTERS_MAX = 256;
 const DATABASES_MAX = 100_000;
 const ADDRESSES_MAX = 128;
@@ -39,7 +41,7 @@ class Router {
   /**
    * Learns from the details of MOVED. Returns the dispatcher of the cluster that they name, or null
    * if they name none or there is no room for it.
-   * @param {object | null} from who refused a request; null for a change stream, which may lag
+   * @param {object | null} from who refused a request; null for a node or a running change stream that may lag
    */
   follow({ database, cluster, generation, epoch, lsn, history }, from) {
     const targets = targetsOf(cluster);
@@ -116,4 +118,13 @@ function targetsOf(cluster) {
   });
 }
 
-module.exports = { Router };
+/**
+ * The pause after a redirect. Only the first is followed at once, because clusters point at each
+ * other until the target has adopted the database.
+ * @param {number} earlierCount the redirects before this one
+ */
+function redirectPauseMS(earlierCount) {
+  return earlierCount === 0 ? 0 : backOff(earlierCount - 1, MOVED_PAUSE_MS_MAX);
+}
+
+module.exports = { Router, redirectPauseMS };

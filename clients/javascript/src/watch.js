@@ -100,6 +100,8 @@ class ChangeStream {
   /** From HISTORY_LOST to the next subscription: that error, and the addresses asked. */
   #historyLost = null;
   #asked = new Set();
+  /** The cluster whose leader has yet to respond to the subscription, or null. Unlike a running stream, it does not lag. */
+  #askedCluster = null;
   #lostAt = 0;
   #probedAt = 0;
   #ready;
@@ -241,6 +243,8 @@ class ChangeStream {
       if (!dispatcher.topology.isOpen) {
         dispatcher.forget(this.#database);
         this.#cluster = null;
+        // The database may have left a remembered cluster. One that a redirect has just named has it, and is unreachable.
+        if (this.#attempt === 0 && dispatcher !== dispatcher.home && !this.isClosed) return await this.#reach(readPreference);
       }
       throw error;
     }
@@ -261,6 +265,7 @@ class ChangeStream {
       }
       if (target === null) await this.#reach(readPreference);
       if (this.isClosed) return;
+      this.#askedCluster = target === null && readPreference === 'primary' ? this.#dispatcher() : null;
       target ??= this.#dispatcher().topology.choose({ isWrite: false, needsPrimary: false, readPreference })?.target;
       if (target === undefined) throw new errors.ConnectionError('The node was lost');
       connection = new Connection(target, this.#settings, (_, error) => this.#lost(connection, error));
@@ -312,6 +317,7 @@ class ChangeStream {
     clearTimeout(this.#answerTimer);
     clearTimeout(this.#openTimer);
     this.#state = 'open';
+    this.#askedCluster = null;
     this.#attempt = 0;
     this.#historyLost = null;
     this.#asked.clear();
@@ -385,7 +391,7 @@ class ChangeStream {
 
   /** Directs the next subscription to the cluster that MOVED names. Returns whether it can. */
   #follow(error) {
-    this.#cluster = this.#sender.open().follow(error, null);
+    this.#cluster = this.#sender.open().follow(error, this.#askedCluster);
     this.#historyLost = null;
     this.#asked.clear();
     const { resume_token: token } = error.details;
@@ -397,6 +403,8 @@ class ChangeStream {
   }
 
   #timeOut(timeoutMS) {
+    // The redirects went in a circle.
+    if (this.#attempt > 1 && this.#lastError?.code === 'MOVED') return this.#fail(this.#lastError);
     const cause = this.#lastError ?? this.#cluster?.topology.describe().find(({ error }) => error !== null)?.error;
     const reason = cause === undefined ? '' : `: ${cause.message}`;
     this.#fail(new errors.TimeoutError(`The change stream was not opened within ${timeoutMS} ms${reason}`, { cause }));

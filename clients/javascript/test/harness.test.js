@@ -23,7 +23,7 @@ const camel = (name) => name.replace(/_(.)/g, (_, letter) => letter.toUpperCase(
 /** Makes an administrative call. The arguments that are no parameters of its method are options. */
 async function call(db, { call: name, collection, database, arguments: fields = {} }) {
   if (name === 'kill_operation') return db.killOperation({ id: fields.operation, node: db.hosts[0].address });
-  const options = { collection, database };
+  const options = { collection: fields.all_databases ? undefined : collection, database };
   for (const [field, value] of Object.entries(fields)) {
     options[OPTION_NAMES[field] ?? camel(field)] = field === 'resume_after' ? Buffer.from(value, 'hex') : value;
   }

@@ -32,7 +32,8 @@ function chooseForRead(nodes, preference, windowMS, random = Math.random) {
     case 'primaryPreferred':
       return primary ?? nearest(nodes.filter(isSecondary), windowMS, random);
     case 'secondary':
-      return nearest(nodes.filter(isSecondary), windowMS, random);
+      // A node without a cluster suits every preference.
+      return nearest(nodes.filter(isSecondary), windowMS, random) ?? (primary?.role === 'single' ? primary : null);
     case 'secondaryPreferred':
       return nearest(nodes.filter(isSecondary), windowMS, random) ?? primary;
     default:
