@@ -8,9 +8,8 @@ import Synchronization
 import Testing
 
 @Suite(.serialized, .timeLimit(.minutes(10))) struct HarnessTests {
-    /// An operation that finds its cluster unreachable fails; only the next one asks the configured cluster.
     @Test(arguments: ["moves", "administration"]) func theSharedSuitePasses(suite: String) async throws {
-        #expect(try await HarnessDriver().run([suite, "--lacks", "fallback"]) == 0)
+        #expect(try await HarnessDriver().run([suite]) == 0)
     }
 }
 

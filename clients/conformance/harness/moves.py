@@ -256,8 +256,6 @@ def test_an_unreachable_cluster_is_forgotten(scene: Scene) -> None:
     scene.move(shop, third, scene.source)
     third.kill()
     for count, (client, first) in enumerate(zip(clients, firsts, strict=True), 1):
-        if "fallback" in scene.lacks:
-            client.fails(**READ)
         first(client)
         assert client.do(**INCREMENT)["n"] == count
     assert third.address in clients[0].fails(**READ, database=stranded).message

@@ -197,8 +197,16 @@ final class EventSource: @unchecked Sendable {
             asked.insert(other.host)
             connection = other
         } else {
-            connection = try await client.router.acquire(
-                .read(preference), on: cluster, deadline: min(openDeadline, client.deadlineFromNow))
+            do throws(NexaError) {
+                connection = try await client.router.acquire(
+                    .read(preference), on: cluster, deadline: min(openDeadline, client.deadlineFromNow))
+            } catch {
+                guard case .none = redirects, client.router.fallsBack(from: cluster, after: error, deadline: openDeadline) else {
+                    throw error
+                }
+                cluster = client.router.configured
+                return
+            }
         }
         let request = Request.subscribeChanges(
             database: database, collection: collection, operations: options.operations.map { .array($0.map { .string($0) }) },

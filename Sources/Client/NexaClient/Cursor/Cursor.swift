@@ -64,6 +64,7 @@ final class ChunkSource: @unchecked Sendable {
     private var redirects: Redirects = Redirects()
     private var retries: OperationRetries
     private var need: Need
+    private var mayFallBack: Bool = true
     private var hasDelivered = false
     private var followsRead = false
     private var after: PositionToken?
@@ -144,6 +145,7 @@ final class ChunkSource: @unchecked Sendable {
                     {
                         try await redirects.wait(after: refusal, deadline: deadline(from: began))
                         (cluster, place, phase) = (owner, nil, .idle)
+                        mayFallBack = false
                         retries = OperationRetries(isWrite: false, client.configuration)
                         continue
                     }
@@ -193,15 +195,26 @@ final class ChunkSource: @unchecked Sendable {
         return await stream.next()
     }
 
-    /// Finds a node and sends the query. `phase` stays `idle` if the connection ended before it accepted the query.
+    /// Finds a node and sends the query. `phase` stays `idle` if the connection ended before it accepted the query,
+    /// or if the configured cluster is to be asked instead.
     private func open(isQueued: Bool) async throws(NexaError) {
         let configuration = client.configuration
         let deadline = deadline(from: NIODeadline.now().uptimeNanoseconds)
         var request: Request = if let scope { try scope.statement(request) } else { request }
-        var connection =
-            if let scope { try await scope.connect(for: request.database) } else {
-                try await client.router.acquire(need, on: cluster, deadline: deadline)
+        var connection: Connection
+        if let scope {
+            connection = try await scope.connect(for: request.database)
+        } else {
+            do throws(NexaError) {
+                connection = try await client.router.acquire(need, on: cluster, deadline: deadline)
+            } catch {
+                guard mayFallBack, !isQueued, client.router.fallsBack(from: cluster, after: error, deadline: deadline) else {
+                    throw error
+                }
+                cluster = client.router.configured
+                return
             }
+        }
         if isQueued { connection = cluster.leastLoaded(beside: connection) }
         request.traceparent = client.telemetry.traceparent(of: nil)
         var attempt = Attempt()

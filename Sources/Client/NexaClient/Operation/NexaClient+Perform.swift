@@ -90,8 +90,7 @@ extension NexaClient {
     }
 
     /// Makes attempts until one succeeds or no further one is safe. `first`: an attempt that was made already.
-    /// Only a MOVED of its own takes a request to another cluster: no other knows the `op_id` of a
-    /// write in doubt.
+    /// Only a MOVED of its own takes a write in doubt to another cluster: no other knows its `op_id`.
     private func tryRepeatedly(
         _ request: Request, on cluster: Topology, began: UInt64, deadline: UInt64, first: Made?
     ) async throws(NexaError) -> Reply {
@@ -102,6 +101,7 @@ extension NexaClient {
         var made = first
         var retries: OperationRetries?
         var operationID: OperationID?
+        var mayFallBack: Bool = request.followsRedirects
         while true {
             let connection: Connection
             if let made {
@@ -112,7 +112,10 @@ extension NexaClient {
                 do throws(NexaError) {
                     connection = try await router.acquire(need, on: cluster, deadline: deadline)
                 } catch {
-                    throw retries?.isInDoubt == true && error.kind != .cancelled ? .inDoubt(error) : error
+                    if retries?.isInDoubt == true, error.kind != .cancelled { throw NexaError.inDoubt(error) }
+                    guard mayFallBack, router.fallsBack(from: cluster, after: error, deadline: deadline) else { throw error }
+                    (cluster, retries, now) = (router.configured, nil, NIODeadline.now().uptimeNanoseconds)
+                    continue
                 }
                 now = NIODeadline.now().uptimeNanoseconds
             }
@@ -155,6 +158,7 @@ extension NexaClient {
                     try await redirects.wait(after: refusal, deadline: deadline)
                     // The node would have recognized an earlier attempt, so none is in doubt.
                     (cluster, retries, now) = (owner, nil, NIODeadline.now().uptimeNanoseconds)
+                    mayFallBack = false
                     // A target holds a request for up to its time limit before it redirects it.
                     request.answerMilliseconds = max(request.answerMilliseconds, Redirects.responseMilliseconds)
                     continue

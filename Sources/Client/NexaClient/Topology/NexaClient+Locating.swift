@@ -37,16 +37,21 @@ extension NexaClient {
         let deadline: UInt64 = deadlineFromNow
         var (request, redirects): (Request, Redirects) = (request, Redirects())
         request.followsRedirects = false
+        var mayFallBack: Bool = scope == nil
         while true {
             if scope == nil, source != destination, router.owner(of: source) !== topology {
                 guard try await commonCluster(of: source, destination, deadline: deadline) != nil else {
                     throw .spanningClusters("A rename", source, destination)
                 }
             }
+            let cluster: Topology = router.owner(of: source)
             do throws(NexaError) {
                 _ = try await write(request, deadline: deadline)
                 return
             } catch {
+                let isFirst: Bool = mayFallBack
+                mayFallBack = false
+                if isFirst, router.fallsBack(from: cluster, after: error, deadline: deadline) { continue }
                 guard error.movedDatabase == source else { throw error }
                 try await redirects.wait(after: error, deadline: deadline)
             }

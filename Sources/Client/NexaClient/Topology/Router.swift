@@ -1,4 +1,5 @@
 import NIOConcurrencyHelpers
+import NIOCore
 import NexaRouting
 import NexaWire
 import Synchronization
@@ -58,6 +59,13 @@ final class Router: Sendable {
             }
             throw error
         }
+    }
+
+    /// Whether a request asks the configured cluster after `acquire` has thrown `error`. The caller
+    /// rules out a write in doubt, and a request that was redirected: it would go in a circle.
+    func fallsBack(from cluster: Topology, after error: NexaError, deadline: UInt64) -> Bool {
+        guard cluster !== configured, error.kind == .serverSelection, cluster.connectionCount == 0 else { return false }
+        return NIODeadline.now().uptimeNanoseconds < deadline
     }
 
     /// The next request for the database asks the configured cluster.

@@ -53,6 +53,8 @@ struct TransactionPlan: Sendable {
     /// The token of the last conflict, which is valid only on its cluster.
     private var conflict: (token: [UInt8], cluster: ObjectIdentifier)?
     private var redirects: Redirects = Redirects()
+    /// Whether an unreachable cluster is followed by an attempt on the configured one.
+    private(set) var mayFallBack: Bool = true
     private var attemptCount = 0
     private let attemptCountMax: Int
 
@@ -83,8 +85,11 @@ struct TransactionPlan: Sendable {
 
     /// The delay before the next attempt; nil if there is none. `random` is in 0..<1.
     mutating func retry(after error: NexaError, on cluster: Topology, now: UInt64, random: Double) -> Duration? {
-        // A redirect is not a failed attempt.
-        if error.code == "MOVED" { return redirects.nextDelay(now: now, deadline: deadline, random: random) }
+        // Neither a redirect nor the return to the configured cluster is a failed attempt.
+        if error.code == "MOVED" || (mayFallBack && error.kind == .serverSelection) {
+            mayFallBack = false
+            return redirects.nextDelay(now: now, deadline: deadline, random: random)
+        }
         attemptCount += 1
         if case .binary(let token) = error.details?["retry"] { conflict = (token, ObjectIdentifier(cluster)) }
         if error.code == "STALE_READ", isReadOnly { need = .read(.primary) }

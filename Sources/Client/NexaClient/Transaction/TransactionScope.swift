@@ -122,7 +122,8 @@ final class TransactionScope: Sendable {
             let pause = chosen.slowDown.pause
             if !plan.isReadOnly, pause > .zero { try await client.rest(pause, deadline: plan.deadline, isInDoubt: false) }
         } catch {
-            fail(error)
+            let fallsBack: Bool = client.router.fallsBack(from: cluster, after: error, deadline: plan.deadline)
+            fail(error, isRetryable: fallsBack && plan.mayFallBack)
             throw error
         }
         var attempt = try prepare(deadline: plan.deadline)
