@@ -129,9 +129,10 @@ let c: [Target] = [
         exclude: ["decimal", "http", "machine", "postings", "regex", "system", "terminal", "text", "wire", "zones"],
         sources: ["src"], publicHeadersPath: "include", cSettings: cSettings),
     .target(name: "CRegex", dependencies: ["CRE2"], path: "CSupport/regex", cxxSettings: cxxSettings),
+    // An archive must precede the libraries that it uses.
     .target(
         name: "CZones", path: "CSupport/zones", cxxSettings: cxxSettings,
-        linkerSettings: ["absl_time", "absl_time_zone", "absl_int128"].map { .linkedLibrary($0) }),
+        linkerSettings: ["absl_time", "absl_time_zone", "absl_int128", "stdc++"].map { .linkedLibrary($0) }),
     // No Swift file imports its libraries, so it links them itself.
     .target(
         name: "CText", dependencies: ["CStemmer", "CUTF8Proc"], path: "CSupport/text", exclude: ["NOTICE"], cSettings: cSettings,
