@@ -171,7 +171,8 @@ import Testing
         var topology = Topology(epoch: 1, leader: leader, leaderAddress: "b:1", version: 1, members: [], commitQuorum: 2)
         var report = NodeReport(name: "c", address: "c:1", allowedVersion: .latest)
         report.age = age
-        (topology.nodes, topology.timestamps) = ([report], Topology.Timestamps(sentAt: 1, echo: 0, held: 0))
+        topology.nodes = [NodeReport(name: "b", address: "b:1", allowedVersion: .latest), report]
+        topology.timestamps = Topology.Timestamps(sentAt: 1, echo: 0, held: 0)
         bench.tell(.upstreamConnected(session))
         bench.tell(.upstream(session, .welcome(welcome)))
         bench.tell(.votePersisted(Vote(epoch: 1, leader: leader)))
