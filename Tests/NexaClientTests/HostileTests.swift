@@ -58,6 +58,13 @@ import Testing
     /// All times of the file are for a machine of one's own; these cases share two cores with each other and with who knows what.
     private static let slowness = 4
 
+    /// The value of an option in a connection string. Numbers are times.
+    private static func optionText(_ value: DocumentValue) -> String {
+        if let flag = value.boolValue { return String(flag) }
+        if let milliseconds = value.intValue { return String(milliseconds * slowness) }
+        return value.stringValue ?? ""
+    }
+
     private static func run(_ test: Document) async throws {
         let name = test["name"]?.stringValue ?? "?"
         let scenario = test["scenario"]?.stringValue ?? ""
@@ -65,7 +72,7 @@ import Testing
         defer { node.stop() }
         let options = (test["options"]?.documentValue?.entries ?? [])
             .filter { $0.0 != "username" && $0.0 != "password" }
-            .map { "\($0)=\($1.intValue.map { String($0 * slowness) } ?? $1.stringValue ?? "")" }
+            .map { "\($0)=\(optionText($1))" }
         let client = try NexaClient("nexadb://\(node.seeds)/?\(options.joined(separator: "&"))") { configuration in
             configuration.username = test["options"]?.documentValue?["username"]?.stringValue
             configuration.password = test["options"]?.documentValue?["password"]?.stringValue

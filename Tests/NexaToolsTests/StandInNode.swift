@@ -142,6 +142,7 @@ final class StandInNode: Sendable {
             if case .grantsNothing = fault { features = [] }
             reply(.success, ["status": "connected", "server": "stand-in", "version": "1.1.0", "features": features])
         case .openChannel: reply(.success, ["owner": 7, "written": 0])
+        case .listChannels: reply(.success, ["channels": [], "count": 0])
         case .dropChannel: reply(.success, ["dropped": true])
         case .channelWrite:
             let count: Int = payload["documents"]?.arrayValue?.count ?? 0

@@ -126,7 +126,8 @@ extension NexaCollection {
     /// - Parameter limit: The maximum number of results.
     public func listChannels(allDatabases: Bool = false, limit: Int? = nil) async throws(NexaError) -> [Document] {
         let request: Request = .listChannels(
-            database: database, collection: self.name, allDatabases: allDatabases.trueOrNil, limit: limit
+            database: database, collection: allDatabases ? nil : self.name, allDatabases: allDatabases.trueOrNil,
+            limit: limit
         )
         let response: Document = try await client.perform(request).document()
         return try response.list("channels", \.documentValue)

@@ -39,13 +39,16 @@ extension NexaClient {
         request.followsRedirects = false
         var mayFallBack: Bool = scope == nil
         while true {
-            if scope == nil, source != destination, router.owner(of: source) !== topology {
-                guard try await commonCluster(of: source, destination, deadline: deadline) != nil else {
-                    throw .spanningClusters("A rename", source, destination)
-                }
-            }
-            let cluster: Topology = router.owner(of: source)
+            var cluster: Topology = router.owner(of: source)
             do throws(NexaError) {
+                if scope == nil, source != destination, cluster !== topology {
+                    // Only a connection tells whether the cluster has a directory.
+                    _ = try await router.acquire(.read(.primaryPreferred), on: cluster, deadline: deadline)
+                    guard try await commonCluster(of: source, destination, deadline: deadline) != nil else {
+                        throw NexaError.spanningClusters("A rename", source, destination)
+                    }
+                    cluster = router.owner(of: source)
+                }
                 _ = try await write(request, deadline: deadline)
                 return
             } catch {

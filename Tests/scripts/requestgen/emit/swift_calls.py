@@ -129,7 +129,9 @@ def listed(head: str, items: list[str], indent: str, tail: str = ")") -> str:
 
 
 def body(call: Call) -> list[str]:
-    scope = {"database": ["database: database"], "collection": ["database: database", "collection: self.name"]}.get(call.scope, [])
+    # The node refuses a collection together with `all_databases`.
+    collection = "allDatabases ? nil : self.name" if any(field.name == "all_databases" for field in call.arguments) else "self.name"
+    scope = {"database": ["database: database"], "collection": ["database: database", f"collection: {collection}"]}.get(call.scope, [])
     sent = {field.name: parameter(call, field) for field in call.request.fields if field in call.arguments}
     arguments = scope + [f"{swift_name(name)}: {each.sent}" for name, each in sent.items()]
     attempt = "try " if "map<DatabaseRole>" in (str(field.type) for field in call.arguments) else ""
