@@ -90,6 +90,27 @@ def test_a_column_gets_a_type_only_if_no_cell_loses_by_it(api, name, cells, expe
     assert (status, result["columns"][1]["type"], result["errors"]) == (200, expected, [])
 
 
+@pytest.mark.parametrize("first, kind", [("1", "int"), ("1.5", "double")])
+def test_a_code_after_the_first_rows_is_a_number_only_by_choice(api, name, first, kind):
+    content = ("v\n" + f"{first}\n" * 1_100 + "007\n+49\n0\n-3\n").encode()
+    status, result = send(api, name, content, detect_types=1)
+    assert (status, result["count"], [each["line"] for each in result["errors"]]) == (422, 1_102, [1_102, 1_103])
+    assert "'007' may be a code" in result["detail"]
+    assert send(api, name, content, detect_types=1, types=json.dumps({"v": kind}))[1]["count"] == 1_104
+
+
+def test_the_charset_applies_to_every_part(node, api, name):
+    records = [{"_id": f"k{n:04}", "text": "é€" * 50} for n in range(3_000)]
+    content = "_id,text\n" + "".join(f"{each['_id']},{each['text']}\n" for each in records)
+    assert len(send_in_parts(api, name, content.encode("cp1252"), CSV + '; Charset="Windows-1252"', 100_001)) > 1
+    assert dump(node, name) == records
+
+
+def test_an_import_reports_the_names_that_it_made_up(api, name):
+    status, result = send(api, name, b",a\n0,x\n1,y\n")
+    assert status == 201 and "'column1'" in result["remarks"][0]
+
+
 def test_a_preview_inserts_nothing(api, name):
     status, result = send(api, name, b"sku;zip\n" + b"7;01067\n" * 100, preview=1, detect_types=1, id_field="sku")
     assert status == 200 and result["documents"] == [{"sku": 7, "zip": "01067", "_id": 7}] * 5
@@ -100,6 +121,7 @@ def test_a_preview_inserts_nothing(api, name):
 
 @pytest.mark.parametrize("body, media_type, options, status, cause", [
     (b"a\n1\n", "text/plain", {}, 415, "text/csv"), (gzip.compress(b"a\n1\n", mtime=0), CSV, {}, 400, "gzip"),
+    (b"1\n2\n", CSV + "; header=absent", {}, 415, "header row"), (b"a\n1\n", CSV + ";charset=euc-kr", {}, 415, "charset"),
     (b"a\n\xe9\n", CSV, {}, 400, "not valid"), (b"a,a\n1,2\n", CSV, {}, 400, "nexadb import"),
     (b"a\n1\n", CSV, {"types": '{"a": "long"}'}, 400, "'types'"), (b"a\n1\n", CSV, {"types": '{"b": "int"}'}, 400, "no column 'b'"),
     (b"{}", JSON, {"skip_empty": 1}, 400, "only to CSV"), (b"a\n1\n", CSV, {"cursor": "x"}, 400, "'cursor'"),

@@ -9,4 +9,6 @@ package struct CellOptions: Sendable {
     package var isUpsert: Bool = false
     /// Whether the name of any column is a path. Known once the header is read.
     var hasPaths: Bool = false
+    /// The columns whose type `ColumnGuess` chose from the first rows. A later cell may be a code.
+    var guessedColumns: Set<String> = []
 }

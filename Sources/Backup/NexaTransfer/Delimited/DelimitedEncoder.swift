@@ -7,11 +7,14 @@ struct DelimitedEncoder {
         let type: ColumnType
         /// The encoded name. It is the same in all documents, and names are a large part of each.
         let key: [UInt8]
+        /// Whether it is read as numbers although the user has not asked for that type.
+        let isGuessedNumber: Bool
 
-        init(_ name: String, _ type: ColumnType) {
+        init(_ name: String, _ type: ColumnType, isGuessed: Bool) {
             self.name = name
             self.type = type
             key = MessagePackValue.string(name).encoded()
+            isGuessedNumber = isGuessed && (type == .int || type == .double)
         }
     }
 
@@ -49,7 +52,9 @@ struct DelimitedEncoder {
         isFenced = input.isFenced
         forms = input.forms
         naming = input.naming
-        self.columns = columns.map { name in Column(name, input.type(of: name)) }
+        self.columns = columns.map { name in
+            Column(name, input.type(of: name), isGuessed: input.cells.guessedColumns.contains(name))
+        }
         hasRawCells = input.cells.hasRawCells
         layout = input.cells.hasPaths && !input.cells.isUpsert ? ColumnLayout(columns) : nil
         row.ranges = Array(repeating: 0..<0, count: columns.count)
@@ -148,6 +153,15 @@ struct DelimitedEncoder {
                 : "there are more fields than the \(columns.count) columns")
     }
 
+    /// Refuses a cell that would have kept its column text if it had been among the first rows.
+    @inline(never)
+    private func checkIsNoCode(_ text: UnsafeRawBufferPointer, column: Int) throws(RecordProblem) {
+        guard NumberText.hasCodePrefix(text) || NumberText.mayBeCode(text) else { return }
+        let name: String = printable(columns[column].name, characterCountMax: 60)
+        let shown: String = printable(String(decoding: text, as: UTF8.self), characterCountMax: 60)
+        throw RecordProblem("column '\(name)': '\(shown)' may be a code, but the first rows have numbers; choose its type")
+    }
+
     @inline(__always)
     private func write(_ cell: DelimitedFields.Field, column: Int, into output: OutputBytes) throws(RecordProblem) {
         var cell: DelimitedFields.Field = cell
@@ -159,6 +173,7 @@ struct DelimitedEncoder {
         if type == .string { return output.writeString(bytes: cell.bytes) }
         let start: Int = output.byteCount
         try type.write(cell, column: columns[column].name, forms, into: output)
+        if columns[column].isGuessedNumber { try checkIsNoCode(cell.bytes.trimmed, column: column) }
         guard type == .auto || type == .double || isSelfTyped[column] else { return }
         var value = MessagePackReader(output.bytes, position: start)
         switch value.nextKind {

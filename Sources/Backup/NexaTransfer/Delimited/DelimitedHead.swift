@@ -227,10 +227,13 @@ struct DelimitedHead {
     /// Keys the types by the names that the columns have in the file.
     private mutating func resolveTypes() throws(TransferError) {
         var types: [String: ColumnType] = [:]
+        // Each of 100,000 columns may have a type, so a search of the list for each would take long.
+        let names: Set<String> = Set(columns)
         for (name, type) in plan.types.sorted(by: { $0.key < $1.key }) {
-            let column: String = try columnName(name, among: columns, option: "--types")
+            var column: String = name
+            if !names.contains(name) { column = try columnName(name, among: columns, option: "--types") }
             let shown: String = printable(column, characterCountMax: 60)
-            guard columns.contains(column) else {
+            guard names.contains(column) else {
                 let known = printable(columns.joined(separator: ", "), characterCountMax: 500)
                 throw .unusable("--types: there is no column '\(shown)'; there are \(known)")
             }

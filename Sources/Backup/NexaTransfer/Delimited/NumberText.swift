@@ -8,6 +8,12 @@ enum NumberText {
         text.allSatisfy { isDigit($0) || isExponentMark($0) } && text.contains(where: isExponentMark)
     }
 
+    /// Whether the text begins like 007 or +49, which as a number would lose that beginning.
+    static func hasCodePrefix(_ text: UnsafeRawBufferPointer) -> Bool {
+        guard text.count > 1 else { return false }
+        return (text[0] == UInt8(ascii: "0") || text[0] == UInt8(ascii: "+")) && isDigit(text[1])
+    }
+
     /// Whether `value`, printed with as many significant digits as `text` has, gives other digits.
     ///
     /// A normal double keeps any 15 digits. Programs print doubles with 16 or 17, so these are

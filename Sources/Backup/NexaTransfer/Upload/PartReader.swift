@@ -70,7 +70,10 @@ package final class PartReader {
                 plan.cells.hasLiteralNames = true
                 plan.leftOut = LineNumbers()
             }
-            for guess in guesses where guess.type != .string { plan.types[guess.name] = guess.type }
+            for guess in guesses where guess.type != .string && plan.types[guess.name] == nil {
+                plan.types[guess.name] = guess.type
+                plan.cells.guessedColumns.insert(guess.name)
+            }
         }
         let source: BatchSource = try Self.open(part, plan, options)
         if part.cursor == nil, let fault = source.textFault { throw .unusable(fault) }

@@ -73,21 +73,3 @@ extension Exchange {
         return .complete
     }
 }
-
-extension MediaType {
-    private static let files: [(format: TransferFormat, type: String)] = [
-        (.jsonl, lines), (.json, json), (.csv, "text/csv"), (.tsv, "text/tab-separated-values"),
-    ]
-
-    /// Nil for a format that the gateway does not serve.
-    static func of(_ format: TransferFormat) -> String? {
-        files.first { $0.format == format }.map { $0.type + (format.isDelimited ? "; charset=utf-8" : "") }
-    }
-
-    /// The format of an uploaded file.
-    static func format(_ essence: String) -> ImportFormat? {
-        files.first { $0.type == (isLines(essence) ? lines : essence) }.flatMap { ImportFormat(rawValue: $0.format.rawValue) }
-    }
-
-    static var fileTypes: String { files.map(\.type).joined(separator: ", ") }
-}

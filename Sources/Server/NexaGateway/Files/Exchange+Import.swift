@@ -36,7 +36,8 @@ extension Exchange {
     // MARK: The request
 
     private func readerOptions() throws(Problem) -> PartReader.Options {
-        guard let format = request.headers[.contentType].map(MediaType.essence).flatMap(MediaType.format) else {
+        let contentType: String = request.headers[.contentType] ?? ""
+        guard let format = MediaType.format(MediaType.essence(contentType)) else {
             throw Problem(.unsupportedMediaType, "The type of the body must be one of \(MediaType.fileTypes)")
         }
         for name in ["types", "detect_types", "skip_empty", "literal_names"] where !format.base.isDelimited {
@@ -44,6 +45,7 @@ extension Exchange {
         }
         // The rest of the request to the node needs room too.
         var options = PartReader.Options(format: format, documentByteCountMax: node.limits.frameByteCountMax - 1_024)
+        options.input.encoding = try MediaType.fileEncoding(contentType)
         options.input.types = try columnTypes()
         options.input.skipsEmpty = try parameters.flag("skip_empty") ?? false
         options.input.cells.hasLiteralNames = try parameters.flag("literal_names") ?? false
@@ -97,10 +99,13 @@ extension Exchange {
     }
 
     private static func ending(_ reader: PartReader) -> [MessagePackValue.Entry] {
-        [.init("warnings", .array(reader.warnings.map { .string($0) }))] + (reader.isAtEnd ? [] : [next(reader.following)])
+        var entries: [MessagePackValue.Entry] = [.init("remarks", .array(reader.remarks.map { .string($0) }))]
+        entries.append(.init("warnings", .array(reader.warnings.map { .string($0) })))
+        if !reader.isAtEnd { entries.append(next(reader.following)) }
+        return entries
     }
 
-    /// `{status, count, error_count, errors: [{line, code, error}], warnings, next?}`
+    /// `{status, count, error_count, errors: [{line, code, error}], remarks, warnings, next?}`
     private func insert(_ reader: PartReader, into target: Target) async throws(Problem) -> Answer {
         var summary = BulkSummary(placeName: "line")
         var stopped: Problem?
