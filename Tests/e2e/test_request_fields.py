@@ -249,6 +249,7 @@ SEARCH = {"text": "mug", "vector": [1, 0]}
 #: Valid bodies of each schema.
 BODIES = {
     "NewDocument": [{"n": 1}],
+    "DocumentArray": [[{"n": 1}]],
     "DocumentBatch": [{"documents": [{}]}],
     "Batch": [{"operations": [{"op": "create", "collection": "articles", "data": {}}]}],
     "UpdateByFilter": [{"filter": {}, "update": {"n": 1}}, {"filter": {}, "document": {}, "return": "before"}],
@@ -285,7 +286,8 @@ def spellings(names):
 
 
 def bodies(route):
-    return BODIES[route.body["application/json"][0]] if route.body else [None]
+    """Valid bodies of each schema that the route takes."""
+    return [body for schema in route.body["application/json"] for body in BODIES[schema]] if route.body else [None]
 
 
 def send(api, route, parameters, body):
@@ -305,7 +307,9 @@ def test_a_route_refuses_every_other_parameter_and_field(node):
         base = bodies(route)[0]
         for name in sorted(every_parameter - {*spellings(parameters), *parameters.tolerated}):
             assert send(api, route, {name: "x"}, base).get("parameter") == name, (route.id, name)
-        for name in sorted(every_field - {*spellings(fields), *fields.tolerated}) if fields else ():
+        # A list of documents has no fields to refuse.
+        has_fields = fields and not isinstance(base, list)
+        for name in sorted(every_field - {*spellings(fields), *fields.tolerated}) if has_fields else ():
             assert send(api, route, {}, {**(base or {}), name: 1}).get("field") == name, (route.id, name)
 
 
@@ -322,7 +326,7 @@ def test_a_route_reads_each_of_its_parameters_and_fields(node):
             if not (repeats_value or names_field(response, given) or names_field(response, name)):
                 unread.add((route.id, "?" + given))
         for given, name in spellings(gateway.body(TABLE, OPENAPI, route)).items():
-            others = [{key: value for key, value in body.items() if key != name} for body in bodies(route)]
+            others = [{key: value for key, value in body.items() if key != name} for body in bodies(route) if isinstance(body, dict)]
             errors = (send(api, route, {}, {**body, given: INVALID_JSON}) for body in others)
             if not any(names_field(error, name) or names_field(error, NODE_NAMES.get(name, name)) for error in errors):
                 unread.add((route.id, given))
