@@ -18,7 +18,7 @@ OPERATORS = {"Content_Type": "application/vnd.nexadb.update+json"}
 INCREMENT = {"$inc": {"n": 1}}
 OPERATIONS = [{"op": "update", "collection": "c", "key": "k", "updates": INCREMENT}, {"op": "create", "collection": "c", "data": {}}]
 #: POST routes that change nothing.
-READS = {"query", "count", "distinct", "aggregate", "explain", "describe", "vector_search", "text_search", "hybrid_search", "search", "login"}
+READS = {"query", "count", "distinct", "aggregate", "explain", "export", "describe", "vector_search", "text_search", "hybrid_search", "search", "login"}
 
 
 @dataclass
