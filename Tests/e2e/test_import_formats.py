@@ -147,6 +147,7 @@ def test_the_indexes_of_a_dump_are_built_and_the_others_named(node, name, tmp_pa
     written(file, bson(mail=(2, string("a"))) * 2)
     assert "index 'mail'" in load(node, f"{name}_twice", file, code=4).stderr
     assert set(indexes(node, f"{name}_twice")) == {"adults", "prose", "ttl"}
+    file.with_name(file.name + ".import-state").unlink()
 
     written(tmp_path / "c.metadata.json.gz", b'{"indexes": [')
     assert "--no-index-restore" in load(node, name, file, "--drop-collection", code=2).stderr

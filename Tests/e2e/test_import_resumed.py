@@ -21,7 +21,7 @@ from rig.node import BINARY, environment, tool
 from rig.plain import PlainClient
 from rig.ports import free_ports
 from rig.tenants import PASSWORD, add_user, secure
-from rig.transfer import Running, channels, dump, load, numbers, position, summary, write_lines
+from rig.transfer import Running, channels, dump, indexes, load, numbers, position, summary, write_lines
 from rig.waiting import wait_until
 
 DOCUMENTS = int(os.environ.get("NEXA_IMPORT_DOCUMENTS", "200000"))
@@ -109,6 +109,47 @@ def test_the_role_write_data_on_one_collection_imports_and_leaves_no_channel(mak
                    env={"NEXADB_USER": "app", "NEXADB_PASSWORD": PASSWORD})
         assert "complete: 2 documents written, 1 rejected" in ran.stdout and "warning" not in ran.stderr
         assert admin.ok(wire.LIST_CHANNELS, database="shop")["channels"] == []
+
+
+@pytest.mark.parametrize("ending", ["jsonl", "json", "csv"])
+@pytest.mark.parametrize("is_corrected", [False, True])
+def test_an_import_whose_index_failed_is_repeated_without_writing_a_record_twice(node, name, tmp_path, ending, is_corrected):
+    file, state = tmp_path / f"in.{ending}", tmp_path / f"in.{ending}.import-state"
+    records = [{"n": n} for n in range(2000)]
+    file.write_text({"jsonl": "".join(json.dumps(each) + "\n" for each in records), "json": json.dumps(records),
+                     "csv": "n\n" + "".join(f"{n}\n" for n in range(2000))}[ending])
+    options = [name, file, *(["--types", "n=int"] if ending == "csv" else [])]
+    with PlainClient(node.port) as client:
+        client.call(wire.CREATE_INDEX, {"collection": name, "keys": [["n", 1]], "sparse": True})
+        for written in (2000, 0):
+            result = summary(node, *options, "--index", "n", code=4)
+            assert (result["written"], result["documents_this_run"], result["resumable"]) == (2000, written, True), result
+            assert state.exists() and channels(node, name) == []
+        if not is_corrected:
+            client.call(wire.DROP_INDEX, {"collection": name, "name": "n_1"})
+    result = summary(node, *options, "--index", "n,_created_at" if is_corrected else "n")
+    assert (result["state"], result["documents_this_run"], result["resumable"]) == ("complete", 0, False), result
+    numbers(node, name, 2000)
+    assert len(indexes(node, name)) == 1 + is_corrected and not state.exists() and channels(node, name) == []
+
+
+@pytest.mark.parametrize("step", [["--drop-collection"], ["--index", "n"], ["--vector-index", "v:l2:3"]], ids=lambda step: step[0])
+def test_a_missing_permission_for_a_later_step_fails_before_anything_is_created(make_node, tmp_path, step):
+    node, file = make_node().start(), tmp_path / "input" / "in.jsonl"
+    file.parent.mkdir()
+    write_lines(file, 10)
+    options = ["orders", file, "--database", "shop", *step]
+    with secure(node) as admin:
+        admin.ok(wire.CREATE_COLLECTION, database="shop", collection="other")
+        add_user(admin, "by_role", role="write_data")
+        add_user(admin, "by_grant", databases={"shop": "write_data"})
+        add_user(admin, "owner", databases={"shop": "write"})
+        for user in ("by_role", "by_grant"):
+            said = load(node, *options, code=1, env={"NEXADB_USER": user, "NEXADB_PASSWORD": PASSWORD}).stderr
+            assert "FORBIDDEN" in said and "nothing was written" in said, said
+            assert admin.ok(wire.LIST_COLLECTIONS, database="shop")["collections"] == ["other"]
+            assert admin.ok(wire.LIST_CHANNELS, database="shop")["channels"] == [] and list(file.parent.iterdir()) == [file]
+        assert summary(node, *options, env={"NEXADB_USER": "owner", "NEXADB_PASSWORD": PASSWORD})["written"] == 10
 
 
 def test_a_node_that_was_away_while_the_input_paused_is_waited_for(make_node, name):

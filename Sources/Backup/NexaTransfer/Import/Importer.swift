@@ -162,7 +162,8 @@ package final class Importer {
     }
 
     /// Imports until the end of the input, a failure, or `tick` answers false. `tick` is called ten times a second.
-    /// An import that replaces the collection must then `replace` or `abandonReplacement`.
+    /// The checkpoint outlives the last record: the caller ends with `complete`, or, if the import
+    /// replaces the collection, with `replace` or `abandonReplacement`.
     package func run(_ tick: (ImportProgress) -> Bool) throws(TransferError) -> ImportSummary {
         var leader: Endpoint = endpoint
         if !isDryRun {
@@ -192,9 +193,15 @@ package final class Importer {
         let isWhole: Bool = reachedEnd && failure == nil && position == source.position
         // If nothing was done, there is nothing to resume.
         let isUntouched = resumed == nil && position == began.position && !exchange.mayHaveWritten
-        var isResumable = stateFile != nil && (isWhole ? replacement != nil : !isUntouched)
+        var isResumable = stateFile != nil && (isWhole || !isUntouched)
         do throws(TransferError) {
-            if isResumable { try checkpoint.save() } else { try forget(isWhole: isWhole, after: failure) }
+            if isWhole && replacement == nil {
+                try releaseChannels()
+            } else if isResumable {
+                try checkpoint.save()
+            } else {
+                try forget(after: failure)
+            }
             if isWhole || isResumable { dropReplacedChannels(after: failure) }
         } catch {
             failure = failure ?? error
@@ -205,20 +212,25 @@ package final class Importer {
             rejects: exchange.sampledRejects, isResumable: isResumable)
     }
 
-    /// Ends an import that need not be resumed: syncs the rejects, and removes its channels and state file.
-    private func forget(isWhole: Bool, after failure: TransferError?) throws(TransferError) {
+    /// Removes the checkpoint, once every step after the last record has succeeded.
+    package func complete() { stateFile?.remove() }
+
+    /// Saves the end of the input as the position, and drops the channels.
+    private func releaseChannels() throws(TransferError) {
         try exchange.syncRejects()
-        if replacement == nil {
-            let lanes: [Lane] = exchange.openedLanes
-            if isWhole && !lanes.isEmpty {
-                // If this run is killed, the next one has nothing to send, and must not miss the channels.
-                for lane in lanes { exchange.note(offset: 0, of: lane) }
-                try checkpoint.save()
-            }
-            drop(lanes, of: state.id, in: plan, after: failure)
-        }
-        // Unless it is whole, this run has changed nothing, so the state that --restart has replaced is valid again.
-        if !isWhole, replacement == nil, let replaced = stateFile?.forgotten {
+        let lanes: [Lane] = exchange.openedLanes
+        // A later run has nothing to send, and must not miss the channels.
+        for lane in lanes { exchange.note(offset: 0, of: lane) }
+        try checkpoint.save()
+        drop(lanes, of: state.id, in: plan)
+    }
+
+    /// Ends an import that cannot be resumed: syncs the rejects, and removes its channels and state file.
+    private func forget(after failure: TransferError?) throws(TransferError) {
+        try exchange.syncRejects()
+        if replacement == nil { drop(exchange.openedLanes, of: state.id, in: plan, after: failure) }
+        // This run has changed nothing, so the state that --restart has replaced is valid again.
+        if replacement == nil, let replaced = stateFile?.forgotten {
             try stateFile?.write(replaced)
         } else {
             stateFile?.remove()
@@ -329,6 +341,24 @@ package final class Importer {
     }
 
     // MARK: Before the first batch
+
+    /// Throws if the user may not do the steps after the last record: indexes, a validator, the rename.
+    package func checkPermissions(changesCatalog: Bool) throws(TransferError) {
+        guard !isDryRun, changesCatalog || replacement != nil else { return }
+        let connection: FailoverConnection = try connect()
+        let collections: [String] = replacement.map { [$0.plan.collection, $0.staging] } ?? [plan.collection]
+        for collection in collections {
+            // These steps all need `write`. The node authorizes a request before it looks for the
+            // keys, so this one is refused either way, and creates nothing.
+            let probe: MessagePackValue = ["database": .string(plan.database), "collection": .string(collection)]
+            do throws(ClientError) {
+                _ = try connection.request(.createIndex, probe)
+            } catch {
+                // Any other obstacle is left to the import, which retries for as long as it was told to.
+                if error.code == "FORBIDDEN" { throw .client(error) }
+            }
+        }
+    }
 
     /// Throws if the import is resumed, and the collection lacks what the earlier runs have written.
     package func checkTarget() throws(TransferError) {

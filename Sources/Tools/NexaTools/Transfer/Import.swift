@@ -107,6 +107,7 @@ struct Import: ParsableCommand {
         let importer = try begin()
         let (catalog, omissions) = try guarded { try plannedCatalog(importer) }
         try guarded { try importer.checkTarget() }
+        try guarded { try checkPermissions(importer, catalog) }
         let signals = StopSignals()
         if !importer.remarks.isEmpty {
             Console.note("reading \(file == "-" ? "standard input" : file) \(importer.remarks.joined(separator: ", "))")
@@ -137,8 +138,10 @@ struct Import: ParsableCommand {
                     try Self.requireNone(unbuilt)
                     guard !signals.isRaised else { throw .interrupted }
                     dropped = try importer.replace()
-                    summary.isResumable = false
+                } else {
+                    importer.complete()
                 }
+                summary.isResumable = false
             } catch {
                 if case .interrupted = error { summary.end = .stopped } else { summary.end = .failed(error) }
             }
@@ -156,6 +159,19 @@ struct Import: ParsableCommand {
     }
 
     private var replaces: Bool { dropCollection && !dryRun }
+
+    private func checkPermissions(_ importer: Importer, _ catalog: ImportCatalog) throws(TransferError) {
+        do throws(TransferError) {
+            try importer.checkPermissions(changesCatalog: !catalog.isEmpty)
+        } catch {
+            if case .client(let cause) = error, cause.code == "FORBIDDEN" {
+                Console.note(
+                    "nothing was written: --drop-collection, --index, --vector-index and a dump's indexes and validator "
+                        + "(see --no-index-restore) need the write permission")
+            }
+            throw error
+        }
+    }
 
     private static func requireNone(_ omissions: [String]) throws(TransferError) {
         guard !omissions.isEmpty else { return }
@@ -203,7 +219,7 @@ struct Import: ParsableCommand {
         _ catalog: ImportCatalog, _ line: ProgressLine, _ importer: Importer, _ counts: ImportCounts, unbuilt: inout [String]
     ) throws(TransferError) {
         if replaces && counts.rejected > 0 { throw .incomplete("--drop-collection needs an input without rejected records") }
-        guard !catalog.indexes.isEmpty || catalog.validator != nil else { return try importer.checkReplacement(counts) }
+        guard !catalog.isEmpty else { return try importer.checkReplacement(counts) }
         let connection: FailoverConnection
         do throws(ClientError) {
             connection = try FailoverConnection(importer.topology, readsFromLeader: true)

@@ -7,6 +7,8 @@ struct ImportCatalog {
     var indexes: [ImportIndex] = []
     var validator: ImportValidator?
 
+    var isEmpty: Bool { indexes.isEmpty && validator == nil }
+
     /// Creates them. An index that the node refuses does not keep the others from being built.
     /// - Parameter omissions: Receives what the documents or the collection rule out. Only its
     ///   build shows whether a `2dsphere` index meets lines or polygons.
