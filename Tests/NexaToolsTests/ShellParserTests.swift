@@ -146,6 +146,12 @@ import Testing
         #expect(throws: TextProblem.self) { try RelaxedJSON.parse(text + ", f7: 1}") }
     }
 
+    @Test func emptyGrantsAreRefused() throws {
+        #expect(throws: TextProblem.self) { try ShellParser.parse("CREATE_USER {username: 'u', password: 'p', databases: {}}") }
+        #expect(throws: TextProblem.self) { try ShellParser.parse("ALTER_USER {username: 'u', databases: {}}") }
+        _ = try ShellParser.parse("ALTER_USER {username: 'u', databases: {shop: 'read'}}")
+    }
+
     @Test func aMessageThatHasNoAnswerIsNoCommand() {
         #expect(throws: TextProblem.self) { try ShellParser.parse("CURSOR_CREDIT {stream: 1, credit: 1}") }
         #expect(!ShellWords.messages.contains("CURSOR_CREDIT"))

@@ -22,6 +22,10 @@ class Type:
         return f"{self.name}<{self.arguments[0]}>" if self.arguments else self.name
 
 
+#: The type of a user's grants. Clients refuse an empty map, which a node of release 1.1.0 takes for all databases.
+GRANTS = Type("map", (Type("DatabaseRole"),))
+
+
 @dataclass(frozen=True)
 class Field:
     name: str

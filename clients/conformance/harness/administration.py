@@ -56,6 +56,16 @@ def test_each_call_sends_its_arguments_and_returns_its_result(scene: Scene) -> N
     assert not problems, "\n".join(problems)
 
 
+def test_empty_grants_are_not_sent(scene: Scene) -> None:
+    """A node of release 1.1.0 would give the user all databases."""
+    relay = scene.relay(scene.source)
+    client = scene.client(scene.shop(), relay.address)
+    for name, arguments in (("create_user", {"password": "secret", "role": "read"}), ("alter_user", {})):
+        error = client.fails(**call(name, {"username": "ann", "databases": {}, **arguments}))
+        assert not relay.sent(CALLS[name].request.byte), f"{name} has sent empty grants"
+        assert "databases" in error.message, error
+
+
 def test_a_stream_takes_a_filter_on_its_events(scene: Scene) -> None:
     client = scene.client(scene.shop())
     stream = client.watch("items", eventFilters={"documentKey._id": "k1"})

@@ -78,6 +78,10 @@ extension ShellParser {
 
     /// Checks the field names of a message on documents, and those of the operations of a batch.
     func checkFields(_ payload: MessagePackValue, of type: MessageType, at offset: Int) throws(TextProblem) {
+        // A node of release 1.1.0 takes an empty map for all databases.
+        if type == .createUser || type == .alterUser, let grants = payload["databases"]?.mapValue, grants.isEmpty {
+            throw scanner.problem("'databases' must name at least one database", at: offset)
+        }
         // The node checks the fields of a text or hybrid search itself.
         guard Self.documentMessages.contains(type), type != .explain || payload["text"] == nil else { return }
         var known: [String] = type.takes(.vector) ? ShellWords.searchOptions : []

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from ..model import Call, Field, Fields, Table, Type
+from ..model import GRANTS, Call, Field, Fields, Table, Type
 from ..text import camel, pascal, plain, summary, wrap
 
 #: The arguments that are not named after their field.
@@ -13,7 +13,7 @@ REQUIRED_OPTIONS = ("expire_after",)
 #: The calls whose method returns only this field of the result.
 RESULTS = {"create_consumer": "resume_token"}
 #: How a field is checked before it is sent, if not as text.
-CHECKS = {"to": "checkName({0}, '{1}')", "databases": "checkGrants({0})"}
+CHECKS = {"to": "checkName({0}, '{1}')"}
 #: Tests of a value in a response, by its type.
 TESTS = {"array": "Array.isArray", "bytes": "types.isUint8Array", "bool": "isBoolean", "map": "isObject"}
 
@@ -72,6 +72,8 @@ def checked(call: Call, field: Field) -> str:
     """The expression for the value of a field."""
     value = name_of(field) if field in positional(call) else f"options.{name_of(field)}"
     noun = call.name.rpartition("_")[2]
+    if field.type == GRANTS:
+        return f"checkGrants({value})"
     if field.name in CHECKS:
         return CHECKS[field.name].format(value, noun)
     if field.optional:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from ..model import Call, Field, Fields, Table, Type
+from ..model import GRANTS, Call, Field, Fields, Table, Type
 from ..text import NOTICE, comma_lines, pascal, plain, wrap
 
 PACKAGE = "clients/python/src/nexadb"
@@ -134,6 +134,8 @@ def parameters(call: Call, owner: Owner) -> list[str]:
 def value(call: Call, field: Field) -> str:
     if field.name in ("name", "username"):
         return f'named("{field.name if field.name == "username" else call.name.partition("_")[2]}", {field.name})'
+    if field.type == GRANTS:
+        return f"checked_grants({field.name})"
     return f"{field.name} or None" if is_flag(call, field) else field.name
 
 
@@ -161,7 +163,7 @@ def request_lines(call: Call, owner: Owner) -> tuple[list[str], str]:
     if call.request.is_write and call.scope != "cluster":
         lines.append(f'{"named" if is_subject else "check_optional_name"}("database", {database})')
     if owner.is_collection:
-        lines.append("call = self._call(message)")
+        lines += ['named("collection", self.name)', "call = self._call(message)"]
     if second := call.second_database:
         check = f"await self._runner.check_rename({database}, {second}, {'self._timeout_ms' if owner.is_collection else 'None'})"
         lines += [check] if second in (field.name for field in call.required) else [f"if {second}:", f"    {check}"]
@@ -209,7 +211,7 @@ from typing import Any, TypeVar, cast
 
 from .. import administration as types
 from .._core import requests
-from .._core.arguments import check_optional_name, document_of, field_of, named
+from .._core.arguments import check_optional_name, checked_grants, document_of, field_of, named
 from .collection_base import {prefix}CollectionBase
 from .nodes import {prefix}Nodes
 

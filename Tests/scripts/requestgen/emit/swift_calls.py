@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass
 
-from ..model import Call, Field, Table, Type
+from ..model import GRANTS, Call, Field, Table, Type
 from ..text import SWIFT_HEADER, camel, comma_lines, plain, summary, swift_name, wrap
 
 #: A method of a collection does not repeat the word.
@@ -38,7 +38,7 @@ MAPPINGS = {
     "resume_after": Mapping("ResumeToken", "{}.bytes", "token({})"),
     "validation_level": Mapping("ValidationLevel", "{}.rawValue", "word({})"),
     "Role": Mapping("UserRole", "{}.rawValue", "word({})"),
-    "map<DatabaseRole>": Mapping("[String: UserRole]", "{}.grants()", "grants({})"),
+    str(GRANTS): Mapping("[String: UserRole]", "{}.grants()", "grants({})"),
     "Limits": Mapping("Limits", "{}.documentValue", "limits({})"),
     "object": Mapping("Document", "{}.documentValue", "{}?.documentValue"),
     "string": Mapping("String", "", "{}?.stringValue"),

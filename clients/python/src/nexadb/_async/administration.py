@@ -9,7 +9,7 @@ from typing import Any, TypeVar, cast
 
 from .. import administration as types
 from .._core import requests
-from .._core.arguments import check_optional_name, document_of, field_of, named
+from .._core.arguments import check_optional_name, checked_grants, document_of, field_of, named
 from .collection_base import AsyncCollectionBase
 from .nodes import AsyncNodes
 
@@ -175,8 +175,8 @@ class AsyncAdministration(AsyncNodes):
         `limits`: Default: none.
         """
         message = requests.create_user({
-            "username": named("username", username), "password": password, "role": role, "databases": databases,
-            "api_key_ttl_s": api_key_ttl_s, "limits": limits,
+            "username": named("username", username), "password": password, "role": role,
+            "databases": checked_grants(databases), "api_key_ttl_s": api_key_ttl_s, "limits": limits,
         })
         return cast("types.CreateUserResult", await self._map(message))
 
@@ -201,7 +201,7 @@ class AsyncAdministration(AsyncNodes):
         `limits`: Replaces all its limits.
         """
         message = requests.alter_user({
-            "username": named("username", username), "role": role, "databases": databases,
+            "username": named("username", username), "role": role, "databases": checked_grants(databases),
             "all_databases": all_databases or None, "new_password": new_password, "new_api_key": new_api_key or None,
             "api_key_ttl_s": api_key_ttl_s, "api_key_overlap_s": api_key_overlap_s, "limits": limits,
         })
@@ -237,6 +237,7 @@ class AsyncCollectionAdministration(AsyncCollectionBase[T]):
     async def describe(self) -> types.DescribeCollectionResult:
         """Returns the options of a collection."""
         message = requests.describe_collection()
+        named("collection", self.name)
         call = self._call(message)
         return cast("types.DescribeCollectionResult", document_of(await self._result(call)))
 
@@ -256,6 +257,7 @@ class AsyncCollectionAdministration(AsyncCollectionBase[T]):
             "validator": validator, "validation_level": validation_level, "before_images": before_images,
         })
         check_optional_name("database", self.database)
+        named("collection", self.name)
         call = self._call(message)
         document_of(await self._result(call))
 
@@ -270,6 +272,7 @@ class AsyncCollectionAdministration(AsyncCollectionBase[T]):
             "to": to, "to_database": to_database, "drop_target": drop_target or None,
         })
         check_optional_name("database", self.database)
+        named("collection", self.name)
         call = self._call(message)
         if to_database:
             await self._runner.check_rename(self.database, to_database, self._timeout_ms)
@@ -279,6 +282,7 @@ class AsyncCollectionAdministration(AsyncCollectionBase[T]):
         """Drops a collection with its documents."""
         message = requests.drop_collection()
         check_optional_name("database", self.database)
+        named("collection", self.name)
         call = self._call(message)
         document_of(await self._result(call))
 
@@ -288,6 +292,7 @@ class AsyncCollectionAdministration(AsyncCollectionBase[T]):
         `scan`: `false` reads no document and omits `documents_count` and `storage_bytes`.
         """
         message = requests.collection_stats({"scan": scan})
+        named("collection", self.name)
         call = self._call(message)
         return cast("types.CollectionStats", document_of(await self._result(call)))
 
@@ -300,6 +305,7 @@ class AsyncCollectionAdministration(AsyncCollectionBase[T]):
         `count`: The number of ranges, from 1 to 4096.
         """
         message = requests.split_points({"count": count})
+        named("collection", self.name)
         call = self._call(message)
         return cast("list[Any]", field_of(document_of(await self._result(call)), "points"))
 
@@ -310,6 +316,7 @@ class AsyncCollectionAdministration(AsyncCollectionBase[T]):
         """
         message = requests.alter_index({"name": named("index", name), "expire_after": expire_after})
         check_optional_name("database", self.database)
+        named("collection", self.name)
         call = self._call(message)
         document_of(await self._result(call))
 
@@ -317,12 +324,14 @@ class AsyncCollectionAdministration(AsyncCollectionBase[T]):
         """Drops an index."""
         message = requests.drop_index({"name": named("index", name)})
         check_optional_name("database", self.database)
+        named("collection", self.name)
         call = self._call(message)
         document_of(await self._result(call))
 
     async def list_indexes(self) -> list[types.Index]:
         """Lists the indexes of a collection."""
         message = requests.list_indexes()
+        named("collection", self.name)
         call = self._call(message)
         return cast("list[types.Index]", field_of(document_of(await self._result(call)), "indexes"))
 
@@ -334,6 +343,7 @@ class AsyncCollectionAdministration(AsyncCollectionBase[T]):
         """
         message = requests.drop_channel({"name": named("channel", name)})
         check_optional_name("database", self.database)
+        named("collection", self.name)
         call = self._call(message)
         return cast("bool", field_of(document_of(await self._result(call)), "dropped"))
 
@@ -343,5 +353,6 @@ class AsyncCollectionAdministration(AsyncCollectionBase[T]):
         `limit`: The maximum number of results.
         """
         message = requests.list_channels({"limit": limit})
+        named("collection", self.name)
         call = self._call(message)
         return cast("list[types.Channel]", field_of(document_of(await self._result(call)), "channels"))

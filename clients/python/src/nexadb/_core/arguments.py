@@ -62,6 +62,13 @@ def checked_name(what: str, name: object) -> str:
     return name
 
 
+def checked_grants(databases: Mapping[str, str] | None) -> Mapping[str, str] | None:
+    """Refuses an empty map, which a node of release 1.1.0 takes for all databases."""
+    if databases is not None and not databases:
+        raise invalid("databases must name at least one database", "databases")
+    return databases
+
+
 def checked_preference(preference: object) -> ReadPreference | None:
     """Also accepts a `pymongo.ReadPreference`, and the `host:port` of one node."""
     if preference is None:
