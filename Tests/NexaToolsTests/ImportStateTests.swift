@@ -42,7 +42,7 @@ struct ImportStateTests {
             rejects: .init(path: "/a", records: .init(inode: .max, byteCount: 6), reasons: .init(inode: 8, byteCount: 10)))
         state.channels.addLanes(count: 2)
         state.channels[Lane(index: 1, count: 2)] = 9
-        state.refusals = [9: "it exists", 12: "it is \"invalid\""]
+        state.refusals = [RefusedRun(9..<11, reason: "it exists"), RefusedRun(12..<13, reason: "it is \"invalid\"")]
         return state
     }
 

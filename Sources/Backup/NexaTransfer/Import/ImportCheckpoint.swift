@@ -19,11 +19,11 @@ final class ImportCheckpoint: @unchecked Sendable {
 
     /// Makes the node's reasons for rejecting records durable, before a channel passes these records.
     /// Senders that wait here share one write.
-    func save(refusals: [UInt64: String]) throws(TransferError) {
-        guard file != nil, let record = refusals.keys.first else { return }
+    func save(refusals: [RefusedRun]) throws(TransferError) {
+        guard file != nil, let first: RefusedRun = refusals.first else { return }
         exchange.note(refusals: refusals)
         try lock.withLock { () throws(TransferError) in
-            if state.refusals[record] == nil { try write() }
+            if !state.refusals.contains(first) { try write() }
         }
     }
 

@@ -22,7 +22,7 @@ final class ImportExchange: @unchecked Sendable {
     private let rejects: RejectsFile?
     /// Those of `ImportState`.
     private var channels: ImportChannels
-    private var refusals: [UInt64: String]
+    private var refusals: [RefusedRun]
     /// The batch after the last one that a sender has taken.
     private var takenEnd: UInt64 = 0
     private var samples: [Reject] = []
@@ -99,7 +99,7 @@ final class ImportExchange: @unchecked Sendable {
         try condition.withLock { () throws(TransferError) in
             try rejects?.sync()
             let position: ImportPosition = ledger.position
-            refusals = refusals.filter { $0.key >= position.record }
+            refusals.removeAll { $0.records.upperBound <= position.record }
             state.position = position
             state.counts = ledger.counts
             state.rejects = rejects?.mark
@@ -204,7 +204,10 @@ final class ImportExchange: @unchecked Sendable {
 
     func note(offset: UInt64, of lane: Lane) { condition.withLock { channels[lane] = offset } }
 
-    func note(refusals: [UInt64: String]) { condition.withLock { self.refusals.merge(refusals) { first, _ in first } } }
+    func note(refusals: [RefusedRun]) { condition.withLock { self.refusals += refusals } }
+
+    /// Whether the reasons of further rejects reach the user.
+    var showsReasons: Bool { condition.withLock { rejects != nil || samples.count < Self.sampleCountMax } }
 
     // MARK: Stopping
 

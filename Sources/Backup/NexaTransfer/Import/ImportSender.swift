@@ -93,8 +93,10 @@ final class ImportSender {
     private func send(_ batch: RecordBatch) throws(TransferError) {
         if pace.nanoseconds > 0 { exchange.pause(nanoseconds: pace.nanoseconds) }
         batch.committedEnd = start.channels.committedEnd(in: batch.number)
-        for index in start.refusals.isEmpty ? 0..<0 : batch.records.indices {
-            if let reason = start.refusals[batch.firstRecord + UInt64(index)] { batch.notes[index] = .refused(reason) }
+        for run in start.refusals {
+            for record in run.records.clamped(to: batch.firstRecord..<batch.firstRecord + UInt64(batch.records.count)) {
+                batch.notes[Int(record - batch.firstRecord)] = .refused(run.reason)
+            }
         }
         var (part, ids) = try prepareFirst(batch)
         if part.records.isEmpty { return try settle(batch) }
@@ -187,15 +189,17 @@ final class ImportSender {
 
     private func reject(_ rejections: [BlockingChannelWriter.Rejection]) throws(TransferError) {
         let (batch, records) = (sent[0].batch, sent[0].records)
-        var refusals: [UInt64: String] = [:]
+        var refusals: [RefusedRun] = []
+        let showsReasons: Bool = exchange.showsReasons
         for rejection in rejections {
             let index: Int = Int(records[rejection.index])
             batch.reject(index, rejection.reason.message)
             if plan.onError == .stop, let reject = batch.outcome.rejects.last { throw .refused(reject) }
-            refusals[batch.firstRecord + UInt64(index)] = rejection.reason.message
+            let reason: String = showsReasons ? rejection.reason.message : RefusedRun.unstatedReason
+            refusals.append(record: batch.firstRecord + UInt64(index), reason: reason)
         }
         try checkpoint.save(refusals: refusals)
-        sent[0].records.removeAll { refusals[batch.firstRecord + UInt64($0)] != nil }
+        sent[0].records.removeSubranges(RangeSet(rejections.lazy.map { $0.index..<$0.index + 1 }))
     }
 
     private func settle(_ batch: RecordBatch) throws(TransferError) {

@@ -20,8 +20,8 @@ package struct ImportState: Equatable, Sendable {
     package var rejects: RejectsFile.Mark?
     /// As last acknowledged. The node's offsets may be larger; if one is smaller, it has lost batches.
     package var channels: ImportChannels = ImportChannels()
-    /// Why the node has rejected records from `position` on, by their numbers.
-    package var refusals: [UInt64: String] = [:]
+    /// Why the node has rejected records from `position` on.
+    package var refusals: [RefusedRun] = []
     /// Whether a run has continued after rejected records.
     var skipsRejects: Bool = false
     var target = ImportTarget()
@@ -42,7 +42,9 @@ package struct ImportState: Equatable, Sendable {
             ],
             "counts": ["written": number(counts.written), "rejected": number(counts.rejected)],
             "channels": .array(channels.offsets.map { each in .array(each.map { $0.map(number) ?? .null }) }),
-            "refusals": .array(refusals.map { [number($0.key), .string($0.value)] }), "skips_rejects": .bool(skipsRejects),
+            "refusals": .array(
+                refusals.map { [number($0.records.lowerBound), number($0.records.upperBound), .string($0.reason)] }),
+            "skips_rejects": .bool(skipsRejects),
         ]
         if target != ImportTarget(), case .map(let entries) = fields {
             let value: MessagePackValue = [
@@ -114,9 +116,10 @@ package struct ImportState: Equatable, Sendable {
             channels.offsets.append(lanes.map { Self.number($0) })
         }
         for each in refused {
-            guard let pair = each.arrayValue, pair.count == 2, let record = Self.number(pair[0]), let reason = pair[1].stringValue
+            guard let run = each.arrayValue, run.count == 3, let start = Self.number(run[0]), let end = Self.number(run[1]),
+                start < end, let reason = run[2].stringValue
             else { return nil }
-            refusals[record] = reason
+            refusals.append(RefusedRun(start..<end, reason: reason))
         }
         skipsRejects = fields["skips_rejects"] == true
         target.sampleID = fields["target"]?["sample_id"].flatMap { DocumentKey($0) }
