@@ -35,8 +35,16 @@ extension RequestFields {
             for _ in 1..<count where (try? reader.skipValue()) == nil { return }
         }
         guard reader.nextKind == .map, let count = try? reader.readMapHeader() else { return }
+        let items: UnsafeRawBufferPointer? = raw(.documents) ?? raw(.operations)
         for _ in 0..<count {
-            guard let name = try? reader.readStringBytes(), let value = try? reader.readRawValue() else { return }
+            guard let name = try? reader.readStringBytes() else { return }
+            // The length of a batch's items is known, and skipping them would cost a pass over the payload.
+            if let items, items.baseAddress == payload.baseAddress! + reader.position {
+                reader = MessagePackReader(payload, position: reader.position + items.count)
+                try body(name, items)
+                continue
+            }
+            guard let value = try? reader.readRawValue() else { return }
             try body(name, value)
         }
     }

@@ -17,6 +17,12 @@ extension ConnectionHandler {
     /// Larger payloads are validated in the work pool, or rejected if only the event loop can
     /// execute the request.
     private static let inlinePayloadByteCountMax = 256 << 10
+    /// The pool validates a channel's batch in any case, because it isolates the invalid items.
+    private static let inlineChannelByteCountMax: Int = 16 << 10
+
+    private static func isValidatedInPool(_ type: MessageType, byteCount: Int) -> Bool {
+        type == .channelWrite || (byteCount > inlinePayloadByteCountMax && type != .ping)
+    }
 
     /// After this time the rest of a pipeline waits until other connections are served.
     private static let burstNanosecondsMax: UInt64 = 4_000_000
@@ -164,7 +170,7 @@ extension ConnectionHandler {
             drain()
             return
         }
-        if payload.count > Self.inlinePayloadByteCountMax, type != .ping {
+        if payload.count > Self.inlineChannelByteCountMax, Self.isValidatedInPool(type, byteCount: payload.count) {
             if type.place == .connection { return respond(frame.requestID, with: Self.tooLarge(type)) }
             return offload(type, frame, payload, wantsToken: wantsToken, isValidated: false)
         }
