@@ -124,13 +124,12 @@ def test_http_pages_go_on_under_any_sort(node, name):
     assert seen == "ijghefcdab"
 
 
-def test_http_cursors_old_and_strange(node, name):
+def test_an_http_cursor_continues_only_its_own_query(node, name):
     api = Http(node)
     with node.wire() as link:
         fill(link, name)
     page = f"/collections/{name}?limit=2&sort=age"
-    # "n2", as earlier versions counted.
-    assert [each["_id"] for each in api("GET", page + "&cursor=bjI")[1]["documents"]] == ["c", "a"]
+    assert api("GET", page + "&cursor=bjI")[1]["parameter"] == "cursor"
     cursor = api("GET", page)[1]["next_cursor"]
     assert [each["_id"] for each in api("POST", f"/collections/{name}/query", {"sort": "age", "limit": 2, "cursor": cursor})[1]["documents"]] == ["c", "a"]
     for other in (f"/collections/{name}?sort=-age", f"/collections/{name}", f"/collections/{name}?sort=age&filter=%7B%22age%22%3A1%7D"):

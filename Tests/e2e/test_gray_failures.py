@@ -254,12 +254,12 @@ def test_members_fence_an_empty_node_at_the_address_of_a_member(cluster):
     holds(lambda: wiped.http("/leader")[0] == 503 and leader.takes_writes(), "one leader", 1)
 
 
-def test_new_formats_wait_for_a_member_that_was_never_seen(tmp_path):
+def test_the_cluster_version_waits_for_a_member_that_was_never_seen(tmp_path):
     c = Cluster(tmp_path, 3)
 
-    def write(node: ClusterNode, key: int) -> wire.Answer:
+    def index(node: ClusterNode, field: str) -> wire.Answer:
         with node.wire() as link:
-            return link.ask(wire.CREATE, {"collection": "c", "data": {"_id": key}})
+            return link.ask(wire.CREATE_INDEX, {"collection": "c", "keys": field, "filters": {field: {"$type": "long"}}})
 
     try:
         c[0].start()
@@ -267,17 +267,16 @@ def test_new_formats_wait_for_a_member_that_was_never_seen(tmp_path):
         assert admin(c[0], "promote", "--accept-loss").returncode == 0
         c.wait(c[0].takes_writes, "a leader")
         c.wait_followers(c[1])
-        refused = write(c[0], 1)
+        refused = index(c[0], "a")
         assert refused.type == wire.ERROR and refused.value["node"] == "n3"
         c[2].start()
-        c.wait(lambda: write(c[0], 1).type == wire.SUCCESS, "a write with a typed id")
-        c.wait(lambda: all((node.data / "topology").read_bytes().count(b"formats") == 2 for node in c.nodes), "stored formats")
+        c.wait(lambda: index(c[0], "a").type == wire.SUCCESS, "an index that needs version 2.0")
         c.wait(c[1].votes, "a second voter")
         c.kill()
         c[0].start()
         c[1].start()
         leader = c.wait(lambda: next((node for node in c.nodes[:2] if node.takes_writes()), None), "a leader")
-        assert write(leader, 2).type == wire.SUCCESS
+        assert index(leader, "b").type == wire.SUCCESS
     finally:
         c.kill()
 
