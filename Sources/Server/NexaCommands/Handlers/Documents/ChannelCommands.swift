@@ -158,7 +158,6 @@ struct ChannelCommands: RequestHandler {
         try RequestFields.reading { () throws(WireError) in try fields.array(field) }
     }
 
-    /// One pass over the payload, which has to skip the items.
     private func batch(in payload: Bytes) throws(DocumentError) -> ChannelBatch {
         func bad(_ field: String, _ rule: String) -> DocumentError {
             DocumentError(.badRequest, "'\(field)' \(rule)", details: [.init("field", .string(field))])
