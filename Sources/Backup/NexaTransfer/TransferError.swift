@@ -25,6 +25,11 @@ package enum TransferError: Error, Sendable, CustomStringConvertible {
     }
 }
 
+/// Runs `body`, and throws its error as that of a transfer.
+func client<R>(_ body: () throws(ClientError) -> R) throws(TransferError) -> R {
+    do throws(ClientError) { return try body() } catch { throw .client(error) }
+}
+
 /// Why a record cannot be converted to a document.
 package struct RecordProblem: Error, Equatable, Sendable {
     package let reason: String

@@ -162,8 +162,4 @@ package struct Exporter {
         try spool?.append(list)
         try file.flushIfFull()
     }
-
-    private func client<R>(_ body: () throws(ClientError) -> R) throws(TransferError) -> R {
-        do throws(ClientError) { return try body() } catch { throw .client(error) }
-    }
 }

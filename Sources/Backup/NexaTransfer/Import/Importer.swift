@@ -3,46 +3,6 @@ import NexaBlockingClient
 import NexaSystem
 import NexaWire
 
-/// The progress of an import.
-package struct ImportProgress: Sendable {
-    package var counts: ImportCounts
-    package var bytesDone: UInt64
-    /// Nil if the size of the content is unknown.
-    package var bytesTotal: UInt64?
-    /// Time since this run began.
-    package var elapsed: Duration
-    /// The counts of earlier runs.
-    package var countsBefore: ImportCounts
-    package var bytesBefore: UInt64
-    /// While the input is checked before the import: the bytes that were checked.
-    package var bytesChecked: UInt64?
-
-    /// Documents that were processed in this run.
-    package var documentsThisRun: UInt64 {
-        counts.written + counts.rejected - countsBefore.written - countsBefore.rejected
-    }
-}
-
-/// The result of an import, or of the part that this run has done.
-package struct ImportSummary: Sendable {
-    package enum End: Sendable {
-        /// The whole input was processed.
-        case complete
-        /// The import was stopped.
-        case stopped
-        case failed(TransferError)
-    }
-
-    package var end: End
-    package var progress: ImportProgress
-    /// The first records that were rejected in this run.
-    package var rejects: [Reject]
-    /// Whether a later run can continue the import.
-    package var isResumable: Bool
-    /// Whether the import ended while the input was checked, so that nothing was written.
-    package var endedInCheck = false
-}
-
 /// Runs an import. The calling thread reads the input and divides it into batches; other threads parse and send them.
 package final class Importer {
     /// How often the position is saved. A resumed run parses the batches after it again.
@@ -64,8 +24,7 @@ package final class Importer {
     /// The state of an earlier run.
     private let earlier: ImportState?
     private let checkpoint: ImportCheckpoint
-    /// Why channels that are no longer needed could not be dropped.
-    private var dropFailure: ClientError?
+    private let channels: ChannelKeeper
     /// The position at which an earlier run ended; nil: this run begins the import.
     package var resumed: ImportPosition? { earlier?.position }
     /// Remarks for the user about unusual properties of the input; empty if there are none.
@@ -99,7 +58,9 @@ package final class Importer {
         let hasStored = isDryRun || exchange.mayHaveWritten
         var warnings: [String] = exchange.census.warnings(columns: source.columns) + findings.warnings
         if hasStored, let warning = numeric.warning { warnings.append(warning) }
-        if let dropFailure { warnings.append("warning: the import's channels could not be dropped: \(dropFailure)") }
+        if let failure = channels.dropFailure {
+            warnings.append("warning: the import's channels could not be dropped: \(failure)")
+        }
         return warnings
     }
 
@@ -144,6 +105,7 @@ package final class Importer {
         let rejects = try Self.rejectsFile(plan, source, stateFile, earlier)
         exchange = ImportExchange(batchCount: plan.connections * 4 + 2, from: state, rejects: rejects)
         checkpoint = ImportCheckpoint(state, stateFile, exchange)
+        channels = ChannelKeeper(plan, topology, exchange)
     }
 
     private static func stateFile(_ plan: ImportPlan, _ source: BatchSource) throws(TransferError) -> StateFile? {
@@ -222,13 +184,13 @@ package final class Importer {
         // A later run has nothing to send, and must not miss the channels.
         for lane in lanes { exchange.note(offset: 0, of: lane) }
         try checkpoint.save()
-        drop(lanes, of: state.id, in: plan)
+        channels.drop(lanes, of: state.id, in: plan)
     }
 
     /// Ends an import that cannot be resumed: syncs the rejects, and removes its channels and state file.
     private func forget(after failure: TransferError?) throws(TransferError) {
         try exchange.syncRejects()
-        if replacement == nil { drop(exchange.openedLanes, of: state.id, in: plan, after: failure) }
+        if replacement == nil { channels.drop(exchange.openedLanes, of: state.id, in: plan, after: failure) }
         // This run has changed nothing, so the state that --restart has replaced is valid again.
         if replacement == nil, let replaced = stateFile?.forgotten {
             try stateFile?.write(replaced)
@@ -237,52 +199,12 @@ package final class Importer {
         }
     }
 
-    // MARK: Channels
-
-    /// Opens the channels of earlier runs, which fences their requests, and learns what they have committed.
-    private func reclaimChannels(of earlier: ImportState, at leader: Endpoint) throws(TransferError) {
-        let connection = LeaderConnection(topology, leader: leader, limit: .seconds(plan.retrySeconds))
-        let lanes: [Lane] = earlier.channels.lanes
-        for lane in lanes {
-            let writer = BlockingChannelWriter(connection, name: lane.channelName(of: state.id), target: plan.writeFields)
-            try client { () throws(ClientError) in try writer.open() }
-            state.channels[lane] = writer.offset ?? 0
-            exchange.note(offset: writer.offset ?? 0, of: lane)
-        }
-        if !plan.forcesResume, lanes.contains(where: { state.channels[$0] ?? 0 < earlier.channels[$0] ?? 0 }) {
-            drop(lanes.filter { state.channels[$0] == 0 }, of: state.id, in: plan)
-            throw notResumable(
-                "the collection lacks batches of the earlier run: it wrote to another node or cluster, they were rolled back, "
-                    + "or its channels were dropped")
-        }
-        // A valid record that a channel has passed would be counted as written.
-        if earlier.mayAcceptMore(with: state.settings),
-            lanes.contains(where: { state.channels[$0] ?? 0 > earlier.position.record })
-        {
-            throw .unusable(
-                "\(plan.statePath ?? ""): the earlier run was cut off, so it can be resumed only with its own options")
-        }
-    }
-
-    /// Those of the import that --restart has replaced.
+    /// Drops the channels of the import that --restart has replaced.
     private func dropReplacedChannels(after failure: TransferError?) {
         guard let replaced = stateFile?.forgotten, replacement == nil,
             ["--database", "the collection"].allSatisfy({ replaced.settings[$0] == state.settings[$0] })
         else { return }
-        drop(replaced.channels.lanes, of: replaced.id, in: plan, after: failure)
-    }
-
-    /// The outcome of the import does not depend on this, since the node bounds the channels that remain.
-    private func drop(_ lanes: [Lane], of id: ImportID, in plan: ImportPlan, after failure: TransferError? = nil) {
-        if case .client(let error)? = failure, FailureClass(error) != .permanent { return }
-        let connection = LeaderConnection(topology, limit: .seconds(plan.retrySeconds))
-        do throws(ClientError) {
-            for lane in lanes {
-                try BlockingChannelWriter(connection, name: lane.channelName(of: id), target: plan.writeFields).drop()
-            }
-        } catch {
-            dropFailure = error
-        }
+        channels.drop(replaced.channels.lanes, of: replaced.id, in: plan, after: failure)
     }
 
     // MARK: Replacing the collection
@@ -314,7 +236,7 @@ package final class Importer {
         }
         stateFile?.remove()
         mayHaveReplaced = true
-        drop(exchange.openedLanes, of: state.id, in: replacement.plan)
+        channels.drop(exchange.openedLanes, of: state.id, in: replacement.plan)
         try client { () throws(ClientError) in try replacement.removeMarker(over: connection) }
         return old
     }
@@ -347,17 +269,7 @@ package final class Importer {
         guard !isDryRun, changesCatalog || replacement != nil else { return }
         let connection: FailoverConnection = try connect()
         let collections: [String] = replacement.map { [$0.plan.collection, $0.staging] } ?? [plan.collection]
-        for collection in collections {
-            // These steps all need `write`. The node authorizes a request before it looks for the
-            // keys, so this one is refused either way, and creates nothing.
-            let probe: MessagePackValue = ["database": .string(plan.database), "collection": .string(collection)]
-            do throws(ClientError) {
-                _ = try connection.request(.createIndex, probe)
-            } catch {
-                // Any other obstacle is left to the import, which retries for as long as it was told to.
-                if error.code == "FORBIDDEN" { throw .client(error) }
-            }
-        }
+        try TargetCheck(plan, over: connection).requirePermissions(on: collections)
     }
 
     /// Throws if the import is resumed, and the collection lacks what the earlier runs have written.
@@ -370,15 +282,7 @@ package final class Importer {
         let connection: FailoverConnection = try connect()
         var target: ImportTarget = state.target
         target.sampleID = exchange.sampleID
-        guard let objection = try client({ () throws(ClientError) in try target.objection(plan, written: written, connection) })
-        else { return }
-        guard resumed != nil else { throw .incomplete("\(objection): does another command write to \(plan.collection)?") }
-        throw notResumable(objection)
-    }
-
-    private func notResumable(_ objection: String) -> TransferError {
-        let force: String = replacement == nil ? ", --force-resume continues without the missing documents" : ""
-        return .unusable("\(plan.statePath ?? ""): \(objection); --restart starts over\(force)")
+        try TargetCheck(plan, over: connection).requireDocuments(of: target, written: written, isResumed: resumed != nil)
     }
 
     /// Connects without retries, so that a wrong address fails at once.
@@ -387,47 +291,16 @@ package final class Importer {
         return try client { () throws(ClientError) in try FailoverConnection(topology, readsFromLeader: readsFromLeader) }
     }
 
-    private func client<R>(_ body: () throws(ClientError) -> R) throws(TransferError) -> R {
-        do throws(ClientError) { return try body() } catch { throw .client(error) }
-    }
-
-    /// Reads a file once in advance: the checksums of a compressed one come after the data that they
-    /// protect, and text in another encoding may show that only in its last line. An import that
-    /// skips rejected records skips those with invalid text too.
     private func checkInput(_ tick: (ImportProgress) -> Bool) throws(TransferError) {
         guard resumed == nil else { return }
-        let checksText: Bool = plan.input.format.isText && plan.input.kind != .xlsx && plan.onError == .stop
-        var fault: String?
-        if source.file.isFile {
-            if checksText || source.isCompressed { fault = try readAhead(checksText: checksText, tick) }
-        } else if checksText {
-            fault = source.textFault
+        let interval: Duration = .nanoseconds(Int64(Self.tickNanoseconds))
+        let outcome: InputCheck.Outcome = try InputCheck(plan, source).run(every: interval) { (bytesChecked: UInt64) -> Bool in
+            var current: ImportProgress = self.progress()
+            current.bytesChecked = bytesChecked
+            return tick(current)
         }
-        if let fault { throw .unusable("\(source.file.name): \(fault)") }
-    }
-
-    /// Returns the first fault of the text.
-    private func readAhead(checksText: Bool, _ tick: (ImportProgress) -> Bool) throws(TransferError) -> String? {
-        var progress: ImportProgress = self.progress()
-        var lastTick: ContinuousClock.Instant = .now
-        let window: InputWindow = try InputWindow(try InputFile(rereading: source.file), plan.input)
-        var check = TextCheck(source.form, line: 1)
-        try window.fill(to: InputIdentity.prefixByteCountMax)
-        if checksText { _ = try InputText(plan.input, window) }
-        // A wrong checksum would be the cause of a fault in the text.
-        while check.fault == nil || source.isCompressed {
-            if ContinuousClock.now - lastTick >= .nanoseconds(Int64(Self.tickNanoseconds)) {
-                lastTick = .now
-                progress.elapsed = .now - began.time
-                progress.bytesChecked = window.offset
-                guard tick(progress) else { throw .interrupted }
-            }
-            window.consume(checksText ? check.scan(window.bytes, isLast: window.isAtEnd) : window.bytes.count)
-            if window.isAtEnd { break }
-            try window.fill()
-        }
-        if source.isCompressed { bytesTotal = window.offset }
-        return check.fault
+        if let byteCount = outcome.byteCount { bytesTotal = byteCount }
+        if let fault = outcome.fault { throw .unusable("\(source.file.name): \(fault)") }
     }
 
     /// Returns the leader if it is known, otherwise the node.
@@ -436,7 +309,7 @@ package final class Importer {
         try client { () throws(ClientError) in try replacement?.begin(over: connection) }
         let node = try client { () throws(ClientError) in try connection.usable() }
         let leader: Endpoint = node.isLeader ? node.endpoint : node.leaderHint ?? node.endpoint
-        if let earlier { try reclaimChannels(of: earlier, at: leader) }
+        if let earlier { try channels.reclaim(of: earlier, into: &state, at: leader) }
         return leader
     }
 
