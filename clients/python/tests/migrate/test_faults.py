@@ -25,6 +25,7 @@ def test_every_value_and_type_is_equal_after_kills_and_failovers(make_replica_se
     with Workload(mongodb.client, rng.random(), COUNT) as workload:
         for number in range(KILL_COUNT):
             tool = start(*arguments, *["--change-stream"] * (number % 3 == 0)).says(PROGRESS, PATIENCE)
+            workload.begin_ddl()
             if number in failovers:
                 failovers[number]()
                 tool.says(PROGRESS, PATIENCE, after=len(tool.output))

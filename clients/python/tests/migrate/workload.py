@@ -69,11 +69,17 @@ class Workload:
         self.threads = [threading.Thread(target=self._run, args=(random.Random(f"{seed}/{n}"), *plan)) for n, plan in enumerate(plans)]
 
     def __enter__(self):
-        for thread in self.threads:
+        for thread in self.threads[:-1]:
             thread.start()
         return self
 
+    def begin_ddl(self):
+        """Not before a migration has begun, because a new one refuses the name of a dropped database."""
+        if self.threads[-1].ident is None:
+            self.threads[-1].start()
+
     def __exit__(self, *_):
+        self.begin_ddl()
         self.stopped.set()
         for thread in self.threads:
             thread.join()
