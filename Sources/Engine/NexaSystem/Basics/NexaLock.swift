@@ -22,10 +22,6 @@ package final class NexaLock: @unchecked Sendable {
     @inlinable
     package func lock() { mutex.lockMutex() }
 
-    /// Takes the lock if no thread holds it.
-    @inlinable
-    package func tryLock() -> Bool { pthread_mutex_trylock(mutex) == 0 }
-
     @inlinable
     package func unlock() { mutex.unlockMutex() }
 

@@ -144,13 +144,6 @@ public final class RequestFields {
     @inlinable @inline(__always)
     public func has(_ field: RequestField) -> Bool { present & RequestFields.bit(field) != 0 }
 
-    /// Whether the request has no field but these.
-    @inlinable @inline(__always)
-    public func hasOnly(_ first: RequestField, _ second: RequestField, _ third: RequestField? = nil) -> Bool {
-        let third = third.map(RequestFields.bit) ?? 0
-        return present & ~(RequestFields.bit(first) | RequestFields.bit(second) | third) == 0
-    }
-
     /// The MessagePack bytes of the field's value; nil when the field is absent or holds nil.
     @inlinable @inline(__always)
     public func raw(_ field: RequestField) -> UnsafeRawBufferPointer? {
