@@ -11,7 +11,7 @@ from pathlib import Path
 
 # The Debian packages whose names differ from those of their archives.
 DEBIAN_NAMES = {"libstdc++": "libstdc++-*", "libz": "zlib1g", "libexpat": "libexpat1", "libbson-1.0": "libbson",
-                "libbidgcc000": "libintelrdfpmath"}
+                "libbidgcc000": "libintelrdfpmath", **{f"libabsl_{part}": "libabsl" for part in ("int128", "time", "time_zone")}}
 STOP_WORDS_NOTICE = Path(__file__).resolve().parents[2] / "CSupport/text/NOTICE"
 
 
