@@ -48,6 +48,12 @@ class ClusterNode(Node):
         """Whether it is neither a newcomer nor suspended: CoordinationFile.swift."""
         return (self.data / "coordination").read_bytes()[31] >> 6 in (0, 2)
 
+    def serves_reads(self) -> bool:
+        """A newcomer refuses reads until a heartbeat has told it that it has caught up."""
+        with self.wire(timeout=5) as link:
+            answer = link.ask(wire.READ, {"collection": "absent", "key": "absent"})
+        return answer.type != wire.ERROR or "not caught up" not in answer.value["error"]
+
     def resyncs(self, kind: str) -> int:
         """How many streams began so (`partial`, `truncate`, `snapshot`), for whatever reason."""
         rows = [row for row in self.http("/metrics")[1].splitlines() if row.startswith(f'nexadb_repl_resync_total{{kind="{kind}"')]
@@ -162,6 +168,7 @@ class Cluster(Members):
         end = (leader or self.nodes[0]).status()["engine"]["durable_lsn"]
         for follower in followers:
             self.wait(lambda: follower.status()["engine"]["visible_lsn"] >= end, f"{follower.name} at LSN {end}", within)
+            self.wait(follower.serves_reads, f"{follower.name} serving reads", within)
 
     def promote(self, *candidates: ClusterNode) -> ClusterNode:
         """Makes the first of these that may lead the leader: one that lacks records refuses and names another. Or the members were
