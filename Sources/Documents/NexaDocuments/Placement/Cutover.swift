@@ -14,7 +14,7 @@ import NexaSystem
 import NexaWire
 
 extension Placement {
-    private static func conflict(_ message: String, _ reason: String) -> DocumentError {
+    static func conflict(_ message: String, _ reason: String) -> DocumentError {
         DocumentError(.conflict, message, details: [.init("reason", .string(reason))])
     }
 
@@ -29,7 +29,7 @@ extension Placement {
     // MARK: The source
 
     /// Begins a move or takes it over. A released database stays as it is.
-    package func beginning(to target: [String]) throws(DocumentError) -> Placement {
+    package func beginning(to target: [String], revisionBase: RevisionBase) throws(DocumentError) -> Placement {
         if phase == .released { return self }
         guard !isImport else { throw Self.conflict("The database is being moved to this cluster", "importing") }
         guard phase == .owner || peer.contains(where: target.contains) else {
@@ -37,7 +37,9 @@ extension Placement {
         }
         var next: Placement = self
         (next.phase, next.peer, next.ticket) = (.moving, target, try nextTicket())
+        next.revisionBase = revisionBase
         if phase == .owner { next.move = next.ticket }
+        if sharedSecret.isEmpty { next.sharedSecret = Self.randomText() }
         return next
     }
 
@@ -57,7 +59,7 @@ extension Placement {
         }
         var next: Placement = with(.released)
         next.formerOwners.append(target.peer)
-        next.peerSecret = target.secret
+        (next.peerSecret, next.keptGeneration) = (target.secret, generation)
         (next.fence, next.continuation) = (lsn, StreamPosition(start, generation: next.generation))
         return next
     }
@@ -93,8 +95,11 @@ extension Placement {
         throws(DocumentError) -> Placement
     {
         try checkTarget(current, hasDatabase: hasDatabase, lineage: source.lineage)
-        guard source.phase == .moving, source.ticket > current?.ticket ?? 0 else {
+        guard source.phase == .moving, current.map(source.isLater) ?? true else {
             throw conflict("The move was aborted, or another mover has taken it over", "superseded")
+        }
+        if hasDatabase, let current, current.keptGeneration != nil, !current.isCopyContained(in: source) {
+            throw conflict("The target has kept a copy with writes that the source may lack", "diverged")
         }
         var next: Placement = source.with(.importing)
         (next.peer, next.owned, next.fence, next.continuation) = (cluster, current?.owned ?? [:], 0, nil)
@@ -104,6 +109,8 @@ extension Placement {
 
     package func readying(ticket: UInt64, fence: LSN, secret: String) throws(DocumentError) -> Placement {
         try check(ticket: ticket, in: .importing, .ready)
+        // An adoption must not fail.
+        _ = try revisionBase?.next(afterFence: fence)
         var next: Placement = with(.ready)
         (next.fence, next.secret) = (fence, secret)
         return next
@@ -119,34 +126,38 @@ extension Placement {
 
     /// Whoever sends `secret` has seen the source's committed release. A repeat changes nothing.
     package static func adopting(_ current: Placement?, secret: String) throws(DocumentError) -> Placement {
-        // In constant time.
-        guard let current, !secret.isEmpty, secret.utf8.count == current.secret.utf8.count,
-            zip(secret.utf8, current.secret.utf8).reduce(0, { $0 | ($1.0 ^ $1.1) }) == 0
-        else { throw DocumentError(.forbidden, "This cluster has no copy of the database that was released with this secret") }
+        guard let current, isSameSecret(secret, current.secret) else {
+            throw DocumentError(.forbidden, "This cluster has no copy of the database that was released with this secret")
+        }
         guard current.phase == .ready else { return current }
         var next: Placement = current.with(.owner)
         next.formerOwners.append(current.peer)
         next.owned[next.generation] = current.lsn
+        next.revisionBase = try current.revisionBase?.next(afterFence: current.fence)
         return next
     }
 
-    /// Nil if nothing remains. A former owner redirects again.
-    /// - Parameter source: a committed state of the source.
-    package func discarding(after source: Placement) -> Placement? {
-        guard isImport, source.lineage == lineage, source.phase == .owner, source.ticket > ticket else { return self }
+    /// Whether `source`, a committed state of the source, can no longer release the database to this import.
+    package func isAborted(by source: Placement) -> Bool {
+        isImport && source.lineage == lineage && source.phase == .owner && source.isLater(than: self)
+    }
+
+    /// The import is dropped. Nil if nothing remains; a former owner redirects again.
+    package func discarding() -> Placement? {
+        invariant(isImport, "only an import is discarded")
         var next: Placement = with(.released)
-        (next.ticket, next.secret) = (source.ticket, "")
+        next.secret = ""
         return owned.isEmpty ? nil : next
     }
 
     /// A ticket arrives with an import, so it can be any that `MoveFields` reads. A node would not start
     /// on a placement with a larger one.
-    private func nextTicket() throws(DocumentError) -> UInt64 {
+    func nextTicket() throws(DocumentError) -> UInt64 {
         guard ticket < MoveFields.numberMax else { throw DocumentError(.tooLarge, "The move's ticket cannot be incremented") }
         return ticket + 1
     }
 
-    private func with(_ phase: Phase) -> Placement {
+    func with(_ phase: Phase) -> Placement {
         var next: Placement = self
         next.phase = phase
         return next

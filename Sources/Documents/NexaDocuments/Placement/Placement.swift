@@ -3,7 +3,8 @@ import NexaSystem
 import NexaWire
 
 /// What a cluster's log says about the ownership of a database that has taken part in a move. A
-/// database without one is owned by the cluster that has it. `Cutover.swift` has the transitions.
+/// database without one is owned by the cluster that has it. `Cutover.swift` has the transitions of
+/// a move, and `Succession.swift` those after the loss or restore of a cluster.
 package struct Placement: Equatable, Sendable {
     package enum Phase: String, Sendable {
         case owner
@@ -14,9 +15,10 @@ package struct Placement: Equatable, Sendable {
     }
 
     package var phase: Phase
-    /// Chosen at the first move. Tells the database from others of the same name.
+    /// The id of the database at its first move. Tells it from those of the same name on other
+    /// clusters. A placement outlives a drop, so a successor under the name inherits the lineage.
     package var lineage: String
-    /// The addresses of the former owners, oldest first.
+    /// The addresses of the former owners, oldest first. Empty for a generation whose history is lost.
     package var formerOwners: [[String]] = []
     /// The fencing token of movers. It grows with each begin and abort, and moves with the database.
     package var ticket: UInt64 = 0
@@ -30,8 +32,14 @@ package struct Placement: Equatable, Sendable {
     package var secret: String = ""
     /// That of the target, from the release until the target is known to be the owner.
     package var peerSecret: String = ""
-    /// Of a released database: where its change streams continue on `peer`.
+    /// Of a released database: where its change streams continue on `peer`. Nil if they do not.
     package var continuation: StreamPosition?
+    /// Of a released database: the generation of which this cluster has kept a whole copy.
+    package var keptGeneration: UInt64?
+    /// Made at the first move, and known to every owner since.
+    package var sharedSecret: String = ""
+    /// Nil until the cluster version has migrated a placement without one.
+    package var revisionBase: RevisionBase?
     /// The generations that this cluster has owned, each with the LSN after which its changes follow.
     package var owned: [UInt64: LSN] = [:]
     /// Of its catalog entry.
@@ -39,14 +47,29 @@ package struct Placement: Equatable, Sendable {
 
     package init(_ phase: Phase, lineage: String) { (self.phase, self.lineage) = (phase, lineage) }
 
+    /// What a database without a placement implies.
+    package static func first(lineage: String) -> Placement {
+        var first = Placement(.owner, lineage: lineage)
+        first.owned = [0: 0]
+        return first
+    }
+
+    /// In constant time. An empty secret matches nothing.
+    package static func isSameSecret(_ left: String, _ right: String) -> Bool {
+        !left.isEmpty && left.utf8.count == right.utf8.count && zip(left.utf8, right.utf8).reduce(0) { $0 | ($1.0 ^ $1.1) } == 0
+    }
+
     /// 128 bits from the system's secure generator.
     package static func randomText() -> String { (0..<2).map { _ in Hex.string(.random(in: .min ... .max)) }.joined() }
 
-    /// The number of completed moves. Positions in the WAL have a meaning only within one generation.
+    /// Grows with each change of owner. Positions in the WAL have a meaning only within one generation.
     package var generation: UInt64 { UInt64(formerOwners.count) }
     package var takesWrites: Bool { phase == .owner || phase == .moving }
     package var servesReads: Bool { takesWrites || phase == .fenced }
     package var isImport: Bool { phase == .importing || phase == .ready }
+
+    /// Whether this knows of a later owner or mover than `other`. A restore takes both back.
+    package func isLater(than other: Placement) -> Bool { (generation, ticket) > (other.generation, other.ticket) }
 
     /// Whether no release of `generation` can be in the WAL yet.
     package func isCurrent(_ generation: UInt64) -> Bool { takesWrites && generation == self.generation }
@@ -67,8 +90,15 @@ package struct Placement: Equatable, Sendable {
         }
         // Only a release reveals the token of the next generation.
         if placement.owned[generation] != nil || (placement.phase == .ready && generation == placement.generation + 1) { return }
-        if generation < placement.generation { throw placement.redirect(database, forGeneration: generation) }
+        if generation < placement.generation {
+            throw placement.formerOwners[Int(generation)].isEmpty
+                ? lostHistory : placement.redirect(database, forGeneration: generation)
+        }
         throw placement.servesReads ? unknownGeneration : placement.redirect(database)
+    }
+
+    package static var lostHistory: DocumentError {
+        DocumentError(.tokenLost, "The changes after the token were on a cluster that was lost or restored: read the data again")
     }
 
     private static var unknownGeneration: DocumentError {
@@ -106,13 +136,16 @@ package struct Placement: Equatable, Sendable {
 extension Placement {
     package var value: MessagePackValue {
         func texts(_ all: [String]) -> MessagePackValue { .array(all.map { .string($0) }) }
-        return [
+        let map: MessagePackValue = [
             "phase": .string(phase.rawValue), "lineage": .string(lineage),
             "former_owners": .array(formerOwners.map { ["cluster": texts($0)] }), "ticket": .uint(ticket), "move": .uint(move),
             "peer": texts(peer), "secret": .string(secret), "peer_secret": .string(peerSecret), "fence": .uint(fence),
             "continuation": continuation?.token ?? .null,
             "owned": .array(owned.sorted { $0.key < $1.key }.map { ["generation": .uint($0.key), "lsn": .uint($0.value)] }),
+            "kept": keptGeneration.map { .uint($0) } ?? .null, "shared_secret": .string(sharedSecret),
         ]
+        guard let revisionBase, let entries = map.mapValue else { return map }
+        return .map(entries + [.init("revision_base", .uint(revisionBase.value))])
     }
 
     package init(_ fields: MoveFields) throws(DocumentError) {
@@ -123,6 +156,18 @@ extension Placement {
         if fields.has("continuation") { continuation = try fields.token("continuation") }
         for each in try fields.array("owned").map(MoveFields.init) {
             owned[try each.number("generation")] = try each.number("lsn")
+        }
+        if fields.has("shared_secret") { sharedSecret = try fields.text("shared_secret") }
+        if fields.has("revision_base") {
+            revisionBase = try fields.read("revision_base") {
+                $0.intValue.flatMap(UInt64.init(exactly:)).flatMap { RevisionBase($0) }
+            }
+        }
+        if fields.has("kept") {
+            keptGeneration = try fields.number("kept")
+        } else if fields.map["kept"] == nil, phase == .released, continuation != nil {
+            // Without the field, a release has kept the copy if the catalog still has the database.
+            keptGeneration = owned.keys.max()
         }
     }
 
