@@ -57,7 +57,9 @@ private struct FollowedChange {
         case .version: catalog.clusterVersion.noteEntry(raisingTo: ClusterVersion(catalogValue: operation.value))
         case .database:
             if isPut {
-                table.putDatabase(rest.text, stored: operation.value)
+                if let entry = DatabaseEntry(of: rest.text, stored: operation.value, at: lsn) {
+                    table.putDatabase(rest.text, entry)
+                }
             } else if rest.text != CatalogView.defaultDatabase {
                 table.removeDatabase(rest.text)
             }
@@ -85,6 +87,8 @@ private struct FollowedChange {
             // One that cannot be read takes no writes.
             let unknown = Placement(.released, lineage: "")
             table.setPlacement(isPut ? Placement(stored: operation.value, at: lsn) ?? unknown : nil, of: rest.text)
+        case .directory:
+            table.directoryMembership = isPut ? DirectoryMembership(stored: operation.value) ?? table.directoryMembership : nil
         }
     }
 

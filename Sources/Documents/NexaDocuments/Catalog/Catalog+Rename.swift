@@ -52,13 +52,14 @@ extension Catalog {
         guard replaced == nil || replacing else { throw Self.collectionExists(target.collection, database: target.database) }
 
         let batch = WriteBatch(reserve: 512)
-        if !before.hasDatabase(target.database) { try addDatabase(target.database, before, to: batch) }
+        let added: DatabaseEntry? = before.hasDatabase(target.database) ? nil : try addDatabase(target.database, before, to: batch)
         if let replaced {
             addDropWithIndexes(of: replaced, at: clock.microseconds(), to: batch)
             try ChannelScan(engine).addDrops(of: [replaced], to: batch)
         }
         add([(collection, target)], to: batch)
         return try commit(batch, moves: [(collection, target)], durability, note) { table, _, lsn in
+            if let added { table.putDatabase(target.database, added.committed(at: lsn)) }
             guard let replaced else { return }
             replaced.setDropped()
             noteFormerName(of: replaced, until: lsn)
@@ -103,15 +104,14 @@ extension Catalog {
                 .conflict, "Database '\(target)' already exists: 'swap' exchanges the two",
                 details: [.init("database", .string(target))])
         }
-        let limits: TenantLimits = before.limits(of: source) ?? TenantLimits()
+        guard let entry = before.database(source)?.renamed else { throw Self.noSuchDatabase(source) }
         let regranted: [User] = withGrants ? before.users.all.compactMap { $0.movingGrants(from: source, to: target) } : []
-        put(CatalogRecord.key(.database, target.utf8), try databaseValue(of: source, with: limits), to: batch)
+        put(entry, of: target, to: batch)
         add(outgoing, to: batch)
         for user in regranted { put(CatalogRecord.key(.user, user.name.utf8), user.storedValue, to: batch) }
         addDrop(ofDatabase: source, at: clock.microseconds(), to: batch)
-        return try commit(batch, moves: outgoing, durability, note, ending: source) { table, users, _ in
-            table.addDatabase(target)
-            table.setLimits(limits, of: target)
+        return try commit(batch, moves: outgoing, durability, note, ending: source) { table, users, lsn in
+            table.putDatabase(target, entry.committed(at: lsn))
             for user in regranted { users.put(user) }
         }
     }

@@ -29,7 +29,7 @@ extension Catalog {
             try ChannelScan(engine).addDrops(of: [replaced], to: batch)
             for index in replaced.indexes where index.isKept { index.removeKeys(from: batch) }
         }
-        if !before.hasDatabase(database) { try addDatabase(database, before, to: batch) }
+        let added: DatabaseEntry? = before.hasDatabase(database) ? nil : try addDatabase(database, before, to: batch)
         let made = Collection(
             id: replaced?.id ?? before.nextCollectionID, database: database, name: name, vectorDimensions: nil, createdAt: now,
             namedAt: replaced?.currentName.since ?? 0)
@@ -51,7 +51,7 @@ extension Catalog {
         let gone = replaced.map { [$0] } ?? []
         let lsn = try commit(batch, drops: gone[...], durability, nil)
         for (index, fields) in rewritten { _ = index.follow(try decode(index.header, fields, at: lsn), at: lsn) }
-        publish(before.putting(made, nextCollectionID: nextID, at: lsn))
+        publish(before.putting(added, of: database, at: lsn).putting(made, nextCollectionID: nextID, at: lsn))
         return (made, lsn)
     }
 }

@@ -96,11 +96,9 @@ package final class Catalog: Sendable {
         let before = view
         if before.hasDatabase(name) { return (false, before.lsn) }
         let batch = WriteBatch(reserve: 256)
-        try addDatabase(name, before, to: batch)
+        let entry: DatabaseEntry = try addDatabase(name, before, to: batch)
         let lsn = try commit(batch, durability, note)
-        var table: CollectionTable = before.table
-        table.addDatabase(name)
-        publish(before.replacing(table: table, at: lsn))
+        publish(before.putting(entry, of: name, at: lsn))
         return (true, lsn)
     }
 
@@ -149,7 +147,7 @@ package final class Catalog: Sendable {
         }
         try checkRoom(before)
         let batch = WriteBatch(reserve: 512)
-        if !before.hasDatabase(database) { try addDatabase(database, before, to: batch) }
+        let added: DatabaseEntry? = before.hasDatabase(database) ? nil : try addDatabase(database, before, to: batch)
         let collection = Collection(
             id: before.nextCollectionID, database: database, name: name, vectorDimensions: vectorDimensions,
             createdAt: clock.microseconds())
@@ -157,7 +155,7 @@ package final class Catalog: Sendable {
         put(CatalogRecord.key(.nextID, []), CatalogRecord.bytes(of: collection.id + 1), to: batch)
         put(collection, dimensions: vectorDimensions, to: batch)
         let lsn = try commit(batch, durability, note)
-        publish(before.putting(collection, nextCollectionID: collection.id + 1, at: lsn))
+        publish(before.putting(added, of: database, at: lsn).putting(collection, nextCollectionID: collection.id + 1, at: lsn))
         return (collection, true, lsn)
     }
 
@@ -251,11 +249,26 @@ package final class Catalog: Sendable {
         return lsn
     }
 
-    func addDatabase(_ name: String, _ before: CatalogView, to batch: WriteBatch) throws(DocumentError) {
+    /// Adds the entry of a new database to a record. Only the target of a move passes an `id`.
+    @discardableResult
+    func addDatabase(
+        _ name: String, id: DatabaseID? = nil, _ before: CatalogView, to batch: WriteBatch
+    ) throws(DocumentError) -> DatabaseEntry {
         guard before.databaseCount < Self.databaseCountMax else {
             throw DocumentError(.tooLarge, "A node holds at most \(Self.databaseCountMax) databases")
         }
-        put(CatalogRecord.key(.database, name.utf8), CatalogRecord.databaseValue(createdAt: clock.microseconds()), to: batch)
+        let createdAt: Int64 = max(clock.microseconds(), before.table.createdAtMax + 1)
+        // Below 2.0 a leader may rewrite the entry without its id, so that has to be the derived one.
+        // It is stored only where the placement of a predecessor would be taken for it.
+        var own: DatabaseID? = before.placement(of: name) == nil ? nil : DatabaseID(derivedFrom: createdAt)
+        if (clusterVersion.due ?? clusterVersion.stored) >= .release20 { own = .random() }
+        let entry = DatabaseEntry(id: id ?? own, createdAt: createdAt)
+        put(entry, of: name, to: batch)
+        return entry
+    }
+
+    func put(_ entry: DatabaseEntry, of name: String, to batch: WriteBatch) {
+        put(CatalogRecord.key(.database, name.utf8), entry.storedValue, to: batch)
     }
 
     func put(_ collection: Collection, dimensions: Int?, to batch: WriteBatch) {

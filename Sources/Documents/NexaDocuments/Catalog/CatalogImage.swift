@@ -72,7 +72,7 @@ package struct CatalogImage {
             case .nextID, .version: isOwn = true
             case .database: isOwn = key == CatalogRecord.key(.database, database.utf8)
             case .collection: isOwn = ids.contains(id)
-            case .user, .placement, nil: isOwn = false
+            case .user, .placement, .directory, nil: isOwn = false
             case .index:
                 guard let stored = value.withUnsafeBytes({ try? MessagePackValue(decoding: $0) }) else {
                     throw CatalogLoader.damage("the entry of index \(id)", lsn)

@@ -34,7 +34,11 @@ enum CatalogLoader {
                     throw .unsupportedFormat(file: "the catalog", reason: "it has the cluster version of a later release")
                 }
                 clusterVersion.noteEntry(raisingTo: version)
-            case .database: table.putDatabase(rest.text, stored: entries.value)
+            case .database:
+                guard let entry = DatabaseEntry(of: rest.text, stored: entries.value, at: entries.lsn) else {
+                    throw damage("a database's entry", entries.lsn)
+                }
+                table.putDatabase(rest.text, entry)
             case .collection:
                 guard let collection = collection(id: rest, value: entries.value, namedAt: entries.lsn) else {
                     throw damage("a collection's entry", entries.lsn)
@@ -55,6 +59,11 @@ enum CatalogLoader {
                     throw damage("the placement of a database", entries.lsn)
                 }
                 table.setPlacement(placement, of: rest.text)
+            case .directory:
+                guard let joined = DirectoryMembership(stored: entries.value) else {
+                    throw damage("the directory's entry", entries.lsn)
+                }
+                table.directoryMembership = joined
             }
             lastLSN = max(lastLSN, entries.lsn)
             try entries.next()
@@ -65,6 +74,11 @@ enum CatalogLoader {
             }
             if let own = indexes.removeValue(forKey: collection.id) { collection.setIndexes(own) }
             table.put(collection)
+            // No collection's entry is older than the name of its database, which narrows an unknown `namedAt`.
+            if var entry = table.entries[collection.database], collection.currentName.since < entry.namedAt {
+                entry.namedAt = collection.currentName.since
+                table.putDatabase(collection.database, entry)
+            }
         }
         if let id = indexes.keys.first {
             throw damage("an index of collection id \(id), which does not exist", lastLSN)

@@ -6,7 +6,7 @@ import NexaWire
 ///     key                                   value
 ///     [0 0 0 0] 'n'                         [u32 BE id of the next collection]
 ///     [0 0 0 0] 'f'                         MessagePack map {version}: the `ClusterVersion`; {keys: 2} for 1.1
-///     [0 0 0 0] 'd' [name]                  MessagePack map {created_at: microseconds, limits?}
+///     [0 0 0 0] 'd' [name]                  MessagePack map: a `DatabaseEntry`
 ///     [0 0 0 0] 'c' [u32 BE id]             MessagePack map {database, name, created_at, dimensions?, validator?,
 ///                                           validation_level?, before_images?}
 ///     [0 0 0 0] tag [u32 BE id]             MessagePack map {collection, created_at, ...}: an index, with the tag and
@@ -14,6 +14,7 @@ import NexaWire
 ///     [0 0 0 0] 'u' [name]                  MessagePack map {role, password, created_at, password_changed_at?, key?,
 ///                                           key_prefix?, databases?, limits?}
 ///     [0 0 0 0] 'p' [name]                  MessagePack map: the `Placement` of a database
+///     [0 0 0 0] 'j'                         MessagePack map: the `DirectoryMembership` of the cluster
 ///
 /// The entries of idempotency records follow these (`IdempotencyRecord`), then those of
 /// `ConsumerTable`, the key of `BeforeImage`, and the entries of `ChannelRecord` and `MoveProgress`.
@@ -27,6 +28,7 @@ package enum CatalogRecord {
         case collection = 0x63
         case user = 0x75
         case placement = 0x70
+        case directory = 0x6A
         /// Any other lower-case letter.
         case index = 0
 
@@ -50,10 +52,6 @@ package enum CatalogRecord {
     package static func id(_ bytes: UnsafeRawBufferPointer) -> UInt32? {
         guard bytes.count == 4 else { return nil }
         return UInt32(bigEndian: bytes.loadUnaligned(as: UInt32.self))
-    }
-
-    static func databaseValue(createdAt: Int64, limits: TenantLimits = TenantLimits()) -> [UInt8] {
-        MessagePackValue.map([.init("created_at", .int(createdAt))] + limits.entries).encoded()
     }
 
     static func collectionValue(_ name: CollectionName, dimensions: Int?, settings: CollectionSettings, createdAt: Int64)

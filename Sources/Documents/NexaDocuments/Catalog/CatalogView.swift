@@ -40,11 +40,31 @@ package final class CatalogView: Sendable {
         return replacing(table: table, nextCollectionID: nextCollectionID, at: lsn)
     }
 
+    /// The view after the entry of a database, if there is one, was stored at `lsn`.
+    func putting(_ entry: DatabaseEntry?, of name: String, at lsn: LSN) -> CatalogView {
+        guard let entry else { return self }
+        var table: CollectionTable = table
+        table.putDatabase(name, entry.committed(at: lsn))
+        return replacing(table: table, at: lsn)
+    }
+
     /// Names of all databases, sorted.
     package var databaseNames: [String] { table.databases.keys.sorted() }
 
     /// Whether the database exists.
     package func hasDatabase(_ name: String) -> Bool { table.databases[name] != nil }
+
+    package func database(_ name: String) -> DatabaseEntry? { table.entries[name] }
+
+    /// The name that a database has now; nil if it is not on this cluster.
+    package func databaseName(of id: DatabaseID) -> String? { table.namesByID[id] }
+
+    /// The database that something held outside the catalog belongs to now, given the one in which
+    /// it was made. Nil if a drop or a rename has ended it.
+    package func owner(of kind: OwnedKind, madeIn name: String, id: DatabaseID) -> String? {
+        if database(name)?.id == id { return name }
+        return kind.fate(in: .rename) == .follows ? databaseName(of: id) : nil
+    }
 
     /// Collections of a database, sorted by name; nil if there is no such database.
     package func collections(of database: String) -> [Collection]? {

@@ -1,5 +1,3 @@
-import NexaWire
-
 /// The databases and collections of a `CatalogView`, under each key by which they are looked up.
 /// A copy costs O(1) and a change O(log n), so no catalog change has to visit other collections.
 ///
@@ -12,6 +10,10 @@ struct CollectionTable: Sendable {
     private(set) var byIndexID: HashTrie<UInt32, Collection> = HashTrie()
     // The collections that need background work, by id.
     private(set) var withJobs: HashTrie<UInt32, Collection> = HashTrie()
+    private(set) var entries: HashTrie<String, DatabaseEntry> = HashTrie()
+    private(set) var namesByID: HashTrie<DatabaseID, String> = HashTrie()
+    /// The latest time of creation of any database that the table has had.
+    private(set) var createdAtMax: Int64 = 0
     /// Of the databases that have any.
     private(set) var limits: HashTrie<String, TenantLimits> = HashTrie()
     private(set) var placements: HashTrie<String, Placement> = HashTrie()
@@ -19,25 +21,40 @@ struct CollectionTable: Sendable {
     private(set) var closed: HashTrie<String, Bool> = HashTrie()
     /// See `CatalogView.unsettledDatabases`.
     private(set) var unsettled: HashTrie<String, Bool> = HashTrie()
-    /// Grows with each change of `limits` or `closed`.
+    var directoryMembership: DirectoryMembership? {
+        didSet { if (oldValue == nil) != (directoryMembership == nil) { limitsVersion += 1 } }
+    }
+    /// Grows with each change of `limits` or `closed`, and when the cluster joins or leaves a directory.
     private(set) var limitsVersion: UInt64 = 0
     /// Those with jobs that were put or removed since the table was last published.
     var changed: [Collection] = []
 
-    init() { addDatabase(CatalogView.defaultDatabase) }
+    init() { putDatabase(CatalogView.defaultDatabase, .ofDefault) }
 
-    /// Does nothing if it exists.
-    mutating func addDatabase(_ name: String) {
+    /// Adds a database, or replaces its entry.
+    mutating func putDatabase(_ name: String, _ stored: DatabaseEntry) {
+        var entry: DatabaseEntry = stored
+        entry.resolveID(with: placements[name])
+        if let known = entries[name] {
+            if known.id == entry.id { entry.namedAt = min(entry.namedAt, known.namedAt) }
+            if namesByID[known.id] == name { namesByID[known.id] = nil }
+        }
         if databases[name] == nil { databases[name] = HashTrie() }
+        entries[name] = entry
+        namesByID[entry.id] = name
+        createdAtMax = max(createdAtMax, entry.createdAt)
+        setLimits(entry.limits, of: name)
     }
 
     mutating func removeDatabase(_ name: String) {
         for collection in databases[name]?.values ?? [] { remove(collection) }
         databases[name] = nil
+        if let id = entries[name]?.id, namesByID[id] == name { namesByID[id] = nil }
+        entries[name] = nil
         setLimits(TenantLimits(), of: name)
     }
 
-    mutating func setLimits(_ new: TenantLimits, of database: String) {
+    private mutating func setLimits(_ new: TenantLimits, of database: String) {
         guard new != limits[database] ?? TenantLimits() else { return }
         limits[database] = new.isEmpty ? nil : new
         limitsVersion += 1
@@ -46,6 +63,7 @@ struct CollectionTable: Sendable {
     /// Wakes the jobs of a database that opens or closes.
     mutating func setPlacement(_ placement: Placement?, of database: String) {
         placements[database] = placement
+        if let entry = entries[database] { putDatabase(database, entry) }
         unsettled[database] = placement?.phase == .fenced || placement?.peerSecret.isEmpty == false ? true : nil
         let isClosed: Bool = placement?.takesWrites == false
         guard isClosed != (closed[database] != nil) else { return }
@@ -54,16 +72,10 @@ struct CollectionTable: Sendable {
         changed += (databases[database]?.values ?? []).filter { withJobs[$0.id] != nil }
     }
 
-    /// Takes over the catalog entry of a database.
-    mutating func putDatabase(_ name: String, stored value: UnsafeRawBufferPointer) {
-        addDatabase(name)
-        setLimits(TenantLimits(in: try? MessagePackValue(decoding: value)), of: name)
-    }
-
-    /// Adds a collection and its database, or records the indexes that the collection has now.
+    /// Adds a collection to its database, or records the indexes that the collection has now.
     mutating func put(_ collection: Collection, droppedIndexID: UInt32? = nil) {
         if byID[collection.id] !== collection {
-            addDatabase(collection.database)
+            if databases[collection.database] == nil { databases[collection.database] = HashTrie() }
             databases[collection.database]?[collection.name] = collection
             byID[collection.id] = collection
         }

@@ -58,7 +58,7 @@ extension CatalogRecord {
                 let database = map["database"]?.stringValue, let name = map["name"]?.stringValue
             else { return nil }
             return (id, .collection(CollectionName(database: database, collection: name)))
-        case .nextID, .version, .database, .index, .user, .placement, nil:
+        case .nextID, .version, .database, .index, .user, .placement, .directory, nil:
             return nil
         }
     }
