@@ -379,6 +379,9 @@ type Consumer struct {
 	Name string `nexadb:"name"`
 	// Whether it serves a live query.
 	Live bool `nexadb:"live"`
+	// The collection that it serves, * for the database or *.* for all. Null until its first
+	// acknowledgement.
+	Scope string `nexadb:"scope,omitempty"`
 	// Its position.
 	ResumeToken []byte `nexadb:"resume_token"`
 	// The epoch of the position.

@@ -199,6 +199,8 @@ export interface Consumer {
   name: string;
   /** Whether it serves a live query. */
   live: boolean;
+  /** The collection that it serves, `*` for the database or `*.*` for all. Null until its first acknowledgement. */
+  scope?: string | null;
   /** Its position. */
   resume_token: Uint8Array;
   /** The epoch of the position. */

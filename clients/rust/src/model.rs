@@ -639,6 +639,9 @@ pub struct Consumer {
     pub name: String,
     /// Whether it serves a live query.
     pub live: bool,
+    /// The collection that it serves, `*` for the database or `*.*` for all. Null until its first
+    /// acknowledgement.
+    pub scope: Option<String>,
     /// Its position.
     pub resume_token: Binary,
     /// The epoch of the position.

@@ -89,6 +89,7 @@ extension NexaClient {
     }
 
     /// Acknowledges the events of a consumer up to a position. An earlier position has no effect.
+    /// The token of a stream with another scope than the consumer's is `CONFLICT`.
     /// - Parameter name: The name of the consumer.
     /// - Parameter database: Default: the client's database.
     /// - Parameter resumeAfter: The `resume_token` of the last processed event.

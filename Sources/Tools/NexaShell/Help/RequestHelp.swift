@@ -1351,7 +1351,8 @@ enum RequestHelp {
             #"""
             ADVANCE_CONSUMER {"name": "indexer", "to_end": true}
                 Acknowledges the events of a consumer up to a position. An earlier
-                position has no effect.
+                position has no effect. The token of a stream with another scope than the
+                consumer's is CONFLICT.
             name: string
                 The name of the consumer.
             resume_after?: bytes

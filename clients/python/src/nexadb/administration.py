@@ -340,6 +340,9 @@ class Consumer(TypedDict):
     name: str
     #: Whether it serves a live query.
     live: bool
+    #: The collection that it serves, `*` for the database or `*.*` for all. Null until its first
+    #: acknowledgement.
+    scope: NotRequired[str | None]
     #: Its position.
     resume_token: bytes
     #: The epoch of the position.

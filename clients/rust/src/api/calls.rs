@@ -134,6 +134,7 @@ impl Database {
     }
 
     /// Acknowledges the events of a consumer up to a position. An earlier position has no effect.
+    /// The token of a stream with another scope than the consumer's is `CONFLICT`.
     pub fn advance_consumer(&self, name: &str) -> request::AdvanceConsumer<AdvanceConsumerResult> {
         let call = self.0.call(RequestType::AdvanceConsumer, Reply::value);
         request::AdvanceConsumer(call.with("name", &name))

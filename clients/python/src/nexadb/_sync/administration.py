@@ -123,7 +123,7 @@ class Administration(Nodes):
         self, name: str, *, resume_after: bytes | None = None, to_end: bool = False, database: str | None = None,
     ) -> types.AdvanceConsumerResult:
         """Acknowledges the events of a consumer up to a position. An earlier position has no
-        effect.
+        effect. The token of a stream with another scope than the consumer's is `CONFLICT`.
 
         `resume_after`: The `resume_token` of the last processed event.
         `to_end`: Instead of `resume_after`: moves the consumer to the end of the log, even if its

@@ -114,7 +114,8 @@ abstract class DatabaseCalls extends Calls {
 
     /**
      * Acknowledges the events of a consumer up to a position. An earlier position has no effect.
-     * The result has {@code advanced}, {@code resume_token}.
+     * The token of a stream with another scope than the consumer's is {@code CONFLICT}. The result
+     * has {@code advanced}, {@code resume_token}.
      */
     public CompletableFuture<Document> advanceConsumer(String name) {
         return call(RequestType.ADVANCE_CONSUMER,
@@ -124,7 +125,8 @@ abstract class DatabaseCalls extends Calls {
 
     /**
      * Acknowledges the events of a consumer up to a position. An earlier position has no effect.
-     * The result has {@code advanced}, {@code resume_token}.
+     * The token of a stream with another scope than the consumer's is {@code CONFLICT}. The result
+     * has {@code advanced}, {@code resume_token}.
      */
     public CompletableFuture<Document> advanceConsumer(String name, AdvanceConsumerOptions options) {
         return call(RequestType.ADVANCE_CONSUMER,
