@@ -72,7 +72,7 @@ final class RandomSeek {
                 byteCount += document.bytes.count
                 try memory.grow(to: (seen.count + 1) * Self.hashByteCount)
                 if ttlFilter?.includes(document.bytes) ?? true, seen.insert(DocumentWorker.hash(key)).inserted {
-                    _ = try stage.take(computed.added(to: document, in: &buffer))
+                    _ = try stage.take(computed.added(to: document.rebased(on: collection.revisionBase), in: &buffer))
                 }
             }
             if try stage.work.isTimeUp(after: byteCount) { return .paused }

@@ -107,8 +107,8 @@ final class TestStore {
         }
     }
 
-    func revision(_ key: String, in collection: Collection) throws -> LSN? {
-        try withBytes(key) { try worker.read(collection, key: $0, at: .max, mayBlock: true)?.lsn }
+    func revision(_ key: String, in collection: Collection) throws -> Revision? {
+        try withBytes(key) { try worker.read(collection, key: $0, at: .max, mayBlock: true)?.revision }
     }
 
     /// What a batch answered, as values.

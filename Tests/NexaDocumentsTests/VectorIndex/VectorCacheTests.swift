@@ -109,7 +109,7 @@ struct VectorCacheTests {
             (0..<search.targetCount).flatMap { target in
                 (0..<search.resultCount(of: target)).map { index -> [UInt8] in
                     let document: DocumentView = search.document(at: index, of: target)
-                    return withUnsafeBytes(of: document.lsn, Array.init) + [document.flags.rawValue] + Array(document.bytes)
+                    return withUnsafeBytes(of: document.revision, Array.init) + [document.flags.rawValue] + Array(document.bytes)
                 }
             }
         }

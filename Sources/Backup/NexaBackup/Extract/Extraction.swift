@@ -27,19 +27,23 @@ struct Extraction {
     /// Describes `source`.
     let checkpoint: CheckpointManifest
     var plan: RecoveryPlan?
+    /// The result is a new backup, which would pass for a current one if it had a released copy.
     var refusesReleased: Bool = false
+    /// Restores a database that had moved away from the copy that was kept, as the last resort.
+    var takesKeptCopy: Bool = false
 
-    /// Returns the new checkpoint, and the time of the last replayed write if it is known.
+    /// Returns the new checkpoint, the time of the last replayed write if it is known, and the
+    /// database if only its kept copy was there.
     /// - Parameters:
     ///   - layout: has its subdirectories, and no files of a store.
     ///   - poll: may throw to end the extraction.
     func run(
         into layout: StoreLayout, _ fileSystem: any FileSystem, as storeUUID: StoreUUID,
         poll: (BackupRestore.Progress) throws(BackupError) -> Void
-    ) throws(BackupError) -> (checkpoint: CheckpointManifest, time: Int64?) {
+    ) throws(BackupError) -> (checkpoint: CheckpointManifest, time: Int64?, absent: AbsentDatabase?) {
         let state: ManifestState = try source.reading { () throws(StorageError) in try source.state(of: checkpoint) }
         let reader = CheckpointReader(state, layout: StoreView.layout, fileSystem: source)
-        let part: CatalogImage.Part = try part(in: reader, poll)
+        let (part, absent): (CatalogImage.Part, AbsentDatabase?) = try part(in: reader, poll)
         let writer = CheckpointWriter(KeyRanges(part.ranges), into: layout, fileSystem: fileSystem, storeUUID: storeUUID)
         var stop: BackupError?
         do throws(BackupError) {
@@ -67,12 +71,15 @@ struct Extraction {
                 LogPoint(epoch: epochs.last?.epoch ?? point.epoch, lsn: replay.lsn, chain: replay.chain), replay.time
             )
         }
-        return (try BackupError.storing { () throws(StorageError) in try writer.finish(at: point, epochs: epochs) }, time)
+        let written: CheckpointManifest = try BackupError.storing { () throws(StorageError) in
+            try writer.finish(at: point, epochs: epochs)
+        }
+        return (written, time, absent)
     }
 
     private func part(
         in reader: CheckpointReader, _ poll: (BackupRestore.Progress) throws(BackupError) -> Void
-    ) throws(BackupError) -> CatalogImage.Part {
+    ) throws(BackupError) -> (CatalogImage.Part, AbsentDatabase?) {
         let base: CatalogImage = try source.reading { () throws(StorageError) in try CatalogImage(reader) }
         var catalog: CatalogImage = base
         if let plan {
@@ -85,15 +92,15 @@ struct Extraction {
                 decoder.forEachOperation(in: record) { catalog.apply($0, at: record.header.lsn) }
             }
         }
+        let placement: Placement? = catalog.placement(of: selection.database)
+        if refusesReleased, let placement, !placement.servesReads {
+            throw .missing(placement.redirect(selection.database).message)
+        }
+        let absent = AbsentDatabase(selection.database, placement)
+        try absent?.checkRestore(hasCopy: catalog.databaseNames.contains(selection.database), takesKeptCopy: takesKeptCopy)
         if let backup = plan?.backup, let only = backup.database, !catalog.databaseNames.contains(selection.database) {
             throw .missing(
                 "backup \(backup.name) has only the database \(only), and the WAL leads to no database \(selection.database)")
-        }
-        // A released copy can be restored, as the last resort. A backup of it would pass for a current one.
-        if let placement = catalog.placement(of: selection.database), !placement.servesReads,
-            placement.isImport || refusesReleased
-        {
-            throw .missing(placement.redirect(selection.database).message)
         }
         let collections: [String: UInt32] = try selection.collections(in: catalog)
         // Only the backup of a database lacks collections that existed then.
@@ -102,11 +109,13 @@ struct Extraction {
                 "collection \(selection.database).\(name) was in another database when backup \(backup.name) was taken: "
                     + "restore from a backup of the whole store")
         }
-        return try source.reading { () throws(StorageError) in
+        catalog.detachRevisionBase(of: selection.database)
+        let part: CatalogImage.Part = try source.reading { () throws(StorageError) in
             try catalog.part(
                 Set(collections.values), of: selection.database,
                 indexes: content == .documents ? [] : IndexAccessMethods.builtInTypes,
                 withCatalog: content == .withCatalog)
         }
+        return (part, absent)
     }
 }

@@ -116,7 +116,9 @@ final class AdaptiveJoin: RowSource {
         self.reader = reader
         // A paused pipeline must not keep memtables alive.
         defer { reader.release() }
-        guard let document = try reader.document(engineKey[0], at: snapshot.lsn) else { return .more }
+        guard let document = try reader.document(engineKey[0], at: snapshot.lsn)?.rebased(on: collection.revisionBase) else {
+            return .more
+        }
         work.joinedDocumentCount += 1
         guard TTLFilter(of: collection, source.store.clock, snapshot)?.includes(document.bytes) ?? true else { return .more }
         residual?.next = sink

@@ -72,7 +72,7 @@ struct MergeOperations {
             throw destination.refuse(
                 "would change the '_id' of document '\(stored.key.idText)': remove '_id' from the rows with $unset")
         }
-        try write("put", document, key: stored.key, revision: stored.lsn, to: batch)
+        try write("put", document, key: stored.key, revision: stored.revision, to: batch)
         return true
     }
 
@@ -105,7 +105,9 @@ struct MergeOperations {
         return try CompiledFilter.compile(filter.bytes, on: subject, limits: .storedValues)
     }
 
-    private func write(_ operation: StaticString, _ document: ValueBytes, key: ValueBytes?, revision: LSN?, to batch: RowBuffer)
+    private func write(
+        _ operation: StaticString, _ document: ValueBytes, key: ValueBytes?, revision: Revision?, to batch: RowBuffer
+    )
         throws(DocumentError)
     {
         try batch.reserve(document.count + (key?.count ?? 0))

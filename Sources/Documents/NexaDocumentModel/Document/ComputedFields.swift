@@ -9,7 +9,7 @@ package struct ComputedFields: OptionSet, Sendable {
 
     /// No field, but the zone of the server's times.
     package static var zones: ComputedFields { ComputedFields(rawValue: 1) }
-    /// `_rev`, the LSN of the last write.
+    /// `_rev`, the `Revision` of the last write.
     package static var revision: ComputedFields { ComputedFields(rawValue: 2) }
     /// No field, but the removal of the server's times. It excludes the other members.
     package static var withoutTimes: ComputedFields { ComputedFields(rawValue: 4) }
@@ -79,7 +79,7 @@ extension ComputedFields {
         var reader = MessagePackReader(entry)
         guard let name = try? reader.readStringBytes(), ComputedFields(path: name) == .revision else { return false }
         guard let given: UInt64 = try? reader.readUInt64(), !revision.missing(from: document).isEmpty else { return false }
-        try check(revision: given, current: document.lsn)
+        try check(revision: given, current: document.revision)
         return true
     }
 
@@ -120,7 +120,7 @@ extension ComputedFields {
         }
         if missing.contains(.revision) {
             output.writeString("_rev")
-            output.writeUInt(document.lsn)
+            output.writeUInt(document.revision)
         }
         return output.bytes
     }

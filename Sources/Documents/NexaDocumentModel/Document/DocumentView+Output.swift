@@ -54,7 +54,7 @@ extension DocumentView {
         output.append(UnsafeRawBufferPointer(rebasing: bytes[dropped.upperBound...]))
         if addsRevision {
             output.writeString("_rev")
-            output.writeUInt(lsn)
+            output.writeUInt(revision)
         }
     }
 
@@ -73,7 +73,7 @@ extension DocumentView {
         if !second.isEmpty { output.append(UnsafeRawBufferPointer(rebasing: bytes[second.upperBound...])) }
         if addsRevision {
             output.writeString("_rev")
-            output.writeUInt(lsn)
+            output.writeUInt(revision)
         }
     }
 

@@ -24,9 +24,14 @@ package struct DocumentView {
     package let key: UnsafeRawBufferPointer
     /// The MessagePack map.
     package let bytes: UnsafeRawBufferPointer
-    package let flags: DocumentFlags
-    /// Position of the write that made it: the document's `_rev`.
+    /// Position of the write that made it.
     package let lsn: LSN
+    /// The flags, and above them the `RevisionBase`: one word, so that the base enlarges no view.
+    private var flagsAndBase: UInt64
+
+    @inline(__always) package var flags: DocumentFlags { DocumentFlags(rawValue: UInt8(truncatingIfNeeded: flagsAndBase)) }
+    /// Its `_rev`. Whoever reads a document for a request makes it `rebased` first.
+    @inline(__always) package var revision: Revision { RevisionBase(unchecked: flagsAndBase >> 8).revision(at: lsn) }
 
     /// Splits a stored value; nil if it cannot be one.
     @inline(__always)
@@ -34,15 +39,30 @@ package struct DocumentView {
         guard value.count > 1 else { return nil }
         self.key = key
         bytes = UnsafeRawBufferPointer(rebasing: value[1...])
-        flags = DocumentFlags(rawValue: value[0])
+        flagsAndBase = UInt64(value[0])
         self.lsn = lsn
     }
 
     package init(key: UnsafeRawBufferPointer, bytes: UnsafeRawBufferPointer, flags: DocumentFlags, lsn: LSN) {
         self.key = key
         self.bytes = bytes
-        self.flags = flags
+        flagsAndBase = UInt64(flags.rawValue)
         self.lsn = lsn
+    }
+
+    /// A copy for output, which has kept only the revision. Its `lsn` has no meaning.
+    @inline(__always)
+    package init(key: UnsafeRawBufferPointer, bytes: UnsafeRawBufferPointer, flags: DocumentFlags, revision: Revision) {
+        self.init(key: key, bytes: bytes, flags: flags, lsn: revision)
+    }
+
+    /// The document with the base of its database. It must have none yet.
+    @inline(__always)
+    package func rebased(on base: RevisionBase) -> DocumentView {
+        assert(flagsAndBase >> 8 == 0, "a document gets its base once")
+        var view: DocumentView = self
+        view.flagsAndBase |= base.value &<< 8
+        return view
     }
 }
 

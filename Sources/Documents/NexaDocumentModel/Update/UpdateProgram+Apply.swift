@@ -30,7 +30,7 @@ extension UpdateProgram {
         }
         self.microseconds = microseconds
         isInsert = isNew
-        revision = isNew ? nil : stored?.lsn
+        revision = isNew ? nil : stored?.revision
         steps = 0
         patternWork = 0
         flags = stored?.flags ?? []

@@ -21,7 +21,7 @@ struct BatchOperation {
     private(set) var updates = UnsafeRawBufferPointer.none
     /// The field `upsert`: whether a missing document is created. Nil: a put creates it, an update does not.
     private(set) var upserts: Bool?
-    private(set) var ifMatch: LSN?
+    private(set) var ifMatch: Revision?
     /// The guard (see `BatchGuard`); no bytes: there is none.
     private(set) var filter = UnsafeRawBufferPointer.none
     /// The value of `created_at`, which stands for the document's `_created_at`; no bytes: none.

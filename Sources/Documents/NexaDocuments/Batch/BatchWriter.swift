@@ -365,8 +365,8 @@ package struct BatchWriter {
     private func checkMatch(_ item: BatchItem, _ earlier: DocumentView?, _ engineKey: UnsafeRawBufferPointer)
         throws(DocumentError)
     {
-        guard let expected = item.options.ifMatch, earlier?.lsn != expected else { return }
-        throw DocumentWorker.conflict(DocumentWorker.documentKey(engineKey), expected: expected, actual: earlier?.lsn)
+        guard let expected = item.options.ifMatch, earlier?.revision != expected else { return }
+        throw DocumentWorker.conflict(DocumentWorker.documentKey(engineKey), expected: expected, actual: earlier?.revision)
     }
 
     private func isPresent(_ item: BatchItem, _ engineKey: UnsafeRawBufferPointer) throws(DocumentError) -> Bool {

@@ -64,6 +64,7 @@ package final class Collection: Sendable {
     private let isValidated = Atomic<Bool>(false)
     nonisolated(unsafe) private var currentValidator: Validator?  // guarded by `indexLock`
     private let logsImages = Atomic<Bool>(false)
+    private let baseValue = Atomic<UInt64>(0)
     /// 0: none declared yet.
     private let dimensions: Atomic<Int>
     /// The last `Catalog.version` in which it had another name; 0: none; `max`: it is dropped.
@@ -145,6 +146,12 @@ package final class Collection: Sendable {
             logsImages.store(newValue.hasBeforeImages, ordering: .releasing)
         }
     }
+
+    /// That of its database, which `CollectionTable` keeps here for requests.
+    @inline(__always)
+    package var revisionBase: RevisionBase { RevisionBase(unchecked: baseValue.load(ordering: .relaxed)) }
+
+    func setRevisionBase(_ base: RevisionBase) { baseValue.store(base.value, ordering: .releasing) }
 
     /// Dimensions that every vector of the collection must have; nil until declared or until the first vector is stored.
     package var vectorDimensions: Int? {

@@ -295,13 +295,14 @@ extension DocumentWorker {
         return true
     }
 
-    /// The document that a write sees under a key whose latch it holds. An expired document is
-    /// first deleted in a WAL record of its own, and the result is nil.
+    /// The document that a write sees under a key whose latch it holds, with its revision. An expired
+    /// document is first deleted in a WAL record of its own, and the result is nil.
     @inline(__always)
     package func present(
         _ stored: DocumentView?, _ engineKey: UnsafeRawBufferPointer, in collection: Collection, mayBlock: Bool,
         transaction: Transaction?
     ) throws(DocumentError) -> DocumentView? {
+        let stored: DocumentView? = stored?.rebased(on: collection.revisionBase)
         guard let stored, collection.hasTTL, let ttl = collection.ttl else { return stored }
         return try present(stored, engineKey, in: collection, ttl, mayBlock: mayBlock, transaction: transaction)
     }

@@ -64,7 +64,9 @@ package final class ClusterVersionJob: Job {
         // An index of format 1 gives the same results. A text index keeps its analyzer, because
         // another one would change what searches find.
         case .release10: return true
-        case .release20: return try rebuildNarrowIndexes(mayWrite: mayWrite)
+        case .release20:
+            let hasBases: Bool = try host.store.catalog.migrateRevisionBases(mayWrite: mayWrite)
+            return try rebuildNarrowIndexes(mayWrite: mayWrite) && hasBases
         }
     }
 

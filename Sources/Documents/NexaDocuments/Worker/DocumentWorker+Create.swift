@@ -73,7 +73,9 @@ extension DocumentWorker {
             guard indexVersion == store.catalog.indexVersion else { return nil }
             return try commitWrites(options)
         }
-        return lsn.map { WriteResult(lsn: $0, document: changes.document(at: place, engineKey, lsn: $0), isNew: true) }
+        guard let lsn else { return nil }
+        let document: DocumentView = changes.document(at: place, engineKey, lsn: lsn).rebased(on: collection.revisionBase)
+        return WriteResult(lsn: lsn, document: document, isNew: true)
     }
 
     /// DUPLICATE if the key exists. The result is final only under the key's latch.
@@ -128,8 +130,8 @@ extension DocumentWorker {
             guard let stored = try present(found, engineKey, in: collection, mayBlock: mayBlock, transaction: transaction) else {
                 return nil
             }
-            if let expected = options.ifMatch, stored.lsn != expected {
-                throw Self.conflict(stored.key, expected: expected, actual: stored.lsn)
+            if let expected = options.ifMatch, stored.revision != expected {
+                throw Self.conflict(stored.key, expected: expected, actual: stored.revision)
             }
             try changes.delete(engineKey, in: collection, stored, at: microseconds, transaction: transaction)
             return try commitWrites(options)
@@ -150,7 +152,7 @@ extension DocumentWorker {
         let place = try changes.put(
             engineKey, in: collection, replacing: nil, flags: flags, at: now, times: incoming.times, validates: false,
             transaction: options.transaction)
-        return WriteResult(
-            lsn: remembered.lsn, document: changes.document(at: place, engineKey, lsn: remembered.lsn), isNew: true)
+        let stored: DocumentView = changes.document(at: place, engineKey, lsn: remembered.lsn)
+        return repeated(WriteResult(lsn: remembered.lsn, document: stored, isNew: true), in: collection)
     }
 }

@@ -13,12 +13,13 @@ extension DocumentWorker {
     package func read(
         _ collection: Collection, key: UnsafeRawBufferPointer, at lsn: LSN, mayBlock: Bool, transaction: Transaction?
     ) throws(DocumentError) -> DocumentView? {
-        let found = try read(collection.id, key: key, at: lsn, mayBlock: mayBlock, transaction: transaction)
+        let found = try read(collection.id, key: key, at: lsn, mayBlock: mayBlock, transaction: transaction)?
+            .rebased(on: collection.revisionBase)
         guard let found, collection.hasTTL, let ttl = collection.ttl else { return found }
         return ttl.isExpired(found.bytes, at: store.expiryMicroseconds(in: transaction)) ? nil : found
     }
 
-    /// As above, by the id of a collection whose documents never expire.
+    /// As above, by the id of a collection whose documents never expire. The result has no revision.
     package func read(
         _ collectionID: UInt32, key: UnsafeRawBufferPointer, at lsn: LSN, mayBlock: Bool, transaction: Transaction?
     ) throws(DocumentError) -> DocumentView? {

@@ -21,8 +21,15 @@ extension DocumentWorker {
         return try IdempotentWriter(self).once(note, options) { () throws(DocumentError) in
             try purgingExpired(options) { () throws(DocumentError) in try update(collection, key, updates, options, note) }
         } repeated: { remembered throws(DocumentError) in
-            try IdempotentWriter(self).resultOfUpdate(remembered, key, in: collection, options)
+            repeated(try IdempotentWriter(self).resultOfUpdate(remembered, key, in: collection, options), in: collection)
         }
+    }
+
+    /// The result of a retry, with the revision of its first attempt. The database may have moved since.
+    func repeated(_ result: WriteResult, in collection: Collection) -> WriteResult {
+        let base: RevisionBase = store.catalog.revisionBase(of: collection.database, at: result.lsn)
+        return WriteResult(
+            lsn: result.lsn, document: result.document.rebased(on: base), isNew: result.isNew, isGone: result.isGone)
     }
 
     private func update(
@@ -49,8 +56,8 @@ extension DocumentWorker {
         return try withLatch(hash, options) { () throws(DocumentError) -> WriteResult? in
             guard let merged = try putMerged(engineKey, hash, of: collection, options) else { return nil }
             let lsn = try commitWrites(options)
-            return WriteResult(
-                lsn: lsn, document: changes.document(at: merged.place, engineKey, lsn: lsn), isNew: merged.isNew)
+            let document: DocumentView = changes.document(at: merged.place, engineKey, lsn: lsn)
+            return WriteResult(lsn: lsn, document: document.rebased(on: collection.revisionBase), isNew: merged.isNew)
         }
     }
 
@@ -82,8 +89,8 @@ extension DocumentWorker {
                 engineKey, in: collection, replacing: nil, flags: updateFields.flags(merging: []), at: now,
                 times: updateFields.times(replacing: nil, options.timeRules), transaction: options.transaction)
         }
-        if let expected = options.ifMatch, stored.lsn != expected {
-            throw Self.conflict(stored.key, expected: expected, actual: stored.lsn)
+        if let expected = options.ifMatch, stored.revision != expected {
+            throw Self.conflict(stored.key, expected: expected, actual: stored.revision)
         }
         try updateFields.merge(into: stored, at: nowMicroseconds, splice: &changes.splice)
         return try changes.put(

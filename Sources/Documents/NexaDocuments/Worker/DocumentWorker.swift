@@ -38,6 +38,8 @@ package final class DocumentWorker {
     /// `max` for work that commits in steps, which stays with its collections through a rename.
     package var resolvedAt: UInt64 = .max
     package let prefetcher: Prefetcher
+    /// For commits with `WriteOptions.isMetered`.
+    package var quota: (any StorageQuota)?
     /// A large batch was committed under the latches that this worker holds.
     private var hasBulkCommit = false
     private var timestamps = TimestampFormatter()
@@ -259,6 +261,7 @@ package final class DocumentWorker {
             transaction.workspace.apply(changes.batch)
             return 0
         }
+        if options.isMetered { return try commitMetered(options) }
         let byteCount: Int = changes.batch.byteCount
         if byteCount > 64 << 10 { try reserveCommit(byteCount) }
         defer {
@@ -371,12 +374,12 @@ package final class DocumentWorker {
     }
 
     /// `actual` is nil if there is no document, and `.max` if the same batch wrote it: its position is not known yet.
-    static func conflict(_ key: UnsafeRawBufferPointer, expected: LSN, actual: LSN?) -> DocumentError {
+    static func conflict(_ key: UnsafeRawBufferPointer, expected: Revision, actual: Revision?) -> DocumentError {
         var details: [MessagePackValue.Entry] = [.init("id", MessagePackValue(key: key))]
         let state: String
         switch actual {
         case nil: state = "does not exist"
-        case LSN.max: state = "was written by an earlier item of the batch"
+        case Revision.max: state = "was written by an earlier item of the batch"
         case let actual?:
             state = "is at _rev \(actual)"
             details.append(.init("_rev", MessagePackValue(lsn: actual)))

@@ -18,9 +18,11 @@ package struct WriteOptions: Sendable {
     package var upserts = false
     package var timeRules: SuppliedTimes.Rules = []
     /// Refuse with CONFLICT unless the document's `_rev` is this.
-    package var ifMatch: LSN?
+    package var ifMatch: Revision?
     /// Whether the call may wait for the disk; without, it throws `DocumentError.mustOffload` before it has changed anything.
     package var mayBlock = true
+    /// The commit is charged to the worker's `quota`.
+    package var isMetered: Bool = false
     /// The write goes to this transaction's workspace and returns the LSN 0. The caller keeps it
     /// alive during each call, so that the options of a batch's items count no references.
     @Borrowed package var transaction: Transaction?

@@ -61,11 +61,14 @@ package final class FilterChange {
     private var rememberedLSN: LSN = 0
     var isRemembered: Bool { rememberedLSN > 0 }
     private var hasRecalled = false
+    /// That of the first attempt, if the request is a retry.
+    private var revisionBase: RevisionBase
 
     init(_ collection: Collection, _ given: FilterChangeSpec, _ context: WorkContext, isResumable: Bool) throws(DocumentError) {
         self.context = context
         self.isResumable = isResumable && given.isMany
         self.collection = collection
+        revisionBase = collection.revisionBase
         var filterMemory = MemoryReservation(context, for: "The filter", code: .tooLarge)
         filter = try CompiledFilter.compile(
             given.filter, shape: given.shape, text: collection, collation: given.collation, reserving: &filterMemory)
@@ -327,6 +330,7 @@ package final class FilterChange {
             if let remembered, remembered.lsn > rememberedLSN {
                 if rememberedLSN == 0 { worker.store.idempotency.noteRepeat() }
                 try takeOver(remembered)
+                revisionBase = worker.store.catalog.revisionBase(of: collection.database, at: remembered.lsn)
                 return false
             }
             try body()
@@ -359,7 +363,7 @@ package final class FilterChange {
     package func endsWell(with error: DocumentError) -> Bool {
         guard mayEnd else { return false }
         switch error.code {
-        case .notLeader, .moved, .overloaded, .readOnly, .shuttingDown, .timeout: return true
+        case .notLeader, .moved, .overloaded, .quotaExceeded, .readOnly, .shuttingDown, .timeout: return true
         default: return false
         }
     }
@@ -368,12 +372,14 @@ package final class FilterChange {
 
     /// Appends the document that the answer shows, or nil if there is none.
     package func appendDocument(to output: OutputBytes, isInTransaction: Bool) {
-        let revision: LSN = progress.documentLSN == 0 && !isInTransaction ? lsn : progress.documentLSN
+        let written: LSN = progress.documentLSN == 0 && !isInTransaction ? lsn : progress.documentLSN
         guard let document = progress.document else { return output.writeNil() }
         let key = progress.upsertedKey ?? progress.lastKey
         key.withUnsafeBytes { key in
             document.withUnsafeBytes { value in
-                guard let view = DocumentView(key: key, value: value, lsn: revision) else { return output.writeNil() }
+                guard let view = DocumentView(key: key, value: value, lsn: written)?.rebased(on: revisionBase) else {
+                    return output.writeNil()
+                }
                 if let projection {
                     // The document was checked before the write, unless a repeat has another projection.
                     do throws(DocumentError) { try projection.append(view, to: output, shape: spec.shape) } catch {

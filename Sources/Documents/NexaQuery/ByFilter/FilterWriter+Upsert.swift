@@ -93,7 +93,7 @@ extension FilterWriter {
         }
         let key = ownerKey.bytes.withUnsafeBytes { worker.engineKey(request.collection, $0) }
         guard let owner = try worker.stored(key, at: .max, mayBlock: true, transaction: request.transaction) else { return false }
-        return try owner.lsn > searched ? request.filter.evaluate(owner) : false
+        return try owner.lsn > searched ? request.filter.evaluate(owner.rebased(on: request.collection.revisionBase)) : false
     }
 
     private func putNew(

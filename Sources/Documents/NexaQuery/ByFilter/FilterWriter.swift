@@ -143,7 +143,7 @@ package struct FilterWriter {
                     engineKey, hash: entry.hash, at: .max, mayBlock: request.spec.options.mayBlock,
                     transaction: request.transaction), engineKey,
                 in: request.collection, mayBlock: request.spec.options.mayBlock, transaction: request.transaction)
-            if let stored, try stored.lsn == entry.lsn ? true : request.takesChanged(stored) {
+            if let stored, try stored.revision == entry.revision ? true : request.takesChanged(stored) {
                 progress.matchedCount += 1
                 do throws(DocumentError) {
                     if try apply(request, engineKey, stored, &progress) { progress.modifiedCount += 1 }

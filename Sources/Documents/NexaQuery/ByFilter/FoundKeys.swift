@@ -10,8 +10,8 @@ final class FoundKeys {
         fileprivate var offset: Int
         fileprivate var byteCount: Int
         var hash: UInt64
-        /// Of the document's last write when it was found.
-        var lsn: LSN
+        /// The document's when it was found.
+        var revision: Revision
     }
 
     private var keys = ByteArena(capacity: 1024)
@@ -25,11 +25,13 @@ final class FoundKeys {
     var isEmpty: Bool { count == 0 }
 
     func append(_ document: DocumentView, in collection: Collection) {
-        append(key: document.key, in: collection, lsn: document.lsn, byteCount: document.bytes.count)
+        append(key: document.key, in: collection, revision: document.revision, byteCount: document.bytes.count)
     }
 
-    /// Adds a document that was not read. Position 0 is that of no document, so it is judged by the filter before it is changed.
-    func append(key: UnsafeRawBufferPointer, in collection: Collection, lsn: LSN = 0, byteCount documentByteCount: Int = 0) {
+    /// Adds a document that was not read. Revision 0 is that of no document, so it is judged by the filter before it is changed.
+    func append(
+        key: UnsafeRawBufferPointer, in collection: Collection, revision: Revision = 0, byteCount documentByteCount: Int = 0
+    ) {
         self.byteCount += documentByteCount
         let byteCount = Collection.prefixByteCount + key.count
         let offset = keys.append(count: byteCount) { target in
@@ -37,7 +39,7 @@ final class FoundKeys {
             (target + Collection.prefixByteCount).copyMemory(from: key.baseAddress!, byteCount: key.count)
         }
         let hash = DocumentWorker.hash(keys.bytes(at: offset, count: byteCount))
-        entries.append(Entry(offset: offset, byteCount: byteCount, hash: hash, lsn: lsn))
+        entries.append(Entry(offset: offset, byteCount: byteCount, hash: hash, revision: revision))
     }
 
     /// The `index`-th of the entries that are not processed yet.

@@ -17,7 +17,7 @@ final class SortedCandidates {
     private let order: SortOrder
     private let position: (DocumentView) -> SortBound
     /// At the positions where they were last seen.
-    private var known: [(position: SortBound, lsn: LSN)] = []
+    private var known: [(position: SortBound, revision: Revision)] = []
     private var frontier: SortBound?
     /// The search has supplied all matches.
     var isComplete = false
@@ -41,7 +41,7 @@ final class SortedCandidates {
     /// The next match of the search.
     func add(_ document: DocumentView) {
         frontier = position(document)
-        known.append((frontier!, document.lsn))
+        known.append((frontier!, document.revision))
     }
 
     /// Moves the first match to `found`. False: the search has to supply more first.
@@ -49,8 +49,8 @@ final class SortedCandidates {
         guard let first = known.indices.min(by: { order.precedes(known[$0].position, known[$1].position) }),
             isWithinFrontier(known[first].position)
         else { return false }
-        let (position, lsn) = known.remove(at: first)
-        found.append(key: position.key, in: collection, lsn: lsn)
+        let (position, revision) = known.remove(at: first)
+        found.append(key: position.key, in: collection, revision: revision)
         return true
     }
 
@@ -59,7 +59,7 @@ final class SortedCandidates {
         let current = position(document)
         known.removeAll { areEqual($0.position.key, document.key) }
         if isWithinFrontier(current), known.allSatisfy({ order.precedes(current, $0.position) }) { return true }
-        known.append((current, document.lsn))
+        known.append((current, document.revision))
         return false
     }
 

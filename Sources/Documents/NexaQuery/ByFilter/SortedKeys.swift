@@ -9,7 +9,7 @@ import NexaTable
 final class SortedKeys {
     private struct Match {
         let offset: Int
-        let lsn: LSN
+        let revision: Revision
         let keyByteCount: Int32
         let byteCount: Int32
     }
@@ -34,7 +34,7 @@ final class SortedKeys {
         }
         heap.append(
             Match(
-                offset: keys.append(view.key), lsn: view.lsn, keyByteCount: Int32(view.key.count),
+                offset: keys.append(view.key), revision: view.revision, keyByteCount: Int32(view.key.count),
                 byteCount: Int32(clamping: view.bytes.count)))
         heap.siftLastUp { isBelow(key($0), key($1)) }
     }
@@ -44,7 +44,7 @@ final class SortedKeys {
     /// False: no match is left.
     func moveNext(to found: FoundKeys, in collection: Collection) -> Bool {
         guard let first = heap.popTop(isAbove: { isBelow(key($0), key($1)) }) else { return false }
-        found.append(key: key(first), in: collection, lsn: first.lsn, byteCount: Int(first.byteCount))
+        found.append(key: key(first), in: collection, revision: first.revision, byteCount: Int(first.byteCount))
         return true
     }
 

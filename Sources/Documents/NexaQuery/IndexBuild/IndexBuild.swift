@@ -155,7 +155,7 @@ package final class IndexBuild {
         let scan = CollectionScan(store.engine, collection, range: range, atLeast: store.engine.appliedLSN)
         quietLSN = scan.lsn
         let plan = QueryPlan(access: .collection, order: .none, isFiltered: false)
-        documents = MatchScan(.collection(scan), try CompiledFilter.compile(.none), plan, nil)
+        documents = MatchScan(.collection(scan), of: collection, try CompiledFilter.compile(.none), plan, nil)
     }
 
     private func take(_ document: DocumentView, _ prefix: [UInt8]) throws(DocumentError) -> StepOutcome? {

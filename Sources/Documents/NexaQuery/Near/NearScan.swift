@@ -140,7 +140,8 @@ extension MatchScan {
             var plan: QueryPlan = matches.plan
             (plan.order, plan.isFiltered) = (.memory, true)
             let order = SortedDistances(matches, near, request, context)
-            self.init(.near(NearScan(order, repeating: nil, snapshot, reader, collection, context)), filter, plan, nil)
+            let scan = NearScan(order, repeating: nil, snapshot, reader, collection, context)
+            self.init(.near(scan), of: collection, filter, plan, nil)
             return
         }
         let order = NearestEntries(
@@ -152,7 +153,7 @@ extension MatchScan {
         plan.estimate = request.count ?? engine.entryCount(under: index.id, at: snapshot.lsn)?.count
         index.header.noteUse(at: WallClock.system.microseconds())
         let scan = NearScan(order, repeating: planned.isMultikey ? near : nil, snapshot, reader, collection, context)
-        self.init(.near(scan), filter, plan, ttlFilter)
+        self.init(.near(scan), of: collection, filter, plan, ttlFilter)
     }
 }
 

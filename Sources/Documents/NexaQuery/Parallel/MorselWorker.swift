@@ -21,16 +21,18 @@ final class MorselWorker {
 
     let context: WorkContext
     private let scan: CollectionScan
+    private let revisionBase: RevisionBase
     private let filter: CompiledFilter
     private let ttlFilter: TTLFilter?
     /// Nil: the matches are only counted.
     private let encoder: (any MorselEncoder)?
 
     init(
-        _ scan: CollectionScan, _ filter: CompiledFilter, _ ttlFilter: TTLFilter?, _ encoder: (any MorselEncoder)?,
-        _ context: WorkContext
+        _ scan: CollectionScan, _ revisionBase: RevisionBase, _ filter: CompiledFilter, _ ttlFilter: TTLFilter?,
+        _ encoder: (any MorselEncoder)?, _ context: WorkContext
     ) {
         self.scan = scan
+        self.revisionBase = revisionBase
         self.filter = filter
         self.ttlFilter = ttlFilter
         self.encoder = encoder
@@ -56,7 +58,9 @@ final class MorselWorker {
             let byteCount = documents.byteCount
             // The blocks of large documents are not part of the reservation.
             guard byteCount <= Morsel.byteCountMax / 2 else { throw .mustOffload }
-            guard let view = documents.document else { throw QueryCursor.damage(documents.documentKey) }
+            guard let view = documents.document?.rebased(on: revisionBase) else {
+                throw QueryCursor.damage(documents.documentKey)
+            }
             guard let isMatch = try progress.judge(view, by: filter, &clock, context) else { return }
             morsel.scannedCount += 1
             var isFull: Bool = false
@@ -74,7 +78,7 @@ final class MorselWorker {
 
 /// Copies the matches of a QUERY.
 ///
-///     record = [u64 LSN][u8 flags][key as a field][document]
+///     record = [u64 revision][u8 flags][key as a field][document]
 final class DocumentEncoder: MorselEncoder {
     /// Holds no document: it only compares with the cutoff.
     private let sorter: ExternalSort?
@@ -86,7 +90,7 @@ final class DocumentEncoder: MorselEncoder {
     func encode(_ document: DocumentView, to morsel: Morsel) throws(DocumentError) {
         if sorter?.admits(document) == false { return }
         try morsel.beginRecord()
-        try withUnsafeBytes(of: (document.lsn, document.flags.rawValue)) { bytes throws(DocumentError) in
+        try withUnsafeBytes(of: (document.revision, document.flags.rawValue)) { bytes throws(DocumentError) in
             try morsel.append(bytes)
         }
         try morsel.appendField(document.key)
@@ -98,6 +102,7 @@ final class DocumentEncoder: MorselEncoder {
     static func document(_ record: UnsafeRawBufferPointer) -> DocumentView {
         var rest = UnsafeRawBufferPointer(rebasing: record[9...])
         let key: UnsafeRawBufferPointer = rest.takeField()
-        return DocumentView(key: key, bytes: rest, flags: .init(rawValue: record[8]), lsn: record.loadUnaligned(as: LSN.self))
+        return DocumentView(
+            key: key, bytes: rest, flags: .init(rawValue: record[8]), revision: record.loadUnaligned(as: Revision.self))
     }
 }

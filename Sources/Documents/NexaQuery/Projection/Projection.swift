@@ -174,7 +174,7 @@ package final class Projection: EventProjection {
         let count = appendFields(walk, root, isTop: true, to: output)
         if addsRevision {
             output.writeString("_rev")
-            output.writeUInt(document.lsn)
+            output.writeUInt(document.revision)
         }
         mark.patch(output, count: count + extra)
     }

@@ -161,7 +161,7 @@ final class ProjectionOperators {
             count += 1
         }
         mark.patch(copy, count: count)
-        body(DocumentView(key: document.key, bytes: copy.bytes, flags: document.flags, lsn: document.lsn))
+        body(DocumentView(key: document.key, bytes: copy.bytes, flags: document.flags, revision: document.revision))
     }
 
     /// `segment`: the next one of the positional path, if that leads to this map through no array.

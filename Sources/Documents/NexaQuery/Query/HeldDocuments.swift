@@ -15,7 +15,7 @@ package struct HeldDocuments: ~Copyable {
         var usedByteCount = 0
         /// Bytes that belong to the slot, used or not.
         var ownedByteCount = 0
-        var lsn: LSN = 0
+        var revision: Revision = 0
     }
 
     /// What a document takes beside its bytes.
@@ -46,7 +46,7 @@ package struct HeldDocuments: ~Copyable {
         var held = slots[slot]
         held.keyByteCount = document.key.count
         held.usedByteCount = document.key.count + 1 + document.bytes.count
-        held.lsn = document.lsn
+        held.revision = document.revision
         if held.usedByteCount > held.ownedByteCount {
             held.offset = arena.append(count: held.usedByteCount) { _ in }
             held.ownedByteCount = held.usedByteCount
@@ -78,10 +78,7 @@ package struct HeldDocuments: ~Copyable {
     func bytes(_ slot: Int) -> UnsafeRawBufferPointer { UnsafeRawBufferPointer(rebasing: value(slot)[1...]) }
 
     package func document(_ slot: Int) -> DocumentView {
-        guard let view = DocumentView(key: key(slot), value: value(slot), lsn: slots[slot].lsn) else {
-            preconditionFailure("it was copied from a document")
-        }
-        return view
+        DocumentView(key: key(slot), bytes: bytes(slot), flags: .init(rawValue: value(slot)[0]), revision: slots[slot].revision)
     }
 
     @inline(__always)

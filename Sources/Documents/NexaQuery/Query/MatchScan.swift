@@ -34,6 +34,7 @@ package final class MatchScan {
     private var batchReviewCount = BatchChoice.firstDocumentCount
     private var divisionCount = Int.max
     private let ttlFilter: TTLFilter?
+    private let revisionBase: RevisionBase
     /// Every entry of the source is a match, so they can be counted or skipped without their
     /// documents.
     private var isCountable: Bool
@@ -46,8 +47,10 @@ package final class MatchScan {
     package var scannedCount: Int { readCount + (indexScan?.scannedCount ?? 0) }
 
     init(
-        _ source: Source, _ filter: CompiledFilter, _ plan: QueryPlan, _ ttlFilter: TTLFilter?, isCountable: Bool = false
+        _ source: Source, of collection: Collection, _ filter: CompiledFilter, _ plan: QueryPlan, _ ttlFilter: TTLFilter?,
+        isCountable: Bool = false
     ) {
+        revisionBase = collection.revisionBase
         self.source = source
         self.filter = filter
         self.plan = plan
@@ -186,9 +189,9 @@ package final class MatchScan {
         parallel = ParallelScan(
             engine, scan, filterByteCount: filter.byteCount + encoderByteCount, parallelism, context, cutoff: cutoff
         ) {
-            [ttlFilter] (scan: CollectionScan, context: WorkContext) throws(DocumentError) -> MorselWorker in
+            [ttlFilter, revisionBase] (scan: CollectionScan, context: WorkContext) throws(DocumentError) -> MorselWorker in
             let (filter, encoder) = try copy(context)
-            return MorselWorker(scan, filter, ttlFilter, encoder, context)
+            return MorselWorker(scan, revisionBase, filter, ttlFilter, encoder, context)
         }
     }
 
@@ -289,7 +292,7 @@ package final class MatchScan {
         while documents.isValid && documents.isSkipped { try source.advance(documents) }
         guard documents.isValid else { return nil }
         let key = Array(documents.documentKey)
-        guard let view = documents.document else { throw QueryCursor.damage(documents.documentKey) }
+        guard let view = documents.document?.rebased(on: revisionBase) else { throw QueryCursor.damage(documents.documentKey) }
         if try filter.evaluate(view), ttlFilter?.includes(view.bytes) ?? true { try body(view) }
         progress = FilterProgress()
         try source.advance(documents)
@@ -322,7 +325,9 @@ package final class MatchScan {
                 continue
             }
             if byteCount > documentByteCountMax { throw .mustOffload }
-            guard let view = documents.document else { throw QueryCursor.damage(documents.documentKey) }
+            guard let view = documents.document?.rebased(on: revisionBase) else {
+                throw QueryCursor.damage(documents.documentKey)
+            }
             if Documents.self == CollectionScan.self, readCount >= batchReviewCount, beginsBatches(sample: view.bytes) {
                 return .paused
             }

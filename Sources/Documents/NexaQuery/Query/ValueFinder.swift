@@ -125,7 +125,7 @@ package final class ValueFinder {
             guard let view, output.byteCount + view.bytes.count < byteCountMax, ttlFilter?.includes(view.bytes) ?? true
             else { return false }
             newestLSN = max(newestLSN, view.lsn)
-            view.append(to: output, shape: shape)
+            view.rebased(on: collection.revisionBase).append(to: output, shape: shape)
         }
         return true
     }

@@ -145,7 +145,7 @@ package final class ExternalSort {
             guard !computed.isEmpty, case .missing = values[index] else { continue }
             let field = ComputedFields(path: keys[index].path.text).intersection(computed)
             if field == .revision {
-                SortRecord.writeRevision(document.lsn, to: revision)
+                SortRecord.writeRevision(document.revision, to: revision)
                 values[index] = .value(UnsafeRawBufferPointer(start: revision, count: SortRecord.revisionByteCount))
             }
         }

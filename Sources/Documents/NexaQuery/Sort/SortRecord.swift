@@ -7,10 +7,10 @@ import NexaWire
 /// A document as a sort holds it, in memory and on disk. Its sort values are located once, when it
 /// is written.
 ///
-///     | CF, LSN | flags | key size | value ... | key | document |        value = | offset in the record | size |
+///     | CF, rev | flags | key size | value ... | key | document |        value = | offset in the record | size |
 ///          9        1        4        8 each
 ///
-/// The LSN is MessagePack, so that it can be the sort value of `_rev`. A value of size 0 is missing
+/// The revision is MessagePack, so that it can be the sort value of `_rev`. A value of size 0 is missing
 /// (offset 0) or an empty array.
 package struct SortRecord {
     static let revisionByteCount: Int = 9
@@ -24,9 +24,9 @@ package struct SortRecord {
         valuesOffset + 8 * valueCount + document.key.count + document.bytes.count
     }
 
-    static func writeRevision(_ lsn: LSN, to target: UnsafeMutableRawPointer) {
+    static func writeRevision(_ revision: Revision, to target: UnsafeMutableRawPointer) {
         target.storeBytes(of: 0xCF, as: UInt8.self)
-        target.storeBytes(of: lsn.bigEndian, toByteOffset: 1, as: UInt64.self)
+        target.storeBytes(of: revision.bigEndian, toByteOffset: 1, as: UInt64.self)
     }
 
     /// Each of `values` lies in the document or at `revision`.
@@ -34,7 +34,7 @@ package struct SortRecord {
         _ document: DocumentView, _ values: UnsafeMutableBufferPointer<SortValue>, revision: UnsafeRawPointer,
         to target: UnsafeMutableRawPointer
     ) {
-        writeRevision(document.lsn, to: target)
+        writeRevision(document.revision, to: target)
         target.storeBytes(of: document.flags.rawValue, toByteOffset: revisionByteCount, as: UInt8.self)
         target.storeBytes(of: UInt32(document.key.count), toByteOffset: keySizeOffset, as: UInt32.self)
         let keyStart = valuesOffset + 8 * values.count
@@ -73,7 +73,7 @@ package struct SortRecord {
         return DocumentView(
             key: key, bytes: UnsafeRawBufferPointer(rebasing: bytes[(Self.valuesOffset + 8 * valueCount + key.count)...]),
             flags: .init(rawValue: bytes[Self.revisionByteCount]),
-            lsn: UInt64(bigEndian: bytes.loadUnaligned(fromByteOffset: 1, as: UInt64.self)))
+            revision: UInt64(bigEndian: bytes.loadUnaligned(fromByteOffset: 1, as: UInt64.self)))
     }
 }
 

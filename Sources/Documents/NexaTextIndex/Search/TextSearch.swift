@@ -162,7 +162,7 @@ package final class TextSearch {
             if let document = queue.firstDocument { Optional(document) } else {
                 try plan.source.reader.document(engineKey, at: lsn)
             }
-        guard let document = found else { throw index.damage }
+        guard let document = found?.rebased(on: collection.revisionBase) else { throw index.damage }
         guard let passes: Bool = try progress.judge(document, by: filter, &clock, context) else { return false }
         defer { queue.removeFirst() }
         readCount += 1

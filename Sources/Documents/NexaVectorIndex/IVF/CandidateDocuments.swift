@@ -26,6 +26,7 @@ final class CandidateDocuments {
     private let filter: CompiledFilter?
     private let ttlFilter: TTLFilter?
     private let lsn: LSN
+    private let revisionBase: RevisionBase
     private let engine: Engine
     private let reader: Reader
     private let cache: RowCache?
@@ -46,6 +47,7 @@ final class CandidateDocuments {
         filter = source.filter
         ttlFilter = source.ttlFilter
         lsn = source.snapshot.lsn
+        revisionBase = source.collection.revisionBase
         engine = source.store.engine
         reader = source.reader
         vectorReader = source.vectorReader
@@ -112,7 +114,7 @@ final class CandidateDocuments {
         let hash: UInt64 = DocumentWorker.hash(key)
         row = cache?.row(key, hash: hash, at: lsn)
         let found: DocumentView? = if let row { row.document } else { try read(key) }
-        guard let document = found else { return .noMatch }
+        guard let document = found?.rebased(on: revisionBase) else { return .noMatch }
         let verdict: Bool? = if let filter { try progress.judge(document, by: filter, &clock, context) } else { true }
         guard let isMatch: Bool = verdict else { return .paused }
         readCount += 1

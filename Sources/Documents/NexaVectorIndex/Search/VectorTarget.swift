@@ -96,6 +96,6 @@ final class ResultReduction {
     func apply(to document: DocumentView) throws(DocumentError) -> DocumentView {
         output.removeAll(keepingCapacity: true)
         try projection.append(document, to: output, shape: shape)
-        return DocumentView(key: document.key, bytes: output.bytes, flags: document.flags, lsn: document.lsn)
+        return DocumentView(key: document.key, bytes: output.bytes, flags: document.flags, revision: document.revision)
     }
 }

@@ -1,4 +1,4 @@
-/// The version of a document in HTTP: its `_rev` in quotes. Revisions are positions in the store's history, so tags are strong:
+/// The version of a document in HTTP: its `_rev` in quotes. No revision of a database recurs, so tags are strong:
 /// two versions of a document with the same tag have the same bytes.
 
 package struct EntityTag: Equatable {

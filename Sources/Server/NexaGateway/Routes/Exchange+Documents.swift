@@ -2,6 +2,9 @@
 
 import HTTPTypes
 import NIOCore
+import NexaCommands
+import NexaDocumentModel
+import NexaDocuments
 import NexaServer
 import NexaWire
 
@@ -42,7 +45,7 @@ extension Exchange {
             answer = try self.id(of: frame, in: target, "Document inserted", status: 201)
         }
         answer.fields[.location] = Location.document(id, in: target, database: database)
-        if let token = frame.token { answer.revision = token.lsn }
+        answer.revision = revision(writtenBy: frame, in: target)
         return answer
     }
 
@@ -118,18 +121,26 @@ extension Exchange {
         body.append(",\"document_id\":")
         body.append(id: id)
         body.append(message: message)
-        if let token = frame.token { body.append(string: ",\"_rev\":\(token.lsn)") }
+        if let revision = revision(writtenBy: frame, in: target) { body.append(string: ",\"_rev\":\(revision)") }
         body.append("}")
         var answer = finish(Answer(status: status, json: body.output), frame)
         if status == 201 { answer.fields[.location] = Location.document(id, in: target, database: database) }
-        addTag(of: frame, to: &answer)
+        addTag(of: frame, in: target, to: &answer)
         return answer
     }
 
     /// Adds the document's new tag. The answer to a PUT has none, because the stored document has fields that the client did
     /// not send (RFC 9110, 9.3.4).
-    private func addTag(of frame: LocalFrame, to answer: inout Answer) {
-        if method != .put, let token = frame.token { answer.revision = token.lsn }
+    private func addTag(of frame: LocalFrame, in target: Target, to answer: inout Answer) {
+        if method != .put { answer.revision = revision(writtenBy: frame, in: target) }
+    }
+
+    /// That of the document which the response acknowledges.
+    private func revision(writtenBy frame: LocalFrame, in target: Target) -> Revision? {
+        guard let lsn: UInt64 = frame.token?.lsn else { return nil }
+        let base: RevisionBase = node.store.catalog.revisionBase(
+            of: (target.database ?? database).flatMap { $0.isEmpty ? nil : $0 } ?? CatalogView.defaultDatabase, at: lsn)
+        return base.revision(at: lsn)
     }
 
     // MARK: PATCH, DELETE
@@ -145,7 +156,7 @@ extension Exchange {
         }
         let frame = try await write(request, id, ifMatch)
         var answer = try self.id(of: frame, in: target, "Document updated")
-        addTag(of: frame, to: &answer)
+        addTag(of: frame, in: target, to: &answer)
         return answer
     }
 

@@ -79,7 +79,9 @@ extension MatchScan {
             let bounds = bounds ?? filter.bounds(coversRegions: collection.hasKeptIndexes)
             cached = byKeys == nil ? CachedPlans(scans, bounds, request) : nil
             if let (scan, plan) = try cached?.find() {
-                self.init(.index(scan), filter, plan, ttlFilter, isCountable: !plan.isFiltered && requirements.unreadCount > 0)
+                self.init(
+                    .index(scan), of: collection, filter, plan, ttlFilter,
+                    isCountable: !plan.isFiltered && requirements.unreadCount > 0)
                 begin(request)
                 return
             }
@@ -113,7 +115,7 @@ extension MatchScan {
                 let scan = KeyScan(
                     engine, snapshot, reader, collection, byKeys.path, in: keyRange, count: isOrdered ? request.count : nil)
                 self.init(
-                    .keys(scan), rest, plan, ttlFilter,
+                    .keys(scan), of: collection, rest, plan, ttlFilter,
                     isCountable: !plan.isFiltered && requirements.unreadCount == .max && scans.expired?.count ?? 0 == 0)
                 return
             }
@@ -121,7 +123,8 @@ extension MatchScan {
         }
         let source = scans.source(of: choice.chosen, reader)
         if case .index(let scan) = source { try cached?.consider(scan, choice.chosen) }
-        self.init(source, filter, plan, ttlFilter, isCountable: choice.chosen.isExact && requirements.unreadCount > 0)
+        self.init(
+            source, of: collection, filter, plan, ttlFilter, isCountable: choice.chosen.isExact && requirements.unreadCount > 0)
         earlierEntryCount = scans.expired?.entryCount ?? 0
         if store.optimizations.contains(.vectorization) { fields = request.countsOnly ? [] : request.fields }
         begin(request)

@@ -88,7 +88,10 @@ struct ReadCommands: RequestHandler {
     /// The id of the collection of a request that names it alone, by text, if the request before named the same one.
     @inline(__always)
     private func lastCollectionID(_ session: Session) -> UInt32? {
-        guard !fields.has(.database), let value = fields.raw(.collection), value[0] & 0xE0 == 0xA0 else { return nil }
+        // A revision needs the collection's base.
+        guard !fields.has(.database), !fields.has(.rev), let value = fields.raw(.collection), value[0] & 0xE0 == 0xA0 else {
+            return nil
+        }
         let name = Bytes(rebasing: value[1...])
         if session.database.isEmpty { return worker.lastCollectionID(database: Bytes(start: nil, count: 0), name: name) }
         return session.database.span.withUnsafeBytes { worker.lastCollectionID(database: $0, name: name) }

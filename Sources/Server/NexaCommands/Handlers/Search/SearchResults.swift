@@ -142,6 +142,6 @@ final class SearchRows: PipelineInput {
         row.removeAll()
         results.appendRow(at: nextIndex, to: row)
         let document: DocumentView = results.search.document(at: nextIndex)
-        return DocumentView(key: document.key, bytes: row.bytes, flags: document.flags, lsn: document.lsn)
+        return DocumentView(key: document.key, bytes: row.bytes, flags: document.flags, revision: document.revision)
     }
 }
