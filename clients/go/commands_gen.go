@@ -120,10 +120,6 @@ const (
 	CommandCollectionLoad Command = 0x3A
 	// CommandCompact starts a manual compaction, or returns its progress.
 	CommandCompact Command = 0x36
-	// CommandMoveOut runs a step of a move on its source, for nexadb move.
-	CommandMoveOut Command = 0x58
-	// CommandMoveIn runs a step of a move on its target, for nexadb move.
-	CommandMoveIn Command = 0x59
 	// CommandAdoptDatabase makes the target of a move the owner of the database.
 	CommandAdoptDatabase Command = 0x5A
 	// commandConnect logs in and negotiates the dialect and features.
@@ -426,15 +422,6 @@ var specs = [256]*spec{
 
 	CommandCompact: {"COMPACT", false, false, []string{
 		"database", "collection", "operation",
-	}},
-
-	CommandMoveOut: {"MOVE_OUT", true, false, []string{
-		"database", "step", "arguments", "durability", "w", "wtimeout_ms", "timeout_ms",
-	}},
-
-	CommandMoveIn: {"MOVE_IN", true, false, []string{
-		"database", "step", "arguments", "entries", "durability", "w", "wtimeout_ms",
-		"timeout_ms",
 	}},
 
 	CommandAdoptDatabase: {"ADOPT_DATABASE", false, false, []string{

@@ -643,25 +643,6 @@ extension Request {
         return request
     }
 
-    /// Runs a step of a move on its source, for `nexadb move`.
-    static func moveOut(database: String, step: String, arguments: DocumentValue? = nil) -> Request {
-        var request = Request(.moveOut, isWrite: true, database: database)
-        request.add("step", scalar: step)
-        request.add("arguments", arguments)
-        return request
-    }
-
-    /// Runs a step of a move on its target, for `nexadb move`.
-    static func moveIn(
-        database: String, step: String, arguments: DocumentValue? = nil, entries: [UInt8]? = nil
-    ) -> Request {
-        var request = Request(.moveIn, isWrite: true, database: database)
-        request.add("step", scalar: step)
-        request.add("arguments", arguments)
-        request.add("entries", scalar: entries)
-        return request
-    }
-
     /// Makes the target of a move the owner of the database.
     static func adoptDatabase(database: String, secret: String) -> Request {
         var request = Request(.adoptDatabase, database: database)

@@ -21,6 +21,13 @@ public enum MessageType: UInt8, Sendable, CaseIterable {
     case listUsers = 0x10
     case changePassword = 0x11
     case alterUser = 0x12
+    case moveStatus = 0x13
+    case moveOutBegin = 0x14
+    case moveOutSchema = 0x15
+    case moveOutScan = 0x16
+    case moveOutLog = 0x17
+    case moveOutFence = 0x18
+    case moveOutRelease = 0x19
     case listCollections = 0x20
     case dropCollection = 0x21
     case collectionStats = 0x22
@@ -74,8 +81,6 @@ public enum MessageType: UInt8, Sendable, CaseIterable {
     case listChannels = 0x55
     case leaseSnapshot = 0x56
     case renameDatabase = 0x57
-    case moveOut = 0x58
-    case moveIn = 0x59
     case adoptDatabase = 0x5A
     case replHello = 0x60
     case snapshotBegin = 0x61
@@ -97,6 +102,13 @@ public enum MessageType: UInt8, Sendable, CaseIterable {
     case changeMembers = 0x71
     case resync = 0x72
     case snapshotHash = 0x73
+    case moveInCheck = 0x78
+    case moveInBegin = 0x79
+    case moveInSchema = 0x7A
+    case moveInWrite = 0x7B
+    case moveInIndexes = 0x7C
+    case moveInHash = 0x7D
+    case moveInReady = 0x7E
     case success = 0x81
     case error = 0x82
     case notFound = 0x83
@@ -123,4 +135,15 @@ public enum MessageType: UInt8, Sendable, CaseIterable {
 
     /// Whether a client may send it.
     package var isRequest: Bool { rawValue < 0x80 }
+
+    /// Whether it is a step of a move between clusters.
+    package var isMoveStep: Bool {
+        switch self {
+        case
+            .moveStatus, .moveOutBegin, .moveOutSchema, .moveOutScan, .moveOutLog, .moveOutFence, .moveOutRelease,
+            .moveInCheck, .moveInBegin, .moveInSchema, .moveInWrite, .moveInIndexes, .moveInHash, .moveInReady:
+            true
+        default: false
+        }
+    }
 }

@@ -261,14 +261,62 @@ extension MessageType {
             MessageRow("COMPACT", .admin, .pool, fields: [
                 .database, .collection
             ], others: "operation", leniency: .strict)
-        case .moveOut:
-            MessageRow("MOVE_OUT", .admin, .pool, isWrite: true, fields: [
+        case .moveStatus:
+            MessageRow("MOVE_STATUS", .admin, .pool, isWrite: true, fields: [
                 .database, .durability, .writeConcern, .writeTimeoutMilliseconds, .timeoutMilliseconds
-            ], others: "step arguments", leniency: .strict)
-        case .moveIn:
-            MessageRow("MOVE_IN", .admin, .pool, isWrite: true, fields: [
+            ], leniency: .strict)
+        case .moveOutBegin:
+            MessageRow("MOVE_OUT_BEGIN", .admin, .pool, isWrite: true, fields: [
                 .database, .durability, .writeConcern, .writeTimeoutMilliseconds, .timeoutMilliseconds
-            ], others: "step arguments entries", leniency: .strict)
+            ], others: "cluster", leniency: .strict)
+        case .moveOutSchema:
+            MessageRow("MOVE_OUT_SCHEMA", .admin, .pool, isWrite: true, fields: [
+                .database, .durability, .writeConcern, .writeTimeoutMilliseconds, .timeoutMilliseconds
+            ], others: "ticket digest first max_bytes", leniency: .strict)
+        case .moveOutScan:
+            MessageRow("MOVE_OUT_SCAN", .admin, .pool, isWrite: true, fields: [
+                .database, .durability, .writeConcern, .writeTimeoutMilliseconds, .timeoutMilliseconds
+            ], others: "ticket digest places after_key hashes", leniency: .strict)
+        case .moveOutLog:
+            MessageRow("MOVE_OUT_LOG", .admin, .pool, isWrite: true, fields: [
+                .database, .durability, .writeConcern, .writeTimeoutMilliseconds, .timeoutMilliseconds
+            ], others: "ticket digest position part through retains write_rate", leniency: .strict)
+        case .moveOutFence:
+            MessageRow("MOVE_OUT_FENCE", .admin, .pool, isWrite: true, fields: [
+                .database, .durability, .writeConcern, .writeTimeoutMilliseconds, .timeoutMilliseconds
+            ], others: "ticket digest interrupts", leniency: .strict)
+        case .moveOutRelease:
+            MessageRow("MOVE_OUT_RELEASE", .admin, .pool, isWrite: true, fields: [
+                .database, .durability, .writeConcern, .writeTimeoutMilliseconds, .timeoutMilliseconds
+            ], others: "ticket digest target position", leniency: .strict)
+        case .moveInCheck:
+            MessageRow("MOVE_IN_CHECK", .admin, .pool, isWrite: true, fields: [
+                .database, .durability, .writeConcern, .writeTimeoutMilliseconds, .timeoutMilliseconds
+            ], others: "source collections bytes logins skips_users", leniency: .strict)
+        case .moveInBegin:
+            MessageRow("MOVE_IN_BEGIN", .admin, .pool, isWrite: true, fields: [
+                .database, .durability, .writeConcern, .writeTimeoutMilliseconds, .timeoutMilliseconds
+            ], others: "source cluster", leniency: .strict)
+        case .moveInSchema:
+            MessageRow("MOVE_IN_SCHEMA", .admin, .pool, isWrite: true, fields: [
+                .database, .durability, .writeConcern, .writeTimeoutMilliseconds, .timeoutMilliseconds
+            ], others: "ticket header collections progress restarts merges_users", leniency: .strict)
+        case .moveInWrite:
+            MessageRow("MOVE_IN_WRITE", .admin, .pool, isWrite: true, fields: [
+                .database, .durability, .writeConcern, .writeTimeoutMilliseconds, .timeoutMilliseconds
+            ], others: "ticket entries staged progress", leniency: .strict)
+        case .moveInIndexes:
+            MessageRow("MOVE_IN_INDEXES", .admin, .pool, isWrite: true, fields: [
+                .database, .durability, .writeConcern, .writeTimeoutMilliseconds, .timeoutMilliseconds
+            ], others: "ticket", leniency: .strict)
+        case .moveInHash:
+            MessageRow("MOVE_IN_HASH", .admin, .pool, isWrite: true, fields: [
+                .database, .durability, .writeConcern, .writeTimeoutMilliseconds, .timeoutMilliseconds
+            ], others: "ticket places after_key", leniency: .strict)
+        case .moveInReady:
+            MessageRow("MOVE_IN_READY", .admin, .pool, isWrite: true, fields: [
+                .database, .durability, .writeConcern, .writeTimeoutMilliseconds, .timeoutMilliseconds
+            ], others: "ticket fence consumers merges_users", leniency: .strict)
         case .adoptDatabase:
             MessageRow("ADOPT_DATABASE", .nothing, .loop, fields: [
                 .database

@@ -1178,32 +1178,236 @@ enum RequestHelp {
                 then have no effect.
             Permission: admin.
             """#
-        case "MOVE_OUT":
+        case "MOVE_STATUS":
             #"""
-            MOVE_OUT {"database": "shop", "step": "status"}
-                Runs a step of a move on its source, for nexadb move.
+            MOVE_STATUS {"database": "shop"}
+                Reports what a cluster has of a database. Like the other steps of a move,
+                it is for nexadb move, and may change with any cluster version.
             database: string
                 The database.
-            step: string
-                The name of the step.
-            arguments?: object
-                The arguments of the step.
             Also: durability, w, wtimeout_ms, timeout_ms.
             Permission: admin.
             """#
-        case "MOVE_IN":
+        case "MOVE_OUT_BEGIN":
             #"""
-            MOVE_IN {"database": "archive", "step": "write", "arguments": {"ticket": 1,
-            "staged": 0}}
-                Runs a step of a move on its target, for nexadb move.
+            MOVE_OUT_BEGIN
+                Begins a move on its source or takes it over, with a new ticket. A
+                released database stays as it is.
             database: string
                 The database.
-            step: string
-                The name of the step.
-            arguments?: object
-                The arguments of the step.
-            entries?: bytes
-                The documents and channels of the step write.
+            cluster: array<string>
+                The addresses of the target.
+            Also: durability, w, wtimeout_ms, timeout_ms.
+            Permission: admin.
+            """#
+        case "MOVE_OUT_SCHEMA":
+            #"""
+            MOVE_OUT_SCHEMA
+                Reads a page of the source's schema.
+            database: string
+                The database.
+            ticket: uint
+                The fencing token of the mover.
+            digest?: string
+                That of the first page. Without it, the response has the header.
+            first: uint
+                The number of collections to skip.
+            max_bytes: uint
+                The size after which the page ends.
+            Also: durability, w, wtimeout_ms, timeout_ms.
+            Permission: admin.
+            """#
+        case "MOVE_OUT_SCAN":
+            #"""
+            MOVE_OUT_SCAN
+                Reads or hashes a chunk of the source's collections.
+            database: string
+                The database.
+            ticket: uint
+                The fencing token of the mover.
+            digest: string
+                The digest of the schema.
+            places: array<uint>
+                Up to 1,000 collections, by their place in the schema, from 1.
+            after_key: bytes
+                The last key that is done of the first collection, or empty.
+            hashes?: bool
+                Returns hash, and no entries.
+            Also: durability, w, wtimeout_ms, timeout_ms.
+            Permission: admin.
+            """#
+        case "MOVE_OUT_LOG":
+            #"""
+            MOVE_OUT_LOG
+                Reads a chunk of the database's changes from the source's WAL.
+            database: string
+                The database.
+            ticket: uint
+                The fencing token of the mover.
+            digest: string
+                The digest of the schema.
+            position: StreamPosition
+                After which to read.
+            part: uint
+                The entries that are done of the next record, if that is larger than a
+                chunk.
+            through?: uint
+                The last LSN to read.
+            retains?: bool
+                Frees the WAL before position.
+            write_rate?: uint
+                Throttles the database to this many bytes per second. Absent: lifts the
+                throttle.
+            Also: durability, w, wtimeout_ms, timeout_ms.
+            Permission: admin.
+            """#
+        case "MOVE_OUT_FENCE":
+            #"""
+            MOVE_OUT_FENCE
+                Makes the database's writes wait on the source.
+            database: string
+                The database.
+            ticket: uint
+                The fencing token of the mover.
+            digest: string
+                The digest of the schema.
+            interrupts?: bool
+                Even if a $merge or $out is running.
+            Also: durability, w, wtimeout_ms, timeout_ms.
+            Permission: admin.
+            """#
+        case "MOVE_OUT_RELEASE":
+            #"""
+            MOVE_OUT_RELEASE
+                Gives the database up, if the source is still fenced where the target is
+                ready.
+            database: string
+                The database.
+            ticket: uint
+                The fencing token of the mover.
+            digest: string
+                The digest of the schema.
+            target: Placement
+                That of the target, from MOVE_IN_READY.
+            position: StreamPosition
+                Its position in the target's WAL.
+            Also: durability, w, wtimeout_ms, timeout_ms.
+            Permission: admin.
+            """#
+        case "MOVE_IN_CHECK":
+            #"""
+            MOVE_IN_CHECK
+                Refuses a move that its target has no room for, or that would lock
+                applications out.
+            database: string
+                The database.
+            source?: Placement
+                That of the source.
+            collections: uint
+                The number of collections.
+            bytes: uint
+                The size in table files.
+            logins: MoveLogins
+                What the target has to match.
+            skips_users?: bool
+                Ignores logins.
+            Also: durability, w, wtimeout_ms, timeout_ms.
+            Permission: admin.
+            """#
+        case "MOVE_IN_BEGIN":
+            #"""
+            MOVE_IN_BEGIN
+                Begins a move on its target or takes it over.
+            database: string
+                The database.
+            source: Placement
+                That of the source, from MOVE_OUT_BEGIN.
+            cluster: array<string>
+                The addresses of the source.
+            Also: durability, w, wtimeout_ms, timeout_ms.
+            Permission: admin.
+            """#
+        case "MOVE_IN_SCHEMA":
+            #"""
+            MOVE_IN_SCHEMA
+                Gives the target a page of the schema. With the last one, it makes its
+                catalog equal to the schema.
+            database: string
+                The database.
+            ticket: uint
+                The fencing token of the mover.
+            header?: MoveHeader
+                With the first page.
+            collections: array<MoveCollection>
+                The next ones, in the order of their names.
+            progress?: MoveProgress
+                With the last page.
+            restarts?: bool
+                Drops what has been copied.
+            merges_users?: bool
+                Gives the grants to the target's accounts of the same names.
+            Also: durability, w, wtimeout_ms, timeout_ms.
+            Permission: admin.
+            """#
+        case "MOVE_IN_WRITE":
+            #"""
+            MOVE_IN_WRITE
+                Applies a chunk on the target, and stores the progress.
+            database: string
+                The database.
+            ticket: uint
+                The fencing token of the mover.
+            entries: bytes
+                Documents and channels as a batch payload, with places for the ids of
+                collections.
+            staged: uint
+                The bytes of this chunk that earlier requests have brought.
+            progress?: MoveProgress
+                Without it the entries are only staged.
+            Also: durability, w, wtimeout_ms, timeout_ms.
+            Permission: admin.
+            """#
+        case "MOVE_IN_INDEXES":
+            #"""
+            MOVE_IN_INDEXES
+                Starts the next index builds on the target, once its copy is consistent.
+            database: string
+                The database.
+            ticket: uint
+                The fencing token of the mover.
+            Also: durability, w, wtimeout_ms, timeout_ms.
+            Permission: admin.
+            """#
+        case "MOVE_IN_HASH":
+            #"""
+            MOVE_IN_HASH
+                Hashes a chunk of the target's collections, as MOVE_OUT_SCAN does.
+            database: string
+                The database.
+            ticket: uint
+                The fencing token of the mover.
+            places: array<uint>
+                Up to 1,000 collections, by their place in the schema, from 1.
+            after_key: bytes
+                The last key that is done of the first collection, or empty.
+            Also: durability, w, wtimeout_ms, timeout_ms.
+            Permission: admin.
+            """#
+        case "MOVE_IN_READY":
+            #"""
+            MOVE_IN_READY
+                Adds the users and consumers on the target, and records that its copy is
+                complete up to a fence.
+            database: string
+                The database.
+            ticket: uint
+                The fencing token of the mover.
+            fence: uint
+                The LSN of the source's fence.
+            consumers: array<MoveConsumer>
+                The consumers of the database.
+            merges_users?: bool
+                Gives the grants to the target's accounts of the same names.
             Also: durability, w, wtimeout_ms, timeout_ms.
             Permission: admin.
             """#

@@ -409,19 +409,6 @@ class CompactBuilder extends Builder {
   operation(value) { this.writer.value('operation', value); return this; }
 }
 
-/** Runs a step of a move on its source, for `nexadb move`. */
-class MoveOutBuilder extends Builder {
-  step(value) { this.writer.text('step', value); return this; }
-  arguments(value) { this.writer.value('arguments', value); return this; }
-}
-
-/** Runs a step of a move on its target, for `nexadb move`. */
-class MoveInBuilder extends Builder {
-  step(value) { this.writer.text('step', value); return this; }
-  arguments(value) { this.writer.value('arguments', value); return this; }
-  entries(value) { this.writer.value('entries', value); return this; }
-}
-
 /** Makes the target of a move the owner of the database. */
 class AdoptDatabaseBuilder extends Builder {
   secret(value) { this.writer.text('secret', value); return this; }
@@ -545,8 +532,6 @@ const BUILDERS = {
   [Type.SLOW_QUERIES]: SlowQueriesBuilder,
   [Type.COLLECTION_LOAD]: Builder,
   [Type.COMPACT]: CompactBuilder,
-  [Type.MOVE_OUT]: MoveOutBuilder,
-  [Type.MOVE_IN]: MoveInBuilder,
   [Type.ADOPT_DATABASE]: AdoptDatabaseBuilder,
   [Type.CONNECT]: ConnectBuilder,
   [Type.DISCONNECT]: Builder,

@@ -262,14 +262,6 @@ request_types! {
     Compact = 0x36, Other, [
         "database" "collection" "operation"
     ];
-    /// Runs a step of a move on its source, for `nexadb move`.
-    MoveOut = 0x58, Write, [
-        "database" "step" "arguments" "durability" "w" "wtimeout_ms" "timeout_ms"
-    ];
-    /// Runs a step of a move on its target, for `nexadb move`.
-    MoveIn = 0x59, Write, [
-        "database" "step" "arguments" "entries" "durability" "w" "wtimeout_ms" "timeout_ms"
-    ];
     /// Makes the target of a move the owner of the database.
     AdoptDatabase = 0x5A, Other, [
         "database" "secret"

@@ -75,8 +75,6 @@ class Request(IntEnum):
     LIST_CHANNELS = 0x55
     LEASE_SNAPSHOT = 0x56
     RENAME_DATABASE = 0x57
-    MOVE_OUT = 0x58
-    MOVE_IN = 0x59
     ADOPT_DATABASE = 0x5A
 
 
@@ -112,12 +110,12 @@ WRITES = frozenset({
 UNRETRYABLE_WRITES = frozenset({
     Request.CREATE_USER, Request.DELETE_USER, Request.CHANGE_PASSWORD, Request.ALTER_USER, Request.ALTER_DATABASE,
     Request.MATERIALIZE, Request.CREATE_CONSUMER, Request.ADVANCE_CONSUMER, Request.DROP_CONSUMER, Request.OPEN_CHANNEL,
-    Request.CHANNEL_WRITE, Request.DROP_CHANNEL, Request.MOVE_OUT, Request.MOVE_IN
+    Request.CHANNEL_WRITE, Request.DROP_CHANNEL
 })
 #: Requests in which the server rejects unknown fields.
 STRICT = frozenset({
     Request.COMPACT, Request.BEGIN, Request.RENAME_COLLECTION, Request.ALTER_COLLECTION, Request.ALTER_DATABASE,
-    Request.RENAME_DATABASE, Request.MOVE_OUT, Request.MOVE_IN, Request.ADOPT_DATABASE
+    Request.RENAME_DATABASE, Request.ADOPT_DATABASE
 })
 
 #: The fields of the compact form, after the collection.

@@ -532,23 +532,6 @@ if TYPE_CHECKING:
         "operation": int | None,
     }, total=False)
 
-    MoveOutOptions = TypedDict("MoveOutOptions", {
-        "step": Required[str],
-        "arguments": Mapping[str, Any] | None,
-        "durability": str | None,
-        "w": int | str | None,
-        "wtimeout_ms": int | None,
-    }, total=False)
-
-    MoveInOptions = TypedDict("MoveInOptions", {
-        "step": Required[str],
-        "arguments": Mapping[str, Any] | None,
-        "entries": bytes | None,
-        "durability": str | None,
-        "w": int | str | None,
-        "wtimeout_ms": int | None,
-    }, total=False)
-
     AdoptDatabaseOptions = TypedDict("AdoptDatabaseOptions", {
         "secret": Required[str],
     }, total=False)
@@ -929,16 +912,6 @@ def collection_load() -> Message:
 def compact(options: CompactOptions | None = None) -> Message:
     """Starts a manual compaction, or returns its progress."""
     return Request.COMPACT, (), options, ()
-
-
-def move_out(options: MoveOutOptions) -> Message:
-    """Runs a step of a move on its source, for `nexadb move`."""
-    return Request.MOVE_OUT, (), options, ()
-
-
-def move_in(options: MoveInOptions) -> Message:
-    """Runs a step of a move on its target, for `nexadb move`."""
-    return Request.MOVE_IN, (), options, ()
 
 
 def adopt_database(options: AdoptDatabaseOptions) -> Message:

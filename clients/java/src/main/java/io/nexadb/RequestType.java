@@ -187,12 +187,6 @@ public enum RequestType {
     /** Starts a manual compaction, or returns its progress. */
     COMPACT(0x36, Access.NONE, "",
             "database collection operation"),
-    /** Runs a step of a move on its source, for {@code nexadb move}. */
-    MOVE_OUT(0x58, Access.WRITE, "database step",
-            "arguments"),
-    /** Runs a step of a move on its target, for {@code nexadb move}. */
-    MOVE_IN(0x59, Access.WRITE, "database step",
-            "arguments entries"),
     /** Makes the target of a move the owner of the database. */
     ADOPT_DATABASE(0x5A, Access.NONE, "database secret",
             ""),
