@@ -27,7 +27,7 @@ package struct BatchWriter {
             return try worker.purgingExpired(request.options) { () throws(DocumentError) in try run(request, nil) }
         }
         let note = OperationNote(operation, .batch, names: request.nameHash, key: .none, body: request.items.bytes)
-        return try IdempotentWriter(worker).once(note, request.options) { () throws(DocumentError) in
+        return try IdempotentWriter(worker).once(note, request.options, in: request.databaseName) { () throws(DocumentError) in
             try worker.purgingExpired(request.options) { () throws(DocumentError) in try run(request, note) }
         } repeated: { remembered throws(DocumentError) in
             try repeatedBatch(remembered)

@@ -17,7 +17,7 @@ extension DocumentWorker {
         beginWrite()
         guard let operation else { return try create(collection, document, options, nil) }
         let note = OperationNote(operation, .create, names: collection.nameHash, key: .none, body: document)
-        return try IdempotentWriter(self).once(note, options) { () throws(DocumentError) in
+        return try IdempotentWriter(self).once(note, options, in: collection.database) { () throws(DocumentError) in
             try create(collection, document, options, note)
         } repeated: { remembered throws(DocumentError) in
             try repeatedCreate(remembered, document, in: collection, options)
@@ -106,7 +106,7 @@ extension DocumentWorker {
         beginWrite()
         guard let operation else { return try delete(collection, key, options, nil) }
         let note = OperationNote(operation, .delete, names: collection.nameHash, key: key, body: .none)
-        return try IdempotentWriter(self).once(note, options) { () throws(DocumentError) in
+        return try IdempotentWriter(self).once(note, options, in: collection.database) { () throws(DocumentError) in
             try delete(collection, key, options, note)
         } repeated: { remembered throws(DocumentError) in
             remembered.lsn

@@ -18,7 +18,7 @@ extension DocumentWorker {
             return try purgingExpired(options) { () throws(DocumentError) in try update(collection, key, updates, options, nil) }
         }
         let note = OperationNote(operation, .update, names: collection.nameHash, key: key, body: updates)
-        return try IdempotentWriter(self).once(note, options) { () throws(DocumentError) in
+        return try IdempotentWriter(self).once(note, options, in: collection.database) { () throws(DocumentError) in
             try purgingExpired(options) { () throws(DocumentError) in try update(collection, key, updates, options, note) }
         } repeated: { remembered throws(DocumentError) in
             repeated(try IdempotentWriter(self).resultOfUpdate(remembered, key, in: collection, options), in: collection)

@@ -328,7 +328,10 @@ package final class FilterChange {
         }
         return try IdempotentWriter(worker).withOperation(note, spec.options) { (remembered) throws(DocumentError) in
             if let remembered, remembered.lsn > rememberedLSN {
-                if rememberedLSN == 0 { worker.store.idempotency.noteRepeat() }
+                if rememberedLSN == 0 {
+                    worker.store.idempotency.noteRepeat()
+                    try IdempotentWriter(worker).checkSuccession(remembered, in: collection.database)
+                }
                 try takeOver(remembered)
                 revisionBase = worker.store.catalog.revisionBase(of: collection.database, at: remembered.lsn)
                 return false
