@@ -160,7 +160,7 @@ package struct LogListing {
         guard operation.kind != .rangeDelete, let kind = CatalogRecord.kind(of: operation.key) else { return nil }
         let rest: UnsafeRawBufferPointer = CatalogRecord.rest(of: operation.key)
         switch kind {
-        case .nextID, .version: return nil
+        case .nextID, .version, .directory: return nil
         case .database: return Group(operation: isPut ? .createDatabase : .dropDatabase, database: rest.text)
         case .placement: return Group(operation: .move, database: rest.text)
         case .user: return Group(operation: isPut ? .user : .dropUser, name: rest.text)

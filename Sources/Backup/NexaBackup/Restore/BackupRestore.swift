@@ -30,6 +30,8 @@ package struct BackupRestore {
         package var selection: Selection?
         /// The store is only for `CollectionCopy`, so a selection needs neither users nor index entries.
         package var isScratch: Bool = false
+        /// A selection may be the copy that the cluster had kept of a database that had moved away.
+        package var takesKeptCopy: Bool = false
 
         package init(seconds: Int64) { self.seconds = seconds }
     }
@@ -50,6 +52,8 @@ package struct BackupRestore {
         package var epoch: Epoch?
         /// Of the backup's files.
         package var readByteCount: UInt64
+        /// The restored databases that were on other clusters. None for a follower, which catches up.
+        package var absent: [AbsentDatabase] = []
     }
 
     /// Bounds the memtables of the replay.
@@ -133,6 +137,7 @@ package struct BackupRestore {
                 try replay.run(into: engine, poll: poll)
                 (outcome.lsn, outcome.time) = (replay.lsn, replay.time)
             }
+            if options.selection == nil, options.join == nil { outcome.absent = try AbsentDatabase.all(in: engine) }
             try finish(engine, &outcome)
         } catch {
             IOErrorLog.attempt("closing the store", engine.close)
@@ -163,9 +168,11 @@ package struct BackupRestore {
         let content: Extraction.Content = options.isScratch ? .documents : manifest.database == nil ? .withCatalog : .withIndexes
         let view = StoreView(manifest, in: repository)
         let extraction = Extraction(
-            selection: selection, content: content, source: view, checkpoint: manifest.checkpoint, plan: plan)
+            selection: selection, content: content, source: view, checkpoint: manifest.checkpoint, plan: plan,
+            takesKeptCopy: options.takesKeptCopy)
         let identity: StoreUUID = content == .withCatalog ? manifest.checkpoint.storeUUID : .random()
-        let (checkpoint, time) = try extraction.run(into: layout, fileSystem, as: identity, poll: poll)
+        let (checkpoint, time, absent) = try extraction.run(into: layout, fileSystem, as: identity, poll: poll)
+        outcome.absent = absent.map { [$0] } ?? []
         (outcome.lsn, outcome.time, outcome.readByteCount) = (checkpoint.point.lsn, time, view.readByteCount)
     }
 

@@ -152,7 +152,8 @@ package struct CollectionCopy {
             try Self.onNode { () throws(ClientError) in try makeWriter(Self.channelName, of: staging).drop() }
             _ = try request(.renameCollection, staging, [.init("to", .string(name))])
         }
-        if source.collection == nil, let limits = store.catalog.view.limits(of: source.database) { try copy(limits) }
+        guard source.collection == nil, OwnedKind.limits.fate(in: .restore) == .follows else { return }
+        if let limits = store.catalog.view.limits(of: source.database) { try copy(limits) }
     }
 
     /// Limits come last, because they may forbid the copy. A target keeps those that it has.
@@ -173,6 +174,27 @@ package struct CollectionCopy {
         _ collection: Collection, for name: String, _ engine: Engine, _ poll: (Outcome) throws(BackupError) -> Void
     ) throws(BackupError) -> UInt64? {
         let (staging, before): (String, UInt64) = (stagingName(of: name), outcome.documentCount)
+        var expires: Bool = false
+        for kind in OwnedKind.following(in: .restore) {
+            switch kind {
+            case .collections: try fill(staging, from: collection, engine, poll)
+            case .indexes: expires = try copyIndexes(of: collection, for: name, poll)
+            case .channels: try copyChannels(of: collection, to: staging, engine)
+            // They follow the last collection.
+            case .limits: break
+            case .grants, .consumers, .streams, .idempotencyRecords, .leases, .placement, .moveProgress, .meters:
+                invariantViolated("a restore into a running cluster cannot copy \(kind.rawValue)")
+            }
+        }
+        if case let settings = collection.settings.entries, !settings.isEmpty {
+            _ = try request(.alterCollection, staging, settings)
+        }
+        return expires ? nil : outcome.documentCount - before
+    }
+
+    private mutating func fill(
+        _ staging: String, from collection: Collection, _ engine: Engine, _ poll: (Outcome) throws(BackupError) -> Void
+    ) throws(BackupError) {
         let writer: BlockingChannelWriter = makeWriter(Self.channelName, of: staging)
         try Self.onNode { () throws(ClientError) in try writer.open() }
         // The offset is of use only if no entry before it was rejected or left out, or is gone.
@@ -186,7 +208,14 @@ package struct CollectionCopy {
         }
         outcome.documentCount += writer.offset ?? 0
         try copyDocuments(of: collection, to: staging, engine, writer, poll)
-        var count: UInt64? = outcome.documentCount - before
+    }
+
+    /// Returns whether one of them has a TTL.
+    private mutating func copyIndexes(
+        of collection: Collection, for name: String, _ poll: (Outcome) throws(BackupError) -> Void
+    ) throws(BackupError) -> Bool {
+        let staging: String = stagingName(of: name)
+        var expires: Bool = false
         for index in Self.indexes(of: collection) {
             let fields: MessagePackValue = .map(index)
             let label: String = "\(name).\(fields["name"]?.stringValue ?? "")"
@@ -196,7 +225,7 @@ package struct CollectionCopy {
                     continue
                 }
                 outcome.notes.append("the TTL index \(label) deletes what has expired; --no-ttl leaves it out")
-                count = nil
+                expires = true
             }
             // The request returns at its timeout, and is repeated to keep waiting.
             while try request(.createIndex, staging, index + [.init("timeout_ms", .int(1_000))])["state"] == "building" {
@@ -207,9 +236,10 @@ package struct CollectionCopy {
         for index in collection.listedIndexes where !index.isKept {
             outcome.notes.append("the index \(name).\(index.name) is left out: its build had failed")
         }
-        if case let settings = collection.settings.entries, !settings.isEmpty {
-            _ = try request(.alterCollection, staging, settings)
-        }
+        return expires
+    }
+
+    private func copyChannels(of collection: Collection, to staging: String, _ engine: Engine) throws(BackupError) {
         for (channel, offset) in try Self.channels(of: collection, engine) {
             let owner: MessagePackValue = try request(.openChannel, staging, [.init("name", .string(channel))])["owner"] ?? .null
             _ = try request(
@@ -219,7 +249,6 @@ package struct CollectionCopy {
                     .init("source_offset", .string(offset)),
                 ])
         }
-        return count
     }
 
     /// Without their offsets, the writers would add the restored documents again.

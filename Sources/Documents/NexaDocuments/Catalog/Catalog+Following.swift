@@ -16,6 +16,7 @@ extension Catalog {
 
     /// Under `changes`.
     func apply(_ payload: UnsafeRawBufferPointer, lsn: LSN) {
+        noteDatabaseEnds(in: payload, at: lsn)
         var following = FollowedChange(self, lsn)
         var cursor = BatchCursor(payload)
         while let operation = try? cursor.next() { following.take(operation) }

@@ -10,9 +10,9 @@ extension Catalog {
     private typealias Move = (collection: Collection, target: CollectionName)
 
     package enum DatabaseRename {
-        /// The new name must be free. The limits go with the database, and so may the grants.
+        /// The new name must be free.
         case move(withGrants: Bool)
-        /// The two databases exchange their collections, and keep their limits and grants.
+        /// The two databases exchange their collections. `OwnedKind` says what goes with them.
         case swap
 
         /// Part of the fingerprint of its idempotency record.
@@ -52,25 +52,20 @@ extension Catalog {
         guard replaced == nil || replacing else { throw Self.collectionExists(target.collection, database: target.database) }
 
         let batch = WriteBatch(reserve: 512)
-        let added: DatabaseEntry? = before.hasDatabase(target.database) ? nil : try addDatabase(target.database, before, to: batch)
+        if !before.hasDatabase(target.database) { try addDatabase(target.database, before, to: batch) }
         if let replaced {
             addDropWithIndexes(of: replaced, at: clock.microseconds(), to: batch)
             try ChannelScan(engine).addDrops(of: [replaced], to: batch)
         }
         add([(collection, target)], to: batch)
-        return try commit(batch, moves: [(collection, target)], durability, note) { table, _, lsn in
-            if let added { table.putDatabase(target.database, added.committed(at: lsn)) }
-            guard let replaced else { return }
-            replaced.setDropped()
-            noteFormerName(of: replaced, until: lsn)
-            table.remove(replaced)
-        }
+        return try commitRename(batch, durability, note)
     }
 
     /// To a reader of the WAL this is a rename of each collection and, unless it is a swap, a drop of
     /// the empty database.
     package func renameDatabase(
-        _ source: String, to target: String, _ kind: DatabaseRename, durability: Durability = .disk, note: OperationNote? = nil
+        _ source: String, to target: String, _ kind: DatabaseRename, by actor: String? = nil, durability: Durability = .disk,
+        note: OperationNote? = nil
     ) throws(DocumentError) -> LSN {
         try Self.check(target, isNameOf: "database")
         guard source != target else {
@@ -79,23 +74,15 @@ extension Catalog {
         changes.lock()
         defer { changes.unlock() }
         defer { databaseChanges.add(1, ordering: .sequentiallyConsistent) }
-        let before: CatalogView = view
-        func moves(from database: String, to other: String) throws(DocumentError) -> [Move] {
-            guard let collections = before.collections(of: database) else { throw Self.noSuchDatabase(database) }
-            if let staging = collections.first(where: { RestoreStaging.isName($0.name) }) {
-                throw DocumentError(
-                    .conflict, "A restore into '\(database)' is running or was interrupted: finish it, or drop '\(staging.name)'",
-                    details: [.init("database", .string(database)), .init("collection", .string(staging.name))])
-            }
-            return collections.map { ($0, CollectionName(database: other, collection: $0.name)) }
-        }
-        let (outgoing, batch): ([Move], WriteBatch) = (try moves(from: source, to: target), WriteBatch(reserve: 4096))
-        guard case .move(let withGrants) = kind else {
-            let incoming: [Move] = try moves(from: target, to: source)
-            add(outgoing, swappedWith: incoming, to: batch)
-            let all: [Move] = outgoing + incoming
-            return all.isEmpty && note == nil ? before.lsn : try commit(batch, moves: all, durability, note) { _, _, _ in }
-        }
+        let request: DatabaseChange.Request =
+            if case .move(let withGrants) = kind { .rename(to: target, withGrants: withGrants) } else { .swap(with: target) }
+        let change = try DatabaseChange(request, of: source, by: actor, in: self)
+        if case .move = kind { try Self.checkRename(of: source, to: target, change.view) }
+        try change.build()
+        return change.batch.count == 0 && note == nil ? change.view.lsn : try commitRename(change.batch, durability, note)
+    }
+
+    private static func checkRename(of source: String, to target: String, _ before: CatalogView) throws(DocumentError) {
         guard source != CatalogView.defaultDatabase else {
             throw DocumentError(.badRequest, "The database 'default' always exists: 'swap' moves its collections to another one")
         }
@@ -104,16 +91,25 @@ extension Catalog {
                 .conflict, "Database '\(target)' already exists: 'swap' exchanges the two",
                 details: [.init("database", .string(target))])
         }
-        guard let entry = before.database(source)?.renamed else { throw Self.noSuchDatabase(source) }
-        let regranted: [User] = withGrants ? before.users.all.compactMap { $0.movingGrants(from: source, to: target) } : []
-        put(entry, of: target, to: batch)
-        add(outgoing, to: batch)
-        for user in regranted { put(CatalogRecord.key(.user, user.name.utf8), user.storedValue, to: batch) }
-        addDrop(ofDatabase: source, at: clock.microseconds(), to: batch)
-        return try commit(batch, moves: outgoing, durability, note, ending: source) { table, users, lsn in
-            table.putDatabase(target, entry.committed(at: lsn))
-            for user in regranted { users.put(user) }
+    }
+
+    func addRenames(from source: String, to target: String, _ before: CatalogView, to batch: WriteBatch) throws(DocumentError) {
+        add(try Self.moves(from: source, to: target, before), to: batch)
+    }
+
+    func addSwap(of source: String, with target: String, _ before: CatalogView, to batch: WriteBatch) throws(DocumentError) {
+        let outgoing: [Move] = try Self.moves(from: source, to: target, before)
+        add(outgoing, swappedWith: try Self.moves(from: target, to: source, before), to: batch)
+    }
+
+    private static func moves(from database: String, to other: String, _ before: CatalogView) throws(DocumentError) -> [Move] {
+        guard let collections = before.collections(of: database) else { throw noSuchDatabase(database) }
+        if let staging = collections.first(where: { RestoreStaging.isName($0.name) }) {
+            throw DocumentError(
+                .conflict, "A restore into '\(database)' is running or was interrupted: finish it, or drop '\(staging.name)'",
+                details: [.init("database", .string(database)), .init("collection", .string(staging.name))])
         }
+        return collections.map { ($0, CollectionName(database: other, collection: $0.name)) }
     }
 
     func rename(_ collection: Collection, to name: CollectionName, in table: inout CollectionTable, at lsn: LSN) {
@@ -158,21 +154,14 @@ extension Catalog {
     }
 
     /// Commits under the latches, so that every later record of the WAL finds the new names in the
-    /// catalog. The view is changed by `prepare`, then by the moves, and then loses `database`.
-    private func commit(
-        _ batch: WriteBatch, moves: [Move], _ durability: Durability, _ note: OperationNote?, ending database: String? = nil,
-        prepare: (inout CollectionTable, inout UserTable, LSN) -> Void
-    ) throws(DocumentError) -> LSN {
+    /// catalog. The view takes the record as a follower's does.
+    private func commitRename(_ batch: WriteBatch, _ durability: Durability, _ note: OperationNote?) throws(DocumentError) -> LSN
+    {
         try withAllLatches { () throws(DocumentError) -> LSN in
             var last: LSN = lastRename.exchange(.max, ordering: .sequentiallyConsistent)
             defer { lastRename.store(last, ordering: .releasing) }
             last = try commit(batch, durability, note)
-            let before: CatalogView = view
-            var (table, users): (CollectionTable, UserTable) = (before.table, before.users)
-            prepare(&table, &users, last)
-            for (collection, target) in moves { rename(collection, to: target, in: &table, at: last) }
-            if let database { table.removeDatabase(database) }
-            publish(before.replacing(table: table, users: users, at: last))
+            apply(batch.bytes, lsn: last)
             return last
         }
     }

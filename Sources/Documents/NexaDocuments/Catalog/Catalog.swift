@@ -10,24 +10,19 @@ import Synchronization
 /// Invariants:
 /// - A change is one atomic batch; the view is replaced after its commit, so nothing is in the view that is not in the log.
 /// - A collection's id is used again only by a collection that replaces it.
-/// - A drop is one batch of range deletes and removals of catalog entries. It commits and sets `isDropped` under all key latches,
-///   and writers check `isDropped` under a latch: no document is written after a drop.
-/// - A database of very many collections is dropped in several such batches, the last of which removes the entry of the database.
-///   After a crash between two of them the database still exists, with the remaining collections, and can be dropped again.
 /// - One change runs at a time (`changes`); readers take the view without waiting for one (`published`).
 package final class Catalog: Sendable {
     /// Collections of one store. Each costs a few hundred bytes of memory.
     package static let collectionCountMax = 100_000
     /// Databases of one store.
     package static let databaseCountMax = 10_000
-    /// Collections and indexes that one batch drops: each is a range delete, of which the engine takes 4,096 at once.
-    private static let dropCountMax = 4_000
 
     let engine: Engine
     let clock: WallClock
     package let accessMethods: IndexAccessMethods
     package let clusterVersion: ClusterVersionState
     package let activity = CollectionActivity()
+    package let throttles = MoveThrottles()
     private let idempotency: IdempotencyTable
     /// Held during a change, so that only one runs at a time.
     let changes = NexaLock()
@@ -41,6 +36,7 @@ package final class Catalog: Sendable {
     let lastRename = Atomic<LSN>(0)
     let databaseChanges = Atomic<Int>(0)
     let hasClosed = Atomic<Bool>(false)
+    let hasRevisionBases = Atomic<Bool>(false)
     let formerNames = FormerNames()
     /// `formerNames` has all drops and renames after this LSN.
     let openedLSN: LSN
@@ -59,6 +55,7 @@ package final class Catalog: Sendable {
             try CatalogLoader.load(engine, accessMethods, clusterVersion)
         }
         current = stored.replacing(nextCollectionID: max(stored.nextCollectionID, firstID), at: stored.lsn)
+        hasRevisionBases.store(stored.table.revisionBases.count > 0, ordering: .releasing)
         if stored.table.closed.count > 0 { setFence(stored.table) }
     }
 
@@ -102,31 +99,6 @@ package final class Catalog: Sendable {
         return (true, lsn)
     }
 
-    /// Drops a database and all that is in it. NO_SUCH_DATABASE, and BAD_REQUEST for `default`.
-    package func dropDatabase(
-        _ name: String, durability: Durability = .disk, note: OperationNote? = nil
-    ) throws(DocumentError) -> LSN {
-        if name == CatalogView.defaultDatabase { throw DocumentError(.badRequest, "Cannot drop 'default' database") }
-        changes.lock()
-        defer { changes.unlock() }
-        guard let collections = view.collections(of: name) else { throw Self.noSuchDatabase(name) }
-        defer { databaseChanges.add(1, ordering: .sequentiallyConsistent) }
-        var rest = collections[...]
-        let withChannels: Set<UInt32> = try ChannelScan(engine).idsWithChannels(among: rest)
-        while true {
-            var spaceCount = 0
-            let first = rest.prefix { collection in
-                spaceCount += 1 + collection.indexes.reduce(0) { $0 + max(1, $1.keySpaces.count) }
-                if withChannels.contains(collection.id) { spaceCount += 1 }
-                return spaceCount <= Self.dropCountMax
-            }
-            if first.count == rest.count { break }
-            _ = try drop(first, database: nil, durability, nil)
-            rest = rest.dropFirst(first.count)
-        }
-        return try drop(rest, database: name, durability, note)
-    }
-
     // MARK: Collections
 
     /// Finds or makes a collection, and its database with it. `vectorDimensions`, when given, are declared if none are yet; a
@@ -157,18 +129,6 @@ package final class Catalog: Sendable {
         let lsn = try commit(batch, durability, note)
         publish(before.putting(added, of: database, at: lsn).putting(collection, nextCollectionID: collection.id + 1, at: lsn))
         return (collection, true, lsn)
-    }
-
-    /// Drops a collection with its documents. NO_SUCH_COLLECTION if there is none.
-    package func dropCollection(
-        database: String, name: String, durability: Durability = .disk, note: OperationNote? = nil
-    ) throws(DocumentError) -> LSN {
-        changes.lock()
-        defer { changes.unlock() }
-        guard let collection = view.collection(database: database, name: name) else {
-            throw Self.noSuchCollection(name, database: database)
-        }
-        return try drop([collection], database: nil, durability, note)
     }
 
     /// Fixes the dimensions of a collection that has none yet, and returns those that hold from now on: the caller's, or
@@ -254,6 +214,7 @@ package final class Catalog: Sendable {
     func addDatabase(
         _ name: String, id: DatabaseID? = nil, _ before: CatalogView, to batch: WriteBatch
     ) throws(DocumentError) -> DatabaseEntry {
+        invariant(!before.hasDatabase(name), "a name passes to another database only after a drop or a rename")
         guard before.databaseCount < Self.databaseCountMax else {
             throw DocumentError(.tooLarge, "A node holds at most \(Self.databaseCountMax) databases")
         }
@@ -285,40 +246,6 @@ package final class Catalog: Sendable {
     /// Dates the next operation, for point-in-time recovery.
     func noteTime(in batch: WriteBatch) {
         withUnsafeBytes(of: ChangeNote.time(clock.microseconds())) { batch.note($0) }
-    }
-
-    private func drop(
-        _ collections: ArraySlice<Collection>, database: String?, _ durability: Durability, _ note: OperationNote?
-    ) throws(DocumentError) -> LSN {
-        let before = view
-        let batch = WriteBatch(reserve: 256)
-        let now = clock.microseconds()
-        for collection in collections { addDropWithIndexes(of: collection, at: now, to: batch) }
-        try ChannelScan(engine).addDrops(of: collections, to: batch)
-        if let database { addDrop(ofDatabase: database, at: now, to: batch) }
-        let lsn = try commit(batch, drops: collections, durability, note)
-        var table: CollectionTable = before.table
-        for collection in collections { table.remove(collection) }
-        if let database { table.removeDatabase(database) }
-        publish(before.replacing(table: table, at: lsn))
-        return lsn
-    }
-
-    func addDrop(ofDatabase name: String, at now: Int64, to batch: WriteBatch) {
-        ChangeNote.drop(database: name, collection: nil, at: now).withUnsafeBytes { batch.note($0) }
-        CatalogRecord.key(.database, name.utf8).withUnsafeBytes { batch.delete(key: $0) }
-    }
-
-    func addDropWithIndexes(of collection: Collection, at now: Int64, to batch: WriteBatch) {
-        addDrop(of: collection, at: now, to: batch)
-        for index in collection.indexes { Self.addDrop(of: index, to: batch) }
-    }
-
-    func addDrop(of collection: Collection, at now: Int64, to batch: WriteBatch) {
-        let (lower, upper) = collection.keySpace
-        lower.withUnsafeBytes { lower in upper.withUnsafeBytes { batch.deleteRange(start: lower, end: $0) } }
-        ChangeNote.drop(database: collection.database, collection: collection.name, at: now).withUnsafeBytes { batch.note($0) }
-        CatalogRecord.key(.collection, CatalogRecord.bytes(of: collection.id)).withUnsafeBytes { batch.delete(key: $0) }
     }
 
     /// Runs `body` while no document is written.
@@ -383,6 +310,7 @@ package final class Catalog: Sendable {
         defer { for collection in changed { activity.note(collection) } }
         let view: CatalogView = changed.isEmpty ? view : view.replacing(table: table, at: view.lsn)
         if hasClosedDatabases || table.closed.count > 0 { setFence(table) }
+        hasRevisionBases.store(table.revisionBases.count > 0, ordering: .releasing)
         let changesUsers = published.withLock {
             defer { current = view }
             return view.users.version != current.users.version || view.table.limitsVersion != current.table.limitsVersion

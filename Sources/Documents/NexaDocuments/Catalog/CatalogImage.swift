@@ -38,6 +38,16 @@ package struct CatalogImage {
         entries[CatalogRecord.key(.placement, database.utf8)]?.value.withUnsafeBytes { Placement(stored: $0, at: 0) }
     }
 
+    /// Copies the id of a moved database and the base of its revisions into its entry, for a store without its placement.
+    package mutating func detachRevisionBase(of database: String) {
+        let key: [UInt8] = CatalogRecord.key(.database, database.utf8)
+        guard let base = placement(of: database)?.revisionBase, let (value, lsn) = entries[key],
+            var entry = value.withUnsafeBytes({ DatabaseEntry(of: database, stored: $0, at: lsn) }), base > entry.revisionBase
+        else { return }
+        entry.resolveID(with: placement(of: database))
+        entries[key] = (entry.detached(revisionBase: base).storedValue, lsn)
+    }
+
     package var databaseNames: [String] {
         let stored: [String] = entries.keys.compactMap { key in
             key.withUnsafeBytes { CatalogRecord.kind(of: $0) == .database ? CatalogRecord.rest(of: $0).text : nil }
@@ -55,35 +65,53 @@ package struct CatalogImage {
         return ids
     }
 
-    /// Some collections of a database with their channels, and the definitions of their indexes.
+    /// Some collections of a database, with what follows them into a backup.
     /// - Parameters:
     ///   - indexes: adds the content of the indexes, which have these access methods.
     ///   - withCatalog: adds the users, the consumers and the catalog entries of all other databases.
     package func part(
         _ ids: Set<UInt32>, of database: String, indexes: [any IndexAccessMethod.Type], withCatalog: Bool
     ) throws(StorageError) -> Part {
-        var prefixes: [[UInt8]] = ids.flatMap { [CatalogRecord.bytes(of: $0), ChannelRecord.key($0)] }
-        if withCatalog { prefixes += [ConsumerTable.prefix, ConsumerTable.rosterKey] }
-        var kept: [CheckpointWriter.Entry] = []
-        for (key, (value, lsn)) in entries {
-            let id: UInt32 = key.withUnsafeBytes { CatalogRecord.id(CatalogRecord.rest(of: $0)) } ?? KeySpace.catalogID
-            let isOwn: Bool
-            switch key.withUnsafeBytes(CatalogRecord.kind(of:)) {
-            case .nextID, .version: isOwn = true
-            case .database: isOwn = key == CatalogRecord.key(.database, database.utf8)
-            case .collection: isOwn = ids.contains(id)
-            case .user, .placement, .directory, nil: isOwn = false
-            case .index:
-                guard let stored = value.withUnsafeBytes({ try? MessagePackValue(decoding: $0) }) else {
-                    throw CatalogLoader.damage("the entry of index \(id)", lsn)
-                }
-                isOwn = stored["collection"]?.intValue.flatMap(UInt32.init(exactly:)).map(ids.contains) ?? false
-                if isOwn, let method = indexes.first(where: { $0.tag == key[4] }) {
+        var keys: Set<[UInt8]> = [
+            CatalogRecord.key(.nextID, []), CatalogRecord.key(.version, []), CatalogRecord.key(.database, database.utf8),
+        ]
+        var prefixes: [[UInt8]] = withCatalog ? [ConsumerTable.prefix, ConsumerTable.rosterKey] : []
+        for kind in OwnedKind.following(in: .backup) {
+            switch kind {
+            case .collections:
+                keys.formUnion(ids.map { CatalogRecord.key(.collection, CatalogRecord.bytes(of: $0)) })
+                prefixes += ids.map(CatalogRecord.bytes(of:))
+            case .indexes:
+                for (key, id, stored) in try indexEntries(of: ids) {
+                    keys.insert(key)
+                    guard let method = indexes.first(where: { $0.tag == key[4] }) else { continue }
                     prefixes += method.keySpaces(ofIndex: id, stored: stored).map(CatalogRecord.bytes(of:))
                 }
+            case .channels: prefixes += ids.map { ChannelRecord.key($0) }
+            // They are part of the database's entry.
+            case .limits: break
+            case .grants, .consumers, .streams, .idempotencyRecords, .leases, .placement, .moveProgress, .meters:
+                invariantViolated("a backup of one database cannot take its \(kind.rawValue)")
             }
-            if isOwn || withCatalog { kept.append((key, value, lsn)) }
+        }
+        let kept: [CheckpointWriter.Entry] = entries.filter { withCatalog || keys.contains($0.key) }.map {
+            ($0, $1.value, $1.lsn)
         }
         return Part(entries: kept, ranges: prefixes.map { ($0, KeySpace.upperBound(ofPrefix: $0)) })
+    }
+
+    private func indexEntries(of ids: Set<UInt32>) throws(StorageError) -> [(key: [UInt8], id: UInt32, stored: MessagePackValue)]
+    {
+        var found: [(key: [UInt8], id: UInt32, stored: MessagePackValue)] = []
+        for (key, (value, lsn)) in entries where key.withUnsafeBytes(CatalogRecord.kind(of:)) == .index {
+            let id: UInt32 = key.withUnsafeBytes { CatalogRecord.id(CatalogRecord.rest(of: $0)) } ?? KeySpace.catalogID
+            guard let stored = value.withUnsafeBytes({ try? MessagePackValue(decoding: $0) }) else {
+                throw CatalogLoader.damage("the entry of index \(id)", lsn)
+            }
+            if stored["collection"]?.intValue.flatMap(UInt32.init(exactly:)).map(ids.contains) == true {
+                found.append((key, id, stored))
+            }
+        }
+        return found
     }
 }

@@ -21,7 +21,7 @@ import NexaWire
 /// Ids start at 1 and are never reused: 'n' grows in the batch that creates a collection or an index, and never shrinks.
 /// Unknown fields of the maps are ignored by a reader, so that later versions may add some.
 package enum CatalogRecord {
-    package enum Kind: UInt8 {
+    package enum Kind: UInt8, CaseIterable {
         case nextID = 0x6E
         case version = 0x66
         case database = 0x64

@@ -1,3 +1,5 @@
+import NexaDocumentModel
+
 /// The databases and collections of a `CatalogView`, under each key by which they are looked up.
 /// A copy costs O(1) and a change O(log n), so no catalog change has to visit other collections.
 ///
@@ -17,6 +19,8 @@ struct CollectionTable: Sendable {
     /// Of the databases that have any.
     private(set) var limits: HashTrie<String, TenantLimits> = HashTrie()
     private(set) var placements: HashTrie<String, Placement> = HashTrie()
+    /// Those that are not zero. Only `rebase` changes it.
+    var revisionBases: HashTrie<String, RevisionBase> = HashTrie()
     /// The databases whose placement takes no writes.
     private(set) var closed: HashTrie<String, Bool> = HashTrie()
     /// See `CatalogView.unsettledDatabases`.
@@ -44,6 +48,7 @@ struct CollectionTable: Sendable {
         namesByID[entry.id] = name
         createdAtMax = max(createdAtMax, entry.createdAt)
         setLimits(entry.limits, of: name)
+        rebase(name)
     }
 
     mutating func removeDatabase(_ name: String) {
@@ -52,6 +57,7 @@ struct CollectionTable: Sendable {
         if let id = entries[name]?.id, namesByID[id] == name { namesByID[id] = nil }
         entries[name] = nil
         setLimits(TenantLimits(), of: name)
+        rebase(name)
     }
 
     private mutating func setLimits(_ new: TenantLimits, of database: String) {
@@ -63,6 +69,7 @@ struct CollectionTable: Sendable {
     /// Wakes the jobs of a database that opens or closes.
     mutating func setPlacement(_ placement: Placement?, of database: String) {
         placements[database] = placement
+        rebase(database)
         if let entry = entries[database] { putDatabase(database, entry) }
         unsettled[database] = placement?.phase == .fenced || placement?.peerSecret.isEmpty == false ? true : nil
         let isClosed: Bool = placement?.takesWrites == false
@@ -78,6 +85,7 @@ struct CollectionTable: Sendable {
             if databases[collection.database] == nil { databases[collection.database] = HashTrie() }
             databases[collection.database]?[collection.name] = collection
             byID[collection.id] = collection
+            collection.setRevisionBase(revisionBases[collection.database] ?? .zero)
         }
         if let droppedIndexID { byIndexID[droppedIndexID] = nil }
         let indexes = collection.indexes

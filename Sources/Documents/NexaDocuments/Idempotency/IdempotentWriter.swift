@@ -25,7 +25,9 @@ package struct IdempotentWriter {
         options.durability = durability
         let names = Collection.nameHash(database: database, name: collection)
         let note = Array(index.utf8).withUnsafeBytes { OperationNote(operation, kind, names: names, key: $0, body: .none) }
-        return try once(note, options) { () throws(DocumentError) in
+        // These end the name, so their retry means no database that has it now.
+        let isOfName: Bool = kind == .dropDatabase || kind == .renameDatabase
+        return try once(note, options, in: isOfName ? nil : database) { () throws(DocumentError) in
             try change(note)
         } repeated: { remembered throws(DocumentError) in
             remembered.lsn
@@ -36,16 +38,27 @@ package struct IdempotentWriter {
     /// latch, so the second of two concurrent copies sees the first one's commit. If `fresh`
     /// writes, it must add the record to the same batch.
     ///
-    /// Throws BAD_REQUEST if the `op_id` was used for a different request.
+    /// Throws BAD_REQUEST if the `op_id` was used for a different request, and like `checkSuccession`
+    /// for the `database` that the request names.
     func once<Result>(
-        _ note: OperationNote, _ options: WriteOptions, fresh: () throws(DocumentError) -> Result,
-        repeated: (RememberedOperation) throws(DocumentError) -> Result
+        _ note: OperationNote, _ options: WriteOptions, in database: @autoclosure () -> String?,
+        fresh: () throws(DocumentError) -> Result, repeated: (RememberedOperation) throws(DocumentError) -> Result
     ) throws(DocumentError) -> Result {
         try withOperation(note, options) { (remembered) throws(DocumentError) in
             guard let remembered else { return try fresh() }
             worker.store.idempotency.noteRepeat()
+            if let name = database() { try checkSuccession(remembered, in: name) }
             return try repeated(remembered)
         }
+    }
+
+    /// Throws HISTORY_LOST if another database has taken the name since the write. Its result would
+    /// be false for that one, and executing it again would put a predecessor's data there.
+    package func checkSuccession(_ remembered: RememberedOperation, in database: String) throws(DocumentError) {
+        guard let entry = worker.store.catalog.view.database(database), remembered.lsn < entry.namedAt else { return }
+        throw DocumentError(
+            .historyLost, "An earlier attempt has applied this write, before the present database '\(database)' got its name",
+            details: [.init("applied", .bool(true)), .init("database", .string(database))])
     }
 
     /// Runs `body` under the operation's latch with its record, or nil if it is new. Throws

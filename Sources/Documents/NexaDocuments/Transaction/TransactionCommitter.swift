@@ -86,7 +86,7 @@ package struct TransactionCommitter {
         worker.stampNow()
         guard let operation else { return try fresh(nil) }
         let note = OperationNote(operation, .commit, names: 0, key: .none, body: .none)
-        return try IdempotentWriter(worker).once(note, options) { () throws(DocumentError) in
+        return try IdempotentWriter(worker).once(note, options, in: nil) { () throws(DocumentError) in
             try fresh(note)
         } repeated: { (record) throws(DocumentError) in
             guard record.outcome.count == 4 else { return .fenced(record.lsn) }

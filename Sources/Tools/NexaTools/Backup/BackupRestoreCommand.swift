@@ -37,7 +37,8 @@ struct BackupRestoreCommand: ParsableCommand {
               nexadb backup restore --as-follower /backups/shop ./n4 --to latest
 
             EXIT CODES  0 restored, 1 the backup or the WAL is damaged or the disk failed, 2 the data directory is not empty, \
-            3 no such backup, moment or collection, 4 the target is ambiguous, the --into target exists or has refused \
+            3 no such backup, moment or collection, or the database was on another cluster then, \
+            4 the target is ambiguous, the --into target exists or has refused \
             documents or limits, 5 the node cannot be reached.
             """)
 
@@ -51,6 +52,7 @@ struct BackupRestoreCommand: ParsableCommand {
     @OptionGroup var log: LogOptions
     @Option(help: "Restore only this database.") var database: String?
     @Option(help: "Restore only this collection, of --database or of default.") var collection: String?
+    @Flag(help: "If the database had moved away, restore the older copy that this cluster kept.") var keptCopy: Bool = false
     @Flag(help: "Keep the epoch, to seed a follower of the original cluster.") var asFollower: Bool = false
     @Flag(help: "Show progress even if stderr is not a terminal.") var progress: Bool = false
     @Flag(help: "Print the result as JSON.") var json: Bool = false
@@ -108,6 +110,7 @@ struct BackupRestoreCommand: ParsableCommand {
             }
             let selection: Selection? = selection(only: try name.flatMap { try opened.manifest($0).database })
             if directory == nil, selection == nil { throw ValidationError("--into needs --collection or --database") }
+            if keptCopy, selection == nil { throw ValidationError("--kept-copy needs --collection or --database") }
             let topology: NexaBlockingClient.Topology? = directory == nil ? try online.topology() : nil
             let node: NodeHistory? = try topology.map { try NodeHistory($0) }
             let plan: RecoveryPlan? = try target.map {
@@ -133,11 +136,15 @@ struct BackupRestoreCommand: ParsableCommand {
                         try BackupRestore(name!, of: opened, into: directory, fileSystem: PosixFileSystem(), options)
                     }
                 let line = RestoreProgress(isAsked: progress)
+                var absent: [AbsentDatabase] = []
+                defer { for database in absent { Console.note("\(database)") } }
                 defer { line.end() }
-                return try restore.run(progress: line.show, isInterrupted: { signals.isRaised })
+                let outcome: BackupRestore.Outcome = try restore.run(progress: line.show, isInterrupted: { signals.isRaised })
+                absent = outcome.absent
+                return outcome
             }
             var options = BackupRestore.Options(seconds: Int64(time(nil)))
-            (options.selection, options.isScratch) = (selection, directory == nil)
+            (options.selection, options.isScratch, options.takesKeptCopy) = (selection, directory == nil, keptCopy)
             guard let directory else {
                 let backup: BackupManifest = try plan?.backup ?? opened.manifest(name!)
                 let lsn: LSN = plan?.lsn ?? backup.lsn
@@ -191,6 +198,7 @@ extension BackupRestore.Outcome {
             + [
                 .init("read_bytes", .uint(readByteCount)), .init("restored_lsn", .uint(lsn)),
                 .init("last_write", time.map { .string(Moment.text($0)) } ?? .null),
+                .init("elsewhere", .array(absent.map(\.value))),
             ]
     }
 }

@@ -17,7 +17,7 @@ package struct DatabaseEntry: Equatable, Sendable {
     /// never too early.
     package internal(set) var namedAt: LSN = 0
     package var limits = TenantLimits()
-    /// What a rename has carried over from the placement of the former name.
+    /// What a rename or a restore has carried over from a placement.
     package var revisionBase: RevisionBase = .zero
     /// In microseconds since 1970.
     let createdAt: Int64
@@ -60,10 +60,10 @@ package struct DatabaseEntry: Equatable, Sendable {
         id = lineage
     }
 
-    /// The entry under another name, whose placement says nothing about this database.
-    var renamed: DatabaseEntry {
+    /// The entry where the placement of its name does not accompany it: it stores what that has told.
+    func detached(revisionBase: RevisionBase) -> DatabaseEntry {
         var entry: DatabaseEntry = self
-        (entry.namedAt, entry.storesID) = (0, true)
+        (entry.storesID, entry.revisionBase) = (true, revisionBase)
         return entry
     }
 

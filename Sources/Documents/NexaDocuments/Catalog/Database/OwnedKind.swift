@@ -23,18 +23,23 @@ package enum OwnedKind: String, CaseIterable, Sendable {
         }
     }
 
+    /// The kinds that go where the documents go, each after those that it depends on.
+    package static func following(in operation: DatabaseOperation) -> [OwnedKind] {
+        allCases.filter { $0.fate(in: operation) == .follows }
+    }
+
     private typealias Row = (drop: Fate, rename: Fate, swap: Fate, move: Fate, backup: Fate, restore: Fate)
 
     private var row: Row {
         switch self {
         case .collections: (drop: .ends, rename: .follows, swap: .follows, move: .follows, backup: .follows, restore: .follows)
         case .indexes: (drop: .ends, rename: .follows, swap: .follows, move: .follows, backup: .follows, restore: .follows)
-        case .channels: (drop: .ends, rename: .follows, swap: .follows, move: .follows, backup: .follows, restore: .stays)
-        case .limits: (drop: .ends, rename: .follows, swap: .stays, move: .follows, backup: .follows, restore: .stays)
+        case .channels: (drop: .ends, rename: .follows, swap: .follows, move: .follows, backup: .follows, restore: .follows)
+        case .limits: (drop: .ends, rename: .follows, swap: .stays, move: .follows, backup: .follows, restore: .follows)
         case .grants: (drop: .ends, rename: .onRequest, swap: .stays, move: .follows, backup: .stays, restore: .stays)
-        case .consumers: (drop: .ends, rename: .follows, swap: .stays, move: .follows, backup: .stays, restore: .stays)
+        case .consumers: (drop: .ends, rename: .ends, swap: .stays, move: .follows, backup: .stays, restore: .stays)
         case .streams: (drop: .ends, rename: .ends, swap: .stays, move: .follows, backup: .stays, restore: .stays)
-        case .idempotencyRecords: (drop: .ends, rename: .follows, swap: .stays, move: .stays, backup: .stays, restore: .stays)
+        case .idempotencyRecords: (drop: .ends, rename: .stays, swap: .stays, move: .stays, backup: .stays, restore: .stays)
         case .leases: (drop: .ends, rename: .ends, swap: .stays, move: .stays, backup: .stays, restore: .stays)
         case .placement: (drop: .stays, rename: .stays, swap: .stays, move: .follows, backup: .stays, restore: .stays)
         case .moveProgress: (drop: .ends, rename: .stays, swap: .stays, move: .ends, backup: .stays, restore: .stays)

@@ -84,6 +84,7 @@ private struct Statistics: LongOperation {
             }
             entries.append(.init("largest_collections", .array(listed)))
             entries += slice.executor.catalog.view.limits(of: database)?.entries ?? []
+            entries += slice.executor.tenants.holdings.entries(of: database)
         }
         return slice.respond(entries, at: scan.lsn)
     }
