@@ -283,7 +283,7 @@ let nodeTests: [Target] = [
     tests("NexaDocumentsTests", ["NexaAggregation", "NexaTestKit", "NexaTextIndex", "NexaVectorIndex"]),
     tests("NexaReplicationTests", ["NexaTestKit"]),
     tests("CrashTests", ["NexaTestKit"]),
-    tests("SimulationTests", ["NexaDocuments", "NexaTestKit"]),
+    tests("SimulationTests", ["NexaDirectory", "NexaDocuments", "NexaTestKit"]),
     tests("NexaServerTests", ["NexaServer", "NexaTestKit", "NexaWitness"]),
     tests("NexaGatewayTests", ["NexaGateway", "NexaTestKit"]),
     tests("NexaToolsTests", ["NexaBackup", "NexaDoctor", "NexaShell", "NexaTestKit", "NexaTransfer"]),
