@@ -5,6 +5,7 @@
 // is created, swapped in or renamed in has its new database's revisions.
 
 import NexaDocumentModel
+import NexaStorage
 import NexaSystem
 import Synchronization
 
