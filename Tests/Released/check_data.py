@@ -5,6 +5,7 @@ Everything is done on copies: folders of a node that was stopped and of one that
 From a19e035b on also a store with indexes, a cluster with changed members, and one with a witness.
 From 1f8f6491 on also WAL archives and page tokens.
 From 96abe11c on also tenants, moved databases, and members that know their directories.
+96abe11c also has a move in each phase.
 """
 import contextlib
 import json
@@ -16,6 +17,7 @@ import tempfile
 from pathlib import Path
 
 import check_indexed
+import check_unfinished
 import node as nodes
 import wire
 from features import archive, moves, pages, tenants
@@ -297,6 +299,8 @@ def main(binary: str) -> int:
                            ("tenants", check_tenants), ("moves", check_moves)):
             if name in CONTENT:
                 check_part(report, name, part, report, binary, folder)
+        if (unfinished := RELEASE / "unfinished.tar.gz").exists():
+            check_part(report, "unfinished moves", check_unfinished.check, report, binary, unfinished, folder)
     finally:
         shutil.rmtree(folder)
     return report.end()
