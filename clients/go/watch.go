@@ -49,7 +49,7 @@ type Change[T any] struct {
 	// not in UpdatedFields.
 	TruncatedArrays map[string]int
 	Time            time.Time
-	LSN             uint64 // the log position of the write, comparable to the _rev of a document
+	LSN             uint64 // the log position of the write; its _rev only in a database that has never moved
 	ResumeToken     []byte // for WithResumeAfter
 	// Before is the document before an update or delete, if the collection has WithBeforeImages.
 	Before *T
