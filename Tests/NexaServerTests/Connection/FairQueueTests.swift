@@ -70,6 +70,25 @@ struct FairQueueTests {
         #expect(drain(&queue) == ["light1", "light2", "heavy"])
     }
 
+    /// Twenty newcomers wait at all times, so an equal share is 100 of the 2,100 turns.
+    @Test(arguments: [false, true]) func newcomersDoNotStarveTheOneThatStays(areDatabases: Bool) throws {
+        var queue = FairQueue<Bool>()
+        let old = ClientShare()
+        var (newcomerCount, turnCount): (Int, Int) = (0, 0)
+        func add(isOld: Bool) {
+            newcomerCount += 1
+            _ = queue.add(isOld, of: areDatabases && !isOld ? "d\(newcomerCount)" : "d", for: isOld ? old : ClientShare())
+        }
+        for place in 0...20 { add(isOld: place == 20) }
+        for _ in 0..<2100 {
+            let next: Bool? = run(&queue, nanoseconds: 3_000_000)
+            let isOld: Bool = try #require(next as Bool?)
+            if isOld { turnCount += 1 }
+            add(isOld: isOld)
+        }
+        #expect((80...120).contains(turnCount))
+    }
+
     @Test func threadTimeIsSharedByWeight() throws {
         var queue = FairQueue<Int>()
         let shares = [ClientShare(), ClientShare()]

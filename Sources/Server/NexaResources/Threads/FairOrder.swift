@@ -20,6 +20,25 @@ package class FairTicket: @unchecked Sendable {
     fileprivate var share: ClientShare?
     /// Nil once the job has finished.
     fileprivate var tenant: FairOrder.Tenant?
+    /// It is the first job of its client, or of its database.
+    fileprivate var isFirst: (ofClient: Bool, ofTenant: Bool) = (false, false)
+}
+
+/// The virtual time of one level of a `FairOrder`.
+///
+/// Newcomers have used no time. If each started at `now`, a steady supply of them would hold the clock
+/// still, and nobody else would ever be served. So they start on a clock of their own, which their
+/// first jobs advance as in generalized processor sharing.
+struct VirtualClock {
+    /// The start of the job that was taken last.
+    var now: UInt64 = 0
+    private var newcomersServedUntil: UInt64 = 0
+
+    var startOfNewcomer: UInt64 { max(now, newcomersServedUntil) }
+
+    mutating func chargeNewcomer(_ nanoseconds: UInt64, waitingCount: Int) {
+        if waitingCount > 0 { newcomersServedUntil = startOfNewcomer + nanoseconds / UInt64(waitingCount + 1) }
+    }
 }
 
 /// Hierarchical start-time fair queueing (Goyal, Vin and Cheng, 1996): the database with the least
@@ -35,11 +54,12 @@ struct FairOrder {
         /// In the queue's virtual time.
         var servedUntil: UInt64 = 0
         /// The virtual time of its clients.
-        var virtualTime: UInt64 = 0
+        var clock = VirtualClock()
         var byStart = Heap<Entry<Ticket>>()
         var queuedCount: Int = 0
         var runningCount: Int = 0
         var isListed = false
+        var isNew: Bool = true
 
         init(id: UInt64) { self.id = id }
     }
@@ -66,16 +86,19 @@ struct FairOrder {
     private var byStart = Heap<Entry<Tenant>>()
     /// A ticket is also in its tenant's heap. Its other entry is dropped when that reaches the top.
     private var byDeadline = Heap<Entry<Ticket>>()
-    private var virtualTime: UInt64 = 0
+    private var clock = VirtualClock()
     private var sequence: UInt64 = 1
     private var runningCount: Int = 0
     private(set) var count: Int = 0
 
     mutating func add(_ ticket: Ticket, of database: String, for share: ClientShare?, deadline: UInt64) {
         let tenant: Tenant = database.isEmpty ? common : tenants[database] ?? addTenant(database)
-        if let share, share.tenantID != tenant.id { (share.tenantID, share.servedUntil) = (tenant.id, 0) }
+        if let share, share.tenantID != tenant.id {
+            (share.tenantID, share.servedUntil) = (tenant.id, tenant.clock.startOfNewcomer)
+            ticket.isFirst.ofClient = true
+        }
         (ticket.share, ticket.tenant) = (share, tenant)
-        let start: UInt64 = max(tenant.virtualTime, share?.servedUntil ?? 0)
+        let start: UInt64 = max(tenant.clock.now, share?.servedUntil ?? 0)
         if let share { share.servedUntil = start + Self.depositNanoseconds / share.weight }
         sequence += 1
         count += 1
@@ -83,7 +106,7 @@ struct FairOrder {
         tenant.byStart.insert(Entry(time: start, sequence: sequence, subject: ticket))
         if deadline != .max { byDeadline.insert(Entry(time: deadline, sequence: sequence, subject: ticket)) }
         if !tenant.isListed {
-            (tenant.isListed, tenant.servedUntil) = (true, max(virtualTime, tenant.servedUntil))
+            (tenant.isListed, tenant.servedUntil) = (true, max(clock.now, tenant.servedUntil))
             byStart.insert(Entry(time: tenant.servedUntil, sequence: sequence, subject: tenant))
         }
     }
@@ -95,6 +118,7 @@ struct FairOrder {
         }
         sequence += 1
         let tenant = Tenant(id: sequence)
+        tenant.servedUntil = clock.startOfNewcomer
         tenants[database] = tenant
         return tenant
     }
@@ -115,10 +139,10 @@ struct FairOrder {
             if first.subject.isQueued { return taken(first.subject) }
         }
         guard let tenant: Tenant = nextTenant() else { return nil }
-        virtualTime = tenant.servedUntil
+        clock.now = tenant.servedUntil
         while let first = tenant.byStart.popMin() {
             guard first.subject.isQueued else { continue }
-            tenant.virtualTime = first.time
+            tenant.clock.now = first.time
             return taken(first.subject)
         }
         preconditionFailure("a tenant's heap has all its queued jobs")
@@ -147,6 +171,7 @@ struct FairOrder {
         (count, runningCount) = (count - 1, runningCount + 1)
         (tenant.queuedCount, tenant.runningCount) = (tenant.queuedCount - 1, tenant.runningCount + 1)
         tenant.servedUntil += Self.depositNanoseconds
+        (ticket.isFirst.ofTenant, tenant.isNew) = (tenant.isNew, false)
         return ticket
     }
 
@@ -158,5 +183,8 @@ struct FairOrder {
         tenant.runningCount -= 1
         tenant.servedUntil += rest
         if let share = ticket.share, share.tenantID == tenant.id { share.servedUntil += rest / share.weight }
+        let charged: UInt64 = Self.depositNanoseconds + rest
+        if ticket.isFirst.ofClient { tenant.clock.chargeNewcomer(charged, waitingCount: tenant.queuedCount) }
+        if ticket.isFirst.ofTenant { clock.chargeNewcomer(charged, waitingCount: byStart.count - (tenant.isListed ? 1 : 0)) }
     }
 }
