@@ -87,6 +87,8 @@ final class ConnectionPool {
             shelves[shelf.identity] = shelf
             shelf.isListed = true
         }
+        // No other loop can use it, so it must not keep a tenant's request out there.
+        connection.client.rest()
         shelf.idle.append(Idle(client: connection.client, usersVersion: connection.usersVersion, since: .now()))
         idleCount += 1
     }

@@ -73,6 +73,9 @@ package struct LocalClient: @unchecked Sendable {
     /// On its loop only.
     package var isClosed: Bool { connection.isClosed }
 
+    /// A pooled connection is idle, and so counts against no limit. On its loop only.
+    package func rest() { connection.rest() }
+
     /// A pooled connection now serves the client at `address`. On its loop only.
     package func reassign(to address: SocketAddress?) { connection.address = address }
 

@@ -96,6 +96,9 @@ final class LocalConnection {
         return LocalAccount(user: handler.session.principal?.user, isUnlimited: handler.session.isUnlimited)
     }
 
+    /// Gives up its places within `max_connections`, which its next request takes again.
+    func rest() { if handler.session.hasLimits { handler.session.leases.removeAll() } }
+
     /// The next frame if it is there already.
     func nextIfThere() -> LocalFrame? { frames.count <= 1 ? frames.popLast() : frames.removeFirst() }
 
