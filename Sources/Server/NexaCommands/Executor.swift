@@ -64,6 +64,8 @@ package final class Executor {
     var defersCompression: Bool = false
     /// The matches of the last QUERY that returned no rows, as with `limit: 0`.
     var unreturnedCount: Int = 0
+    /// The last request of a session with limits may write to a database with a storage limit.
+    var isMetered: Bool = false
     /// The task whose turn it is.
     var task: PoolTask?
     /// The `txn` of the last request.
@@ -87,6 +89,7 @@ package final class Executor {
         (audits, requiresAudit) = (node.telemetry.audit != nil, node.telemetry.audit?.isRequired == true)
         worker = node.store.makeWorker()
         worker.context.mode = .inline
+        worker.quota = node.tenants
         worker.updateFields.pipelineCompiler = UpdateStageCompiler(node.store)
         finder = ValueFinder(node.store)
         metrics = node.telemetry.makeMetrics()

@@ -70,6 +70,12 @@ package struct GrantPolicy: Sendable {
         }
     }
 
+    /// The databases that get no further spill slot while `holders` have one each; nil: no database
+    /// gets one. A slot cannot be taken back, so there is one more for a database that has none.
+    package func excludedFromSpilling(holders: [String]) -> [String]? {
+        holders.count < spillerCountMax ? [] : holders.count == spillerCountMax ? holders : nil
+    }
+
     /// Whether the first waiting request gets its `byteCount`.
     package func admits(_ byteCount: Int, under load: Load) -> Bool {
         fits(load.grantedByteCount + byteCount, isAlone: load.largeCount == 0, load)

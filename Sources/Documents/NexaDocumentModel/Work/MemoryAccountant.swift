@@ -26,13 +26,15 @@ package final class MemoryAccountant: Sendable {
     package let policy: GrantPolicy
     /// The limit of all temporary files together.
     package let temporaryByteCountMax: Int
+    package let temporarySpace = TemporarySpace()
     package let host: any WorkHost
     private let lock = NexaLock()
     // Guarded by `lock`.
     nonisolated(unsafe) private var totals = Counters()
     nonisolated(unsafe) private var memoryQueue = WaitQueue<Waiter>()
     nonisolated(unsafe) private var spillQueue = WaitQueue<Waiter>()
-    nonisolated(unsafe) private var spillerCount: Int = 0
+    /// The database of each spill slot that is taken.
+    nonisolated(unsafe) private var spillers: [String] = []
 
     private let waiting = Atomic<Int>(0)
     let temporary = Atomic<Int>(0)
@@ -73,22 +75,27 @@ package final class MemoryAccountant: Sendable {
 
     func noteRefusal() { lock.withLock { totals.refusalCount += 1 } }
 
-    func takeSpillSlot() -> Bool {
+    func takeSpillSlot(for database: String) -> Bool {
         lock.withLock {
-            guard spillerCount < policy.spillerCountMax else { return false }
-            spillerCount += 1
+            guard policy.excludedFromSpilling(holders: spillers)?.contains(database) == false else { return false }
+            spillers.append(database)
             return true
         }
     }
 
     var waiterCountPerSpillSlot: Int { lock.withLock { spillQueue.count } / policy.spillerCountMax }
 
-    func releaseSpillSlot() { serve { spillerCount -= 1 } }
+    func releaseSpillSlot(of database: String) {
+        serve {
+            guard let place = spillers.firstIndex(of: database) else { preconditionFailure("a spill slot is released once") }
+            spillers.remove(at: place)
+        }
+    }
 
     func enqueue(_ waiter: Waiter, database: String, client: UInt64) {
         serve {
             if waiter.byteCount == 0 {
-                spillQueue.add(waiter, database: database, client: client, deadline: waiter.context.deadline)
+                spillQueue.add(waiter, database: waiter.context.database, client: client, deadline: waiter.context.deadline)
             } else {
                 memoryQueue.add(waiter, database: database, client: client, deadline: waiter.context.deadline)
             }
@@ -126,8 +133,10 @@ package final class MemoryAccountant: Sendable {
                 record(from: held, to: held + first.byteCount)
                 served.append(first)
             }
-            while let first = spillQueue.take(now: now, if: { _ in spillerCount < policy.spillerCountMax }) {
-                spillerCount += 1
+            while spillQueue.count > 0, let excluded = policy.excludedFromSpilling(holders: spillers),
+                let first = spillQueue.take(now: now, skipping: excluded, if: { _ in true })
+            {
+                spillers.append(first.context.database)
                 first.context.receiveSpillSlot()
                 served.append(first)
             }

@@ -51,9 +51,11 @@ package struct WaitQueue<Waiter> {
         }
     }
 
-    /// Removes the waiter whose turn it is, if `isAdmitted`.
-    package mutating func take(now: UInt64, if isAdmitted: (Waiter) -> Bool) -> Waiter? {
-        guard let index = nextIndex(now: now), isAdmitted(entries[index].waiter) else { return nil }
+    /// Removes the waiter whose turn it is, if `isAdmitted`. Those of the `skipped` databases keep their places.
+    package mutating func take(now: UInt64, skipping skipped: [String] = [], if isAdmitted: (Waiter) -> Bool) -> Waiter? {
+        guard !entries.isEmpty, let index = nextIndex(now: now, skipping: skipped), isAdmitted(entries[index].waiter) else {
+            return nil
+        }
         let entry: Entry = entries[index]
         round = max(round, entry.round)
         turns[entry.database] = max(turns[entry.database] ?? 0, entry.turn)
@@ -78,10 +80,11 @@ package struct WaitQueue<Waiter> {
         overloadedUntil = max(overloadedUntil, now + waited)
     }
 
-    private func nextIndex(now: UInt64) -> Int? {
-        if let index = entries.firstIndex(where: { now >= overloadedUntil || $0.deadline > now + timeNeeded }) { return index }
-        guard let latest = entries.lazy.map(\.deadline).max() else { return nil }
+    private func nextIndex(now: UInt64, skipping skipped: [String]) -> Int? {
+        let places = entries.indices.lazy.filter { !skipped.contains(entries[$0].database) }
+        if let index = places.first(where: { now >= overloadedUntil || entries[$0].deadline > now + timeNeeded }) { return index }
+        guard let latest = places.map({ entries[$0].deadline }).max() else { return nil }
         let earliest = latest - (latest - min(now, latest)) / 4
-        return entries.indices.filter { entries[$0].deadline >= earliest }.max { entries[$0].arrival < entries[$1].arrival }
+        return places.filter { entries[$0].deadline >= earliest }.max { entries[$0].arrival < entries[$1].arrival }
     }
 }

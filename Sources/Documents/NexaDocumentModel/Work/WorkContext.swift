@@ -28,6 +28,10 @@ package final class WorkContext: @unchecked Sendable {
 
     package let accountant: MemoryAccountant
     package var mode: Mode
+    /// Whom its spill slot and temporary files are charged to; empty for the node's own work.
+    package var database: String = "" {
+        willSet { precondition(!hasSpillSlot || newValue == database, "a spill slot stays with its database") }
+    }
     /// A write whose patterns turn out costly throws `mustOffload` and sets `isCostly`, so that it
     /// can start again on another thread.
     package var defersCostlyPatterns: Bool = false
@@ -58,6 +62,7 @@ package final class WorkContext: @unchecked Sendable {
     private let temporary = Atomic<Int>(0)
     private let cancelled = Atomic<Bool>(false)
     private let killed = Atomic<Bool>(false)
+    private let cause = Mutex<DocumentError?>(nil)
     private let end = Atomic<UInt64>(.max)
 
     package init(_ accountant: MemoryAccountant, _ mode: Mode, allowanceByteCount: Int = WorkContext.allowanceByteCount) {
@@ -81,10 +86,19 @@ package final class WorkContext: @unchecked Sendable {
 
     package var isCancelled: Bool { cancelled.load(ordering: .acquiring) }
 
-    package var isKilled: Bool { isCancelled && killed.load(ordering: .relaxed) }
+    /// Cancels it with `error`, because the node takes back something that it holds.
+    package func revoke(_ error: DocumentError) {
+        cause.withLock { $0 = $0 ?? error }
+        cancel()
+    }
+
+    package var revocation: DocumentError? { cause.withLock { $0 } }
+
+    package var isKilled: Bool { isCancelled && killed.load(ordering: .relaxed) && revocation == nil }
 
     package var cancellationError: DocumentError {
-        DocumentError(
+        if let revocation { return revocation }
+        return DocumentError(
             .cancelled, killed.load(ordering: .relaxed) ? "The request was killed (KILL_OPERATION)" : "The request was cancelled")
     }
 
@@ -273,7 +287,7 @@ package final class WorkContext: @unchecked Sendable {
     package func beginSpill() throws(DocumentError) {
         if mode == .inline { throw .mustOffload }
         guard mode == .restartable, !hasSpillSlot else { return }
-        hasSpillSlot = accountant.takeSpillSlot()
+        hasSpillSlot = accountant.takeSpillSlot(for: database)
         wantsSpillSlot = !hasSpillSlot
         if wantsSpillSlot { throw .mustWait }
     }
@@ -281,13 +295,17 @@ package final class WorkContext: @unchecked Sendable {
     private func releaseSpillSlot() {
         guard hasSpillSlot else { return }
         hasSpillSlot = false
-        accountant.releaseSpillSlot()
+        accountant.releaseSpillSlot(of: database)
     }
 
     /// Call before writing `count` bytes to a temporary file.
     package func reserveTemporary(_ count: Int) throws(DocumentError) {
         let limit = accountant.temporaryByteCountMax
-        guard accountant.temporary.add(count, ordering: .relaxed).newValue <= limit else {
+        let total: Int = accountant.temporary.add(count, ordering: .relaxed).newValue
+        guard
+            total <= limit
+                || accountant.temporarySpace.reclaim(total - limit, toWrite: count, for: self, setting: "max-temp-space")
+        else {
             accountant.temporary.subtract(count, ordering: .relaxed)
             accountant.noteRefusal()
             let isAlone: Bool = temporaryByteCount + count > limit
@@ -297,12 +315,12 @@ package final class WorkContext: @unchecked Sendable {
                     + (isAlone ? "" : " with those of other requests and open streams"),
                 details: [.init("limit", .int(Int64(limit))), .init("setting", "max-temp-space")])
         }
-        temporary.add(count, ordering: .relaxed)
+        if temporary.add(count, ordering: .relaxed).oldValue == 0, count > 0 { accountant.temporarySpace.add(self) }
         accountant.spilled.add(count, ordering: .relaxed)
     }
 
     package func releaseTemporary(_ count: Int) {
-        temporary.subtract(count, ordering: .relaxed)
         accountant.temporary.subtract(count, ordering: .relaxed)
+        if temporary.subtract(count, ordering: .relaxed).newValue == 0, count > 0 { accountant.temporarySpace.remove(self) }
     }
 }

@@ -25,6 +25,7 @@ extension BatchWriter {
             (unique.isGuarded, unique.replacesAll) = (true, true)
             defer { (unique.isGuarded, unique.replacesAll) = (false, false) }
             try applyItems(&failures)
+            try worker.checkQuota(ofReplacement: made, options)
             try worker.reserveCommit(worker.changes.batch.byteCount)
             return scratch.plan.firstVectors.first?.dimensions
         }

@@ -126,6 +126,7 @@ package final class SpillFile {
 
     /// Appends bytes without framing or buffering. Other files use it only instead of `append`.
     package func write(_ bytes: UnsafeRawBufferPointer) throws(DocumentError) {
+        if context.isCancelled { throw context.cancellationError }
         if position == dirtyStart { try checkFreeSpace() }
         try context.reserveTemporary(bytes.count)
         reservedByteCount += bytes.count
@@ -144,7 +145,9 @@ package final class SpillFile {
     }
 
     private func checkFreeSpace() throws(DocumentError) {
-        guard !context.accountant.host.admitsTemporary(byteCount: Self.dirtyByteCountMax) else { return }
+        let (accountant, byteCount): (MemoryAccountant, Int) = (context.accountant, Self.dirtyByteCountMax)
+        if accountant.host.admitsTemporary(byteCount: byteCount) { return }
+        if accountant.temporarySpace.reclaim(byteCount, toWrite: byteCount, for: context, setting: "disk-reserve") { return }
         throw DocumentError(
             .resultTooLarge, "The request spills to disk, and the data directory's disk is low on space (disk-reserve)")
     }
@@ -160,6 +163,7 @@ package final class SpillFile {
 
     /// Fills `target`.
     package func read(into target: UnsafeMutableRawBufferPointer, at offset: UInt64) throws(DocumentError) {
+        if context.isCancelled { throw context.cancellationError }
         let count: Int
         do throws(StorageError) {
             count = try file.read(into: target, at: offset)

@@ -49,6 +49,7 @@ extension RequestHandler {
         options.takesMarkers = session.dialect.has(.takesMarkers)
         if session.features.contains(.import) { (options.timeRules, options.takesPaths) = (.exact, false) }
         options.mayBlock = mayBlock
+        options.isMetered = session.hasLimits && executor.isMetered
         options.transaction = call.transaction
         if fields.has(.upsert) { options.upserts = try fields.flag(.upsert) ?? false }
         if fields.has(.ifMatch) { options.ifMatch = try fields.count(.ifMatch).map { LSN($0) } }

@@ -1,5 +1,6 @@
 import Logging
 import NexaCluster
+import NexaDocumentModel
 import NexaDocuments
 import NexaReplication
 import NexaSettings
@@ -20,6 +21,7 @@ package final class BackgroundJobs: Sendable {
     let storage: StorageMeters
     let leases: SnapshotLeases
     let leaseExpiry: JobScheduler.Handle
+    let snapshots: SnapshotReclaimer
 
     init(
         _ configuration: ServerConfiguration, _ store: DocumentStore, _ replicationState: ReplicationState, log: ChangeLog,
@@ -38,6 +40,9 @@ package final class BackgroundJobs: Sendable {
         storage = StorageMeters(store, scheduler)
         leases = SnapshotLeases(store, running: running)
         leaseExpiry = JobScheduler.Handle(leases)
+        snapshots = SnapshotReclaimer(store.engine, running: running, logger: logger)
+        store.memory.temporarySpace.whenRevoked { [weak running] context in running?.all.first { $0.context === context }?.kill?()
+        }
     }
 
     package func start() {
@@ -46,6 +51,7 @@ package final class BackgroundJobs: Sendable {
         scheduler.add(consumers)
         scheduler.add(moves)
         scheduler.add(space)
+        scheduler.add(snapshots)
         scheduler.add(storage)
         scheduler.add(memoryAdvisor)
     }

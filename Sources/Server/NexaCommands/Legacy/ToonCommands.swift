@@ -160,6 +160,7 @@ struct ToonCommands: RequestHandler {
         let missing: StaticString = "Missing 'collection' or 'toon_data' field"
         var options = WriteOptions()
         options.durability = durability
+        options.isMetered = session.hasLimits && executor.isMetered
         let result: BatchResult
         let written: Collection
         if replaces, try executor.lookUpCollection(session, create: false, missing: missing, transaction: nil) != nil {

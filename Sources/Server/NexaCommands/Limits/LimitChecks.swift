@@ -12,14 +12,19 @@ import NexaWire
 extension Executor {
     @inline(never)
     func checkLimits(_ type: MessageType, _ session: Session) throws(DocumentError) {
+        // A transaction can have written to any database.
+        isMetered = type == .commit
         // These end work, or tell about the connection.
         guard type.need != .nothing, type.need != .login else { return }
         let (first, second): (Scope, Scope?) = try access.scopes(of: type, session)
         try tenants.countConnection(session, in: first.database)
-        guard let database = first.database, addsData(type) else { return }
-        try tenants.checkStorage(of: database)
+        guard messages.isWrite(type), let database = first.database else { return }
         // Operations that name their collection do not follow a handle.
-        if type == .batchWrite, let other = second?.database, other != database { try tenants.checkStorage(of: other) }
+        let other: String? = type == .batchWrite && second?.database != database ? second?.database : nil
+        isMetered = tenants.isLimited(database) || other.map(tenants.isLimited) == true
+        guard isMetered, addsData(type) else { return }
+        try tenants.checkStorage(of: database)
+        if let other { try tenants.checkStorage(of: other) }
     }
 
     /// Refuses to move a collection into a database that has no room for it. It reads at most that room.
@@ -38,7 +43,8 @@ extension Executor {
             .filter { UInt64($0.value) * 1_000_000 < nanoseconds ?? .max }.min { $0.value < $1.value }
     }
 
-    /// Whether a database that is full refuses the request. A rename checks its target itself.
+    /// Whether a database that is full refuses the request at once. A rename checks its target
+    /// itself, and dead letters are charged when they are committed.
     private func addsData(_ type: MessageType) -> Bool {
         switch type {
         case .batchWrite, .channelWrite:

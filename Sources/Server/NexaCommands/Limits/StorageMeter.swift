@@ -8,13 +8,14 @@ import Synchronization
 /// The size of one database's documents, as `storage_bytes` of GET_DATABASE_STATS counts it.
 ///
 /// Table sizes would not do: they miss the memtables, and fall only with a compaction. So each
-/// collection is scanned once, and its inserts are added as they commit. An update or delete does not
-/// tell the size of the old document, and so only makes the result uncertain. The collection is
-/// scanned again once that uncertainty could decide about the limit.
+/// collection is scanned once, and its inserts are added as they commit. The record of an update or
+/// delete does not tell the size of the old document. A client's write reports the difference
+/// (`noteRewrites`), but expiry and replication do not, so each makes the result uncertain. The
+/// collection is scanned again once that uncertainty could decide about the limit.
 ///
 /// `@unchecked Sendable`: only `step` uses the variables.
 final class StorageMeter: Job, @unchecked Sendable {
-    /// Bytes that were inserted, and an upper bound of the growth by updates. A delete counts as 1 there.
+    /// The known bytes, and an upper bound of the growth by updates. A delete counts as 1 there.
     private final class Counts: Sendable {
         let size = Atomic<Int>(0)
         let uncertain = Atomic<Int>(0)
@@ -52,6 +53,9 @@ final class StorageMeter: Job, @unchecked Sendable {
     /// The sum of the parts. A write to a dropped one may still arrive, so `reconcile` recomputes it.
     private let total = Counts()
     private let limit = Atomic<Int>(.max)
+    /// The most that a write has wanted to add since the last scans began.
+    private let wanted = Atomic<Int>(0)
+    private let reserved = Atomic<Int>(0)
     private let isWoken = Atomic<Bool>(false)
     private let isEnded = Atomic<Bool>(false)
     private let state = Mutex(State())
@@ -73,17 +77,42 @@ final class StorageMeter: Job, @unchecked Sendable {
         state.withLock { exchange(&$0, with: State()) }.wake?()
     }
 
-    /// Collections that have not been scanned yet count with their inserts only.
-    func size(limit: Int) -> Int {
+    /// Collections that have not been scanned yet count with their changes only. `wanting`: the bytes
+    /// that the caller is about to add.
+    func size(limit: Int, wanting byteCount: Int = 0) -> Int {
         self.limit.store(limit, ordering: .relaxed)
+        wanted.max(byteCount, ordering: .relaxed)
         reconcile()
         wakeIfInDoubt()
-        return total.values.size
+        return knownSize
+    }
+
+    var knownSize: Int { max(0, total.values.size) }
+
+    func size(ofCollection id: UInt32) -> Int { max(0, state.withLock { $0.parts[id]?.counts.values.size } ?? 0) }
+
+    /// The growth of the commits that are under way.
+    var reservedByteCount: Int { reserved.load(ordering: .sequentiallyConsistent) }
+
+    /// A negative count ends a reservation.
+    func reserve(_ byteCount: Int) { reserved.add(byteCount, ordering: .sequentiallyConsistent) }
+
+    /// After the commit. A scan that has just begun may count the same bytes, so they are uncertain.
+    func noteRewrites(_ growths: [Growth]) {
+        for growth in growths where growth.rewrittenByteCount != 0 {
+            state.withLock { state in
+                guard let part = state.parts[growth.collection.id], part.collection === growth.collection else { return }
+                part.counts.add(size: growth.rewrittenByteCount, uncertain: abs(growth.rewrittenByteCount))
+                total.add(size: growth.rewrittenByteCount, uncertain: abs(growth.rewrittenByteCount))
+            }
+        }
+        wakeIfInDoubt()
     }
 
     private var isInDoubt: Bool {
         let (size, uncertain) = total.values
-        return uncertain >= Self.unknown || (uncertain > 0 && size + uncertain >= limit.load(ordering: .relaxed))
+        let room: Int = limit.load(ordering: .relaxed) - wanted.load(ordering: .relaxed)
+        return uncertain >= Self.unknown || (uncertain > 0 && size + uncertain >= room)
     }
 
     private func wakeIfInDoubt() {
@@ -136,6 +165,7 @@ final class StorageMeter: Job, @unchecked Sendable {
             isWoken.store(false, ordering: .sequentiallyConsistent)
             guard isInDoubt else { return .sleepUntilWoken }
             isWoken.store(true, ordering: .relaxed)
+            wanted.store(0, ordering: .relaxed)
             due = state.withLock { state in
                 recomputeTotal(state)
                 return state.parts.values.filter { $0.counts.values.uncertain > 0 }

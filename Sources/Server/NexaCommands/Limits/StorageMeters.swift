@@ -3,7 +3,8 @@ import NexaDocuments
 import Synchronization
 
 /// The `StorageMeter` of each database with a storage limit that was written to since the node started.
-/// As a job it removes those whose limit is gone.
+/// As a job it removes those whose limit is gone. A meter counts the collections that are under its
+/// name now, so a rename, a swap or a drop leaves nothing to inherit.
 final class StorageMeters: Job, Sendable {
     let priority = JobPriority.system
     private let store: DocumentStore
@@ -13,16 +14,20 @@ final class StorageMeters: Job, Sendable {
 
     init(_ store: DocumentStore, _ jobs: JobScheduler) { (self.store, self.jobs) = (store, jobs) }
 
-    func size(of database: String, limit: Int) -> Int {
-        let meter: StorageMeter = meters.withLock { meters in
+    func size(of database: String, limit: Int) -> Int { meter(of: database).size(limit: limit) }
+
+    func meter(of database: String) -> StorageMeter {
+        meters.withLock { meters in
             if let known = meters[database] { return known }
             let made = StorageMeter(database, store)
             made.start(in: jobs)
             meters[database] = made
             return made
         }
-        return meter.size(limit: limit)
     }
+
+    /// By database, as last known.
+    var sizes: [String: Int] { meters.withLock { $0.mapValues(\.knownSize) } }
 
     func step() -> JobStep {
         let version: UInt64 = store.catalog.usersVersion

@@ -4,14 +4,16 @@ import NexaSettings
 import NexaSystem
 import NexaWire
 
+/// Whom something is charged to. A database that takes the name of another inherits nothing.
+package enum Tenant: Hashable, Sendable {
+    case database(DatabaseID)
+    case user(String)
+}
+
 /// One limit of one database or user, which its errors name.
 struct TenantLimit: Sendable {
-    enum Tenant: Hashable, Sendable {
-        case database(String)
-        case user(String)
-    }
-
     let tenant: Tenant
+    let name: String
     let kind: TenantLimits.Kind
     let value: Int
 
@@ -19,11 +21,7 @@ struct TenantLimit: Sendable {
 
     /// `advice` follows the sentence that names the limit.
     func error(_ code: ErrorCode, advice: String = "") -> DocumentError {
-        let (noun, name): (String, String) =
-            switch tenant {
-            case .database(let name): ("database", name)
-            case .user(let name): ("user", name)
-            }
+        let noun: String = if case .database = tenant { "database" } else { "user" }
         return DocumentError(
             code, "The \(noun) '\(name)' has reached its limit \(kind.rawValue) of \(value)" + advice,
             details: [.init(noun, .string(name)), .init("setting", .string(kind.rawValue)), .init("limit", .int(Int64(value)))])

@@ -6,15 +6,17 @@ import NexaWire
 
 /// Enforces the limits of databases and users.
 package final class TenantLimiter: Sendable {
+    let replicationState: ReplicationState
+    let storage: StorageMeters
+    let holdings: TenantHoldings
     private let catalog: Catalog
-    private let replicationState: ReplicationState
     private let usage = TenantUsage()
-    private let storage: StorageMeters
 
-    init(_ catalog: Catalog, _ replicationState: ReplicationState, _ storage: StorageMeters) {
-        self.catalog = catalog
+    init(_ store: DocumentStore, _ replicationState: ReplicationState, _ jobs: BackgroundJobs) {
+        catalog = store.catalog
         self.replicationState = replicationState
-        self.storage = storage
+        storage = jobs.storage
+        holdings = TenantHoldings(leases: jobs.leases, consumers: jobs.consumers, temporarySpace: store.memory.temporarySpace)
     }
 
     /// An admin is exempt, so that it can always inspect and repair a tenant.
@@ -22,32 +24,29 @@ package final class TenantLimiter: Sendable {
         guard session.hasLimits, session.principal?.user.role.isForTenants ?? true else { return [] }
         var found: [TenantLimit] = []
         if let principal = session.principal, let value = principal.user.limits[kind] {
-            found.append(TenantLimit(tenant: .user(principal.user.name), kind: kind, value: value))
+            let name: String = principal.user.name
+            found.append(TenantLimit(tenant: .user(name), name: name, kind: kind, value: value))
         }
-        if let database, let value = catalog.view.limits(of: database)?[kind] {
-            found.append(TenantLimit(tenant: .database(database), kind: kind, value: value))
-        }
+        if let database, let limit = limit(kind, of: database) { found.append(limit) }
         return found
+    }
+
+    func limit(_ kind: TenantLimits.Kind, of database: String) -> TenantLimit? {
+        guard let entry = catalog.view.database(database), let value = entry.limits[kind] else { return nil }
+        return TenantLimit(tenant: .database(entry.id), name: database, kind: kind, value: value)
     }
 
     /// A connection counts for a database only from its first authorized request there, so that
     /// others cannot use up its limit.
     func countConnection(_ session: Session, in database: String?) throws(DocumentError) {
-        for limit in limits(.connections, session, in: database) { try session.leases.take(limit, from: usage) }
+        for limit in limits(.connections, session, in: database) {
+            try session.leases.take(limit, from: usage) { catalog.view.databaseName(of: $0) != nil }
+        }
     }
 
     /// Nil if the stream has no limit.
     package func takeStream(_ session: Session, in database: String?) throws(DocumentError) -> TenantUsage.Lease? {
         let limits: [TenantLimit] = limits(.streams, session, in: database)
         return limits.isEmpty ? nil : try usage.take(limits)
-    }
-
-    /// `exceeds` tells whether the request needs more than the bytes that are left.
-    func checkStorage(of database: String, exceeds: (Int) throws(DocumentError) -> Bool = { _ in false }) throws(DocumentError) {
-        guard let limit = catalog.view.limits(of: database)?[.storedBytes], replicationState.leads else { return }
-        let room: Int = limit - storage.size(of: database, limit: limit)
-        if room > 0, try !exceeds(room) { return }
-        throw TenantLimit(tenant: .database(database), kind: .storedBytes, value: limit)
-            .error(.quotaExceeded, advice: ": delete documents, or have the limit raised")
     }
 }

@@ -6,7 +6,7 @@ import Synchronization
 /// Counts this node's connections and streams of the databases and users that limit them.
 package final class TenantUsage: Sendable {
     fileprivate struct Key: Hashable {
-        let tenant: TenantLimit.Tenant
+        let tenant: Tenant
         let kind: TenantLimits.Kind
     }
 
@@ -38,13 +38,16 @@ package final class TenantUsage: Sendable {
 
 /// The places of one connection, which its event loop and its requests in the pool take.
 package final class ConnectionLeases: Sendable {
-    private let leases = Mutex<[TenantLimit.Tenant: TenantUsage.Lease]>([:])
+    private let leases = Mutex<[Tenant: TenantUsage.Lease]>([:])
 
-    func take(_ limit: TenantLimit, from usage: TenantUsage) throws(DocumentError) {
+    /// A new place replaces those of the databases that no longer exist.
+    func take(_ limit: TenantLimit, from usage: TenantUsage, exists: (DatabaseID) -> Bool) throws(DocumentError) {
         try leases.withLock { leases throws(DocumentError) in
-            if leases[limit.tenant] == nil { leases[limit.tenant] = try usage.take([limit]) }
+            guard leases[limit.tenant] == nil else { return }
+            for case .database(let id) in leases.keys where !exists(id) { leases[.database(id)] = nil }
+            leases[limit.tenant] = try usage.take([limit])
         }
     }
 
-    package func removeAll() { leases.withLock { $0 = [:] } }
+    package func removeAll() { leases.withLock { $0.removeAll(keepingCapacity: true) } }
 }

@@ -24,6 +24,7 @@ extension NodeContext {
         writeEngine(engine.metrics(), &text)
         jobs.space.sizes().write(&text)
         writeDatabaseLoad(&text)
+        writeDatabaseHoldings(&text)
         writeIntegrity(&text)
         writeHealth(&text)
         writeDirectory(&text)

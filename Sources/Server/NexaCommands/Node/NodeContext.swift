@@ -86,7 +86,7 @@ package final class NodeContext: Sendable {
         jobs = BackgroundJobs(
             configuration, store, membership.replicationState, log: changes.log, checkpoints: checkpoints, running: running,
             logger: logger)
-        tenants = TenantLimiter(store.catalog, membership.replicationState, jobs.storage)
+        tenants = TenantLimiter(store, membership.replicationState, jobs)
         tlsLogin = configuration.tlsLogin
         limits = ConnectionLimits(configuration)
         buffers = BufferBudget(capacity: configuration.bufferByteCountMax.value, logger: logger) { [engine = store.engine] in

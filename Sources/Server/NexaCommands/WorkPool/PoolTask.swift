@@ -134,7 +134,7 @@ package final class PoolTask: @unchecked Sendable {
     package func enterPool() {
         state.move(to: .inPool)
         meter.endWait()
-        // Only its deadline bounds a job's time in the queue, where new connections go first.
+        // The time in the queue counts against the limit of the next chunk.
         if isStream { resumeClock() }
         if submittedAt == 0 { submittedAt = MonotonicClock.nanoseconds() }
         operation?.update { $0.state = .queued }
@@ -367,7 +367,7 @@ package final class PoolTask: @unchecked Sendable {
 
     /// Called by the executor once the request's fields are known.
     func parsed(database: String, collection: String, limitNanoseconds limit: UInt64?, setBy tenant: TenantLimit?) {
-        self.database = database
+        (self.database, context.database) = (database, database)
         operation?.update { ($0.database, $0.collection) = (database, collection) }
         guard limitNanoseconds == nil, let limit else { return }
         (limitNanoseconds, timeLimit) = (limit, tenant)

@@ -31,7 +31,7 @@ package final class RequestPools: Sendable {
             case .multiRead where isSmall: self = .pointRead
             case .create, .update, .delete: self = payloadByteCount <= 256 << 10 ? .pointWrite : .largeWrite
             case .batchWrite, .channelWrite: self = isSmall ? .pointWrite : .largeWrite
-            case .importToon, .moveIn: self = .largeWrite
+            case .importToon, .moveInWrite: self = .largeWrite
             default: self = .work
             }
         }

@@ -33,6 +33,8 @@ package final class RunningOperation: Sendable {
         var neededCount: Int = 0
         /// Its pipeline keeps a key order that no stage asks for.
         var retainsKeyOrder: Bool = false
+        /// The snapshot that it holds for as long as its client likes.
+        var snapshotLSN: LSN?
     }
 
     package let id: UInt64
@@ -61,6 +63,12 @@ package final class RunningOperation: Sendable {
         self.context = context
         self.kill = kill
         startedAt = MonotonicClock.nanoseconds()
+    }
+
+    /// Ends it with `error` instead of that of KILL_OPERATION.
+    func revoke(_ error: DocumentError) {
+        context.revoke(error)
+        kill?()
     }
 
     package var status: Status { lock.withLock { current } }

@@ -19,8 +19,9 @@ extension Exchange {
         }
         let frame: OutputBytes = try exportFrame(target, try await optionalMap() ?? RequestMap())
         let stream: NodeStream = try await access.openStream(frame, state, traceparent: request.traceparent)
+        let owner: String = target.database ?? database ?? "default"
         let file: PreparedFile = try await workOffLoop { () throws(Problem) in
-            try PreparedFile(format, memory: node.store.memory)
+            try PreparedFile(format, of: owner, memory: node.store.memory)
         }
         var next: LocalFrame? = stream.first
         while let current = next {

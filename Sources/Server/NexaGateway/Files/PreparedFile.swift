@@ -39,8 +39,9 @@ final class PreparedFile: @unchecked Sendable {
 
     var notes: [String] { encoder?.notes ?? [] }
 
-    init(_ format: TransferFormat, memory: MemoryAccountant) throws(Problem) {
+    init(_ format: TransferFormat, of database: String, memory: MemoryAccountant) throws(Problem) {
         let context = WorkContext(memory, .committed)
+        context.database = database
         do throws(DocumentError) {
             let files = Files(try SpillFile(context))
             if format.isDelimited { files.spool = try SpillFile(context) }

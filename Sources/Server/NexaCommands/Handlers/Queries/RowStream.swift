@@ -49,7 +49,11 @@ final class RowStream: LongOperation {
         memory = MemoryReservation(executor.worker.context, for: "The result")
     }
 
-    func report(to status: inout RunningOperation.Status) { cursor.report(to: &status, resultCount: cursor.returnedCount) }
+    func report(to status: inout RunningOperation.Status) {
+        cursor.report(to: &status, resultCount: cursor.returnedCount)
+        status.snapshotLSN = isStreaming && (cursor as? SpooledCursor)?.isFilled != true ? cursor.lsn : nil
+    }
+
     func releaseIterators() { cursor.park() }
     var rows: RowStream? { self }
 

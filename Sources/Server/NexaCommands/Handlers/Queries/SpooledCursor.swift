@@ -28,6 +28,9 @@ final class SpooledCursor: RowCursor {
         self.batchSize = batchSize
     }
 
+    /// It holds no snapshot any more.
+    var isFilled: Bool { source == nil }
+
     /// Spools for one slice. Returns whether the source has ended.
     func fill() throws(DocumentError) -> Bool {
         guard let source else { return true }

@@ -17,29 +17,36 @@ struct LeaseCommand: RequestHandler {
     private static let millisecondsDefault: UInt64 = 600_000
     private static let millisecondsMax: UInt64 = 3_600_000
 
-    static func lost(_ cause: String) -> DocumentError {
-        DocumentError(.snapshotLost, "This node does not hold the snapshot: \(cause)")
-    }
-
     func lease(_ call: inout Call, _ payload: Bytes, _ session: Session) throws(DocumentError) -> Reply {
         _ = try fields.text(.database)
+        let holder: SnapshotLeases.Holder = holder(session)
         var given: SnapshotToken?
         if let value = fields.other("snapshot", in: payload, of: .leaseSnapshot) { given = try SnapshotToken(field: value) }
         let nanoseconds: UInt64 = try milliseconds(in: payload, mayBeZero: given != nil || fields.raw(.name) != nil) * 1_000_000
         if let name = try fields.text(.name) {
             guard name.count <= 128 else { throw DocumentError.badField(.name, "'name' must have at most 128 bytes") }
-            given = leases.bind(SnapshotLeases.Name(user: session.principal?.user.name, text: name.text), to: given)
-            if given == nil { throw Self.lost("no snapshot has that name") }
+            given = leases.bind(name.text, to: given, for: holder)
+            if given == nil { throw SnapshotLeases.lost("no snapshot has that name") }
         }
-        do throws(DocumentError) { return try lease(given, for: nanoseconds, &call, session) } catch var error {
+        do throws(DocumentError) { return try lease(given, for: nanoseconds, &call, holder) } catch var error {
             // The client may not know which token the name stands for.
             if let given, !error.isDeferral { error.details.append(.init("snapshot", .binary(given.encoded))) }
             throw error
         }
     }
 
+    /// The request needs no right in the database that it names. So that nobody uses up another's
+    /// leases, one that the user cannot see is treated like one that does not exist.
+    private func holder(_ session: Session) -> SnapshotLeases.Holder {
+        let (user, database): (String?, String) = (session.principal?.user.name, fields.requestedDatabase(session))
+        guard session.visibility.shows(database), let id = catalog.view.database(database)?.id else {
+            return SnapshotLeases.Holder(user: user, tenant: .user(user ?? ""), database: "")
+        }
+        return SnapshotLeases.Holder(user: user, tenant: .database(id), database: database)
+    }
+
     private func lease(
-        _ given: SnapshotToken?, for nanoseconds: UInt64, _ call: inout Call, _ session: Session
+        _ given: SnapshotToken?, for nanoseconds: UInt64, _ call: inout Call, _ holder: SnapshotLeases.Holder
     ) throws(DocumentError) -> Reply {
         let visible: LSN = try readPosition(&call)
         let token: SnapshotToken
@@ -47,8 +54,8 @@ struct LeaseCommand: RequestHandler {
             token = given
             if nanoseconds == 0 {
                 leases.release(given)
-            } else if leases.renew(given, for: nanoseconds) == nil {
-                leases.add(try take(given, &call), as: given, for: nanoseconds, user: session.principal?.user.name)
+            } else if try leases.renew(given, for: nanoseconds) == nil {
+                leases.add(try take(given, &call), as: given, for: nanoseconds, by: holder)
             }
         } else {
             let transaction: Transaction = try executor.transactionCommands.makeTransaction(
@@ -56,7 +63,7 @@ struct LeaseCommand: RequestHandler {
             token = SnapshotToken(
                 epoch: replicationState.token(at: transaction.lsn, engine).epoch, lsn: transaction.lsn,
                 microseconds: transaction.workspace.microseconds)
-            leases.add(transaction, as: token, for: nanoseconds, user: session.principal?.user.name)
+            leases.add(transaction, as: token, for: nanoseconds, by: holder)
         }
         scheduler.wake(expiry)
         let lsn: LSN = given == nil ? token.lsn : visible
@@ -71,10 +78,10 @@ struct LeaseCommand: RequestHandler {
         _ = try executor.readConcern.position(&call, visible: engine.visibleLSN, after: position)
         // An old time would show documents that have long expired.
         guard token.microseconds > worker.store.clock.expiryMicroseconds() - Int64(Self.millisecondsMax) * 1_000 else {
-            throw Self.lost("it is too old to be leased again")
+            throw SnapshotLeases.lost("it is too old to be leased again")
         }
         guard let transaction = Transaction(worker.store, exactly: token.lsn, microseconds: token.microseconds) else {
-            throw Self.lost("a flush, a compaction or a change of the catalog has passed it")
+            throw SnapshotLeases.lost("a flush, a compaction or a change of the catalog has passed it")
         }
         return transaction
     }

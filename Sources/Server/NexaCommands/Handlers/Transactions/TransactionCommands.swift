@@ -68,8 +68,10 @@ struct TransactionCommands: RequestHandler {
             ) { [running] in running.remove(id) }
             let operation = RunningOperation(
                 id: id, kind: "TRANSACTION", user: session.principal?.user.name, client: table.client, open.context
-            ) { [weak open] in open?.abort(DocumentError(.cancelled, "It was killed (KILL_OPERATION)")) }
-            operation.update { $0.state = .idle }
+            ) { [weak open] in
+                open?.abort(open?.context.revocation ?? DocumentError(.cancelled, "It was killed (KILL_OPERATION)"))
+            }
+            operation.update { ($0.state, $0.snapshotLSN) = (.idle, transaction.lsn) }
             running.add(operation)
             table[number] = open
             if options.isReadOnly {
@@ -87,10 +89,7 @@ struct TransactionCommands: RequestHandler {
     }
 
     private func share(_ token: SnapshotToken) throws(DocumentError) -> Transaction {
-        guard let leased = leases.renew(token) else {
-            throw LeaseCommand.lost("its lease has ended, the node has restarted, or it was leased on another node")
-        }
-        return Transaction(sharing: leased)
+        Transaction(sharing: try leases.use(token))
     }
 
     /// A transaction that may write reads everything applied, durable or not: it would conflict with
