@@ -99,6 +99,14 @@ type DatabaseStats struct {
 	LargestCollections []CollectionSize `nexadb:"largest_collections"`
 	// Absent if it has none.
 	Limits Limits `nexadb:"limits,omitempty"`
+	// Its leases on this node. Absent if 0.
+	SnapshotLeases int64 `nexadb:"snapshot_leases,omitempty"`
+	// The temporary files of its requests on this node. Absent if 0.
+	TemporaryBytes int64 `nexadb:"temporary_bytes,omitempty"`
+	// Its named consumers. Absent if 0.
+	Consumers int64 `nexadb:"consumers,omitempty"`
+	// The WAL that this node retains for the slowest of them. Absent if 0.
+	RetainedLogBytes int64 `nexadb:"retained_log_bytes,omitempty"`
 }
 
 // DatabaseStats returns the size of a database.

@@ -16,7 +16,7 @@ ECHOES = ("database", "collection")
 
 
 def load(file: Section, requests: tuple[Request, ...]) -> tuple[Call, ...]:
-    by_name = {request.name: request for request in requests if not request.legacy}
+    by_name = {request.name: request for request in requests if not request.legacy and not request.step}
     entries = file.section("calls")
     calls = tuple(call(name, entries.section(name, KEYS), by_name) for name in entries.values)
     listed = [*file.array("others", str), *(each.request.name for each in calls)]

@@ -16,18 +16,18 @@ PLACES = ("loop", "pool", "connection")
 SHELL_TOPICS = ("catalog", "changes", "indexes", "operations", "queries", "text", "transactions", "vectors")
 REQUEST_KEYS = (
     "byte", "permission", "runs", "access", "help", "fields", "compact", "variants", "legacy_fields", "tolerated",
-    "requires", "excludes", "strict", "open", "legacy", "response", "example", "returns", "shell", "http",
+    "requires", "excludes", "strict", "open", "legacy", "step", "response", "example", "returns", "shell", "http",
 )
 ROUTE_KEYS = (
     "route", "id", "tag", "help", "notes", "parameters", "body", "synonyms", "tolerated", "responses", "errors", "public", "probe",
 )
 #: The type bytes that each kind of message may have.
 RANGES = {
-    "requests": range(0x01, 0x60),
-    "responses": range(0x81, 0xE0),
-    "snapshot_requests": range(0x60, 0x80),
-    "peer_requests": range(0x60, 0x80),
-    "peer_responses": range(0xE0, 0x100),
+    "requests": [range(0x01, 0x60), range(0x78, 0x80)],
+    "responses": [range(0x81, 0xE0)],
+    "snapshot_requests": [range(0x60, 0x78)],
+    "peer_requests": [range(0x60, 0x78)],
+    "peer_responses": [range(0xE0, 0x100)],
 }
 #: The server keeps one bit per indexed field in a word, and one byte per compact position in 32 bits.
 INDEXED_MAX, COMPACT_MAX = 64, 4
@@ -109,8 +109,9 @@ class Loader:
             section.fail(f"duplicate message '{name}'")
         if byte in self.bytes:
             section.fail(f"duplicate byte 0x{byte:02X}: it is used by {self.bytes[byte]}")
-        if byte not in RANGES[kind]:
-            section.fail(f"the byte 0x{byte:02X} is outside 0x{RANGES[kind][0]:02X} to 0x{RANGES[kind][-1]:02X}")
+        if not any(byte in each for each in RANGES[kind]):
+            ranges = " and ".join(f"0x{each[0]:02X} to 0x{each[-1]:02X}" for each in RANGES[kind])
+            section.fail(f"the byte 0x{byte:02X} is outside {ranges}")
         self.bytes[byte] = name
         return byte
 
@@ -149,8 +150,9 @@ class Loader:
             strict=section.get("strict", bool, False),
             open=section.get("open", bool, False),
             legacy=section.get("legacy", bool, False),
+            step=section.get("step", bool, False),
             response=response,
-            example=section.get("example", str),
+            example=section.get("example", str, ""),
             returns=section.get("returns", str, "") or None,
             shell=tuple(Statement(*section.triple(entry, "[topic, usage, help]")) for entry in section.get("shell", list, [])),
             routes=self.routes(section, "http"),
@@ -182,7 +184,9 @@ class Loader:
         for statement in request.shell:
             if statement.topic not in SHELL_TOPICS:
                 section.fail(unknown("shell topic", statement.topic, SHELL_TOPICS))
-        self.check_example(section, "example", request.fields + request.common)
+        # A step needs what earlier ones have returned.
+        if request.example or not request.step:
+            self.check_example(section, "example", request.fields + request.common)
         if request.returns:
             self.check_example(section, "returns", request.response or ())
 

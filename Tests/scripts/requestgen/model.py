@@ -123,6 +123,8 @@ class Request(Message):
     strict: bool
     open: bool
     legacy: bool
+    #: A step of a move: it gets a Swift struct, and no code in the clients.
+    step: bool
     response: Type | Fields | None
     example: str
     returns: str | None
@@ -190,7 +192,7 @@ class Table:
     @property
     def client_requests(self) -> list[Request]:
         """The requests that get constants and builders."""
-        return [request for request in self.requests if not request.legacy]
+        return [request for request in self.requests if not request.legacy and not request.step]
 
     @property
     def routes(self) -> list[Route]:

@@ -19,6 +19,7 @@ from .emit import (
     rust_client,
     shell_help,
     swift_client,
+    swift_steps,
     swift_wire,
 )
 from .load import load
@@ -53,7 +54,7 @@ def contents(root: Path) -> dict[str, str]:
     document = openapi_document(root, table)
     files = openapi.files(document) | gateway.files(table, document) | console.files(root)
     clients = (swift_client, python_client, javascript_client, go_client, java_client, rust_client)
-    for emitter in (swift_wire, *clients, shell_help, docs):
+    for emitter in (swift_wire, swift_steps, *clients, shell_help, docs):
         files |= emitter.files(table)
     for client in clients:
         calls.check(table, client.__name__.rpartition(".")[2].removesuffix("_client"), client.call_sources(table, root))

@@ -707,6 +707,14 @@ pub struct DatabaseStats {
     pub largest_collections: Vec<CollectionSize>,
     /// Absent if it has none.
     pub limits: Option<Limits>,
+    /// Its leases on this node. Absent if 0.
+    pub snapshot_leases: Option<u64>,
+    /// The temporary files of its requests on this node. Absent if 0.
+    pub temporary_bytes: Option<u64>,
+    /// Its named consumers. Absent if 0.
+    pub consumers: Option<u64>,
+    /// The WAL that this node retains for the slowest of them. Absent if 0.
+    pub retained_log_bytes: Option<u64>,
 }
 
 /// The result of `COLLECTION_STATS`.

@@ -897,3 +897,334 @@ package struct MoveInReady: MoveRequest {
         }
     }
 }
+
+/// Reports what a cluster has under a database's name, for recovery and before a copy is deleted.
+package struct MoveInspect: MoveRequest {
+    package static var type: MessageType { .moveInspect }
+
+    /// How far an import of the database has come.
+    package var position: StreamPosition?
+    /// Read the name's entry in the directory, too.
+    package var lists: Bool
+
+    package init(position: StreamPosition? = nil, lists: Bool = false) {
+        self.position = position
+        self.lists = lists
+    }
+
+    package init(_ fields: MoveFields) throws(DocumentError) {
+        position = try fields.has("position") ? fields.value("position") as StreamPosition : nil
+        lists = try fields.has("lists") ? fields.value("lists") : false
+    }
+
+    package var value: MessagePackValue {
+        MessagePackValue(present: [
+            .init("position", position?.moveValue ?? .null),
+            .init("lists", lists.moveValue),
+        ])
+    }
+
+    package struct Response: MoveResponse {
+        /// What the cluster has.
+        package var holding: Holding
+        /// The WAL does not have `position`, so this cluster was restored.
+        package var lacksPosition: Bool
+        /// The named consumers, if this cluster owns the database.
+        package var consumers: [MoveConsumer]
+        /// The log sequence number of the position.
+        package var lsn: UInt64
+
+        package init(holding: Holding, lacksPosition: Bool, consumers: [MoveConsumer], lsn: UInt64) {
+            self.holding = holding
+            self.lacksPosition = lacksPosition
+            self.consumers = consumers
+            self.lsn = lsn
+        }
+
+        package init(_ fields: MoveFields) throws(DocumentError) {
+            holding = try fields.value("holding")
+            lacksPosition = try fields.value("lacks_position")
+            consumers = try fields.value("consumers")
+            lsn = try fields.value("lsn")
+        }
+
+        package var value: MessagePackValue {
+            MessagePackValue(present: [
+                .init("holding", holding.moveValue),
+                .init("lacks_position", lacksPosition.moveValue),
+                .init("consumers", consumers.moveValue),
+                .init("lsn", lsn.moveValue),
+            ])
+        }
+    }
+}
+
+/// Ends a move on its source, unless that has released the database.
+package struct MoveAbort: MoveRequest {
+    package static var type: MessageType { .moveAbort }
+
+
+    package init() {
+    }
+
+    package init(_ fields: MoveFields) throws(DocumentError) {
+    }
+
+    package var value: MessagePackValue {
+        MessagePackValue(present: [
+        ])
+    }
+
+    package struct Response: MoveResponse {
+        /// The source's state afterwards.
+        package var placement: Placement?
+        /// The log sequence number of the position.
+        package var lsn: UInt64
+
+        package init(placement: Placement? = nil, lsn: UInt64) {
+            self.placement = placement
+            self.lsn = lsn
+        }
+
+        package init(_ fields: MoveFields) throws(DocumentError) {
+            placement = try fields.has("placement") ? fields.value("placement") as Placement : nil
+            lsn = try fields.value("lsn")
+        }
+
+        package var value: MessagePackValue {
+            MessagePackValue(present: [
+                .init("placement", placement?.moveValue ?? .null),
+                .init("lsn", lsn.moveValue),
+            ])
+        }
+    }
+}
+
+/// Tells the source that the target has acknowledged ADOPT_DATABASE.
+package struct MoveConfirm: MoveRequest {
+    package static var type: MessageType { .moveConfirm }
+
+    /// That of the release.
+    package var ticket: UInt64
+
+    package init(ticket: UInt64) {
+        self.ticket = ticket
+    }
+
+    package init(_ fields: MoveFields) throws(DocumentError) {
+        ticket = try fields.value("ticket")
+    }
+
+    package var value: MessagePackValue {
+        MessagePackValue(present: [
+            .init("ticket", ticket.moveValue),
+        ])
+    }
+
+    package struct Response: MoveResponse {
+        /// The log sequence number of the position.
+        package var lsn: UInt64
+
+        package init(lsn: UInt64) {
+            self.lsn = lsn
+        }
+
+        package init(_ fields: MoveFields) throws(DocumentError) {
+            lsn = try fields.value("lsn")
+        }
+
+        package var value: MessagePackValue {
+            MessagePackValue(present: [
+                .init("lsn", lsn.moveValue),
+            ])
+        }
+    }
+}
+
+/// Deletes an import, or the copy that a former owner has kept.
+package struct MoveDrop: MoveRequest {
+    package static var type: MessageType { .moveDrop }
+
+    /// This cluster's placement, as it has reported it.
+    package var expected: Placement
+    /// What the owner has reported.
+    package var owner: Holding?
+    /// The owner's named consumers.
+    package var consumers: [MoveConsumer]
+    /// End the redirect, too.
+    package var forgets: Bool
+    /// Give up what only this cluster has.
+    package var force: Bool
+
+    package init(expected: Placement, owner: Holding? = nil, consumers: [MoveConsumer], forgets: Bool = false, force: Bool = false) {
+        self.expected = expected
+        self.owner = owner
+        self.consumers = consumers
+        self.forgets = forgets
+        self.force = force
+    }
+
+    package init(_ fields: MoveFields) throws(DocumentError) {
+        expected = try fields.value("expected")
+        owner = try fields.has("owner") ? fields.value("owner") as Holding : nil
+        consumers = try fields.value("consumers")
+        forgets = try fields.has("forgets") ? fields.value("forgets") : false
+        force = try fields.has("force") ? fields.value("force") : false
+    }
+
+    package var value: MessagePackValue {
+        MessagePackValue(present: [
+            .init("expected", expected.moveValue),
+            .init("owner", owner?.moveValue ?? .null),
+            .init("consumers", consumers.moveValue),
+            .init("forgets", forgets.moveValue),
+            .init("force", force.moveValue),
+        ])
+    }
+
+    package struct Response: MoveResponse {
+        /// The log sequence number of the position.
+        package var lsn: UInt64
+
+        package init(lsn: UInt64) {
+            self.lsn = lsn
+        }
+
+        package init(_ fields: MoveFields) throws(DocumentError) {
+            lsn = try fields.value("lsn")
+        }
+
+        package var value: MessagePackValue {
+            MessagePackValue(present: [
+                .init("lsn", lsn.moveValue),
+            ])
+        }
+    }
+}
+
+/// Makes a cluster redirect a database to another one.
+package struct MoveYield: MoveRequest {
+    package static var type: MessageType { .moveYield }
+
+    /// This cluster's placement, as it has reported it.
+    package var expected: Placement?
+    /// That of the database.
+    package var lineage: String
+    /// The addresses of the owner.
+    package var cluster: [String]
+    /// The owner has or will take at least this generation.
+    package var generation: UInt64
+    /// The source is known to have all writes of this cluster's import.
+    package var contained: Bool
+
+    package init(expected: Placement? = nil, lineage: String, cluster: [String], generation: UInt64, contained: Bool = false) {
+        self.expected = expected
+        self.lineage = lineage
+        self.cluster = cluster
+        self.generation = generation
+        self.contained = contained
+    }
+
+    package init(_ fields: MoveFields) throws(DocumentError) {
+        expected = try fields.has("expected") ? fields.value("expected") as Placement : nil
+        lineage = try fields.value("lineage")
+        cluster = try fields.value("cluster")
+        generation = try fields.value("generation")
+        contained = try fields.has("contained") ? fields.value("contained") : false
+    }
+
+    package var value: MessagePackValue {
+        MessagePackValue(present: [
+            .init("expected", expected?.moveValue ?? .null),
+            .init("lineage", lineage.moveValue),
+            .init("cluster", cluster.moveValue),
+            .init("generation", generation.moveValue),
+            .init("contained", contained.moveValue),
+        ])
+    }
+
+    package struct Response: MoveResponse {
+        /// The log sequence number of the position.
+        package var lsn: UInt64
+
+        package init(lsn: UInt64) {
+            self.lsn = lsn
+        }
+
+        package init(_ fields: MoveFields) throws(DocumentError) {
+            lsn = try fields.value("lsn")
+        }
+
+        package var value: MessagePackValue {
+            MessagePackValue(present: [
+                .init("lsn", lsn.moveValue),
+            ])
+        }
+    }
+}
+
+/// Makes a cluster the owner of the whole copy that it has, at a new generation.
+package struct MoveReinstate: MoveRequest {
+    package static var type: MessageType { .moveReinstate }
+
+    /// This cluster's placement, as it has reported it.
+    package var expected: Placement?
+    /// That of the database.
+    package var lineage: String
+    /// This cluster's addresses.
+    package var cluster: [String]
+    /// The greatest that a cluster or the directory knows.
+    package var generation: UInt64
+    /// Likewise.
+    package var ticket: UInt64
+    /// Likewise.
+    package var revisionBase: UInt64
+
+    package init(expected: Placement? = nil, lineage: String, cluster: [String], generation: UInt64, ticket: UInt64, revisionBase: UInt64) {
+        self.expected = expected
+        self.lineage = lineage
+        self.cluster = cluster
+        self.generation = generation
+        self.ticket = ticket
+        self.revisionBase = revisionBase
+    }
+
+    package init(_ fields: MoveFields) throws(DocumentError) {
+        expected = try fields.has("expected") ? fields.value("expected") as Placement : nil
+        lineage = try fields.value("lineage")
+        cluster = try fields.value("cluster")
+        generation = try fields.value("generation")
+        ticket = try fields.value("ticket")
+        revisionBase = try fields.value("revision_base")
+    }
+
+    package var value: MessagePackValue {
+        MessagePackValue(present: [
+            .init("expected", expected?.moveValue ?? .null),
+            .init("lineage", lineage.moveValue),
+            .init("cluster", cluster.moveValue),
+            .init("generation", generation.moveValue),
+            .init("ticket", ticket.moveValue),
+            .init("revision_base", revisionBase.moveValue),
+        ])
+    }
+
+    package struct Response: MoveResponse {
+        /// The log sequence number of the position.
+        package var lsn: UInt64
+
+        package init(lsn: UInt64) {
+            self.lsn = lsn
+        }
+
+        package init(_ fields: MoveFields) throws(DocumentError) {
+            lsn = try fields.value("lsn")
+        }
+
+        package var value: MessagePackValue {
+            MessagePackValue(present: [
+                .init("lsn", lsn.moveValue),
+            ])
+        }
+    }
+}

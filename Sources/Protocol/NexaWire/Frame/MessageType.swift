@@ -28,6 +28,12 @@ public enum MessageType: UInt8, Sendable, CaseIterable {
     case moveOutLog = 0x17
     case moveOutFence = 0x18
     case moveOutRelease = 0x19
+    case moveInspect = 0x1A
+    case moveAbort = 0x1B
+    case moveConfirm = 0x1C
+    case moveDrop = 0x1D
+    case moveYield = 0x1E
+    case moveReinstate = 0x1F
     case listCollections = 0x20
     case dropCollection = 0x21
     case collectionStats = 0x22
@@ -141,7 +147,8 @@ public enum MessageType: UInt8, Sendable, CaseIterable {
         switch self {
         case
             .moveStatus, .moveOutBegin, .moveOutSchema, .moveOutScan, .moveOutLog, .moveOutFence, .moveOutRelease,
-            .moveInCheck, .moveInBegin, .moveInSchema, .moveInWrite, .moveInIndexes, .moveInHash, .moveInReady:
+            .moveInCheck, .moveInBegin, .moveInSchema, .moveInWrite, .moveInIndexes, .moveInHash, .moveInReady,
+            .moveInspect, .moveAbort, .moveConfirm, .moveDrop, .moveYield, .moveReinstate:
             true
         default: false
         }

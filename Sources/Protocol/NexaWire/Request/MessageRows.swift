@@ -366,6 +366,30 @@ extension MessageType {
             MessageRow("LIST_CONSUMERS", .read, .pool, fields: [
                 .database, .after, .waitMilliseconds, .maxStalenessMilliseconds, .readConcern, .timeoutMilliseconds
             ])
+        case .moveInspect:
+            MessageRow("MOVE_INSPECT", .admin, .pool, isWrite: true, fields: [
+                .database, .durability, .writeConcern, .writeTimeoutMilliseconds, .timeoutMilliseconds
+            ], others: "position lists", leniency: .strict)
+        case .moveAbort:
+            MessageRow("MOVE_ABORT", .admin, .pool, isWrite: true, fields: [
+                .database, .durability, .writeConcern, .writeTimeoutMilliseconds, .timeoutMilliseconds
+            ], leniency: .strict)
+        case .moveConfirm:
+            MessageRow("MOVE_CONFIRM", .admin, .pool, isWrite: true, fields: [
+                .database, .durability, .writeConcern, .writeTimeoutMilliseconds, .timeoutMilliseconds
+            ], others: "ticket", leniency: .strict)
+        case .moveDrop:
+            MessageRow("MOVE_DROP", .admin, .pool, isWrite: true, fields: [
+                .database, .durability, .writeConcern, .writeTimeoutMilliseconds, .timeoutMilliseconds
+            ], others: "expected owner consumers forgets force", leniency: .strict)
+        case .moveYield:
+            MessageRow("MOVE_YIELD", .admin, .pool, isWrite: true, fields: [
+                .database, .durability, .writeConcern, .writeTimeoutMilliseconds, .timeoutMilliseconds
+            ], others: "expected lineage cluster generation contained", leniency: .strict)
+        case .moveReinstate:
+            MessageRow("MOVE_REINSTATE", .admin, .pool, isWrite: true, fields: [
+                .database, .durability, .writeConcern, .writeTimeoutMilliseconds, .timeoutMilliseconds
+            ], others: "expected lineage cluster generation ticket revision_base", leniency: .strict)
         case .queryToon:
             MessageRow("QUERY_TOON", .read, .pool, fields: [
                 .collection, .filters, .sort, .limit, .skip, .projection, .includeVector, .database, .after,

@@ -1584,6 +1584,105 @@ enum RequestHelp {
             Also: database, after, wait_ms, max_staleness_ms, read_concern, timeout_ms.
             Permission: read.
             """#
+        case "MOVE_INSPECT":
+            #"""
+            MOVE_INSPECT {"database": "shop"}
+                Reports what a cluster has under a database's name, for recovery and
+                before a copy is deleted.
+            database: string
+                The database.
+            position?: StreamPosition
+                How far an import of the database has come.
+            lists?: bool
+                Read the name's entry in the directory, too.
+            Also: durability, w, wtimeout_ms, timeout_ms.
+            Permission: admin.
+            """#
+        case "MOVE_ABORT":
+            #"""
+            MOVE_ABORT {"database": "shop"}
+                Ends a move on its source, unless that has released the database.
+            database: string
+                The database.
+            Also: durability, w, wtimeout_ms, timeout_ms.
+            Permission: admin.
+            """#
+        case "MOVE_CONFIRM":
+            #"""
+            MOVE_CONFIRM {"database": "shop", "ticket": 1}
+                Tells the source that the target has acknowledged ADOPT_DATABASE.
+            database: string
+                The database.
+            ticket: uint
+                That of the release.
+            Also: durability, w, wtimeout_ms, timeout_ms.
+            Permission: admin.
+            """#
+        case "MOVE_DROP":
+            #"""
+            MOVE_DROP {"database": "shop", "expected": {}, "consumers": []}
+                Deletes an import, or the copy that a former owner has kept. CONFLICT
+                unless owner proves that nothing is lost.
+            database: string
+                The database.
+            expected: Placement
+                This cluster's placement, as it has reported it.
+            owner?: Holding
+                What the owner has reported.
+            consumers: array<MoveConsumer>
+                The owner's named consumers.
+            forgets?: bool
+                End the redirect, too.
+            force?: bool
+                Give up what only this cluster has.
+            Also: durability, w, wtimeout_ms, timeout_ms.
+            Permission: admin.
+            """#
+        case "MOVE_YIELD":
+            #"""
+            MOVE_YIELD {"database": "archive", "lineage":
+            "6f1d0c9e4b7a48d2a3c5e8f09b1d2c47", "cluster": ["db4.example.com:6970"],
+            "generation": 1}
+                Makes a cluster redirect a database to another one. It keeps a whole copy.
+            database: string
+                The database.
+            expected?: Placement
+                This cluster's placement, as it has reported it.
+            lineage: string
+                That of the database.
+            cluster: array<string>
+                The addresses of the owner.
+            generation: uint
+                The owner has or will take at least this generation.
+            contained?: bool
+                The source is known to have all writes of this cluster's import.
+            Also: durability, w, wtimeout_ms, timeout_ms.
+            Permission: admin.
+            """#
+        case "MOVE_REINSTATE":
+            #"""
+            MOVE_REINSTATE {"database": "archive", "lineage":
+            "6f1d0c9e4b7a48d2a3c5e8f09b1d2c47", "cluster": ["db1.example.com:6970"],
+            "generation": 1, "ticket": 1, "revision_base": 0}
+                Makes a cluster the owner of the whole copy that it has, at a new
+                generation.
+            database: string
+                The database.
+            expected?: Placement
+                This cluster's placement, as it has reported it.
+            lineage: string
+                That of the database.
+            cluster: array<string>
+                This cluster's addresses.
+            generation: uint
+                The greatest that a cluster or the directory knows.
+            ticket: uint
+                Likewise.
+            revision_base: uint
+                Likewise.
+            Also: durability, w, wtimeout_ms, timeout_ms.
+            Permission: admin.
+            """#
         case "QUERY_TOON":
             #"""
             QUERY_TOON {"collection": "users", "limit": 10}

@@ -20,6 +20,7 @@ def files(table: Table) -> dict[str, str]:
 def message_type(table: Table) -> str:
     messages = sorted(table.messages, key=lambda message: message.byte)
     cases = "\n".join(f"    case {swift_name(message.name)} = 0x{message.byte:02X}" for message in messages)
+    steps = comma_lines(members(request.name for request in table.requests if request.step), " " * 12)
     return f"""{SWIFT_HEADER}
 /// The type byte of a NEXA frame. `MessageTable` has the properties of each type.
 public enum MessageType: UInt8, Sendable, CaseIterable {{
@@ -27,6 +28,16 @@ public enum MessageType: UInt8, Sendable, CaseIterable {{
 
     /// Whether a client may send it.
     package var isRequest: Bool {{ rawValue < 0x80 }}
+
+    /// Whether it is a step of a move between clusters.
+    package var isMoveStep: Bool {{
+        switch self {{
+        case
+{steps}:
+            true
+        default: false
+        }}
+    }}
 }}
 """
 

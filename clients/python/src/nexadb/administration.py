@@ -408,6 +408,14 @@ class DatabaseStats(TypedDict):
     largest_collections: list[CollectionSize]
     #: Absent if it has none.
     limits: NotRequired[Limits]
+    #: Its leases on this node. Absent if 0.
+    snapshot_leases: NotRequired[int]
+    #: The temporary files of its requests on this node. Absent if 0.
+    temporary_bytes: NotRequired[int]
+    #: Its named consumers. Absent if 0.
+    consumers: NotRequired[int]
+    #: The WAL that this node retains for the slowest of them. Absent if 0.
+    retained_log_bytes: NotRequired[int]
 
 
 class DescribeCollectionResult(TypedDict):

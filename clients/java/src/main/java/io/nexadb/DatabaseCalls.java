@@ -64,7 +64,8 @@ abstract class DatabaseCalls extends Calls {
     /**
      * Returns the size of a database. The result has {@code collections_count}, {@code
      * documents_count}, {@code storage_bytes}, {@code disk_bytes}, {@code index_disk_bytes}, {@code
-     * estimated_count}, {@code count_is_exact}, {@code largest_collections}, {@code limits}.
+     * estimated_count}, {@code count_is_exact}, {@code largest_collections}, {@code limits}, {@code
+     * snapshot_leases}, {@code temporary_bytes}, {@code consumers}, {@code retained_log_bytes}.
      */
     public CompletableFuture<Document> stats() {
         return call(RequestType.GET_DATABASE_STATS,
@@ -75,7 +76,8 @@ abstract class DatabaseCalls extends Calls {
     /**
      * Returns the size of a database. The result has {@code collections_count}, {@code
      * documents_count}, {@code storage_bytes}, {@code disk_bytes}, {@code index_disk_bytes}, {@code
-     * estimated_count}, {@code count_is_exact}, {@code largest_collections}, {@code limits}.
+     * estimated_count}, {@code count_is_exact}, {@code largest_collections}, {@code limits}, {@code
+     * snapshot_leases}, {@code temporary_bytes}, {@code consumers}, {@code retained_log_bytes}.
      */
     public CompletableFuture<Document> stats(DatabaseStatsOptions options) {
         return call(RequestType.GET_DATABASE_STATS,
