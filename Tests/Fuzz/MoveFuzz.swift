@@ -25,10 +25,12 @@ public func fuzzMove(_ data: UnsafePointer<UInt8>, _ count: Int) -> CInt {
         guard let progress = try? MoveProgress(fields) else { break }
         precondition((try? MoveProgress(sent(progress.value))) == progress)
         _ = progress.isConsistent
+        _ = MoveOrder(ids: [3, 1], end: progress.end).aligning(progress.copying)
     case "s":
-        guard let schema = try? MoveSchema(fields, of: "d") else { break }
-        precondition((try? MoveSchema(sent(schema.value), of: "d"))?.digest == schema.digest)
-        _ = try? schema.accountChanges(UserTable(), in: "d", merges: false, returns: true)
+        guard let step = try? MoveInSchema(fields) else { break }
+        precondition((try? MoveInSchema(sent(step.value)))?.value.encoded() == step.value.encoded())
+        for collection in step.collections { _ = try? collection.settings() }
+        _ = try? step.header?.accounts.accountChanges(UserTable(), in: "d", merges: false, returns: true)
     case "c":
         guard let consumer = try? Consumer(portable: fields, in: "d") else { break }
         precondition((try? Consumer(portable: sent(consumer.portable), in: "d")) == consumer)
@@ -89,11 +91,11 @@ private final class Target {
 
     /// Whatever the target accepts can be moved on, and can be read by a client.
     func apply(_ payload: UnsafeRawBufferPointer) {
-        var changes = MoveChanges([collection])
+        var changes = MoveChanges(places: [collection.id: 1])
         if changes.add(payload) { _ = changes.write(to: MoveChunk(), from: 0) }
         guard (try? ChunkWriter(worker).write(payload, to: [collection])) != nil else { return }
         let (copy, removal, output) = (MoveChunk(), WriteBatch(reserve: 256), OutputBytes())
-        precondition((try? copy.scan(collection, place: 1, after: [], worker.store.engine)) != nil)
+        precondition((try? copy.scan([1], of: [collection], after: [], worker.store.engine)) != nil)
         var cursor = BatchCursor(copy.batch.bytes)
         while let entry = try? cursor.next() {
             removal.delete(key: entry.key)

@@ -4,7 +4,7 @@
 import NexaReplication
 import NexaWire
 
-private let types: [MessageType] = MessageType.allCases.filter { $0.rawValue & 0x60 == 0x60 }
+private let types: [MessageType] = MessageType.allCases.filter { (0x60..<0x78).contains($0.rawValue) || $0.rawValue >= 0xE0 }
 
 @_cdecl("LLVMFuzzerTestOneInput")
 public func fuzzReplication(_ data: UnsafePointer<UInt8>, _ count: Int) -> CInt {

@@ -202,7 +202,7 @@ func (r *request) isRouted() bool {
 		return r.database != ""
 	case CommandCompact, CommandListChannels:
 		return r.database != "" || contains(r.names, "collection")
-	case commandCommit, CommandListDatabases, CommandLeaseSnapshot, CommandMoveOut, CommandMoveIn,
+	case commandCommit, CommandListDatabases, CommandLeaseSnapshot,
 		CommandCreateUser, CommandAlterUser, CommandChangePassword, CommandDeleteUser:
 		return false
 	}

@@ -98,7 +98,7 @@ extension Executor {
         case .create where try fields.isSet(.createDatabase):
             return try AliasCommands(executor: self).createDatabase(&call, session, output)
         case .dropCollection where try fields.isSet(.dropDatabase):
-            return respond(try AliasCommands(executor: self).dropDatabase(&call), call, session, output)
+            return respond(try AliasCommands(executor: self).dropDatabase(&call, session), call, session, output)
         case .collectionStats where try fields.isSet(.getDatabaseStats):
             return try StatisticsCommands(executor: self).databaseStatistics(&call, payload, session)
         case .listCollections where fields.asksForDatabases:
@@ -147,16 +147,15 @@ extension Executor {
         case .listDatabases: return try CatalogCommands(executor: self).listDatabases(&call, session, output)
         case .listCollections: return try CatalogCommands(executor: self).listCollections(&call, session, output)
         case .createDatabase: return try CatalogCommands(executor: self).createDatabase(&call, session, output)
-        case .dropDatabase: return respond(try CatalogCommands(executor: self).dropDatabase(&call), call, session, output)
+        case .dropDatabase:
+            return respond(try CatalogCommands(executor: self).dropDatabase(&call, session), call, session, output)
         case .createCollection: return try CatalogCommands(executor: self).createCollection(&call, payload, session, output)
         case .renameCollection, .alterCollection, .alterIndex:
             return respond(try alterations.alter(&call, payload, session), call, session, output)
         case .renameDatabase:
-            return respond(try alterations.renameDatabase(&call, payload), call, session, output)
+            return respond(try alterations.renameDatabase(&call, payload, session), call, session, output)
         case .alterDatabase:
             return respond(try alterations.alterDatabase(&call, payload), call, session, output)
-        case .moveOut: return respond(try moveOut.run(&call, payload), call, session, output)
-        case .moveIn: return respond(try moveIn.run(&call, payload), call, session, output)
         case .adoptDatabase: return respond(try adoption.run(&call, payload), call, session, output)
         case .describeCollection:
             return respond(try alterations.describeCollection(&call, session), call, session, output)
@@ -182,7 +181,7 @@ extension Executor {
             }
             let database: String? = try subscriptions.changeFilter(session).database
             try checkArrival(forSubscriptionTo: database)
-            if membership.directory != nil { try checkDirectory(forSubscriptionTo: database, &call) }
+            if session.needsPlacementCheck { try checkDirectory(forSubscriptionTo: database, &call) }
             return try subscriptions.subscribe(payload, session)
         case .unsubscribeChanges: return try subscriptions.unsubscribe()
         case .createConsumer, .advanceConsumer, .dropConsumer:
@@ -193,8 +192,10 @@ extension Executor {
         case .createIndex: return try indexes.createIndex(&call, payload, session, output)
         case .dropIndex: return respond(try indexes.dropIndex(&call, session), call, session, output)
         case .listIndexes: return respond(try indexes.listIndexes(&call, session), call, session, output)
-        // Responses, and messages between nodes, which client connections may not send.
-        default: throw DocumentError.unknownType(call.type.rawValue)
+        default:
+            // Responses, and messages between nodes, which client connections may not send.
+            guard call.type.isMoveStep else { throw DocumentError.unknownType(call.type.rawValue) }
+            return respond(try moves.run(&call, payload), call, session, output)
         }
     }
 
@@ -228,16 +229,10 @@ extension Executor {
     private var alterations: AlterCommands { AlterCommands(executor: self, storage: node.jobs.storage) }
     private var adoption: AdoptCommand { AdoptCommand(executor: self, moves: node.jobs.moves) }
 
-    private var moveOut: MoveOutCommand {
-        MoveOutCommand(
+    private var moves: MoveCommands {
+        MoveCommands(
             executor: self, moves: node.jobs.moves, log: node.changes.log, consumers: node.jobs.consumers,
-            authenticator: node.authenticator, running: node.running)
-    }
-
-    private var moveIn: MoveInCommand {
-        MoveInCommand(
-            executor: self, moves: node.jobs.moves, log: node.changes.log, indexes: node.jobs.indexes,
-            authenticator: node.authenticator)
+            indexes: node.jobs.indexes, authenticator: node.authenticator, running: node.running)
     }
 
     private var users: UserCommands {

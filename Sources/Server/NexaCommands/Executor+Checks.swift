@@ -6,7 +6,8 @@
 //   3. audit log        a denial has to be recorded too
 //      (a statement finds its transaction here, so that a failure below aborts it)
 //   4. authorization    before anything that tells about a database, or uses up its limits
-//   5. placement        another cluster's database has its limits and its leader there
+//   5. placement        another cluster's database has its limits and its leader there; a throttled
+//                       write has to wait before it takes anything
 //   6. tenant limits    before the request waits for anything
 //   7. time limit       so that the waits below have a deadline, and LIST_OPERATIONS shows them
 //   8. write gate       only the leader's claims and idempotency keys count
@@ -45,7 +46,7 @@ extension Executor {
         throws(DocumentError)
     {
         if !session.isUnlimited { try access.authorize(call.type, session, payload) }
-        if session.mayBeRedirected { try checkPlacement(&call, session) }
+        if session.needsPlacementCheck { try checkPlacement(&call, payload, session) }
         if session.hasLimits { try checkLimits(call.type, session) }
         if let task { describe(to: task, session) }
         if replicationState.isClosed, messages.isWrite(call.type) { try admitter.admitWrite(&call) }

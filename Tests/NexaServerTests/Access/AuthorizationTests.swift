@@ -25,10 +25,12 @@ import Testing
         .alterCollection, .alterIndex, .dropConsumer, .dropChannel,
     ])
     private static let administering: Set<MessageType> = [
-        .dropDatabase, .createUser, .deleteUser, .listUsers, .alterUser, .compact, .alterDatabase, .renameDatabase, .moveOut,
-        .moveIn,
+        .dropDatabase, .createUser, .deleteUser, .listUsers, .alterUser, .compact, .alterDatabase, .renameDatabase,
+        .moveStatus, .moveOutBegin, .moveOutSchema, .moveOutScan, .moveOutLog, .moveOutFence, .moveOutRelease, .moveInCheck,
+        .moveInBegin, .moveInSchema, .moveInWrite, .moveInIndexes, .moveInHash, .moveInReady, .moveInspect, .moveAbort,
+        .moveConfirm, .moveDrop, .moveYield, .moveReinstate,
     ]
-    private static let replicating = Set(MessageType.allCases.filter { (0x60...0x7F).contains($0.rawValue) })
+    private static let replicating = Set(MessageType.allCases.filter { (0x60...0x77).contains($0.rawValue) })
 
     private func user(_ role: Role, _ databases: [String: Role] = [:]) -> Principal {
         Principal(User(name: "u", role: role, databases: databases, passwordHash: "", createdAt: 1), by: .password)

@@ -141,7 +141,7 @@ SNAPSHOTS = (0x61, 0x62, 0x63)
 
 @case(32, "replication frames from an ordinary client", "ERROR (UNKNOWN_TYPE|UNSUPPORTED|FORBIDDEN), open")
 def _(node):
-    return each(payload(node, kind, wire.pack({"epoch": 1 << 62, "lsn": 5})) for kind in range(0x60, 0x80) if kind not in (*SNAPSHOTS, wire.SNAPSHOT_HASH))
+    return each(payload(node, kind, wire.pack({"epoch": 1 << 62, "lsn": 5})) for kind in range(0x60, 0x78) if kind not in (*SNAPSHOTS, wire.SNAPSHOT_HASH))
 
 
 @case(32, "requests of a backup with fields that are missing, wrong or too large", "ERROR BAD_REQUEST, open")

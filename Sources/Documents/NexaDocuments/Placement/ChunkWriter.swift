@@ -89,9 +89,8 @@ package struct ChunkWriter {
     }
 
     private func commit(_ entries: ArraySlice<Entry>) throws(DocumentError) {
-        var collections: [Collection] = []
-        for entry in entries
-        where collections.last !== entry.collection && !collections.contains(where: { $0 === entry.collection }) {
+        var (collections, ids): ([Collection], Set<UInt32>) = ([], [])
+        for entry in entries where collections.last !== entry.collection && ids.insert(entry.collection.id).inserted {
             collections.append(entry.collection)
         }
         try worker.awaitIndexJobs(of: collections, options)

@@ -5,10 +5,12 @@ import NexaSystem
 import NexaWire
 
 /// Documents and channels on their way to another cluster, in the format of a batch. Each key occurs
-/// once. In place of a collection's id it has the collection's place in the `MoveSchema`, from 1.
+/// once. In place of a collection's id it has the collection's place in the schema, from 1.
 package struct MoveChunk {
     /// A chunk ends with the entry that reaches this size.
     package static let byteCountMax: Int = 2 << 20
+    /// Small collections share a chunk. Each costs two seeks.
+    package static let collectionCountMax: Int = 1_000
 
     package let batch = WriteBatch(reserve: 64 << 10)
 
@@ -46,16 +48,30 @@ package struct MoveChunk {
         }
     }
 
-    /// Fills the chunk with the documents after `key`, expired ones included, and with the channels if
-    /// `key` is empty. Returns the last key, or nil at the end, and the LSN that was read.
-    package func scan(_ collection: Collection, place: UInt32, after key: [UInt8], _ engine: Engine) throws(DocumentError)
-        -> (next: [UInt8]?, lsn: LSN)
+    /// Fills the chunk from the collections at `places`, at one LSN: the channels of each and then its
+    /// documents, expired ones included. In the first it goes on after `key`, unless that is empty.
+    /// Returns how many were read to their end, and the last key that was read of the next, or none.
+    /// - Parameter collections: in the order of the schema.
+    package func scan(_ places: [UInt64], of collections: [Collection], after key: [UInt8], _ engine: Engine)
+        throws(DocumentError) -> (finishedCount: Int, lastKey: [UInt8], lsn: LSN)
     {
+        guard (1...Self.collectionCountMax).contains(places.count), places.allSatisfy({ $0 >= 1 && $0 <= collections.count })
+        else {
+            throw DocumentError(
+                .badRequest, "'places' must be 1 to \(Self.collectionCountMax) places in the schema",
+                details: [.init("field", "places")])
+        }
+        guard key.count <= NameRules.keyByteCountMax else {
+            throw DocumentError(.badRequest, "'after_key' is longer than a key", details: [.init("field", "after_key")])
+        }
         let snapshot: Snapshot = engine.makeSnapshot(atLeast: try engine.settledLSN())
-        defer { snapshot.release() }
-        func copy(from lower: [UInt8], to upper: [UInt8], isWhole: Bool) throws(StorageError) -> [UInt8]? {
-            let entries = engine.makeReader().makeIterator(
-                lowerBound: lower, upperBound: upper, at: snapshot.lsn, fillCache: false)
+        let reader: Reader = engine.makeReader()
+        defer {
+            reader.release()
+            snapshot.release()
+        }
+        func copy(from lower: [UInt8], to upper: [UInt8], place: UInt32, isWhole: Bool) throws(StorageError) -> [UInt8]? {
+            let entries = reader.makeIterator(lowerBound: lower, upperBound: upper, at: snapshot.lsn, fillCache: false)
             try entries.seekToFirst()
             while entries.isValid {
                 add(entries.key, entries.value, place: place)
@@ -65,11 +81,18 @@ package struct MoveChunk {
             return nil
         }
         return try DocumentError.mapping { () throws(StorageError) in
-            if key.isEmpty, case let prefix = ChannelRecord.key(collection.id) {
-                _ = try copy(from: prefix, to: KeySpace.upperBound(ofPrefix: prefix), isWhole: true)
+            for (finishedCount, place) in places.lazy.map({ UInt32($0) }).enumerated() {
+                let (collection, after): (Collection, [UInt8]) = (collections[Int(place) - 1], finishedCount == 0 ? key : [])
+                if after.isEmpty, case let prefix = ChannelRecord.key(collection.id) {
+                    _ = try copy(from: prefix, to: KeySpace.upperBound(ofPrefix: prefix), place: place, isWhole: true)
+                }
+                let (lower, upper): ([UInt8], [UInt8]) = (collection.keySpace.lower + after + [0], collection.keySpace.upper)
+                if let last = try copy(from: lower, to: upper, place: place, isWhole: false) {
+                    return (finishedCount, last, snapshot.lsn)
+                }
+                if isFull { return (finishedCount + 1, [], snapshot.lsn) }
             }
-            let lower: [UInt8] = collection.keySpace.lower + key + [0]
-            return (try copy(from: lower, to: collection.keySpace.upper, isWhole: false), snapshot.lsn)
+            return (places.count, [], snapshot.lsn)
         }
     }
 }
@@ -95,10 +118,7 @@ package struct MoveChanges {
     private var positions: [[UInt8]: Int] = [:]
     package private(set) var byteCount: Int = 0
 
-    /// `collections` are in the order of the schema.
-    package init(_ collections: [Collection]) {
-        places = Dictionary(uniqueKeysWithValues: collections.enumerated().map { ($1.id, UInt32($0 + 1)) })
-    }
+    package init(places: [UInt32: UInt32]) { self.places = places }
 
     package var isEmpty: Bool { entries.isEmpty }
 

@@ -2,8 +2,8 @@ import NexaDocumentModel
 import NexaSystem
 import NexaWire
 
-/// Reads the maps that a move exchanges and stores. A field that is missing or has the wrong type is
-/// a BAD_REQUEST.
+/// The decoder in the initializers of what a move sends and stores. A field that is missing or has
+/// the wrong type is a BAD_REQUEST.
 package struct MoveFields {
     /// Leaves room for arithmetic.
     static let numberMax: UInt64 = (1 << 62) - 1

@@ -11,55 +11,36 @@ import NexaWire
 /// that has passed `consistentLSN`.
 ///
 ///     key     [0 0 0 0] 83 [database]
-package struct MoveProgress: Equatable, Sendable {
-    /// Collections to go through, and the last key that is done in the first.
-    package struct Queue: Equatable, Sendable {
-        package var names: [String] = []
-        package var key: [UInt8] = []
-
-        /// `next` is nil at the end of a collection.
-        package mutating func advance(to next: [UInt8]?) {
-            if next == nil { names.removeFirst() }
-            key = next ?? []
-        }
-
-        /// Keeps the collections in `kept`, and appends `added`.
-        mutating func update(keeping kept: Set<String>, adding added: [String]) {
-            if let first = names.first, !kept.contains(first) { key = [] }
-            names = names.filter(kept.contains) + added
-        }
-
-        fileprivate var value: MessagePackValue { ["names": .array(names.map { .string($0) }), "key": .binary(key)] }
-    }
-
+package struct MoveProgress: MoveRecord, Equatable {
     /// In the source's WAL.
     package var position: StreamPosition
     /// The entries that are done of the next record, if that is larger than a chunk.
-    package var offset: UInt64 = 0
+    package var part: UInt64 = 0
     package var consistentLSN: LSN = 0
-    package var uncopied = Queue()
-    package var unverified = Queue()
     package var copiedCount: UInt64 = 0
+    package var copying = MoveCursor()
+    package var verifying = MoveCursor()
+    /// Above the target's ids of all collections.
+    package var end: UInt64 = 0
 
     package init(at position: StreamPosition) { self.position = position }
 
     package var lsn: LSN { position.log.record.lsn }
-    package var isConsistent: Bool { uncopied.names.isEmpty && offset == 0 && lsn >= consistentLSN }
+    package var isCopied: Bool { copying.id >= end }
+    package var isVerified: Bool { verifying.id >= end }
+    package var isConsistent: Bool { isCopied && part == 0 && lsn >= consistentLSN }
 
     package var value: MessagePackValue {
         [
-            "position": position.token, "offset": .uint(offset), "consistent": .uint(consistentLSN), "uncopied": uncopied.value,
-            "unverified": unverified.value, "copied": .uint(copiedCount),
+            "position": position.token, "part": .uint(part), "consistent": .uint(consistentLSN), "copied": .uint(copiedCount),
+            "copying": copying.value, "verifying": verifying.value, "end": .uint(end),
         ]
     }
 
     package init(_ fields: MoveFields) throws(DocumentError) {
-        func queue(_ fields: MoveFields) throws(DocumentError) -> Queue {
-            Queue(names: try fields.texts("names"), key: try fields.bytes("key"))
-        }
-        (position, offset) = (try fields.token("position"), try fields.number("offset"))
+        (position, part) = (try fields.token("position"), try fields.number("part"))
         (consistentLSN, copiedCount) = (try fields.number("consistent"), try fields.number("copied"))
-        (uncopied, unverified) = (try queue(fields.fields("uncopied")), try queue(fields.fields("unverified")))
+        (copying, verifying, end) = (try fields.value("copying"), try fields.value("verifying"), try fields.number("end"))
     }
 
     private static func key(_ database: String) -> [UInt8] { [0, 0, 0, 0, 0x83] + database.utf8 }
@@ -82,6 +63,7 @@ package struct MoveProgress: Equatable, Sendable {
         guard let map = try? MessagePackValue(decoding: stored) else {
             throw DocumentError(.corruption, "The progress of a move cannot be read; run `nexadb check`")
         }
-        return try MoveProgress(MoveFields(map))
+        // Below cluster version 2.0 it lists the names of the collections. Such a copy begins again.
+        return map["uncopied"] == nil ? try MoveProgress(MoveFields(map)) : nil
     }
 }

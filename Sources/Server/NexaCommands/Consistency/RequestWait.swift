@@ -14,6 +14,8 @@ package struct RequestWait: Equatable, Sendable {
         case gate(changes: UInt64)
         /// A write: the time is over.
         case time
+        /// A write: as `time`, but it does not count as a delay that the write has served.
+        case retry
         /// A BEGIN: its turn on what it has conflicted on, which is in `claim`.
         case claim
     }
@@ -48,7 +50,7 @@ package struct WaitState: Equatable, Sendable {
         case .gate: gateDeadline = wait.deadline
         case .time: isDelayed = true
         case .claim: claimOwner = wait.claim?.owner
-        case .indexBuilt: break
+        case .indexBuilt, .retry: break
         }
     }
 

@@ -1,5 +1,6 @@
-// Redirects the requests for a database that another cluster owns, and parks them during a cutover.
-// This is for the client's sake: the fence in the engine is what keeps a write from being lost.
+// Redirects the requests for a database that another cluster owns, and parks them during a cutover or
+// while it is throttled. This is for the client's sake: the fence in the engine is what keeps a write
+// from being lost.
 
 import NexaAccess
 import NexaCluster
@@ -17,19 +18,23 @@ extension Executor {
     private static let readyNanosecondsMax: UInt64 = 500_000_000
 
     @inline(never)
-    func checkPlacement(_ call: inout Call, _ session: Session) throws(DocumentError) {
+    func checkPlacement(_ call: inout Call, _ payload: Bytes, _ session: Session) throws(DocumentError) {
         switch call.type {
         // A subscription is checked with its position.
-        case .moveOut, .moveIn, .adoptDatabase, .bind, .subscribeChanges: return
+        case .adoptDatabase, .bind, .subscribeChanges: return
+        case _ where call.type.isMoveStep: return
         case .listChannels where fields.has(.collection): try check(fields.requestedNames(session).database, &call, session)
         default:
             let (first, second): (Scope, Scope?) = try access.scopes(of: call.type, session)
             if let database = first.database { try check(database, &call, session) }
             if let database = second?.database, database != first.database { try check(database, &call, session) }
+            guard catalog.throttles.isActive, call.type.need == .writeData, let database = first.database else { return }
+            try throttle(&call, byteCount: payload.count, in: database)
         }
     }
 
     private func check(_ database: String, _ call: inout Call, _ session: Session) throws(DocumentError) {
+        try checkOwner(of: database, &call)
         guard let placement = catalog.view.placement(of: database) else {
             return try checkDirectory(database, directoryNeed(of: call.type, session), &call)
         }

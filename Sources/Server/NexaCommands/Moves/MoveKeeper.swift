@@ -19,9 +19,7 @@ package final class MoveKeeper: Job, Sendable {
     private let courier: ReleaseCourier
     /// By the LSN of a fence or release, in `MonotonicClock`.
     private let firstSeen = Mutex<[LSN: UInt64]>([:])
-    private let schemas = Mutex<(version: LSN, digests: [String: String])>((0, [:]))
-    /// The first parts of a chunk that exceeds `max-frame`.
-    let staged = Mutex<[String: (ticket: UInt64, bytes: [UInt8])]>([:])
+    let memory = MoveMemory()
 
     init(_ host: JobHost, _ log: ChangeLog, _ courier: ReleaseCourier) {
         (self.host, self.log, self.courier) = (host, log, courier)
@@ -34,19 +32,10 @@ package final class MoveKeeper: Job, Sendable {
         return try body()
     }
 
-    /// `MoveSchema.digest`, computed once for each state of the catalog.
-    func digest(of database: String, in view: CatalogView) throws(DocumentError) -> String {
-        if let known = schemas.withLock({ $0.version == view.lsn ? $0.digests[database] : nil }) { return known }
-        let digest: String = try MoveSchema(of: database, in: view).digest
-        schemas.withLock { schemas in
-            if schemas.version != view.lsn { schemas = (view.lsn, [:]) }
-            schemas.digests[database] = digest
-        }
-        return digest
-    }
-
     package func step() throws(DocumentError) -> JobStep {
         let catalog: Catalog = host.store.catalog
+        memory.expire(in: catalog.view)
+        catalog.expireThrottles()
         guard catalog.hasClosedDatabases, host.isLeader() else { return .idle }
         for (database, release) in courier.takeDelivered() {
             try catalog.changePlacement(of: database) { placement, _ in placement?.confirming(ticket: release.ticket) }

@@ -1,30 +1,22 @@
+import Logging
 import NexaCluster
 import NexaDocumentModel
 import NexaDocuments
-import NexaStorage
 import NexaSystem
 import NexaWire
 
-/// A MOVE_OUT or MOVE_IN. docs/internals/moves.md lists the steps and their arguments.
+/// What all steps of a move have in common. docs/internals/moves.md lists them.
 struct MoveStep {
-    let name: String
     let database: String
-    let arguments: MoveFields
+    private let payload: MoveFields
 
     init(_ call: inout Call, _ payload: Bytes, _ executor: Executor) throws(DocumentError) {
-        let (fields, type): (RequestFields, MessageType) = (executor.fields, call.type)
-        func decoded(_ name: StaticString) throws(DocumentError) -> MessagePackValue {
-            guard let raw = fields.other(name, in: payload, of: type) else { return .null }
-            guard let value = try? MessagePackValue(decoding: raw) else {
-                throw DocumentError(.badRequest, "'\(name)' is nested too deeply")
-            }
-            return value
-        }
-        let request = MoveFields(["step": try decoded("step"), "arguments": try decoded("arguments")])
+        let fields: RequestFields = executor.fields
         database = try fields.requiredDatabase()
-        (name, arguments) = (
-            try request.text("step"), request.has("arguments") ? try request.fields("arguments") : MoveFields([:])
-        )
+        guard let decoded = try? MessagePackValue(decoding: payload) else {
+            throw DocumentError(.badRequest, "The request is nested too deeply")
+        }
+        self.payload = MoveFields(decoded)
         guard Array(database.utf8).withUnsafeBytes(NameRules.isValidName) else { throw DocumentError.badName("database") }
         guard database != CatalogView.defaultDatabase else {
             throw DocumentError(
@@ -36,9 +28,7 @@ struct MoveStep {
         try call.applyWriteConcern(fields, executor.policy)
     }
 
-    var unknown: DocumentError {
-        DocumentError(.badRequest, "Unknown step '\(printable(name, characterCountMax: 40))'", details: [.init("field", "step")])
-    }
+    func request<Request: MoveRequest>() throws(DocumentError) -> Request { try Request(payload) }
 
     func existing(_ placement: Placement?) throws(DocumentError) -> Placement {
         guard let placement else {
@@ -48,23 +38,28 @@ struct MoveStep {
         return placement
     }
 
-    /// The collection that the arguments name, and its place in the schema.
-    func collection(in view: CatalogView) throws(DocumentError) -> (Collection, place: UInt32) {
-        let (name, all): (String, [Collection]) = (try arguments.text("collection"), view.collections(of: database) ?? [])
-        guard let index = all.firstIndex(where: { $0.name == name }) else {
-            throw Catalog.noSuchCollection(printable(name, characterCountMax: 120), database: database)
+    /// Clients are redirected to them.
+    static func check(addresses: [String]) throws(DocumentError) {
+        guard (1...32).contains(addresses.count),
+            addresses.allSatisfy({ $0.utf8.count <= 300 && printable($0, characterCountMax: 300) == $0 })
+        else {
+            throw DocumentError(.badRequest, "'cluster' must be 1 to 32 addresses", details: [.init("field", "cluster")])
         }
-        return (all[index], UInt32(index + 1))
     }
 
-    func key(_ name: String) throws(DocumentError) -> [UInt8] {
-        let key: [UInt8] = try arguments.bytes(name)
-        guard key.count <= NameRules.keyByteCountMax else { throw DocumentError(.badRequest, "'\(name)' is longer than a key") }
-        return key
+    /// The refusal after which a mover begins again.
+    static func outOfPhase(_ message: String) -> DocumentError {
+        DocumentError(.conflict, message, details: [.init("reason", "phase")])
     }
+}
 
-    /// The response waits until `lsn` has the write concern, so a mover acts only on committed states.
-    func reply(_ placement: Placement?, at lsn: LSN, _ entries: [MessagePackValue.Entry] = []) -> Reply {
-        Reply(.map([.init("placement", placement?.value ?? .null), .init("lsn", .uint(lsn))] + entries), at: lsn, hold: lsn)
+extension RequestHandler {
+    func logMove(of database: String, step: String, _ placement: Placement?) {
+        executor.telemetry.logger.notice(
+            "step of a move",
+            metadata: [
+                "database": "\(database)", "step": "\(step)", "phase": "\(placement?.phase.rawValue ?? "none")",
+                "peer": "\(placement?.peer.joined(separator: ",") ?? "")",
+            ])
     }
 }

@@ -72,8 +72,8 @@ package struct Session: Sendable {
     package var isUnlimited = false
     /// Its user or some database has limits.
     package private(set) var hasLimits = false
-    /// Another cluster may own a database: a move has closed one, or the node has a directory.
-    private(set) var mayBeRedirected: Bool = false
+    /// Some database may be on another cluster, or its move holds writes back.
+    private(set) var needsPlacementCheck: Bool = false
     /// Its places within `max_connections`. Copies of the session share them.
     package var leases = ConnectionLeases()
     /// A handle is an index into this array.
@@ -92,7 +92,7 @@ package struct Session: Sendable {
         let hadAccess: Bool = principal != nil || isUnlimited
         (principal, isUnlimited, usersVersion) = authenticator.renew(principal)
         hasLimits = authenticator.hasDatabaseLimits || principal?.user.limits.isEmpty == false
-        mayBeRedirected = authenticator.hasForeignDatabases
+        needsPlacementCheck = authenticator.needsPlacementCheck
         if hadAccess, principal == nil, !isUnlimited { hasLostLogIn = true }
     }
 

@@ -95,7 +95,7 @@ extension ConnectionHandler {
             }
             if !isRegistered { end(task, DocumentError(.overloaded, "Too many requests are waiting for indexes")) }
         case .claim: if let request = wait.claim { awaitClaim(request, for: task, until: wait.deadline) }
-        case .time:
+        case .time, .retry:
             let left = Int64(clamping: wait.deadline &- min(wait.deadline, MonotonicClock.nanoseconds()))
             loop.eventLoop.scheduleTask(in: .nanoseconds(left)) { home.handler.value.unpark(task) }
         }

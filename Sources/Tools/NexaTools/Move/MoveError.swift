@@ -1,5 +1,4 @@
 import NexaBlockingClient
-import NexaDocumentModel
 import NexaWire
 
 enum MoveSide: String { case source, target }
@@ -50,10 +49,5 @@ enum MoveError: Error, CustomStringConvertible {
     var isTransient: Bool {
         guard case .node(let error, _) = self else { return false }
         return cause == .wrongPhase || cause == .steppingDown || RetryPolicy.bulkWrite.retries(error)
-    }
-
-    /// Decodes a response.
-    static func reading<Value>(_ body: () throws(DocumentError) -> Value) throws(MoveError) -> Value {
-        do throws(DocumentError) { return try body() } catch { throw .refused("a response cannot be read: \(error.message)") }
     }
 }

@@ -104,7 +104,7 @@ impl Command {
         use RequestType::*;
         match self.kind {
             Compact | ListChannels => self.fields.has("database") || self.fields.has("collection"),
-            Commit | ListDatabases | LeaseSnapshot | MoveOut | MoveIn => false,
+            Commit | ListDatabases | LeaseSnapshot => false,
             CreateUser | AlterUser | ChangePassword | DeleteUser => false,
             kind => kind.takes("database"),
         }

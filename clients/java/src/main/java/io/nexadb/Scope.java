@@ -23,7 +23,7 @@ record Scope(Session session, String database, Settings settings, Transaction.At
     /** Requests that concern the configured cluster, whatever the database of their handle. */
     private static final Set<RequestType> CLUSTER_WIDE = EnumSet.of(
             RequestType.LIST_DATABASES, RequestType.CREATE_USER, RequestType.ALTER_USER, RequestType.DELETE_USER,
-            RequestType.CHANGE_PASSWORD, RequestType.MOVE_OUT, RequestType.MOVE_IN);
+            RequestType.CHANGE_PASSWORD);
     private static final Set<String> LOCATING = Set.of("NO_SUCH_DATABASE", "FORBIDDEN");
     /** How often a request that names two databases follows the first. */
     private static final int MOVES_MAX = 8;
