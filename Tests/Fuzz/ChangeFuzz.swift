@@ -10,8 +10,10 @@ import NexaWAL
 @_cdecl("LLVMFuzzerTestOneInput")
 public func fuzzChange(_ data: UnsafePointer<UInt8>, _ count: Int) -> CInt {
     let input = UnsafeRawBufferPointer(start: data, count: count)
-    if let position = ResumeToken.decode(input) {
-        precondition(ResumeToken.encode(position) == Array(input), "a token that was taken is the one that would be made")
+    if let token = ResumeToken.content(input) {
+        precondition(
+            ResumeToken.encode(token.position, scope: token.scope) == Array(input),
+            "a token that was taken is the one that would be made")
         precondition(position.log.nextLSN > 0)
     }
     var cursor = BatchCursor(input)

@@ -83,7 +83,7 @@ build_parts() {
     module NexaText .
     module NexaGeometry .
     module NexaDocumentModel .
-    module NexaDocuments Changes/{ChangePosition,ResumeToken,StreamPosition}.swift
+    module NexaDocuments Changes/{ChangePosition,ConsumerScope,ResumeToken,StreamPosition}.swift
     module NexaReplicationOptions .
     module NexaReplication Exports.swift Messages Position/{EpochHistory,EpochLimit}.swift Serving/ReplicationSlot.swift \
         Basics/{NodeID,ClusterConfiguration,RetryTimer}.swift Gossip/NodeDirectory.swift

@@ -39,6 +39,19 @@ struct ResumeTokenTests {
         #expect(position.precedes(StreamPosition(position.log)) && !StreamPosition(position.log).precedes(position))
     }
 
+    @Test(arguments: [0, 3] as [UInt64], [nil, [], [1, 2]] as [[UInt8]?])
+    func carriesTheScopeOfAConsumer(_ generation: UInt64, _ scanKey: [UInt8]?) {
+        let position = StreamPosition(Self.positions[2], scanKey: scanKey, generation: generation)
+        let scopes: [ConsumerScope?] = [
+            nil, .undecided, ConsumerScope(database: nil, collection: nil), ConsumerScope(database: "shop", collection: nil),
+            ConsumerScope(database: "shop", collection: String(repeating: "c", count: 120)),
+        ]
+        for scope in scopes {
+            let content: ResumeToken.Content? = withBytes(ResumeToken.encode(position, scope: scope)) { ResumeToken.content($0) }
+            #expect(content?.position == position && content?.scope == scope)
+        }
+    }
+
     @Test func nothingElseIsAToken() {
         let token = ResumeToken.encode(StreamPosition(Self.positions[2]))
         for count in 0..<token.count { #expect(withBytes(Array(token[..<count])) { ResumeToken.decode($0) } == nil) }

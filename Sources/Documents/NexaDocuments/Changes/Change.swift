@@ -81,7 +81,7 @@ extension Change {
         var result: Change = self
         (result.key, result.note) = (copy(key), copy(note))
         func copied(_ view: DocumentView) -> DocumentView {
-            DocumentView(key: result.key, bytes: copy(view.bytes), flags: view.flags, lsn: view.lsn)
+            DocumentView(key: result.key, bytes: copy(view.bytes), flags: view.flags, revision: view.revision)
         }
         (result.document, result.before) = (document.map(copied), before.map(copied))
         return result

@@ -144,7 +144,7 @@ package struct ChangeDecoder {
         if operation.kind == .put {
             guard let view = DocumentView(key: key, value: operation.value, lsn: lsn) else { return nil }
             kind = view.flags.contains(.replaced) ? .update : .insert
-            document = view
+            document = view.rebased(on: spaces.revisionBase(of: name, at: lsn))
         } else {
             kind = .delete
         }

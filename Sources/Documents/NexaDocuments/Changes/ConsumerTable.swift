@@ -3,64 +3,39 @@ import NexaStorage
 import NexaSystem
 import NexaWire
 
-/// A named position in the WAL, like a logical replication slot of PostgreSQL.
-package struct Consumer: Equatable, Sendable {
-    package let database: String
-    package let name: String
-    package var position: StreamPosition
-    package var isLive: Bool
-    /// When it was created or last advanced, in microseconds since 1970.
-    package var updatedAt: Int64
-
-    package init(database: String, name: String, position: StreamPosition, isLive: Bool, updatedAt: Int64) {
-        (self.database, self.name, self.position, self.isLive, self.updatedAt) = (database, name, position, isLive, updatedAt)
-    }
-
-    /// As a move sends it.
-    package var portable: MessagePackValue {
-        ["name": .string(name), "position": position.token, "live": .bool(isLive), "updated_at": .int(updatedAt)]
-    }
-
-    package init(portable fields: MoveFields, in database: String) throws(DocumentError) {
-        self.init(
-            database: database, name: try fields.text("name"), position: try fields.token("position"),
-            isLive: fields.flag("live"),
-            updatedAt: try fields.read("updated_at", \.intValue))
-        try Catalog.check(name, isNameOf: "consumer")
-    }
-}
-
 /// The consumers of a store. They are ordinary keys of the engine, so the WAL, snapshots and backups
 /// carry them. They sort after the catalog, which an acknowledgement therefore does not change.
 ///
 ///     key     [0 0 0 0] 7F [database] 00 [name]
-///     value   [i64 BE updatedAt][u8 1: of a live query][resume token]
+///     value   [i64 BE updatedAt][u8 1 if of a live query, plus twice its tenure][resume token]
 ///
 ///     key     [0 0 0 0] 81
 ///     value   the roster: 8 bytes that change whenever a consumer is created or dropped
 ///
 /// Every call may wait for the disk.
 package final class ConsumerTable: Sendable {
-    package struct Entry: Equatable {
-        package let position: StreamPosition
-        package let isLive: Bool
-
-        package init(_ position: StreamPosition, isLive: Bool) { (self.position, self.isLive) = (position, isLive) }
-    }
-
-    package static let countMax: Int = 10_000
+    /// Beyond this many in the cluster, only a database within its guaranteed number gets another.
+    package static let sharedCountMax: Int = 10_000
+    package static let guaranteedCount: Int = 100
     static let prefix: [UInt8] = [0, 0, 0, 0, 0x7F]
     static let rosterKey: [UInt8] = [0, 0, 0, 0, 0x81]
 
+    private let catalog: Catalog
     private let engine: Engine
-    private let clock: WallClock
     /// Serializes changes.
     private let lock = NexaLock()
 
-    package init(_ store: DocumentStore) { (engine, clock) = (store.engine, store.clock) }
+    package convenience init(_ store: DocumentStore) { self.init(store.catalog) }
 
-    /// In the order of databases and names.
-    package func list(in database: String? = nil, at lsn: LSN) throws(DocumentError) -> [Consumer] {
+    init(_ catalog: Catalog) { (self.catalog, engine) = (catalog, catalog.engine) }
+
+    /// The consumers of the database that has this name now.
+    package func list(in database: String, at lsn: LSN) throws(DocumentError) -> [Consumer] {
+        try all(in: database, at: lsn).filter { $0.tenure == .current }
+    }
+
+    /// With the ended ones, in the order of databases and names.
+    package func all(in database: String? = nil, at lsn: LSN) throws(DocumentError) -> [Consumer] {
         let lower: [UInt8] = database.map { Self.key($0, "") } ?? Self.prefix
         try engine.waitUntilApplied(lsn, mayBlock: true)
         let snapshot: Snapshot = engine.makeSnapshot(atLeast: lsn)
@@ -82,7 +57,7 @@ package final class ConsumerTable: Sendable {
     {
         let reader: Reader = engine.makeReader()
         let current: [UInt8]? = try get(Self.rosterKey, reader)
-        guard current == roster else { return (try list(at: engine.newestLSN), current) }
+        guard current == roster else { return (try all(at: engine.newestLSN), current) }
         var consumers: [Consumer] = []
         for each in known {
             if let consumer = try find(Self.key(each.database, each.name), reader) { consumers.append(consumer) }
@@ -90,36 +65,68 @@ package final class ConsumerTable: Sendable {
         return (consumers, current)
     }
 
-    /// Replaces the entry of a consumer by what `change` makes of it. Nil stands for a consumer
-    /// that does not exist. A response about the result has to wait for `lsn`.
+    /// Replaces the entry of a consumer by what `change` makes of it, given the database that has the
+    /// name. Nil stands for a consumer that does not exist. `change` runs again if a drop, a rename
+    /// or a move has intervened. A response about the result has to wait for `lsn`.
+    ///
+    /// `isGranted`: a grant names the database, so it has its guaranteed number before it exists.
     package func change(
-        _ name: String, in database: String, durability: Durability,
-        _ change: (Entry?) throws(DocumentError) -> Entry?
-    ) throws(DocumentError) -> (entry: Entry?, isChanged: Bool, lsn: LSN) {
+        _ name: String, in database: String, isGranted: Bool, durability: Durability,
+        _ change: (Consumer?, DatabaseEntry?) throws(DocumentError) -> Consumer?
+    ) throws(DocumentError) -> (consumer: Consumer?, lsn: LSN) {
         try Catalog.check(database, isNameOf: "database")
         try Catalog.check(name, isNameOf: "consumer")
         lock.lock()
         defer { lock.unlock() }
-        let (key, lsn): ([UInt8], LSN) = (Self.key(database, name), engine.newestLSN)
-        try engine.waitUntilApplied(lsn, mayBlock: true)
-        let old: Entry? = try find(key, engine.makeReader()).map { Entry($0.position, isLive: $0.isLive) }
-        let new: Entry? = try change(old)
-        guard new != old else { return (old, false, lsn) }
-        if old == nil, try list(at: lsn).count >= Self.countMax {
-            throw DocumentError(.tooLarge, "A cluster holds at most \(Self.countMax) consumers")
+        while true {
+            let (version, view, lsn): (UInt64, CatalogView, LSN) = (catalog.version, catalog.view, engine.newestLSN)
+            let (old, owner): (Consumer?, DatabaseEntry?) = (try newest(name, in: database), view.database(database))
+            var new: Consumer? = try change(old, owner)
+            guard new != old else { return (old, max(lsn, engine.newestLSN)) }
+            new?.updatedAt = catalog.clock.microseconds()
+            let isAdded: Bool = new?.tenure == .current && old?.tenure != .current
+            let obsolete: [Consumer] =
+                isAdded ? try makeRoom(in: database, isGuaranteed: isGranted || owner != nil, view, at: lsn) : []
+            // A blank store gets its version only with its first catalog record.
+            if new?.needsRelease20 == true, catalog.clusterVersion.stored < .release20 { try catalog.raiseClusterVersion() }
+
+            // A drop ends the consumers that it finds under this lock.
+            catalog.changes.lock()
+            defer { catalog.changes.unlock() }
+            let isUnchanged: Bool = catalog.version == version
+            if !isUnchanged, try newest(name, in: database) != old || catalog.view.database(database)?.id != owner?.id {
+                continue
+            }
+            let batch = WriteBatch(reserve: 256)
+            for each in obsolete where isUnchanged { Self.delete(each.name, in: each.database, after: lsn, in: batch) }
+            if isAdded { Self.noteRoster(after: lsn, in: batch) }
+            if let new { Self.put(new, in: batch) } else { Self.delete(name, in: database, after: lsn, in: batch) }
+            return (
+                new, try DocumentError.mapping { () throws(StorageError) in try engine.commit(batch, durability: durability) }
+            )
         }
-        let batch = WriteBatch(reserve: 256)
-        if let new {
-            if old == nil { Self.noteRoster(after: lsn, in: batch) }
-            let now: Int64 = clock.microseconds()
-            Self.put(
-                Consumer(database: database, name: name, position: new.position, isLive: new.isLive, updatedAt: now), in: batch)
-        } else {
-            Self.delete(name, in: database, after: lsn, in: batch)
+    }
+
+    private func newest(_ name: String, in database: String) throws(DocumentError) -> Consumer? {
+        try engine.waitUntilApplied(engine.newestLSN, mayBlock: true)
+        return try find(Self.key(database, name), engine.makeReader())
+    }
+
+    /// Throws unless the database may have another consumer. Returns the entries to delete with its
+    /// creation, which bounds their number without a job.
+    private func makeRoom(in database: String, isGuaranteed: Bool, _ view: CatalogView, at lsn: LSN) throws(DocumentError)
+        -> [Consumer]
+    {
+        let (stored, now): ([Consumer], Int64) = (try all(at: lsn), catalog.clock.microseconds())
+        let obsolete: [Consumer] = stored.filter { $0.isObsolete(hasDatabase: view.hasDatabase($0.database), now: now) }
+        let ownCount: Int = stored.count { $0.database == database && $0.tenure == .current }
+        guard stored.count - obsolete.count < Self.sharedCountMax || (isGuaranteed && ownCount < Self.guaranteedCount) else {
+            throw DocumentError(
+                .tooLarge,
+                "The cluster has \(Self.sharedCountMax) consumers, so only an existing database with fewer than "
+                    + "\(Self.guaranteedCount) can get another, and '\(database)' has \(ownCount): drop those that are not used")
         }
-        return (
-            new, true, try DocumentError.mapping { () throws(StorageError) in try engine.commit(batch, durability: durability) }
-        )
+        return obsolete.filter { view.takesWrites($0.database) }
     }
 
     // MARK: Parts of a record that follows `lsn`
@@ -131,8 +138,8 @@ package final class ConsumerTable: Sendable {
     /// A new consumer needs `noteRoster`, too.
     package static func put(_ consumer: Consumer, in batch: WriteBatch) {
         var value: [UInt8] = withUnsafeBytes(of: consumer.updatedAt.bigEndian) { Array($0) }
-        value.append(consumer.isLive ? 1 : 0)
-        value += ResumeToken.encode(consumer.position)
+        value.append((consumer.isLive ? 1 : 0) | consumer.tenure.rawValue << 1)
+        value += consumer.storedToken
         key(consumer.database, consumer.name).withUnsafeBytes { key in value.withUnsafeBytes { batch.put(key: key, value: $0) } }
     }
 
@@ -175,12 +182,16 @@ package final class ConsumerTable: Sendable {
 
     private static func consumer(_ key: [UInt8], _ value: [UInt8]) throws(DocumentError) -> Consumer {
         let names: [ArraySlice<UInt8>] = key.dropFirst(prefix.count).split(separator: 0)
-        guard names.count == 2, let position = value.dropFirst(9).withUnsafeBytes(ResumeToken.decode) else {
+        guard names.count == 2, let token = value.dropFirst(9).withUnsafeBytes(ResumeToken.content),
+            let tenure = Consumer.Tenure(rawValue: value[8] >> 1)
+        else {
             throw DocumentError(.corruption, "The entry of a consumer cannot be read; run `nexadb check`")
         }
-        return Consumer(
+        var consumer = Consumer(
             database: String(decoding: names[0], as: UTF8.self), name: String(decoding: names[1], as: UTF8.self),
-            position: position, isLive: value[8] == 1,
+            position: token.position, isLive: value[8] & 1 == 1,
             updatedAt: value.withUnsafeBytes { Int64(bigEndian: $0.loadUnaligned(as: Int64.self)) })
+        (consumer.scope, consumer.tenure) = (token.scope ?? .undecided, tenure)
+        return consumer
     }
 }

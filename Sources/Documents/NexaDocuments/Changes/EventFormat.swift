@@ -25,6 +25,8 @@ package struct EventFormat {
     package var subscription: UInt64
     package var shape: DocumentShape
     package var projection: (any EventProjection)?
+    /// Set if the stream began at a consumer's position. Its tokens then have it.
+    package var consumerScope: ConsumerScope?
 
     package init(subscription: UInt64, shape: DocumentShape, projection: (any EventProjection)? = nil) {
         (self.subscription, self.shape, self.projection) = (subscription, shape, projection)
@@ -67,7 +69,7 @@ package struct EventFormat {
         output.writeString("subscription")
         output.writeUInt(subscription)
         output.writeString("resume_token")
-        ResumeToken.withBytes(of: position) { output.writeBin($0) }
+        ResumeToken.withBytes(of: position, scope: consumerScope) { output.writeBin($0) }
         output.writeString("epoch")
         output.writeUInt(position.log.record.epoch)
         output.writeString("lsn")
@@ -139,7 +141,8 @@ package struct EventFormat {
             let fields = OutputBytes()
             Self.appendUpdatedFields(of: document, note, to: fields)
             projection.appendEvent(
-                DocumentView(key: document.key, bytes: fields.bytes, flags: [], lsn: document.lsn), to: output, shape: [])
+                DocumentView(key: document.key, bytes: fields.bytes, flags: [], revision: document.revision), to: output,
+                shape: [])
             withExtendedLifetime(fields) {}
         } else {
             Self.appendUpdatedFields(of: document, note, to: output)

@@ -19,6 +19,7 @@ package struct CollectionName: Hashable, Sendable {
 }
 
 final class FormerNames: Sendable {
+    let databases = DatabaseEnds()
     private let lock = NexaLock()
     /// By collection id, then by the LSN that ended the name. Guarded by `lock`, like the counts.
     nonisolated(unsafe) private var entries: [UInt32: [LSN: CollectionName]] = [:]

@@ -11,7 +11,7 @@ import NexaWire
 
 package final class KeySpaces: Sendable {
     private let engine: Engine
-    private let catalog: Catalog
+    let catalog: Catalog
     private let lock = NexaLock()
     /// The records whose drops and renames are known. Those behind the last one that was read were noted when they were
     /// committed. Guarded by `lock`.
@@ -22,19 +22,31 @@ package final class KeySpaces: Sendable {
         catalog = store.catalog
     }
 
+    @inline(__always)
+    func revisionBase(of name: CollectionName, at lsn: LSN) -> RevisionBase { catalog.revisionBase(of: name.database, at: lsn) }
+
     /// What the id stands for in the record `lsn`; nil: it has to be searched for.
     package func find(_ id: UInt32, at lsn: LSN) -> KeySpace? {
         if id == KeySpace.catalogID { return .catalog }
         if id & KeySpace.indexBit != 0 { return .index }
         let live: (name: CollectionName, since: LSN)? = catalog.view.collection(id: id)?.currentName
         if let live, live.since <= lsn { return .collection(live.name) }
-        guard lsn >= catalog.openedLSN || lock.withLock({ searched?.lowerBound ?? .max }) <= lsn else { return nil }
+        guard lsn >= catalog.openedLSN || knowsEnds(from: lsn) else { return nil }
         return (catalog.formerNames.name(of: id, at: lsn) ?? live?.name).map(KeySpace.collection)
     }
 
     /// What an id in the record `lsn` stands for that `find` does not know: a later record may have dropped or renamed
     /// its collection. Reads the rest of the log, once. Nil if nothing names the id.
     package func search(_ id: UInt32, from lsn: LSN) throws(StorageError) -> KeySpace? {
+        try searchEnds(from: lsn)
+        return find(id, at: lsn)
+    }
+
+    /// Whether all drops and renames from the record `lsn` on are in memory.
+    func knowsEnds(from lsn: LSN) -> Bool { lsn > catalog.openedLSN || lock.withLock { searched?.lowerBound ?? .max } <= lsn }
+
+    /// Makes `knowsEnds` true.
+    func searchEnds(from lsn: LSN) throws(StorageError) {
         let durable = engine.durableLSN
         var start = lsn
         if let searched = lock.withLock({ searched }), searched.lowerBound <= lsn { start = max(lsn, searched.upperBound + 1) }
@@ -42,7 +54,6 @@ package final class KeySpaces: Sendable {
         lock.withLock {
             searched = min(lsn, searched?.lowerBound ?? lsn)...max(durable, searched?.upperBound ?? 0)
         }
-        return find(id, at: lsn)
     }
 
     private func readDrops(from lsn: LSN, to durable: LSN) throws(StorageError) {
@@ -50,6 +61,7 @@ package final class KeySpaces: Sendable {
         let oldest = engine.oldestLogLSN ?? lsn
         _ = try engine.tail(from: lsn).read(upTo: durable, byteCountMax: .max) { record throws(StorageError) in
             guard record.header.type == .ddl, let payload = expander.expand(record.stored, record.header) else { return }
+            catalog.noteDatabaseEnds(in: payload, at: record.header.lsn)
             var cursor = BatchCursor(payload)
             while let operation = try? cursor.next() {
                 guard let (id, name) = CatalogRecord.nameEnded(by: operation) else { continue }

@@ -6,6 +6,7 @@ import NexaStorage
 import NexaSystem
 import NexaWAL
 import NexaWire
+import Synchronization
 
 /// The turns that a subscription runs alone in the pool: it reads WAL files, and for a live query
 /// its collection.
@@ -28,6 +29,7 @@ package final class CatchUp: @unchecked Sendable {
     private static let turnNanoseconds: UInt64 = 10_000_000
     /// A file whose reader grew beyond this for a record is closed after the turn.
     private static let keptRecordByteCountMax: Int = 1 << 20
+    private static let scanByteCountMax: Int = 1 << 20
     /// An expired document stays in the result until its delete is in the WAL. This is the year 1.
     private static let beforeAnyExpiry: Int64 = -62_135_596_800_000_000
 
@@ -37,6 +39,7 @@ package final class CatchUp: @unchecked Sendable {
     package let context: WorkContext
     private let writer: EventWriter
     private let filter: [UInt8]
+    private let avoidsSort: Bool
     private let log: ChangeLog
     private let counters: ChangeCounters
     /// Empty if the subscription covers all databases.
@@ -45,12 +48,19 @@ package final class CatchUp: @unchecked Sendable {
     private var keepsFile = false
     private var scan: Scan?
 
-    /// `filter`: that of a live query, as in the request.
-    package init(_ writer: EventWriter, filter: [UInt8], _ position: StreamPosition, _ feed: ChangeFeed) {
-        (self.writer, self.filter, log, counters) = (writer, filter, feed.log, feed.counters)
-        turn = StreamTurn(position)
+    package init(_ subscription: ChangeSubscription, _ feed: ChangeFeed) {
+        (writer, filter, avoidsSort) = (subscription.writer, subscription.liveFilter, subscription.avoidsSort)
+        (log, counters) = (feed.log, feed.counters)
+        turn = StreamTurn(subscription.machine.position)
         context = WorkContext(feed.log.store.memory, .restartable)
+        context.database = writer.selector.scope.database ?? ""
     }
+
+    /// Whether it keeps work memory or a temporary file between turns.
+    package var holdsWorkMemory: Bool { context.memoryByteCount > 0 || context.temporaryByteCount > 0 }
+
+    /// Whether that is more than a scan in key order needs.
+    package var holdsSort: Bool { context.memoryByteCount > Self.scanByteCountMax || context.temporaryByteCount > 0 }
 
     deinit { if keepsFile { counters.closeFile() } }
 
@@ -62,6 +72,7 @@ package final class CatchUp: @unchecked Sendable {
         context.endWait()
         do throws(DocumentError) {
             if verifies, start.neededLSN != nil, try !verify() { return }
+            guard try entersTenancy() else { return }
             if start.scanKey == nil { try replay(through: log.committedLSN) } else { try continueScan() }
             if turn.position.scanKey == nil { scan = nil }
             if scan?.cursor == nil { return context.finish() }
@@ -86,9 +97,24 @@ package final class CatchUp: @unchecked Sendable {
         return false
     }
 
+    /// Returns false if the turn is over, because a predecessor's changes lie ahead.
+    private func entersTenancy() throws(DocumentError) -> Bool {
+        guard let tenancy = writer.tenancy.withLock({ $0 }) else { return true }
+        let past: DatabaseTenancy.Past = try log.searchPast(of: turn.position, tenancy)
+        do throws(DocumentError) { turn.position = try log.enter(tenancy, from: turn.position, past: past) } catch {
+            turn.outcome = .failed(error)
+            return false
+        }
+        return true
+    }
+
+    private var tenancyEndLSN: LSN? { writer.tenancy.withLock { $0?.endLSN } }
+
     // MARK: The WAL
 
-    private func replay(through last: LSN) throws(DocumentError) {
+    private func replay(through committed: LSN) throws(DocumentError) {
+        let end: LSN = tenancyEndLSN ?? .max
+        let last: LSN = min(committed, end)
         var memory = MemoryReservation(context, for: "The change stream")
         var decoder = ChangeDecoder(writer.selector.scope, from: turn.position.log, spaces: log.spaces)
         let (expander, deadline) = (PayloadExpander(), MonotonicClock.nanoseconds() &+ Self.turnNanoseconds)
@@ -115,7 +141,7 @@ package final class CatchUp: @unchecked Sendable {
             if progress == .done { turn.position.log = decoder.position }
         }
         switch progress {
-        case .done: turn.outcome = .caughtUp
+        case .done: turn.outcome = decoder.nextLSN > end ? .tenancyEnded : .caughtUp
         case .paused: break
         case .otherHistory: turn.outcome = .lost(.historyChanged)
         case .damaged, .unknownKeySpace: turn.outcome = .lost(.logUnreadable)
@@ -142,9 +168,12 @@ package final class CatchUp: @unchecked Sendable {
             turn.outcome = .waiting(lsn)
             return
         }
-        if turn.position.log.nextLSN <= lsn {
+        let isPastTenancy: Bool = tenancyEndLSN ?? .max <= lsn
+        if turn.position.log.nextLSN <= lsn || isPastTenancy {
             // A client that has nothing yet needs none of the earlier changes, except a release.
-            if key.isEmpty, scan!.snapshot.catalog.placement(of: database)?.isCurrent(turn.position.generation) ?? true {
+            if key.isEmpty, !isPastTenancy,
+                scan!.snapshot.catalog.placement(of: database)?.isCurrent(turn.position.generation) ?? true
+            {
                 turn.position.log = try DocumentError.mapping { () throws(StorageError) in try log.readPosition(at: lsn) }
             } else {
                 try replay(through: lsn)
@@ -168,6 +197,7 @@ package final class CatchUp: @unchecked Sendable {
             }
             var spec = QuerySpec()
             (spec.shape, spec.page) = (writer.format.shape, scan!.key.isEmpty ? .first : .behindKey(scan!.key))
+            if avoidsSort { spec.hint = IndexDefinition.noIndexName }
             let (bytes, snapshot): ([UInt8], Snapshot) = (filter, scan!.snapshot.data)
             let cursor: QueryCursor = try bytes.span.withUnsafeBytes { filter throws(DocumentError) in
                 spec.filter = filter

@@ -14,7 +14,7 @@ package final class ChangeLog: Sendable {
 
     let store: DocumentStore
     let engine: Engine
-    let spaces: KeySpaces
+    package let spaces: KeySpaces
     private let replicationState: ReplicationState
     private let isClustered: Bool
     /// Positions whose chain differs from this log's. Comparing needs the disk, so it ends the first
@@ -85,6 +85,31 @@ package final class ChangeLog: Sendable {
             "The changes after this position are no longer in the log, which begins at LSN \(oldest): read the data again "
                 + "(change-log-bytes sets the retention, or for a named consumer consumer-log-bytes)",
             details: [.init("oldest_lsn", .uint(oldest)), .init("resume_token", .binary(ResumeToken.encode(first)))])
+    }
+
+    /// As `DatabaseTenancy.past` for the records that the WAL still has. May read the disk.
+    func searchPast(of position: StreamPosition, _ tenancy: DatabaseTenancy) throws(DocumentError) -> DatabaseTenancy.Past {
+        let lsn: LSN = max(position.log.nextLSN, engine.oldestLogLSN ?? 0)
+        return try DocumentError.mapping { () throws(StorageError) in try tenancy.searchPast(from: lsn) }
+    }
+
+    /// Moves a restricted user's position into the tenancy of its database, or throws HISTORY_LOST.
+    /// Only a client that has received nothing is moved: another has state that the predecessor's drop
+    /// would have ended.
+    func enter(_ tenancy: DatabaseTenancy, from position: StreamPosition, past: DatabaseTenancy.Past) throws(DocumentError)
+        -> StreamPosition
+    {
+        guard case .predecessor(let lsn) = past else { return position }
+        var first = StreamPosition(self.position(at: lsn), generation: position.generation)
+        guard position.log.record.lsn > 0, position.neededLSN != nil else {
+            first.scanKey = position.scanKey
+            return first
+        }
+        throw DocumentError(
+            .historyLost,
+            "The position precedes the drop or rename of an earlier database '\(tenancy.database)', whose changes the rights "
+                + "for this one do not cover: read the data again",
+            details: [.init("oldest_lsn", .uint(lsn + 1)), .init("resume_token", .binary(ResumeToken.encode(first)))])
     }
 
     private var history: EpochHistory { replicationState.readView(engine, visible: engine.visibleLSN).history }

@@ -4,6 +4,7 @@ import NexaDocuments
 import NexaResources
 import NexaSystem
 import NexaWire
+import Synchronization
 
 /// One subscription of a connection. Confined to its event loop.
 package final class ChangeSubscription {
@@ -20,10 +21,14 @@ package final class ChangeSubscription {
     package let byteCount: Int
     /// Exists while it is catching up.
     package var catchUp: CatchUp?
-    /// The buffer claim for the large events of its next turn, or for those that it holds.
+    /// A live query has had to give up a sort of its matches, and reads the rest in key order.
+    package var avoidsSort: Bool = false
     /// Its place within `max_streams`.
     package var lease: TenantUsage.Lease?
+    /// The buffer claim for the large events of its next turn, or for those that it holds.
     package var claim: BufferClaim?
+    /// `authorize` has allowed its tenancy.
+    private var isAuthorized: Bool = false
 
     package init(
         number: UInt64, requestID: UInt32?, _ request: SubscriptionRequest, route: ChangeRoute, session: Session,
@@ -33,16 +38,50 @@ package final class ChangeSubscription {
         machine = SubscriptionMachine(
             request.position, trust: request.trust, heartbeatMilliseconds: request.heartbeatMilliseconds.map { UInt64($0) },
             now: now)
+        var format = EventFormat(subscription: number, shape: request.shape, projection: request.projection)
+        format.consumerScope = request.consumerScope
         writer = EventWriter(
-            request.selector, EventFormat(subscription: number, shape: request.shape, projection: request.projection),
-            showsBeforeImages: request.showsBeforeImages, requestID: requestID, visibility: session.visibility,
+            request.selector, format, showsBeforeImages: request.showsBeforeImages, requestID: requestID,
+            visibility: session.visibility,
             compresses: session.features.contains(.lz4), frameByteCountMax: node.limits.frameByteCountMax)
         (self.route, liveFilter, byteCount) = (route, request.liveFilter, request.byteCount)
+        writer.tenancy.withLock { $0 = request.tenancy }
     }
 
     package var number: UInt64 { writer.format.subscription }
     package var requestID: UInt32? { writer.requestID }
     package var scope: ChangeFilter { writer.selector.scope }
+
+    /// Takes the current rights of its user. Returns false if it has to end.
+    ///
+    /// The rights of a restricted user end with the database, while the stream may still have events
+    /// of it to send, and the drop itself. So it goes on to the end of its tenancy.
+    package func authorize(_ session: Session, _ log: ChangeLog) -> Bool {
+        let tenancy: DatabaseTenancy? = writer.tenancy.withLock { $0 }
+        guard isAllowed(session) else { return isAuthorized && session.principal != nil && tenancy?.endLSN != nil }
+        // With a right to its successor only, the names of its own database must stay visible.
+        if !isAuthorized || tenancy?.endLSN == nil { writer.visibility.withLock { $0 = session.visibility } }
+        let current: DatabaseTenancy? = session.tenancy(of: scope.database, log)
+        if tenancy == nil || current == nil { writer.tenancy.withLock { $0 = current } }
+        isAuthorized = true
+        return true
+    }
+
+    /// It has sent all events of its tenancy. The next one needs `authorize`.
+    package func renewTenancy(_ log: ChangeLog) {
+        let next: DatabaseTenancy? = scope.database.map { DatabaseTenancy(of: $0, log.spaces) }
+        writer.tenancy.withLock { $0 = next }
+        isAuthorized = false
+    }
+
+    private func isAllowed(_ session: Session) -> Bool {
+        if session.isUnlimited { return true }
+        guard scope.database != nil || session.principal?.user.databases.isEmpty == true else { return false }
+        let needed: Scope =
+            scope.database.map { name in scope.collection.map { .collection(name, $0) } ?? .database(name) } ?? .node
+        return Authorization.decide(session.principal, .subscribeChanges, needs: MessageType.subscribeChanges.need, in: needed)
+            == .allowed
+    }
 
     /// Resizes `claim` for `byteCount` bytes of events. Returns false if there is no space.
     package static func cover(_ byteCount: Int, by claim: inout BufferClaim?, in buffers: BufferBudget) -> Bool {
@@ -89,7 +128,7 @@ package final class ChangeSubscription {
             .subscriptionLost, "The subscription has ended: \(text)",
             details: [
                 .init("reason", .string(end.rawValue)), .init("subscription", .uint(number)),
-                .init("resume_token", .binary(ResumeToken.encode(machine.position))),
+                .init("resume_token", writer.token(at: machine.position)),
                 .init("retryable", .bool(end == .shuttingDown || end == .stale)),
             ])
     }

@@ -15,10 +15,11 @@ package struct ConsumerLag: Sendable {
     package let retentionUsed: Double
     package let isLost: Bool
 
-    var value: MessagePackValue {
+    func value(token: [UInt8]) -> MessagePackValue {
         [
             "database": .string(consumer.database), "name": .string(consumer.name), "live": .bool(consumer.isLive),
-            "resume_token": .binary(ResumeToken.encode(consumer.position)), "epoch": .uint(consumer.position.log.record.epoch),
+            "scope": consumer.scope == .undecided ? .null : .string(consumer.scope.text),
+            "resume_token": .binary(token), "epoch": .uint(consumer.position.log.record.epoch),
             "lsn": .uint(consumer.position.log.record.lsn), "updated_at": .double(Double(consumer.updatedAt) / 1e6),
             "lag_records": .uint(recordCount), "retained_bytes": .uint(retainedByteCount),
             "retention_used": .double(retentionUsed), "lost": .bool(isLost),
@@ -45,6 +46,7 @@ package final class ConsumerRetention: Job, Sendable {
     let table: ConsumerTable
     private let engine: Engine
     private let catalog: Catalog
+    private let clock: WallClock
     private let byteCountMax: UInt64
     /// Held while the table is read, so that an older result cannot replace a newer one.
     private let refreshing = NexaLock()
@@ -52,12 +54,23 @@ package final class ConsumerRetention: Job, Sendable {
 
     init(_ store: DocumentStore, byteCountMax: Int) {
         (table, engine, self.byteCountMax) = (ConsumerTable(store), store.engine, UInt64(byteCountMax))
-        catalog = store.catalog
+        (catalog, clock) = (store.catalog, store.clock)
     }
 
     private func neededLSN(_ consumer: Consumer) -> LSN? {
         guard let placement = catalog.view.placement(of: consumer.database) else { return consumer.position.neededLSN }
         return placement.neededLSN(from: consumer.position)
+    }
+
+    private func inUse(_ consumers: [Consumer]) -> [Consumer] {
+        let (view, now): (CatalogView, Int64) = (catalog.view, clock.microseconds())
+        return consumers.filter { $0.tenure == .current || !$0.isObsolete(hasDatabase: view.hasDatabase($0.database), now: now) }
+    }
+
+    /// The consumers of a database, and the WAL that this node retains for the slowest of them.
+    func usage(of database: String) -> (count: Int, retainedByteCount: UInt64) {
+        let own: [Consumer] = state.withLock { $0.consumers }.filter { $0.database == database && $0.tenure == .current }
+        return (own.count, lags(of: own).map(\.retainedByteCount).max() ?? 0)
     }
 
     package func step() throws(DocumentError) -> JobStep {
@@ -72,7 +85,7 @@ package final class ConsumerRetention: Job, Sendable {
         guard state.withLock({ $0.lsn.map { $0 < lsn } ?? true }) else { return }
         let known: State = state.withLock { $0 }
         let (consumers, roster) = try table.reread(known.consumers, roster: known.roster)
-        let floor: LSN? = lags(of: consumers).filter { !$0.isLost && $0.retainedByteCount <= byteCountMax }
+        let floor: LSN? = lags(of: inUse(consumers)).filter { !$0.isLost && $0.retainedByteCount <= byteCountMax }
             .compactMap { neededLSN($0.consumer) }.min()
         let before: State = state.withLock {
             exchange(&$0, with: State(consumers: consumers, roster: roster, lsn: lsn, floor: floor))
@@ -100,9 +113,13 @@ package final class ConsumerRetention: Job, Sendable {
         }
     }
 
+    /// Of the consumers of this name, in any database.
+    func lags(named name: String) -> [ConsumerLag] { lags(of: state.withLock { $0.consumers }.filter { $0.name == name }) }
+
     /// For STATUS; nil without consumers in the databases that are shown.
     func status(_ isShown: (String) -> Bool) -> MessagePackValue? {
-        let (oldest, all) = (engine.oldestLogLSN ?? 0, state.withLock { $0.consumers }.filter { isShown($0.database) })
+        let oldest: LSN = engine.oldestLogLSN ?? 0
+        let all: [Consumer] = state.withLock { $0.consumers }.filter { $0.tenure == .current && isShown($0.database) }
         let held: [Consumer] = all.filter { neededLSN($0) ?? .max >= oldest }
         guard !all.isEmpty else { return nil }
         let slowest: Consumer? = held.min { neededLSN($0) ?? .max < neededLSN($1) ?? .max }
@@ -110,16 +127,19 @@ package final class ConsumerRetention: Job, Sendable {
             "count": .int(Int64(all.count)), "lost": .int(Int64(all.count - held.count)),
             "first_lost": all.first { neededLSN($0) ?? .max < oldest }.map { .string("\($0.database).\($0.name)") }
                 ?? .null,
-            "slowest": slowest.flatMap { lags(of: [$0])[0].value.mapValue }.map { .map($0.filter { $0.key != "resume_token" }) }
-                ?? .null,
+            "slowest": slowest.flatMap { lags(of: [$0])[0].value(token: []).mapValue }
+                .map { .map($0.filter { $0.key != "resume_token" }) } ?? .null,
         ]
     }
 
     func writeMetrics(to text: inout PrometheusText) {
-        let all: [ConsumerLag] = lags(of: state.withLock { $0.consumers })
+        let all: [ConsumerLag] = lags(of: inUse(state.withLock { $0.consumers }))
         let held: [ConsumerLag] = all.filter { !$0.isLost }
         text.gauge("nexadb_consumers", "Named consumers of change streams.", all.count)
         text.gauge("nexadb_consumers_lost", "Named consumers whose position is no longer in the WAL.", all.count - held.count)
+        text.writeByDatabase(
+            "nexadb_database_retained_log_bytes", "WAL retained for the slowest consumer of a database",
+            Dictionary(held.map { ($0.consumer.database, Int($0.retainedByteCount)) }, uniquingKeysWith: max))
         let slowest = held.sorted { $0.recordCount > $1.recordCount }.prefix(Self.seriesCountMax)
         func family(_ name: String, _ help: String, _ value: (ConsumerLag) -> Double) {
             text.family(name, "gauge", help + " The \(Self.seriesCountMax) slowest have a series.")

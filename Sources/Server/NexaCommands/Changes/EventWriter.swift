@@ -8,7 +8,7 @@ import Synchronization
 
 /// Turns changes into the CHANGE_EVENT frames of one subscription. It holds no position.
 ///
-/// `@unchecked Sendable`: one thread at a time uses it, apart from `visibility`.
+/// `@unchecked Sendable`: one thread at a time uses it, apart from `visibility` and `tenancy`.
 package final class EventWriter: @unchecked Sendable {
     /// A turn ends after the event with which it has written this many bytes.
     package static let turnByteCount: Int = 64 << 10
@@ -20,6 +20,8 @@ package final class EventWriter: @unchecked Sendable {
     package let requestID: UInt32?
     /// Updated by the event loop, also while a pool thread has the writer.
     package let visibility: Mutex<DatabaseVisibility>
+    /// Set for a restricted user, like `visibility`.
+    package let tenancy = Mutex<DatabaseTenancy?>(nil)
     private let parts: EventFormat.Parts
     private let weight: Int
     private let compresses: Bool
@@ -39,6 +41,9 @@ package final class EventWriter: @unchecked Sendable {
     /// One turn on an event loop, over changes in memory.
     package func write(_ backlog: ChangeWindow.Backlog, from start: StreamPosition, to output: OutputBytes) -> StreamTurn {
         var turn = StreamTurn(start)
+        if let outcome = tenancy.withLock({ $0.flatMap { Self.edge(of: $0, at: start.log.nextLSN) } }) {
+            return turn.ending(outcome)
+        }
         var (work, end) = (0, output.byteCount + Self.turnByteCount)
         for segment in backlog.segments {
             let entries: ContiguousArray<ChangeChunk.Entry> = segment.chunk.entries
@@ -58,12 +63,18 @@ package final class EventWriter: @unchecked Sendable {
         return turn.ending(.caughtUp)
     }
 
+    /// The rare streams near either end of their tenancy are left to `CatchUp`.
+    private static func edge(of tenancy: DatabaseTenancy, at lsn: LSN) -> StreamTurn.Outcome? {
+        if let end = tenancy.endLSN { return lsn > end ? .tenancyEnded : .needsPool }
+        return tenancy.past(from: lsn) == .clear ? nil : .needsPool
+    }
+
     /// Writes the event of a change, if it has one, and moves `turn` behind it. Returns false if
     /// the turn has to end.
     func write(_ change: Change, at position: ChangePosition, _ turn: inout StreamTurn, to output: OutputBytes) -> Bool {
         do throws(DocumentError) {
             let next = StreamPosition(position, scanKey: turn.position.scanKey, generation: turn.position.generation)
-            if case .release = change.kind, selector.scope.database != nil { throw Self.redirect(after: change, next) }
+            if case .release = change.kind, selector.scope.database != nil { throw redirect(after: change, next) }
             switch try selector.select(change, scanKey: next.scanKey) {
             case .skip: break
             case .report(let change): if try report(change, at: next, to: output) { turn.eventCount += 1 }
@@ -80,13 +91,14 @@ package final class EventWriter: @unchecked Sendable {
     }
 
     /// Ends a stream at the release of its database, with the token that continues it on the new owner.
-    private static func redirect(after release: Change, _ position: StreamPosition) -> DocumentError {
-        guard let placement = Placement(stored: release.note, at: 0), var next = placement.continuation else {
+    private func redirect(after release: Change, _ position: StreamPosition) -> DocumentError {
+        guard let placement = Placement(stored: release.note, at: 0) else {
             return DocumentError(.corruption, "The placement of a database cannot be read; run `nexadb check`")
         }
+        guard var next = placement.continuation else { return Placement.lostHistory }
         next.scanKey = position.scanKey
         var error: DocumentError = placement.redirect(release.database)
-        error.details.append(.init("resume_token", next.token))
+        error.details.append(.init("resume_token", token(at: next)))
         return error
     }
 
@@ -127,8 +139,12 @@ package final class EventWriter: @unchecked Sendable {
                 + "projection or without before-images, raise max-frame, or resume after 'skip_token' to omit the event",
             details: [
                 .init("limit", .int(Int64(frameByteCountMax))), .init("id", MessagePackValue(key: change.key)),
-                .init("skip_token", .binary(ResumeToken.encode(position))),
+                .init("skip_token", token(at: position)),
             ])
+    }
+
+    func token(at position: StreamPosition) -> MessagePackValue {
+        .binary(ResumeToken.encode(position, scope: format.consumerScope))
     }
 
     package func write(marker: StaticString, at position: StreamPosition, to output: OutputBytes) {

@@ -13,6 +13,8 @@ package struct StreamTurn: Sendable {
         case needsPool
         /// It can continue once this record is committed.
         case waiting(LSN)
+        /// It is behind the last record of its `DatabaseTenancy`, and has to be authorized anew.
+        case tenancyEnded
         case lost(SubscriptionEnd)
         /// Resuming would not help.
         case failed(DocumentError)
@@ -146,7 +148,7 @@ package struct SubscriptionMachine {
         if turn.eventCount > 0 { sentAt = now }
         if wasInPool { trust = .verified }
         switch turn.outcome {
-        case .more, .failed: break
+        case .more, .tenancyEnded, .failed: break
         case .caughtUp: if wasInPool { isBehind = false } else { state = .idle }
         case .needsPool: isBehind = true
         case .waiting(let lsn): return sleep(until: lsn)

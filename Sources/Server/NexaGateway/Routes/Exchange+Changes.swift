@@ -19,6 +19,9 @@ extension Exchange {
     /// Heartbeats cannot be turned off: writing is what detects a client that has vanished.
     private static let heartbeatMillisecondsRange: ClosedRange<Int> = 1...3_600_000
 
+    /// No token has a colon.
+    private static let endPrefix: String = "end:"
+
     /// GET /changes
     func changes() async throws(Problem) -> Answer {
         let frame: OutputBytes = try subscribeRequest()
@@ -58,6 +61,11 @@ extension Exchange {
         if let isShown = try parameters.flag("before_images") { request.add("before_images", isShown) }
         // A browser that reconnects repeats the URL, so the header takes precedence over its position.
         let lastEventID: String? = self.request.headers[.lastEventID].flatMap { $0.isEmpty ? nil : $0 }
+        if lastEventID?.hasPrefix(Self.endPrefix) == true {
+            throw Problem(
+                .badRequest, "The stream has ended with an error that resuming would repeat: its event 'end' has the details",
+                details: [.init("header", "Last-Event-ID")])
+        }
         if let text = lastEventID ?? parameters.text("resume_after") {
             guard let token = Base64.decode(text, as: .url) else {
                 if lastEventID == nil { throw QueryParameters.bad("resume_after", "must be a resume_token") }
@@ -109,8 +117,19 @@ extension Exchange {
         }
         guard isEventStream, let end else { return try await endLines(with: end, writer) }
         // An `EventSource` takes any end for an interruption, and may lose the event in a broken transfer.
-        try await writer.write(ByteBuffer(string: "event: end\ndata: \(lastLine(end))\n"))
+        let id: String = Self.eventID(of: end).map { "id: \($0)\n" } ?? ""
+        try await writer.write(ByteBuffer(string: id + "event: end\ndata: \(lastLine(end))\n"))
         return .complete
+    }
+
+    /// The id of the event `end`, if reconnecting after the last event would only meet this error again.
+    /// An `EventSource` gives up only at an error status, which the request with this id gets.
+    private static func eventID(of end: Problem) -> String? {
+        switch ErrorCode(rawValue: end.code) {
+        case .moved: end.details.first { $0.key == "resume_token" }?.value.stringValue
+        case .badRequest, .badFilter, .resultTooLarge, .historyLost, .tokenLost, .corruption: endPrefix + end.code
+        default: nil
+        }
     }
 
     /// The starting position as a heartbeat, so that a client can resume before any event.

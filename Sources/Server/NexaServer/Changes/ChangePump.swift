@@ -9,7 +9,6 @@
 /// `outputByteCountMax` bytes are queued, so a response never waits behind many events.
 
 import NIOCore
-import NexaAccess
 import NexaCommands
 import NexaDocumentModel
 import NexaDocuments
@@ -17,7 +16,6 @@ import NexaResources
 import NexaSettings
 import NexaSystem
 import NexaWire
-import Synchronization
 
 final class ChangePump {
     private static let outputByteCountMax: Int = 64 << 10
@@ -235,6 +233,11 @@ final class ChangePump {
         loop.metrics.add(byteCount, to: .changeBytes)
         perform(subscription.machine.sent(turn, now: loop.now), subscription)
         if case .failed(let error) = turn.outcome { end(subscription, with: error) }
+        if case .tenancyEnded = turn.outcome {
+            release(subscription)
+            subscription.renewTenancy(feed.log)
+            usersVersion = 0
+        }
     }
 
     private func canSend(_ subscription: ChangeSubscription) -> Bool {
@@ -252,8 +255,7 @@ final class ChangePump {
 
     private func offload(_ subscription: ChangeSubscription) {
         let machine: SubscriptionMachine = subscription.machine
-        let catchUp =
-            subscription.catchUp ?? CatchUp(subscription.writer, filter: subscription.liveFilter, machine.position, feed)
+        let catchUp: CatchUp = subscription.catchUp ?? CatchUp(subscription, feed)
         subscription.catchUp = catchUp
         loop.metrics.add(to: .jobs)
         let home = NIOLoopBound((connection: connection, subscription: subscription), eventLoop: loop.eventLoop)
@@ -278,6 +280,19 @@ final class ChangePump {
         pumpInTurn()
     }
 
+    /// Takes back what a subscription holds while it waits for its client: at once if others wait for
+    /// work memory. It needs only its position to go on. A sort is not repeated, which bounds the cost
+    /// of a live query to one more scan.
+    private func relieve(_ subscription: ChangeSubscription, _ now: UInt64) {
+        let machine: SubscriptionMachine = subscription.machine
+        guard machine.state != .inPool, let catchUp = subscription.catchUp else { return }
+        let isInTheWay: Bool = catchUp.holdsWorkMemory && loop.node.store.memory.isContended
+        guard isInTheWay || now &- machine.sentAt >= Self.stalledMilliseconds else { return }
+        if catchUp.holdsSort { subscription.avoidsSort = true }
+        if machine.state == .holding { subscription.machine.dropHeld() }
+        release(subscription)
+    }
+
     // MARK: Access
 
     private var isAccessCurrent: Bool { usersVersion == loop.node.store.catalog.usersVersion }
@@ -292,18 +307,8 @@ final class ChangePump {
         }
         usersVersion = loop.node.store.catalog.usersVersion
         connection.session.refresh(loop.node.authenticator)
-        let session: Session = connection.session
-        for subscription in subscriptions {
-            subscription.writer.visibility.withLock { [visibility = session.visibility] in $0 = visibility }
-            if session.isUnlimited { continue }
-            let scope: Scope =
-                subscription.scope.database.map { name in
-                    subscription.scope.collection.map { .collection(name, $0) } ?? .database(name)
-                } ?? .node
-            let mayReadScope: Bool = subscription.scope.database != nil || session.principal?.user.databases.isEmpty == true
-            let decision = Authorization.decide(
-                session.principal, .subscribeChanges, needs: MessageType.subscribeChanges.need, in: scope)
-            if decision != .allowed || !mayReadScope { end(subscription, .forbidden) }
+        for subscription in subscriptions where !subscription.authorize(connection.session, feed.log) {
+            end(subscription, .forbidden)
         }
         return true
     }
@@ -321,11 +326,7 @@ final class ChangePump {
         for subscription in subscriptions {
             let (machine, canSend): (SubscriptionMachine, Bool) = (subscription.machine, canSend(subscription))
             if machine.state != .idle { loop.changes.noteBehind(machine.position.log.nextLSN) }
-            if !canSend, machine.state != .inPool, subscription.catchUp != nil, now &- machine.sentAt >= Self.stalledMilliseconds
-            {
-                if machine.state == .holding { subscription.machine.dropHeld() }
-                release(subscription)
-            }
+            if !canSend || subscription.claim?.isPending == true { relieve(subscription, now) }
             perform(
                 subscription.machine.tick(
                     now, canSend: canSend, committed: facts.committed, oldestLSN: facts.oldestLSN, isStale: facts.isStale),

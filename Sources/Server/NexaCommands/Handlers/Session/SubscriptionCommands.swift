@@ -17,6 +17,10 @@ package struct SubscriptionRequest {
     /// Position up to which the client knows all changes.
     let position: StreamPosition
     let trust: SubscriptionMachine.Trust
+    /// Set for a restricted user.
+    let tenancy: DatabaseTenancy?
+    /// Set if the position is a consumer's.
+    let consumerScope: ConsumerScope?
     let heartbeatMilliseconds: Int?
     /// The options of the request that select or shape events, which the response confirms.
     package let applied: [String]
@@ -52,7 +56,10 @@ struct SubscriptionCommands {
         let heartbeat = try fields.count(.heartbeatMilliseconds)
         let isLive: Bool = try fields.otherFlag("live", in: payload, of: .subscribeChanges) ?? false
         let scope: ChangeFilter = try changeFilter(session)
-        let (position, trust) = try start(in: scope.database, isLive: isLive)
+        let tenancy: DatabaseTenancy? = session.tenancy(of: scope.database, changes.log)
+        let (position, trust) = try start(in: scope.database, within: tenancy, isLive: isLive)
+        let consumerScope: ConsumerScope? = try fields.resumeTokenContent()?.scope?.joining(
+            ConsumerScope(database: scope.database, collection: scope.collection))
         let (filterBytes, projectionBytes): (Bytes?, Bytes?) = (try fields.mapBytes(.filters), fields.raw(.projection))
         let eventBytes: Bytes? = fields.other("event_filters", in: payload, of: .subscribeChanges)
         if eventBytes?.isMap == false {
@@ -76,8 +83,8 @@ struct SubscriptionCommands {
             SubscriptionRequest(
                 selector: selector, projection: projection, shape: shape,
                 showsBeforeImages: try fields.otherFlag("before_images", in: payload, of: .subscribeChanges) ?? true,
-                liveFilter: isLive ? Array(filterBytes ?? .none) : [], position: position, trust: trust,
-                heartbeatMilliseconds: heartbeat == 0 ? nil : heartbeat,
+                liveFilter: isLive ? Array(filterBytes ?? .none) : [], position: position, trust: trust, tenancy: tenancy,
+                consumerScope: consumerScope, heartbeatMilliseconds: heartbeat == 0 ? nil : heartbeat,
                 applied: options.filter { $0.1 != nil }.map(\.0) + (isLive ? ["live"] : []),
                 byteCount: Self.baseByteCount + 2 * ((filter?.byteCount ?? 0) + (eventFilter?.byteCount ?? 0))
                     + 32 * (projectionBytes?.count ?? 0)))
@@ -166,7 +173,9 @@ struct SubscriptionCommands {
             details: [.init("field", "operations")])
     }
 
-    private func start(in database: String?, isLive: Bool) throws(DocumentError) -> (StreamPosition, SubscriptionMachine.Trust) {
+    private func start(in database: String?, within tenancy: DatabaseTenancy?, isLive: Bool) throws(DocumentError)
+        -> (StreamPosition, SubscriptionMachine.Trust)
+    {
         let (log, after): (ChangeLog, LogPosition?) = (changes.log, try fields.token())
         let token: StreamPosition? = try fields.resumeToken()
         if token != nil, after != nil { throw DocumentError.badField(.resumeAfter, "'resume_after' cannot be used with 'after'") }
@@ -193,24 +202,35 @@ struct SubscriptionCommands {
         func position(_ log: ChangePosition) -> StreamPosition {
             StreamPosition(log, scanKey: isLive ? [] : nil, generation: placement?.generation ?? 0)
         }
-        guard let asked = token ?? after.map({ position(ChangePosition($0)) }) else {
+        guard var asked = token ?? after.map({ position(ChangePosition($0)) }) else {
             // What precedes the arrival of a database is its import.
             first = max(first, placement.flatMap { $0.owned[$0.generation] } ?? 0)
             return (position(log.position(at: first)), first <= committed ? .verified : .ahead)
         }
+        if let tenancy, let lsn = asked.neededLSN { asked = try log.enter(tenancy, from: asked, past: tenancy.past(from: lsn)) }
         try log.checkRetained(asked)
         return (asked, try log.check(asked.log, isToken: token != nil) ? .placed : .ahead)
     }
 }
 
+extension Session {
+    /// What bounds its stream of a database. Nil if its rights cover every database that has had the name.
+    package func tenancy(of database: String?, _ log: ChangeLog) -> DatabaseTenancy? {
+        guard let database, case .only = visibility else { return nil }
+        return DatabaseTenancy(of: database, log.spaces)
+    }
+}
+
 extension RequestFields {
-    func resumeToken() throws(DocumentError) -> StreamPosition? {
+    func resumeToken() throws(DocumentError) -> StreamPosition? { try resumeTokenContent()?.position }
+
+    func resumeTokenContent() throws(DocumentError) -> ResumeToken.Content? {
         guard let raw = raw(.resumeAfter) else { return nil }
         var reader = MessagePackReader(raw)
-        guard let bytes = try? reader.readBinBytes(), let position = ResumeToken.decode(bytes) else {
+        guard let bytes = try? reader.readBinBytes(), let content = ResumeToken.content(bytes) else {
             throw DocumentError.badField(
                 .resumeAfter, "'resume_after' must be a resume_token that NexaDB has returned, unchanged")
         }
-        return position
+        return content
     }
 }

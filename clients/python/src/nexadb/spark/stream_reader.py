@@ -179,7 +179,11 @@ class StreamReader(datasource.DataSourceStreamReader, streaming.SupportsTriggerA
                     start = cast(bytes, stream.resume_token)
             except HistoryLostError as error:
                 start = cast(bytes, error.details["resume_token"])
-        return start if name is None else self._consumer_token(name, start)
+        if name is None:
+            return start
+        self._consumer_token(name, start)
+        # Unlike `start`, the consumer's own token ties the stream's acknowledgements to its collection.
+        return self._consumer_token(name, None)
 
     def _consumer_token(self, name: str, token: bytes | None) -> bytes:
         """Creates the consumer at the token unless it exists, and returns its position."""
