@@ -141,6 +141,7 @@ extension NodeContext {
             "nexadb_subscription_memory_bytes", "Memory charged to change streams and their filters.",
             changes.counters.memoryByteCount)
         jobs.consumers.writeMetrics(to: &text)
+        MoveMetrics(store: store, consumers: jobs.consumers).write(to: &text)
         text.family("nexadb_subscriptions_lost_total", "counter", "Change streams terminated by the node, by reason.")
         for end in SubscriptionEnd.allCases {
             text.sample("nexadb_subscriptions_lost_total", "reason=\"\(end.rawValue)\"", changes.counters.ended(end))

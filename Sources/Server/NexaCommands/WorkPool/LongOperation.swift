@@ -61,6 +61,7 @@ struct OperationSlice {
     mutating func admitting(_ step: () throws(DocumentError) -> Bool) throws(DocumentError) -> Bool {
         do throws(DocumentError) {
             if executor.replicationState.isClosed { try executor.admitter.admitWrite(&call) }
+            if executor.catalog.throttles.isActive { try executor.throttleSlice(&call) }
             return try step()
         } catch {
             if error.isFenced { throw executor.waitAtFence(&call, in: executor.task?.database ?? "") }
