@@ -62,7 +62,7 @@ def test_a_pipeline_stops_writing_at_the_storage_limit(shop):
     limit(admin, max_stored_bytes=1_000_000)
     pipeline = [{"$set": {"n": {"$range": [0, 4000]}}}, {"$unwind": "$n"}, {"$unset": "_id"}, {"$merge": "copies"}]
     assert admin.ask(wire.MATERIALIZE, {"collection": "items", "pipeline": pipeline}).code == "QUOTA_EXCEEDED"
-    assert admin.ok(wire.GET_DATABASE_STATS)["storage_bytes"] < 50_000_000
+    assert admin.ok(wire.GET_DATABASE_STATS)["storage_bytes"] <= 1_000_000 + 65_536
 
 
 def test_connections_count_for_their_user_at_login_and_for_a_database_once_they_may_use_it(shop):

@@ -1,0 +1,117 @@
+"""Leases, snapshots, temporary space and connections are charged to the database that holds them."""
+import os
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+
+from rig import wire
+from rig.gateway import Http
+from rig.node import Node, metric
+from rig.tenants import add_user, limit, log_in, secure
+from rig.waiting import wait_until
+
+MakeNode = Callable[..., Node]
+LEASE_COUNT_MAX = 1024
+
+
+def connect(node: Node, database: str) -> wire.Wire:
+    link = node.wire()
+    link.connect(dialect="plain", database=database, features=["transactions", "stream", "request_id"])
+    return link
+
+
+def lease(link: wire.Wire, **fields: object) -> bytes:
+    return link.ok(wire.LEASE_SNAPSHOT, **fields)["snapshot"]
+
+
+def begin(link: wire.Wire, token: bytes) -> wire.Answer:
+    response = link.ask(wire.BEGIN, {"txn": 9, "read_only": True, "snapshot": token})
+    link.ok(wire.ABORT, txn=9)
+    return response
+
+
+def open_cursor(link: wire.Wire, **query: object) -> None:
+    """It uses up its credit, and then waits."""
+    link.send(wire.QUERY, {"collection": "c", "stream": True, "batch_size": 1, **query}, request_id=1)
+    assert [link.recv().type for _ in range(3)] == [wire.STREAM_START, wire.STREAM_CHUNK, wire.STREAM_CHUNK]
+
+
+@pytest.mark.parametrize("named", ["other", "shop"])
+def test_a_tenant_displaces_only_its_own_leases_whichever_database_it_names(make_node: MakeNode, named: str) -> None:
+    node = make_node().start()
+    with secure(node) as admin:
+        for database in ("shop", "other"):
+            admin.ok(wire.CREATE, database=database, collection="c", data={})
+            add_user(admin, database, databases={database: "read"})
+        with log_in(node, "shop", features=["transactions"]) as quiet, log_in(node, "other", features=["transactions"]) as busy:
+            kept = lease(quiet)
+            tokens = [lease(busy, database=named) for _ in range(LEASE_COUNT_MAX)]
+            assert begin(quiet, kept).code is None
+            assert "1024 leases" in begin(busy, tokens[0]).value["error"]
+            assert quiet.ok(wire.GET_DATABASE_STATS)["snapshot_leases"] == 1
+    assert metric(node, 'nexadb_database_snapshot_leases{database="shop"}') == 1
+
+
+def test_a_successor_has_neither_the_leases_nor_the_connections_of_its_predecessor(make_node: MakeNode) -> None:
+    node = make_node().start()
+    with secure(node) as admin:
+        def create() -> None:
+            admin.ok(wire.CREATE, collection="c", data={})
+            limit(admin, max_connections=1)
+
+        create()
+        add_user(admin, "app")
+        with log_in(node, "app", features=["transactions"]) as old, log_in(node, "app") as new:
+            token = lease(old)
+            old.ok(wire.COUNT, collection="c")
+            assert new.ask(wire.COUNT, {"collection": "c"}).code == "QUOTA_EXCEEDED"
+            admin.ok(wire.DROP_DATABASE, database="shop")
+            create()
+            new.ok(wire.COUNT, collection="c")
+            lost = begin(old, token)
+            assert lost.code == "SNAPSHOT_LOST" and "dropped" in lost.value["error"]
+            assert "snapshot_leases" not in admin.ok(wire.GET_DATABASE_STATS)
+
+
+def test_snapshots_end_before_the_disk_refuses_a_write(make_node: MakeNode, make_disk: Callable[[str, int], Path], tmp_path: Path) -> None:
+    make_disk("volume", 128)
+    node = make_node("volume/data", output=tmp_path / "node.log").start()
+    with connect(node, "busy") as writer, connect(node, "idle") as reader, connect(node, "idle") as streamer:
+        reader.insert("c", [{"n": n} for n in range(10)])
+        first = lease(reader)
+        reader.ok(wire.BEGIN, txn=1, read_only=True)
+        open_cursor(streamer)
+        for _ in range(1000):
+            writer.ok(wire.BATCH_WRITE, collection="c", operations=[{"op": "put", "data": {"_id": n, "pad": os.urandom(20_000)}} for n in range(10)])
+            lease(reader)
+        responses = [begin(reader, first), streamer.recv(), reader.ask(wire.COUNT, {"txn": 1, "collection": "c"})]
+        assert [each.code for each in responses] == ["SNAPSHOT_LOST", "SNAPSHOT_LOST", "TRANSACTION_ABORTED"]
+        assert all("disk-reserve" in each.value["error"] for each in responses)
+    assert metric(node, "nexadb_snapshots_reclaimed_total") >= 3
+
+
+def test_a_database_takes_its_share_of_the_temporary_space_from_idle_cursors(make_node: MakeNode) -> None:
+    """A sort of these 48 MB spills, and the space holds two."""
+    node = make_node("node", "--memory", "256MiB", "--durability", "os", "--max-temp-space", "100MiB").start()
+    with connect(node, "greedy") as first, connect(node, "greedy") as second, connect(node, "modest") as other:
+        for link in (first, other):
+            link.insert("c", [{"v": n * 7 % 6000, "pad": "p" * 8000} for n in range(6000)], batch=500)
+        for link in (first, second):
+            open_cursor(link, sort="v")
+        assert other.ok(wire.GET_DATABASE_STATS, database="greedy")["temporary_bytes"] > 80 << 20
+        assert [each["v"] for each in other.ok(wire.QUERY, collection="c", projection=["v"], sort="v", skip=5990)] == list(range(5990, 6000))
+        wait_until(lambda: metric(node, 'nexadb_database_temporary_bytes{database="greedy"}') < 50 << 20, "the end of one cursor")
+
+
+def test_sequential_http_requests_need_one_connection_on_any_event_loop(make_node: MakeNode) -> None:
+    node = make_node("node", "--http-port", "0", "--threads", "4").start()
+    with secure(node) as admin:
+        admin.ok(wire.CREATE, collection="c", data={"_id": "a"})
+        key = admin.ok(wire.CREATE_USER, username="app", password="made-up", role="write", limits={"max_connections": 1})["api_key"]
+        limit(admin, max_connections=1)
+        browsers = [Http(node, X_API_Key=key) for _ in range(8)]
+        assert {api("GET", "/databases/shop/collections/c/a")[0] for api in browsers * 2} == {200}
+        with log_in(node, "app") as app:
+            app.ok(wire.COUNT, collection="c")
+            assert {api("GET", "/databases/shop/collections/c/a")[0] for api in browsers} == {429}
