@@ -12,8 +12,7 @@ import NexaWire
 extension Executor {
     @inline(never)
     func checkLimits(_ type: MessageType, _ session: Session) throws(DocumentError) {
-        // A transaction can have written to any database.
-        isMetered = type == .commit
+        isMetered = false
         // These end work, or tell about the connection.
         guard type.need != .nothing, type.need != .login else { return }
         let (first, second): (Scope, Scope?) = try access.scopes(of: type, session)

@@ -168,7 +168,9 @@ struct TransactionCommands: RequestHandler {
         if executor.claims.isActive.load(ordering: .relaxed), let conflict = claimed(writes, notBy: open) {
             throw open.error(for: conflict)
         }
-        let options: WriteOptions = try writeOptions(call, session)
+        var options: WriteOptions = try writeOptions(call, session)
+        // It can have written to any database.
+        options.isMetered = session.hasLimits
         switch try TransactionCommitter(worker).commit(
             transaction, writes, options: options, operation: try fields.idempotencyKey())
         {
