@@ -13,13 +13,14 @@ struct CoordinatorConnection: Sendable {
     let tls: ClientTLS?
 
     /// Runs `exchange` with HOST:PORT. The connect timeout leaves time to try the next endpoint.
-    func perform<Response>(_ endpoint: String, _ exchange: (Connector) -> EventLoopFuture<Response>) -> EventLoopFuture<Response>
-    {
+    func perform<Response>(
+        _ endpoint: String, timeout: TimeAmount = .seconds(1), _ exchange: (Connector) -> EventLoopFuture<Response>
+    ) -> EventLoopFuture<Response> {
         guard let address = ClusterMember.hostAndPort(endpoint) else {
             return eventLoop.makeFailedFuture(SharedRecordFailure("\(endpoint) is not a valid address"))
         }
         return exchange(
-            Connector(address, tls: tls, timeouts: (connect: .milliseconds(300), response: .seconds(1)), on: eventLoop))
+            Connector(address, tls: tls, timeouts: (connect: .milliseconds(300), response: timeout), on: eventLoop))
     }
 
     static func reason(_ error: any Error) -> String {

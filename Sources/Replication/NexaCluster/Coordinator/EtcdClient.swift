@@ -1,6 +1,9 @@
 // A client of etcd's JSON gateway. Endpoints are tried in turn, starting with the last that responded.
 // A compare-and-swap may therefore be sent twice. The second then finds a newer revision, and the
 // caller reads the key again.
+//
+// The client logs in only when etcd asks for it. So logins can be enabled and disabled while it
+// runs, and the long wait for a login is spent only on an endpoint that has just responded.
 
 import NIOCore
 import NIOHTTP1
@@ -13,9 +16,13 @@ package final class EtcdClient: Sendable {
     private struct State {
         var first = 0
         var token: String?
+        /// The login in flight, which all requests share. It outlives those that give up.
+        var login: EventLoopFuture<String?>?
         /// By endpoint; as many as there were concurrent requests.
         var idle: [String: [HTTPClient]] = [:]
     }
+
+    private static let slowTimeout: TimeAmount = .seconds(10)
 
     private let connection: CoordinatorConnection
     private let endpoints: [String]
@@ -45,65 +52,74 @@ package final class EtcdClient: Sendable {
     package var tls: ClientTLS? { connection.tls }
 
     package func perform(_ request: EtcdRequest) -> EventLoopFuture<EtcdResponse> {
-        connection.eventLoop.flatSubmit {
-            self.perform(request, triesLeft: self.endpoints.count, until: .now() + .seconds(1), mayAuthenticate: true)
-        }
+        connection.eventLoop.flatSubmit { self.perform(request, triesLeft: self.endpoints.count, until: .now() + .seconds(1)) }
     }
 
-    /// Authenticates if necessary, and tries the next endpoint on failure.
-    private func perform(
-        _ request: EtcdRequest, triesLeft: Int, until deadline: NIODeadline, mayAuthenticate: Bool
-    ) -> EventLoopFuture<EtcdResponse> {
-        let endpoint = endpoints[state.value.first]
-        return token(endpoint).flatMap { token in self.send(request, to: endpoint, token) }
+    /// Tries the next endpoint on failure.
+    private func perform(_ request: EtcdRequest, triesLeft: Int, until deadline: NIODeadline) -> EventLoopFuture<EtcdResponse> {
+        let index: Int = state.value.first
+        let endpoint: String = endpoints[index]
+        return sendLoggedIn(request, to: endpoint)
             .flatMapThrowing { response in
-                if let refusal = response.refusal, !response.needsAuthentication {
-                    throw SharedRecordFailure("\(endpoint): \(refusal)")
-                }
+                if let refusal = response.refusal { throw SharedRecordFailure(refusal) }
                 return response
             }
-            .flatMap { response in
-                guard response.needsAuthentication else { return self.connection.eventLoop.makeSucceededFuture(response) }
-                self.state.value.token = nil
-                guard mayAuthenticate, self.credentials != nil else {
-                    return self.connection.eventLoop.makeFailedFuture(
-                        SharedRecordFailure("\(endpoint): \(response.refusal ?? "")"))
-                }
-                return self.perform(request, triesLeft: triesLeft, until: deadline, mayAuthenticate: false)
-            }
             .flatMapError { error in
-                self.state.value.first = (self.state.value.first + 1) % self.endpoints.count
-                guard triesLeft > 1, .now() < deadline else { return self.connection.eventLoop.makeFailedFuture(error) }
-                return self.perform(request, triesLeft: triesLeft - 1, until: deadline, mayAuthenticate: mayAuthenticate)
+                self.state.value.first = (index + 1) % self.endpoints.count
+                if triesLeft > 1, .now() < deadline { return self.perform(request, triesLeft: triesLeft - 1, until: deadline) }
+                return self.connection.eventLoop.makeFailedFuture(
+                    SharedRecordFailure("\(endpoint): \(CoordinatorConnection.reason(error))"))
             }
     }
 
-    /// Nil where no user is configured.
-    private func token(_ endpoint: String) -> EventLoopFuture<String?> {
-        guard let credentials, let user = credentials.user, state.value.token == nil else {
-            return connection.eventLoop.makeSucceededFuture(state.value.token)
-        }
-        return send(.logIn(user, credentials.password), to: endpoint, nil).flatMapThrowing { response in
-            guard let token = response.token else {
-                throw SharedRecordFailure("\(endpoint): \(response.refusal ?? "it returned no token")")
-            }
-            self.state.value.token = token
-            return token
+    /// Logs in at most once.
+    private func sendLoggedIn(_ request: EtcdRequest, to endpoint: String) -> EventLoopFuture<EtcdResponse> {
+        let token: String? = state.value.token
+        return send(request, to: endpoint, token).flatMap { response in
+            guard let credentials = self.credentials, let user = credentials.user,
+                response.needsAuthentication || (token == nil && response.isDenied)
+            else { return self.connection.eventLoop.makeSucceededFuture(response) }
+            self.forget(token)
+            return self.token(of: user, credentials.password, from: endpoint).flatMap { self.send(request, to: endpoint, $0) }
         }
     }
+
+    /// Nil if etcd's logins are off.
+    private func token(of user: String, _ password: String, from endpoint: String) -> EventLoopFuture<String?> {
+        if let token = state.value.token { return connection.eventLoop.makeSucceededFuture(token) }
+        if let login = state.value.login { return login }
+        let login: EventLoopFuture<String?> = send(.logIn(user, password), to: endpoint, nil).flatMapThrowing { response in
+            guard response.token != nil || response.hasLoginsOff else {
+                throw SharedRecordFailure(response.refusal ?? "it returned no token")
+            }
+            return response.token
+        }
+        state.value.login = login
+        login.whenComplete { (self.state.value.login, self.state.value.token) = (nil, try? $0.get()) }
+        return login
+    }
+
+    /// Another request may have got a newer one meanwhile.
+    private func forget(_ token: String?) { if state.value.token == token { state.value.token = nil } }
 
     private func send(_ request: EtcdRequest, to endpoint: String, _ token: String?) -> EventLoopFuture<EtcdResponse> {
+        // A connection keeps the timeout with which it was made.
+        let reuses: Bool = reusesConnections && !request.isSlow
         var headers: HTTPHeaders = ["Host": endpoint, "Content-Type": "application/json"]
-        if !reusesConnections { headers.add(name: "Connection", value: "close") }
+        if !reuses { headers.add(name: "Connection", value: "close") }
         if let token { headers.add(name: "Authorization", value: token) }
-        return connection.perform(endpoint) { connector in
-            let client: HTTPClient = state.value.idle[endpoint]?.popLast() ?? HTTPClient(connector, bodyByteCountMax: 1 << 20)
-            return client.post(ByteBuffer(string: request.body), to: request.path, headers: headers).always { _ in
-                if self.reusesConnections { self.state.value.idle[endpoint, default: []].append(client) }
+        return connection.perform(endpoint, timeout: request.isSlow ? Self.slowTimeout : .seconds(1)) { connector in
+            let idle: HTTPClient? = reuses ? state.value.idle[endpoint]?.popLast() : nil
+            let client: HTTPClient = idle ?? HTTPClient(connector, bodyByteCountMax: 1 << 20)
+            return client.post(ByteBuffer(string: request.body), to: request.path, headers: headers).always { result in
+                if reuses { self.state.value.idle[endpoint, default: []].append(client) }
+                // A simple token names a position in etcd's log. A restored etcd does not refuse it,
+                // but waits for its log to get there.
+                if case .failure(ExchangeFailure.timedOut) = result { self.forget(token) }
             }
         }.flatMapThrowing { response in
             guard !response.isTruncated else { throw SharedRecordFailure("not an etcd response") }
             return EtcdResponse(status: Int(response.head.status.code), body: response.body)
-        }.flatMapErrorThrowing { throw SharedRecordFailure("\(endpoint): \(CoordinatorConnection.reason($0))") }
+        }
     }
 }

@@ -12,8 +12,10 @@ import NexaWire
 package struct EtcdRequest: Sendable {
     package let path: String
     package let body: String
+    /// etcd may work on it for seconds.
+    package let isSlow: Bool
 
-    package init(path: String, body: String) { (self.path, self.body) = (path, body) }
+    package init(path: String, body: String, isSlow: Bool = false) { (self.path, self.body, self.isSlow) = (path, body, isSlow) }
 
     /// Without `serializable` a read is linearizable.
     package static func read(_ key: String) -> EtcdRequest {
@@ -32,10 +34,11 @@ package struct EtcdRequest: Sendable {
                 .map([.init("compare", [compare]), .init("success", [.map([.init("request_put", put)])])])))
     }
 
+    /// etcd checks the password with bcrypt, and after its restart all clients log in at once.
     package static func logIn(_ user: String, _ password: String) -> EtcdRequest {
         EtcdRequest(
             path: "/v3/auth/authenticate",
-            body: JSONText.write(.map([.init("name", .string(user)), .init("password", .string(password))])))
+            body: JSONText.write(.map([.init("name", .string(user)), .init("password", .string(password))])), isSlow: true)
     }
 
     package static func text(_ bytes: some Sequence<UInt8>) -> MessagePackValue {
@@ -59,19 +62,41 @@ package struct EtcdResponse: Sendable {
 
     /// Why the request was refused; nil when it was not.
     package var refusal: String? {
+        let advice: String = remedy.map { " (\($0))" } ?? ""
+        if let message { return message + advice }
         if status == 200, body.mapValue != nil { return nil }
-        if let message = body["error"]?.stringValue ?? body["message"]?.stringValue { return message }
         guard status != 200, !text.isEmpty else { return "HTTP status \(status), which is not an etcd response" }
-        return "HTTP status \(status): \(text)\(remedy.map { " (\($0))" } ?? "")"
+        return "HTTP status \(status): \(text)\(advice)"
     }
 
+    /// A stream, such as that of a lease's renewals, nests its error.
+    private var message: String? {
+        body["error"]?.stringValue ?? body["message"]?.stringValue ?? body["error"]?["message"]?.stringValue
+    }
+
+    private func says(_ words: String) -> Bool { message?.contains(words) == true }
+
     private var remedy: String? {
-        if status == 404 { return "etcd's JSON gateway is needed: set enable-grpc-gateway to true in its configuration" }
+        if says("database space exceeded") { return "compact and defragment etcd, then run etcdctl alarm disarm" }
+        if status == 404, message == nil {
+            return "etcd's JSON gateway is needed: set enable-grpc-gateway to true in its configuration"
+        }
         return text.contains("CommonName") ? "set coordination-tls-cert to a certificate without a common name" : nil
     }
 
-    /// The token has ended, or users were changed since.
-    package var needsAuthentication: Bool { status == 401 || refusal?.contains("auth store is old") == true }
+    /// The token has ended, users were changed since it was issued, or the request had none. The
+    /// texts are those of etcd's `rpctypes/error.go`; 3.4.16 and 3.5.0 pass on that of `auth/store.go`.
+    package var needsAuthentication: Bool {
+        status == 401
+            || ["invalid auth token", "auth store is old", "revision in header is old", "user name is empty"].contains(
+                where: says)
+    }
+
+    /// With client certificates, etcd may also say this of a request without a token.
+    package var isDenied: Bool { says("permission denied") }
+
+    /// The response to a login while etcd takes requests without one.
+    package var hasLoginsOff: Bool { says("authentication is not enabled") }
 
     package func value() throws(SharedRecordFailure) -> SharedValue? {
         guard let entry = body["kvs"]?[0] else { return nil }

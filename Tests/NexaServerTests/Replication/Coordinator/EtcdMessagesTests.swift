@@ -26,6 +26,23 @@ import Testing
         #expect(!answer(200, #"{"header":{}}"#).isWritten)
     }
 
+    /// From etcd's `rpctypes/error.go` and `auth/store.go`. Later releases send no `error`.
+    @Test(arguments: [
+        (400, "etcdserver: user name is empty"), (400, "etcdserver: revision of auth store is old"),
+        (500, "auth: revision in header is old"), (500, "auth: invalid auth token"),
+    ])
+    func aMissingOrOutdatedTokenNeedsALogin(status: Int, text: String) {
+        #expect(answer(status, #"{"error":"\#(text)","message":"\#(text)"}"#).needsAuthentication)
+        #expect(answer(status, #"{"code":3,"message":"\#(text)"}"#).needsAuthentication)
+        #expect(answer(200, #"{"error":{"code":3,"message":"\#(text)"}}"#).refusal == text)
+    }
+
+    @Test func onlyAnEtcdWithoutLoginsMayRefuseOne() {
+        #expect(answer(412, #"{"error":"etcdserver: authentication is not enabled","code":9}"#).hasLoginsOff)
+        let wrong = answer(400, #"{"error":"etcdserver: authentication failed, invalid user ID or password","code":3}"#)
+        #expect(!wrong.hasLoginsOff && !wrong.needsAuthentication)
+    }
+
     @Test func refusalsSayWhy() {
         let old = answer(401, #"{"error":"etcdserver: invalid auth token","code":16}"#)
         #expect(old.needsAuthentication && old.refusal == "etcdserver: invalid auth token")
