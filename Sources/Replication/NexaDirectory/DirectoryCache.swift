@@ -2,7 +2,8 @@
 /// nanoseconds of one monotonic clock.
 ///
 /// An old entry that names another cluster costs a redirect at most, so it is always used. Serving
-/// a database that the catalog lacks may create it, which needs a recent entry.
+/// a database that the catalog lacks may create it, which needs a recent entry of a directory that
+/// is not in doubt.
 package struct DirectoryCache: Sendable {
     /// What a request needs if the name is free, in ascending order.
     package enum Need: Comparable, Sendable {
@@ -31,6 +32,10 @@ package struct DirectoryCache: Sendable {
     package private(set) var clusters: [String: DirectoryCluster] = [:]
     /// By cluster.
     package private(set) var databaseCounts: [String: Int] = [:]
+    /// Why the directory may lack entries.
+    package private(set) var doubt: String?
+    /// Reads before this may have missed entries.
+    private var trustedSince: UInt64 = 0
     private var known: [String: Known] = [:]
     private var wanted: [String: Need] = [:]
     private var failures: [String: (reason: String, time: UInt64)] = [:]
@@ -45,19 +50,38 @@ package struct DirectoryCache: Sendable {
     package mutating func locate(_ database: String, _ need: Need, from own: String, since: UInt64?, now: UInt64) -> Verdict {
         if let known = known[database] {
             let isFresh: Bool = now < known.askedAt + Self.freshNanoseconds
+            let isTrusted: Bool = doubt == nil && known.askedAt >= trustedSince
             if let entry = known.stored.entry {
-                if entry.cluster == own, isFresh { return .here }
+                if entry.cluster == own, isFresh, isTrusted { return .here }
                 if entry.cluster != own, let cluster = clusters[entry.cluster] {
                     if !isFresh { want(database, .read) }
                     return .elsewhere(cluster, generation: entry.generation)
                 }
-                if entry.cluster != own, known.askedAt >= since ?? .max {
+                if entry.cluster != own, isTrusted, known.askedAt >= since ?? .max {
                     return .unavailable(reason: "its entry names the unknown cluster \(entry.cluster)")
                 }
-            } else if need == .read, known.askedAt >= since ?? .max {
+            } else if need == .read, isTrusted, known.askedAt >= since ?? .max {
                 return .here
             }
         }
+        return ask(database, need, since: since)
+    }
+
+    /// Returns `.here` once `self[database]` was read after `since`, and can be trusted.
+    package mutating func refresh(_ database: String, since: UInt64?) -> Verdict {
+        guard doubt == nil, let known = known[database], known.askedAt >= max(since ?? .max, trustedSince) else {
+            return ask(database, .read, since: since)
+        }
+        return .here
+    }
+
+    /// - Parameter time: when the read began that has shown it.
+    package mutating func setDoubt(_ reason: String?, at time: UInt64) {
+        if doubt != nil { trustedSince = time }
+        doubt = reason
+    }
+
+    private mutating func ask(_ database: String, _ need: Need, since: UInt64?) -> Verdict {
         if let failure = failures[database], failure.time >= since ?? .max { return .unavailable(reason: failure.reason) }
         return want(database, need) ? .wait : .unavailable(reason: "too many lookups are waiting")
     }
@@ -89,6 +113,7 @@ package struct DirectoryCache: Sendable {
 
     /// Called after a read of all entries that began at `time`: those that it has not seen are gone.
     package mutating func forget(before time: UInt64) {
+        guard doubt == nil, time >= trustedSince else { return }
         for database in known.filter({ $0.value.askedAt < time }).keys { set(database, nil) }
     }
 

@@ -1,172 +1,196 @@
-import NIOCore
 import NexaCluster
 import NexaReplication
 import NexaWire
 
-/// The keys of a directory in etcd (docs/internals/moves.md). Every method blocks, for at most a
-/// few seconds. Nothing is written periodically, so an etcd without compaction does not fill up.
+/// The keys of a directory in etcd (docs/internals/directory.md). Every method blocks. Nothing is
+/// written periodically, so an etcd without compaction does not fill up.
+///
+/// Invariant: each transaction that changes entries or the set of clusters writes the key `changes`,
+/// so the number of its writes is the directory's position.
 package struct EtcdDirectory: Sendable {
     package typealias Change = (database: String, entry: DirectoryEntry?, over: StoredEntry)
 
     /// Of one read or swap. etcd's default `max-txn-ops` is 128.
     package static let batchCountMax: Int = 64
-    private static let pageCount: Int = 500
 
-    private let client: EtcdClient
-    private let databasePrefix: String
-    private let clusterPrefix: String
+    private let keys: EtcdKeys
 
-    package init(_ client: EtcdClient, name: String) {
-        self.client = client
-        (databasePrefix, clusterPrefix) = ("/nexadb/\(name)/directory/databases/", "/nexadb/\(name)/directory/clusters/")
+    package init(_ client: EtcdClient, name: String) { keys = EtcdKeys(client: client, prefix: "/nexadb/\(name)/directory/") }
+
+    package static func batches<Element>(_ all: [Element]) -> [[Element]] {
+        stride(from: 0, to: all.count, by: batchCountMax).map { Array(all[$0...].prefix(batchCountMax)) }
     }
 
     // MARK: Databases
 
-    package func read(_ databases: [String]) throws(SharedRecordFailure) -> [StoredEntry] {
-        let reads: [MessagePackValue] = databases.map { ["request_range": ["key": Self.text(databasePrefix + $0)]] }
-        let responses: [MessagePackValue] = try call("kv/txn", ["success": .array(reads)])["responses"]?.arrayValue ?? []
-        guard responses.count == databases.count else { throw SharedRecordFailure("not an etcd response") }
-        return try responses.map { response throws(SharedRecordFailure) in
-            guard let pair = response["response_range"]?["kvs"]?[0] else { return .absent }
-            return try Self.stored(try Pair(pair))
+    package func read(_ databases: [String] = []) throws(SharedRecordFailure) -> (entries: [StoredEntry], head: DirectoryHead) {
+        let outcome: EtcdKeys.Outcome = try keys.transact(reads: headReads + databases.map { keys.read("databases/" + $0) })
+        var entries: [StoredEntry] = []
+        for found in outcome.found.suffix(databases.count) { entries.append(try found.first.map(Self.stored) ?? .absent) }
+        return (entries, head(outcome))
+    }
+
+    /// Some entries from the name `start` on, and where the next ones begin.
+    package func page(from start: String, changedAfter version: UInt64? = nil) throws(SharedRecordFailure)
+        -> (entries: [(database: String, stored: StoredEntry)], next: String?)
+    {
+        let (pairs, next) = try keys.page(of: "databases/", from: start, changedAfter: version)
+        var entries: [(database: String, stored: StoredEntry)] = []
+        for (name, pair) in pairs { entries.append((name, try Self.stored(pair))) }
+        return (entries, next)
+    }
+
+    package func readAll(changedAfter version: UInt64? = nil, _ body: (_ database: String, StoredEntry) -> Void)
+        throws(SharedRecordFailure)
+    {
+        var next: String? = ""
+        while let start = next {
+            let page = try page(from: start, changedAfter: version)
+            for (name, stored) in page.entries { body(name, stored) }
+            next = page.next
         }
     }
 
-    package func readAll(_ body: (_ database: String, StoredEntry) -> Bool) throws(SharedRecordFailure) {
-        try scan(databasePrefix) { name, pair throws(SharedRecordFailure) in body(name, try Self.stored(pair)) }
-    }
-
-    /// Applies all changes or none. Returns their version, or nil if an entry has changed since it
-    /// was read, which may be by an earlier attempt of this call.
-    package func swap(_ changes: [Change]) throws(SharedRecordFailure) -> UInt64? {
-        let comparisons: [MessagePackValue] = changes.map {
-            [
-                "key": Self.text(databasePrefix + $0.database), "target": "MOD", "result": "EQUAL",
-                "mod_revision": .string("\($0.over.version)"),
+    /// Applies all changes or none. The version is nil if an entry has changed since it was read,
+    /// which may be by an earlier attempt of this call.
+    /// - Parameter trusted: for claims, the head of the read that found the names free. They fail if
+    ///   etcd has gone back since, or a rebuild has begun.
+    package func swap(_ changes: [Change], after trusted: DirectoryHead? = nil) throws(SharedRecordFailure)
+        -> (version: UInt64?, head: DirectoryHead)
+    {
+        var conditions: [MessagePackValue] = changes.map { keys.has("databases/" + $0.database, version: $0.over.version) }
+        if let trusted {
+            conditions += [
+                keys.has("identity", version: trusted.identityVersion), keys.has("awaited/", version: 0),
+                keys.has("changes", writeCountMin: trusted.position.changeCount),
             ]
         }
-        let writes: [MessagePackValue] = changes.map { change in
-            Self.write(
-                databasePrefix + change.database,
-                change.entry.map { ["cluster": .string($0.cluster), "generation": .uint($0.generation)] })
+        var writes: [MessagePackValue] = changes.map { keys.write("databases/" + $0.database, $0.entry.map(Self.value)) }
+        let isHandover: Bool = changes.contains { change in
+            change.over.entry.map { $0.cluster != change.entry?.cluster || $0.generation != change.entry?.generation } ?? false
         }
-        let response: MessagePackValue = try call("kv/txn", ["compare": .array(comparisons), "success": .array(writes)])
-        return response["succeeded"] == true ? Self.number(response["header"]?["revision"]) : nil
+        if isHandover { writes.append(keys.write("handovers", true)) }
+        let outcome: EtcdKeys.Outcome = try keys.transact(if: conditions, writes + [countChange], reads: headReads)
+        return (outcome.isApplied ? outcome.revision : nil, head(outcome))
+    }
+
+    static func stored(_ pair: EtcdKeys.Pair) throws(SharedRecordFailure) -> StoredEntry {
+        guard let cluster = pair.value["cluster"]?.stringValue, let generation = pair.value["generation"]?.intValue,
+            generation >= 0
+        else { throw SharedRecordFailure("the key \(pair.key) does not hold an entry") }
+        let entry = DirectoryEntry(
+            cluster: cluster, generation: UInt64(generation), id: pair.value["id"]?.stringValue,
+            lineage: pair.value["lineage"]?.stringValue)
+        return StoredEntry(entry: entry, version: pair.version)
+    }
+
+    private static func value(_ entry: DirectoryEntry) -> MessagePackValue {
+        var fields: [MessagePackValue.Entry] = [
+            .init("cluster", .string(entry.cluster)), .init("generation", .uint(entry.generation)),
+        ]
+        if let id = entry.id { fields.append(.init("id", .string(id))) }
+        if let lineage = entry.lineage { fields.append(.init("lineage", .string(lineage))) }
+        return .map(fields)
     }
 
     // MARK: Clusters
 
     /// Sorted by id.
     package func clusters() throws(SharedRecordFailure) -> [DirectoryCluster] {
-        var all: [DirectoryCluster] = []
-        // A cluster's keys follow each other, and `addresses` is the first.
-        try scan(clusterPrefix) { name, pair in
-            let id = String(name.prefix { $0 != "/" })
-            if name == id + "/addresses", let addresses = pair.value["addresses"]?.arrayValue, !addresses.isEmpty {
-                all.append(
-                    DirectoryCluster(
-                        id: id, addresses: addresses.compactMap(\.stringValue), gateway: pair.value["http"]?.stringValue))
+        var (all, next): ([DirectoryCluster], String?) = ([], "")
+        while let start = next {
+            let page = try keys.page(of: "clusters/", from: start)
+            // A cluster's keys follow each other, and `addresses` is the first.
+            for (name, pair) in page.pairs {
+                let id = String(name.prefix { $0 != "/" })
+                if name == id + "/addresses", let addresses = pair.value["addresses"]?.arrayValue, !addresses.isEmpty {
+                    all.append(
+                        DirectoryCluster(
+                            id: id, addresses: addresses.compactMap(\.stringValue), gateway: pair.value["http"]?.stringValue))
+                }
+                guard all.last?.id == id else { continue }
+                if name == id + "/draining" { all[all.count - 1].isDraining = true }
+                if name == id + "/room" { all[all.count - 1].freeByteCount = pair.value.intValue.flatMap { UInt64(exactly: $0) } }
             }
-            guard all.last?.id == id else { return true }
-            if name == id + "/draining" { all[all.count - 1].isDraining = true }
-            if name == id + "/room" { all[all.count - 1].freeByteCount = pair.value.intValue.flatMap { UInt64(exactly: $0) } }
-            return true
+            next = page.next
         }
         return all
     }
 
-    package func register(_ cluster: DirectoryCluster) throws(SharedRecordFailure) {
-        let record: MessagePackValue = [
-            "addresses": .array(cluster.addresses.map { .string($0) }), "http": cluster.gateway.map { .string($0) } ?? .null,
-        ]
-        try apply([Self.write("\(clusterPrefix)\(cluster.id)/addresses", record)])
+    func register(_ cluster: DirectoryCluster) throws(SharedRecordFailure) {
+        _ = try keys.transact([registration(cluster), countChange])
     }
 
     package func setDraining(_ id: String, _ isDraining: Bool) throws(SharedRecordFailure) {
-        try apply([Self.write("\(clusterPrefix)\(id)/draining", isDraining ? .bool(true) : nil)])
+        _ = try keys.transact([keys.write("clusters/\(id)/draining", isDraining ? .bool(true) : nil)])
     }
 
     package func unregister(_ id: String) throws(SharedRecordFailure) {
-        try apply(["addresses", "draining", "room"].map { Self.write("\(clusterPrefix)\(id)/\($0)", nil) })
+        _ = try keys.transact([keys.write("clusters/\(id)/", nil), keys.write("awaited/" + id, nil), countChange])
     }
 
     /// Returns the lease with which the report ends.
-    package func reportRoom(_ byteCount: UInt64, of id: String, forSeconds seconds: Int) throws(SharedRecordFailure) -> String {
-        guard let lease = try call("lease/grant", ["TTL": .string("\(seconds)")])["ID"]?.stringValue else {
-            throw SharedRecordFailure("etcd has granted no lease")
-        }
-        _ = try call(
-            "kv/put",
-            ["key": Self.text("\(clusterPrefix)\(id)/room"), "value": Self.text("\(byteCount)"), "lease": .string(lease)])
-        return lease
+    func reportRoom(_ byteCount: UInt64, of id: String, forSeconds seconds: Int) throws(SharedRecordFailure) -> String {
+        try keys.put("clusters/\(id)/room", .uint(byteCount), forSeconds: seconds)
     }
 
     /// Returns false if it has expired.
-    package func renew(_ lease: String) throws(SharedRecordFailure) -> Bool {
-        Self.number(try call("lease/keepalive", ["ID": .string(lease)])["result"]?["TTL"]) ?? 0 > 0
+    func renew(_ lease: String) throws(SharedRecordFailure) -> Bool { try keys.renew(lease) }
+
+    private func registration(_ cluster: DirectoryCluster) -> MessagePackValue {
+        keys.write(
+            "clusters/\(cluster.id)/addresses",
+            ["addresses": .array(cluster.addresses.map { .string($0) }), "http": cluster.gateway.map { .string($0) } ?? .null])
     }
 
-    // MARK: etcd's JSON gateway
+    // MARK: The directory as a whole
 
-    struct Pair {
-        let key: String
-        /// Null if it is not JSON.
-        let value: MessagePackValue
-        let version: UInt64
+    /// Fails if etcd takes no writes, and changes nothing: etcd checks its quota and the user's
+    /// permissions before it compares.
+    func probe() throws(SharedRecordFailure) {
+        _ = try keys.transact(if: [keys.has("changes", version: UInt64(Int64.max))], [countChange])
+    }
 
-        init(_ pair: MessagePackValue) throws(SharedRecordFailure) {
-            guard let key = pair["key"]?.stringValue.flatMap(Base64.decode), let version = number(pair["mod_revision"]),
-                let bytes = Base64.decode(pair["value"]?.stringValue ?? "")
-            else { throw SharedRecordFailure("not an etcd response") }
-            (self.key, self.version) = (String(decoding: key, as: UTF8.self), version)
-            value = bytes.withUnsafeBytes { try? JSONParser.parse($0) }.flatMap { try? MessagePackValue(decoding: $0) } ?? .null
+    /// Registers `missing`, makes the directory wait for `awaited`, and then sets `identity`. Returns
+    /// false if another node has set the identity since `head`.
+    func rebuild(
+        after head: DirectoryHead, registering missing: [DirectoryCluster] = [], awaiting awaited: Set<String> = [],
+        identity: (id: String, era: UInt64)? = nil
+    ) throws(SharedRecordFailure) -> Bool {
+        var writes: [MessagePackValue] = awaited.sorted().map { keys.write("awaited/" + $0, ["restored": false]) }
+        writes += missing.map(registration)
+        if let identity { writes.append(keys.write("identity", ["id": .string(identity.id), "era": .uint(identity.era)])) }
+        for batch in Self.batches(writes) {
+            guard try keys.transact(if: [keys.has("identity", version: head.identityVersion)], batch + [countChange]).isApplied
+            else { return false }
         }
+        return true
     }
 
-    static func stored(_ pair: Pair) throws(SharedRecordFailure) -> StoredEntry {
-        guard let cluster = pair.value["cluster"]?.stringValue, let generation = pair.value["generation"]?.intValue,
-            generation >= 0
-        else { throw SharedRecordFailure("the key \(pair.key) does not hold an entry") }
-        return StoredEntry(entry: DirectoryEntry(cluster: cluster, generation: UInt64(generation)), version: pair.version)
+    /// A restored cluster enters its databases last, and two of them do not wait for each other.
+    func awaitAsRestored(_ id: String) throws(SharedRecordFailure) {
+        _ = try keys.transact([keys.write("awaited/" + id, ["restored": true])])
     }
 
-    /// Passes each key without `prefix`, which ends with a slash, until `body` returns false.
-    private func scan(_ prefix: String, _ body: (String, Pair) throws(SharedRecordFailure) -> Bool) throws(SharedRecordFailure) {
-        var start: String = prefix
-        while true {
-            let page: MessagePackValue = try call(
-                "kv/range",
-                ["key": Self.text(start), "range_end": Self.text(prefix.dropLast() + "0"), "limit": .string("\(Self.pageCount)")])
-            let first: String = start
-            for each in page["kvs"]?.arrayValue ?? [] {
-                let pair: Pair = try Pair(each)
-                guard try body(String(decoding: pair.key.utf8.dropFirst(prefix.utf8.count), as: UTF8.self), pair) else { return }
-                start = pair.key + "\0"
-            }
-            guard page["more"] == true else { return }
-            guard first.utf8.lexicographicallyPrecedes(start.utf8) else { throw SharedRecordFailure("not an etcd response") }
+    /// Returns false if the cluster was asked anew since `awaited` was read.
+    package func stopAwaiting(_ id: String, _ awaited: DirectoryHead.Awaited) throws(SharedRecordFailure) -> Bool {
+        try keys.transact(if: [keys.has("awaited/" + id, version: awaited.version)], [keys.write("awaited/" + id, nil)]).isApplied
+    }
+
+    private var countChange: MessagePackValue { keys.write("changes", true) }
+    private var headReads: [MessagePackValue] { ["identity", "changes", "handovers", "awaited/"].map(keys.read) }
+
+    private func head(_ outcome: EtcdKeys.Outcome) -> DirectoryHead {
+        var head = DirectoryHead()
+        let identity: EtcdKeys.Pair? = outcome.found[0].first
+        (head.id, head.identityVersion) = (identity?.value["id"]?.stringValue, identity?.version ?? 0)
+        head.position = DirectoryPosition(
+            era: UInt64(clamping: identity?.value["era"]?.intValue ?? 0), changeCount: outcome.found[1].first?.writeCount ?? 0)
+        (head.handoverVersion, head.revision, head.term) = (outcome.found[2].first?.version ?? 0, outcome.revision, outcome.term)
+        for pair in outcome.found[3] {
+            head.awaited[keys.name(of: pair, in: "awaited/")] = .init(
+                version: pair.version, isRestored: pair.value["restored"] == true)
         }
+        return head
     }
-
-    private func apply(_ writes: [MessagePackValue]) throws(SharedRecordFailure) {
-        _ = try call("kv/txn", ["success": .array(writes)])
-    }
-
-    private func call(_ path: String, _ body: MessagePackValue) throws(SharedRecordFailure) -> MessagePackValue {
-        do {
-            return try client.perform(EtcdRequest(path: "/v3/" + path, body: JSONText.write(body))).wait().body
-        } catch {
-            throw error as? SharedRecordFailure ?? SharedRecordFailure("\(error)")
-        }
-    }
-
-    /// Deletes the key if there is no value.
-    private static func write(_ key: String, _ value: MessagePackValue?) -> MessagePackValue {
-        guard let value else { return ["request_delete_range": ["key": text(key)]] }
-        return ["request_put": ["key": text(key), "value": text(JSONText.write(value))]]
-    }
-
-    private static func text(_ text: some StringProtocol) -> MessagePackValue { EtcdRequest.text(text.utf8) }
-    private static func number(_ value: MessagePackValue?) -> UInt64? { value?.stringValue.flatMap { UInt64($0) } }
 }

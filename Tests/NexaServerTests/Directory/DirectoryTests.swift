@@ -15,12 +15,6 @@ private func cluster(_ id: String, free: UInt64? = 1 << 40, isDraining: Bool = f
         StoredEntry(entry: DirectoryEntry(cluster: cluster, generation: generation), version: 1)
     }
 
-    @Test func onlyALaterOwnerReplacesAnotherClustersEntry() {
-        let entry = DirectoryEntry(cluster: "a", generation: 1)
-        #expect(entry.replaces(nil) && entry.replaces(stored("b", 0).entry) && entry.replaces(stored("a", 2).entry))
-        #expect(!entry.replaces(stored("b", 1).entry) && !entry.replaces(stored("b", 2).entry) && !entry.replaces(entry))
-    }
-
     @Test func aNewDatabaseGoesToTheEmptiestOfTheClustersWithMostSpace() {
         let all = [
             cluster("a", free: 100), cluster("b", free: 81), cluster("c", free: 79), cluster("d", free: nil),
@@ -52,6 +46,23 @@ private func cluster(_ id: String, free: UInt64? = 1 << 40, isDraining: Bool = f
         #expect(cache.locate("shop", .read, from: "a", since: 11, now: 12) == .wait)
         #expect(cache.locate("shop", .read, from: "a", since: 9, now: 12) == .here)
         #expect(cache.locate("shop", .createHere, from: "a", since: 9, now: 12) == .wait)
+    }
+
+    @Test func aDirectoryInDoubtRedirectsButProvesNothing() {
+        var cache = DirectoryCache()
+        cache.learn([cluster("a"), cluster("b")])
+        cache.setDoubt("rebuilding", at: 5)
+        cache.learn("free", .absent, askedAt: 10)
+        cache.learn("shop", stored("a"), askedAt: 10)
+        #expect(cache.locate("shop", .read, from: "b", since: nil, now: 11) == .elsewhere(cluster("a"), generation: 0))
+        for isOver in [false, true] {
+            if isOver { cache.setDoubt(nil, at: 20) }
+            #expect(cache.locate("free", .read, from: "a", since: 9, now: 21) == .wait)
+            #expect(cache.locate("shop", .createHere, from: "a", since: 9, now: 21) == .wait)
+            #expect(cache.refresh("shop", since: 9) == .wait)
+        }
+        cache.learn("free", .absent, askedAt: 20)
+        #expect(cache.locate("free", .read, from: "a", since: 9, now: 21) == .here && cache.refresh("free", since: 9) == .here)
     }
 
     @Test func aSlowReadOfAllEntriesKeepsWhatWasLearnedMeanwhile() {

@@ -17,6 +17,8 @@ package struct DirectoryMembership: Equatable, Sendable {
     package var changeCount: UInt64
     /// The addresses of the directory's clusters, by id.
     package var clusters: [String: [String]]
+    /// The directory assigns a database of this cluster to another copy, so a restart has to ask it.
+    package var withholds: Bool = false
 
     package init(
         address: String, directoryID: String, clusterID: String, era: UInt64, changeCount: UInt64, clusters: [String: [String]]
@@ -24,6 +26,9 @@ package struct DirectoryMembership: Equatable, Sendable {
         (self.address, self.directoryID, self.clusterID) = (address, directoryID, clusterID)
         (self.era, self.changeCount, self.clusters) = (era, changeCount, clusters)
     }
+
+    /// Whether the cluster `id` may hold outdated copies that only the directory can tell.
+    package func isBehind(_ id: String) -> Bool { clusterID != id || withholds }
 
     init?(stored value: UnsafeRawBufferPointer) {
         guard let map = try? MessagePackValue(decoding: value), let address = map["address"]?.stringValue,
@@ -39,6 +44,7 @@ package struct DirectoryMembership: Equatable, Sendable {
         self.init(
             address: address, directoryID: directoryID, clusterID: clusterID, era: era, changeCount: changeCount,
             clusters: clusters)
+        withholds = map["withholds"] == true
     }
 
     var value: MessagePackValue {
@@ -47,7 +53,7 @@ package struct DirectoryMembership: Equatable, Sendable {
         }
         return [
             "address": .string(address), "id": .string(directoryID), "cluster": .string(clusterID), "era": .uint(era),
-            "changes": .uint(changeCount), "clusters": .array(listed),
+            "changes": .uint(changeCount), "clusters": .array(listed), "withholds": .bool(withholds),
         ]
     }
 }
@@ -55,6 +61,9 @@ package struct DirectoryMembership: Equatable, Sendable {
 extension CatalogView {
     /// Nil unless the cluster has joined a directory.
     package var directoryMembership: DirectoryMembership? { table.directoryMembership }
+
+    /// The names that have a placement, with or without a database.
+    package var placedNames: [String] { table.placements.keys }
 }
 
 extension Catalog {

@@ -12,13 +12,15 @@ import Synchronization
 
 extension Executor {
     /// Beyond the time in which a lookup has tried all endpoints.
-    private static let lookupNanosecondsMax: UInt64 = 8_000_000_000
+    static let lookupNanosecondsMax: UInt64 = 8_000_000_000
 
     /// Returns if a database without a placement may be served, and so created, here.
     func checkDirectory(_ database: String, _ need: DirectoryCache.Need, _ call: inout Call) throws(DocumentError) {
-        guard let directory = membership.directory, case let view = catalog.view, !view.hasDatabase(database),
-            view.placement(of: database) == nil, Array(database.utf8).withUnsafeBytes(NameRules.isValidName)
+        guard case let view = catalog.view, membership.directory != nil || view.directoryMembership != nil,
+            !view.hasDatabase(database), view.placement(of: database) == nil,
+            Array(database.utf8).withUnsafeBytes(NameRules.isValidName)
         else { return }
+        guard let directory = membership.directory else { throw lackOfSetting("Database '\(database)' is not on this cluster") }
         var need: DirectoryCache.Need = need
         // Its users exist on no other cluster.
         if need == .createAnywhere, view.users.hasGrants(in: database) { need = .createHere }
@@ -33,6 +35,9 @@ extension Executor {
 
     /// While the entry names this cluster, only the placement keeps it from creating the database again.
     func checkDirectory(forForgetting database: String, _ call: inout Call) throws(DocumentError) {
+        if membership.directory == nil, catalog.view.directoryMembership != nil {
+            throw lackOfSetting("The redirect of '\(database)' may still be needed")
+        }
         guard let directory = membership.directory, try lookUp(database, .read, &call) == nil,
             directory.cachedEntry(of: database) != nil
         else { return }
@@ -42,29 +47,67 @@ extension Executor {
                 + "enters itself within seconds")
     }
 
+    /// The name's entry, read after the request arrived. Nil if there is none, or if it is of
+    /// another database.
+    func listing(of database: String, _ call: inout Call) throws(DocumentError) -> Holding.Listing? {
+        let view: CatalogView = catalog.view
+        guard let directory = membership.directory else {
+            if view.directoryMembership == nil { return nil }
+            throw lackOfSetting("The owner of '\(database)' is not known")
+        }
+        _ = try settle(directory.refresh(database, since: call.wait.since == 0 ? nil : call.wait.since), database, &call)
+        guard let entry = directory.cachedEntry(of: database) else { return nil }
+        let here = DirectoryEntry(
+            cluster: "", generation: 0, id: view.database(database)?.id.text, lineage: view.placement(of: database)?.lineage)
+        guard DirectoryRule.isSameDatabase(here, entry) ?? true else { return nil }
+        return Holding.Listing(
+            cluster: directory.cachedCluster(entry.cluster)?.addresses ?? [], generation: entry.generation,
+            isHere: entry.cluster == membership.directoryID)
+    }
+
     /// Nil if the name is free or this cluster's. Parks the request until that is known.
     private func lookUp(_ database: String, _ need: DirectoryCache.Need, _ call: inout Call) throws(DocumentError)
         -> (DirectoryCluster, generation: UInt64)?
     {
         let since: UInt64? = call.wait.since == 0 ? nil : call.wait.since
-        let reason: String
-        switch membership.directoryID.flatMap({ membership.directory?.locate(database, need, from: $0, since: since) }) {
-        case .here?: return nil
-        case .elsewhere(let cluster, let generation)?: return (cluster, generation)
-        case .unavailable(let cause)?: reason = cause
-        case .wait?, nil:
-            if let wait = try park(&call, forAtMost: Self.lookupNanosecondsMax) { throw wait }
-            reason = "the lookup has timed out"
+        let verdict: DirectoryCache.Verdict? = membership.directoryID.flatMap {
+            membership.directory?.locate(database, need, from: $0, since: since)
         }
-        throw DocumentError(
-            .overloaded, "Database '\(database)' is not on this cluster, and the directory is unavailable: \(reason)",
-            details: [.init("setting", "directory"), .init("retryable", .bool(true))])
+        return try settle(verdict ?? .wait, database, &call)
+    }
+
+    private func settle(_ verdict: DirectoryCache.Verdict, _ database: String, _ call: inout Call) throws(DocumentError)
+        -> (DirectoryCluster, generation: UInt64)?
+    {
+        let reason: String
+        switch verdict {
+        case .here: return nil
+        case .elsewhere(let cluster, let generation): return (cluster, generation)
+        case .unavailable(let cause): reason = cause
+        case .wait:
+            if let wait = try park(&call, forAtMost: Self.lookupNanosecondsMax) { throw wait }
+            reason = membership.directory?.doubt ?? "the lookup has timed out"
+        }
+        throw Self.directoryRefusal(
+            "Database '\(database)' may be on another cluster, and the directory is unavailable: \(reason)")
+    }
+
+    static func directoryRefusal(_ message: String) -> DocumentError {
+        DocumentError(.overloaded, message, details: [.init("setting", "directory"), .init("retryable", .bool(true))])
+    }
+
+    /// For a node without the setting in a cluster that has joined a directory.
+    func lackOfSetting(_ subject: String) -> DocumentError {
+        Self.directoryRefusal(
+            "\(subject), and this node cannot ask the directory that its cluster has joined: start it with directory = "
+                + "\(catalog.view.directoryMembership?.address ?? ""), or with leave-directory")
     }
 
     /// A subscription has to wait on the cluster that will have its database. One with a token is
     /// served by whichever former owner has its events.
     func checkDirectory(forSubscriptionTo database: String?, _ call: inout Call) throws(DocumentError) {
         guard let database else { return }
+        try checkOwner(of: database, catalog.view.placement(of: database), &call)
         try checkDirectory(database, .createAnywhere, &call)
         guard let placement = catalog.view.placement(of: database), placement.phase == .released,
             try fields.resumeToken()?.generation ?? .max >= placement.generation
@@ -106,7 +149,7 @@ extension Executor {
         return (cluster, generation)
     }
 
-    private static func gateway(of cluster: DirectoryCluster) -> [MessagePackValue.Entry] {
+    static func gateway(of cluster: DirectoryCluster) -> [MessagePackValue.Entry] {
         cluster.gateway.map { [.init("http", .string($0))] } ?? []
     }
 }

@@ -104,6 +104,7 @@ extension ServerConfiguration {
                 "default-write-concern is \(defaultWriteConcern.text), but this node is not part of a cluster")
         }
         try validateCoordination()
+        if directory != nil, leavesDirectory { throw ConfigurationError("leave-directory cannot be combined with directory") }
         if directory != nil, advertisedAddress == nil, ["0.0.0.0", "::"].contains(host) {
             throw ConfigurationError("directory sends clients to this node, and host is \(host): set advertise to its address")
         }

@@ -232,6 +232,9 @@ package struct ServerConfiguration: Equatable, Sendable {
             parse: { CoordinationAddress(parsing: $0).flatMap { $0.kind == .etcd ? $0 : nil } }, show: { $0.text }))
     package var directory: CoordinationAddress? = nil
     @Configured(
+        .flag("leave-directory", "as leader, make the cluster forget the directory that it has joined", \.leavesDirectory))
+    package var leavesDirectory: Bool = false
+    @Configured(
         .optionalText("coordination-user", "user name for the coordinator and the directory, off: none", \.coordinationUser))
     package var coordinationUser: String? = nil
     @Configured(

@@ -59,7 +59,7 @@ struct ClusterSurvey {
         return topology.endpoints.filter { (try? topology.probe($0)).map { $0.serverInfo["directory"] != true } ?? false }
     }
 
-    private static func leader(of topology: Topology) throws(ClientError) -> ClientConnection {
+    static func leader(of topology: Topology) throws(ClientError) -> ClientConnection {
         let first: ClientConnection = try topology.connect()
         if !first.isClustered { return first }
         guard let leader = try topology.findLeader() else {
@@ -68,10 +68,15 @@ struct ClusterSurvey {
         return leader
     }
 
+    /// With the copies of moves.
+    static func databaseNames(_ leader: ClientConnection) throws(ClientError) -> [String] {
+        try leader.request(.listDatabases).payload["databases"]?.arrayValue?.compactMap(\.stringValue) ?? []
+    }
+
     private mutating func read(_ leader: ClientConnection, since before: Counters) throws(ClientError) {
         let after: Counters = try Self.counters(leader)
         let seconds: Double = max(0.001, after.time - before.time)
-        for name in try leader.request(.listDatabases).payload["databases"]?.arrayValue?.compactMap(\.stringValue) ?? [] {
+        for name in try Self.databaseNames(leader) {
             let stats: MessagePackValue
             do throws(ClientError) {
                 stats = try leader.request(.getDatabaseStats, ["database": .string(name), "scan": false]).payload

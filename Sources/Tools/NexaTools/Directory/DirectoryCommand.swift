@@ -12,7 +12,8 @@ struct DirectoryCommand: ParsableCommand {
 
             EXIT CODES  0 done, 1 failed or interrupted, 2 the request is wrong, 3 no such cluster, 4 the state does not allow \
             it, 5 etcd or a cluster cannot be reached.
-            """, subcommands: [DirectoryList.self, DirectoryBalance.self, DirectoryDrain.self, DirectoryRemove.self])
+            """,
+        subcommands: [DirectoryList.self, DirectoryBalance.self, DirectoryDrain.self, DirectoryRemove.self, DirectorySkip.self])
 
     static func refuse(_ message: String, _ code: ExitCode = ToolExit.conflict) -> ExitCode {
         Console.complain(message)
@@ -54,9 +55,14 @@ struct DirectoryList: ParsableCommand {
     func run() throws {
         try options.run { store in
             let client: ClientConnection.Options = try options.clientOptions()
+            let awaited: [String] = try store.read().head.awaited.keys.sorted()
+            if !awaited.isEmpty {
+                Console.note("the directory is being rebuilt, and waits for \(awaited.joined(separator: ", "))")
+            }
             let surveys: [ClusterSurvey] = ClusterSurvey.take(try store.clusters(), client, seconds: 1)
             if options.json {
-                Console.say(JSONText.write(["clusters": .array(surveys.map(value))]))
+                Console.say(
+                    JSONText.write(["clusters": .array(surveys.map(value)), "awaited": .array(awaited.map { .string($0) })]))
             } else {
                 for line in Console.columns(databases ? Self.databaseRows(surveys) : Self.clusterRows(surveys)) {
                     Console.say(line)
@@ -67,7 +73,7 @@ struct DirectoryList: ParsableCommand {
             let unset: [Endpoint] = surveys.flatMap { $0.membersWithoutDirectory(client) }
             guard unset.isEmpty else {
                 throw DirectoryCommand.refuse(
-                    "these members lack the setting directory, and take the databases of other clusters for empty: "
+                    "these members lack the setting directory, and cannot redirect to other clusters: "
                         + unset.map(\.description).joined(separator: ", "))
             }
         }

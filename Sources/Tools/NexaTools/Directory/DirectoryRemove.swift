@@ -31,50 +31,76 @@ struct DirectoryRemove: ParsableCommand {
                 return report(removed, reassigned: 0, freed: 0)
             }
             let client: ClientConnection.Options = try options.clientOptions()
-            let others: [ClusterSurvey] = ClusterSurvey.take(all.filter { $0 != removed }, client, seconds: 0)
-            try DirectoryCommand.requireReached(others)
-            var changes: [EtcdDirectory.Change] = []
-            try store.readAll { name, stored in
-                guard let entry = stored.entry, entry.cluster == removed.id else { return true }
-                let holder: String? = others.first { $0.databases[name] != nil }?.cluster.id
-                changes.append((name, holder.map { DirectoryEntry(cluster: $0, generation: entry.generation) }, stored))
-                return true
+            var orphans: [String: StoredEntry] = [:]
+            try store.readAll { name, stored in if stored.entry?.cluster == removed.id { orphans[name] = stored } }
+            // A cluster whose address another one has now would be asked twice, under two ids.
+            let others: [DirectoryCluster] = all.filter { other in
+                other != removed && !all.contains { $0.freeByteCount != nil && $0.succeeds(other) }
+            }
+            var heirs: [String: [DirectoryEntry]] = [:]
+            for other in others {
+                for (name, entry) in try owned(of: orphans, by: other, client) { heirs[name, default: []].append(entry) }
+            }
+            let changes: [EtcdDirectory.Change] = orphans.sorted { $0.key < $1.key }.map { name, stored in
+                (name, stored.entry?.heir(among: heirs[name] ?? []), stored)
             }
             let freed: [String] = changes.filter { $0.entry == nil }.map(\.database)
             guard force || freed.isEmpty else {
                 throw DirectoryCommand.refuse(
-                    "no other cluster has \(Console.counted(freed.count, "database")) of this one, such as "
+                    "no other cluster has a current copy of \(Console.counted(freed.count, "database")) of this one, such as "
                         + "\(freed.prefix(10).joined(separator: ", ")): pass --force if they were dropped or are lost")
             }
-            for start in stride(from: 0, to: changes.count, by: EtcdDirectory.batchCountMax)
-            where try store.swap(Array(changes[start...].prefix(EtcdDirectory.batchCountMax))) == nil {
+            for batch in EtcdDirectory.batches(changes) where try store.swap(batch).version == nil {
                 throw DirectoryCommand.refuse("the directory has changed meanwhile: repeat the command")
             }
             try store.unregister(removed.id)
             report(removed, reassigned: changes.count - freed.count, freed: freed.count)
-            for survey in others { try forget(freed, on: survey, client) }
+            for other in others { try forget(freed, on: other, client) }
+        }
+    }
+
+    /// The entries that `cluster` would write for those of the names that its log says it owns. A
+    /// restored cluster does not serve them yet.
+    private func owned(of names: [String: StoredEntry], by cluster: DirectoryCluster, _ client: ClientConnection.Options) throws
+        -> [String: DirectoryEntry]
+    {
+        let topology: Topology = try ClusterSurvey.topology(of: cluster, client)
+        var entries: [String: DirectoryEntry] = [:]
+        for name in try ClusterSurvey.databaseNames(try ClusterSurvey.leader(of: topology)) where names[name] != nil {
+            let holding: Holding = try inspect(name, topology)
+            guard holding.isOwner else { continue }
+            entries[name] = DirectoryEntry(
+                cluster: cluster.id, generation: holding.placement?.generation ?? 0, id: holding.id,
+                lineage: holding.placement?.lineage)
+        }
+        return entries
+    }
+
+    private func inspect(_ name: String, _ topology: Topology) throws -> Holding {
+        do {
+            return try MovePeer(.source, topology, database: name).run(MoveInspect()).holding
+        } catch {
+            guard case .node(let cause, _) = error else { throw DirectoryCommand.refuse("\(error)", ToolExit.failed) }
+            throw cause
         }
     }
 
     /// A former owner would redirect a freed name for good. Its copy may be the last one, so it stays.
-    private func forget(_ names: [String], on survey: ClusterSurvey, _ client: ClientConnection.Options) throws {
-        let topology: Topology = try ClusterSurvey.topology(of: survey.cluster, client)
+    private func forget(_ names: [String], on cluster: DirectoryCluster, _ client: ClientConnection.Options) throws {
+        let topology: Topology = try ClusterSurvey.topology(of: cluster, client)
+        let label: String = cluster.addresses.joined(separator: ",")
         for name in names {
-            let mover = Mover(
-                MovePeer(source: topology, database: name), patience: .zero, notify: { _ in }, isInterrupted: { false })
-            do throws(MoveError) {
-                let status: Mover.Status = try mover.status()
-                guard let released = status.placement, released.phase == .released else { continue }
-                if status.exists {
-                    Console.note(
-                        "\(survey.name) has a copy of '\(name)' and redirects it until you run nexadb move \(name) --forget there"
-                    )
-                } else {
-                    try mover.forget(released)
-                }
+            let holding: Holding = try inspect(name, topology)
+            guard holding.placement?.phase == .released else { continue }
+            guard holding.id == nil else {
+                Console.note(
+                    "\(label) has a copy of '\(name)' and redirects it until you run nexadb move \(name) --recover there")
+                continue
+            }
+            do {
+                try MoveSettler(database: name, from: topology, options: client, patience: .zero).forgetWithoutCopy()
             } catch {
-                if case .node(let cause, _) = error, cause.code == "MOVED" { continue }
-                throw DirectoryCommand.refuse("\(survey.name) may still redirect '\(name)': \(error)", ToolExit.failed)
+                throw DirectoryCommand.refuse("\(label) may still redirect '\(name)': \(error)", ToolExit.failed)
             }
         }
     }
