@@ -57,7 +57,10 @@ package final class CatalogView: Sendable {
     package func database(_ name: String) -> DatabaseEntry? { table.entries[name] }
 
     /// The name that a database has now; nil if it is not on this cluster.
-    package func databaseName(of id: DatabaseID) -> String? { table.namesByID[id] }
+    package func databaseName(of id: DatabaseID) -> String? {
+        let names: [String] = table.namesByID[id] ?? []
+        return names.first { placement(of: $0)?.servesReads ?? true } ?? names.first
+    }
 
     /// The database that something held outside the catalog belongs to now, given the one in which
     /// it was made. Nil if a drop or a rename has ended it.

@@ -13,7 +13,8 @@ struct CollectionTable: Sendable {
     // The collections that need background work, by id.
     private(set) var withJobs: HashTrie<UInt32, Collection> = HashTrie()
     private(set) var entries: HashTrie<String, DatabaseEntry> = HashTrie()
-    private(set) var namesByID: HashTrie<DatabaseID, String> = HashTrie()
+    /// An id has two names if a database has come back renamed, beside the copy that it had left.
+    private(set) var namesByID: HashTrie<DatabaseID, [String]> = HashTrie()
     /// The latest time of creation of any database that the table has had.
     private(set) var createdAtMax: Int64 = 0
     /// Of the databases that have any.
@@ -39,13 +40,11 @@ struct CollectionTable: Sendable {
     mutating func putDatabase(_ name: String, _ stored: DatabaseEntry) {
         var entry: DatabaseEntry = stored
         entry.resolveID(with: placements[name])
-        if let known = entries[name] {
-            if known.id == entry.id { entry.namedAt = min(entry.namedAt, known.namedAt) }
-            if namesByID[known.id] == name { namesByID[known.id] = nil }
-        }
+        if let known = entries[name], known.id == entry.id { entry.namedAt = min(entry.namedAt, known.namedAt) }
+        removeFromIDs(name)
         if databases[name] == nil { databases[name] = HashTrie() }
         entries[name] = entry
-        namesByID[entry.id] = name
+        namesByID[entry.id] = (namesByID[entry.id] ?? []) + [name]
         createdAtMax = max(createdAtMax, entry.createdAt)
         setLimits(entry.limits, of: name)
         rebase(name)
@@ -54,10 +53,16 @@ struct CollectionTable: Sendable {
     mutating func removeDatabase(_ name: String) {
         for collection in databases[name]?.values ?? [] { remove(collection) }
         databases[name] = nil
-        if let id = entries[name]?.id, namesByID[id] == name { namesByID[id] = nil }
+        removeFromIDs(name)
         entries[name] = nil
         setLimits(TenantLimits(), of: name)
         rebase(name)
+    }
+
+    private mutating func removeFromIDs(_ name: String) {
+        guard let id = entries[name]?.id else { return }
+        let rest: [String] = (namesByID[id] ?? []).filter { $0 != name }
+        namesByID[id] = rest.isEmpty ? nil : rest
     }
 
     private mutating func setLimits(_ new: TenantLimits, of database: String) {
