@@ -8,7 +8,7 @@ from pathlib import Path
 
 from . import calls
 from .model import Content, Definition, Fields, HTTPResponse, Message, Request, Route, Rule, Statement, Table, Type
-from .schema import Parser, mismatch
+from .schema import Parser, example_value, mismatch
 from .section import Section, unknown
 
 PERMISSIONS = ("none", "login", "read", "write_data", "write", "admin")
@@ -152,7 +152,7 @@ class Loader:
             legacy=section.get("legacy", bool, False),
             step=section.get("step", bool, False),
             response=response,
-            example=section.get("example", str, ""),
+            example=section.get("example", str),
             returns=section.get("returns", str, "") or None,
             shell=tuple(Statement(*section.triple(entry, "[topic, usage, help]")) for entry in section.get("shell", list, [])),
             routes=self.routes(section, "http"),
@@ -184,15 +184,13 @@ class Loader:
         for statement in request.shell:
             if statement.topic not in SHELL_TOPICS:
                 section.fail(unknown("shell topic", statement.topic, SHELL_TOPICS))
-        # A step needs what earlier ones have returned.
-        if request.example or not request.step:
-            self.check_example(section, "example", request.fields + request.common)
+        self.check_example(section, "example", request.fields + request.common)
         if request.returns:
             self.check_example(section, "returns", request.response or ())
 
     def check_example(self, section: Section, key: str, expected: Type | Fields) -> None:
         try:
-            value = json.loads(section.get(key, str))
+            value = example_value(section.get(key, str))
         except json.JSONDecodeError as error:
             section.fail(f"'{key}' is not JSON: {error}")
         if problem := mismatch(value, expected, self.types, key):

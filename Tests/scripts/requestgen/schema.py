@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import base64
+import json
 import re
 from collections.abc import Collection, Mapping
 from dataclasses import replace
+from typing import Any
 
 from .model import Definition, Field, Fields, Type
 from .section import Section, unknown
@@ -78,6 +81,11 @@ class Parser:
         if not re.fullmatch(r"[a-z][a-z0-9_]*\??", name):
             section.fail(f"the field name '{name}' is not in snake_case")
         return Field(name.removesuffix("?"), self.type(section, type), help, name.endswith("?"))
+
+
+def example_value(text: str) -> Any:
+    """Decodes an example, which writes bytes as the shell does: `{"$binary": {"base64": "AQ==", "subType": "00"}}`."""
+    return json.loads(text, object_hook=lambda map: base64.b64decode(map["$binary"]["base64"]) if "$binary" in map else map)
 
 
 def mismatch(value: object, expected: Type | Fields, types: Mapping[str, Definition], path: str) -> str | None:

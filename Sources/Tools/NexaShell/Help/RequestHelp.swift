@@ -1114,6 +1114,33 @@ enum RequestHelp {
                 Lists the users.
             Permission: admin.
             """#
+        case "DETACH_ACCOUNTS":
+            #"""
+            DETACH_ACCOUNTS {"username": "ann"}
+                Stops forwarding changes of accounts to a cluster, or those of one account
+                to all clusters. It takes exactly one of its two fields.
+            cluster?: string
+                An address of a cluster that is gone.
+            username?: string
+                An account that is changed on each cluster separately from now on.
+            Also: database, durability, w, wtimeout_ms, timeout_ms.
+            Permission: admin.
+            """#
+        case "UPDATE_ACCOUNT_COPY":
+            #"""
+            UPDATE_ACCOUNT_COPY {"database": "shop", "secret":
+            "6f1d0c9e4b7a48d2a3c5e8f09b1d2c47", "change": {}}
+                Forwards the change of an account from another cluster that has had the
+                database. The secret takes the place of a login. FORBIDDEN if it is wrong.
+                The response waits for a majority.
+            database: string
+                The database.
+            secret: string
+                The secret that the present and former owners of the database share.
+            change: object
+                The change, and the leaders that it has passed.
+            Permission: none.
+            """#
         case "PING":
             #"""
             PING {}
@@ -1190,7 +1217,7 @@ enum RequestHelp {
             """#
         case "MOVE_OUT_BEGIN":
             #"""
-            MOVE_OUT_BEGIN
+            MOVE_OUT_BEGIN {"database": "shop", "cluster": ["db4.example.com:6970"]}
                 Begins a move on its source or takes it over, with a new ticket. A
                 released database stays as it is.
             database: string
@@ -1202,7 +1229,8 @@ enum RequestHelp {
             """#
         case "MOVE_OUT_SCHEMA":
             #"""
-            MOVE_OUT_SCHEMA
+            MOVE_OUT_SCHEMA {"database": "shop", "ticket": 1, "first": 0, "max_bytes":
+            65536}
                 Reads a page of the source's schema.
             database: string
                 The database.
@@ -1219,7 +1247,8 @@ enum RequestHelp {
             """#
         case "MOVE_OUT_SCAN":
             #"""
-            MOVE_OUT_SCAN
+            MOVE_OUT_SCAN {"database": "shop", "ticket": 1, "digest": "9f2c41d07be35a68",
+            "places": [1], "after_key": {"$binary": {"base64": "", "subType": "00"}}}
                 Reads or hashes a chunk of the source's collections.
             database: string
                 The database.
@@ -1238,7 +1267,9 @@ enum RequestHelp {
             """#
         case "MOVE_OUT_LOG":
             #"""
-            MOVE_OUT_LOG
+            MOVE_OUT_LOG {"database": "shop", "ticket": 1, "digest": "9f2c41d07be35a68",
+            "part": 0, "position": {"$binary": {"base64":
+            "AwAAAAAAAAABAAAAAAAAAAX/////AAAAAAAAAAAAAAABufVv/Q==", "subType": "00"}}}
                 Reads a chunk of the database's changes from the source's WAL.
             database: string
                 The database.
@@ -1263,7 +1294,7 @@ enum RequestHelp {
             """#
         case "MOVE_OUT_FENCE":
             #"""
-            MOVE_OUT_FENCE
+            MOVE_OUT_FENCE {"database": "shop", "ticket": 1, "digest": "9f2c41d07be35a68"}
                 Makes the database's writes wait on the source.
             database: string
                 The database.
@@ -1278,7 +1309,9 @@ enum RequestHelp {
             """#
         case "MOVE_OUT_RELEASE":
             #"""
-            MOVE_OUT_RELEASE
+            MOVE_OUT_RELEASE {"database": "shop", "ticket": 1, "digest":
+            "9f2c41d07be35a68", "target": {}, "position": {"$binary": {"base64":
+            "AwAAAAAAAAABAAAAAAAAAAX/////AAAAAAAAAAAAAAABufVv/Q==", "subType": "00"}}}
                 Gives the database up, if the source is still fenced where the target is
                 ready.
             database: string
@@ -1296,7 +1329,8 @@ enum RequestHelp {
             """#
         case "MOVE_IN_CHECK":
             #"""
-            MOVE_IN_CHECK
+            MOVE_IN_CHECK {"database": "archive", "collections": 2, "bytes": 4096,
+            "logins": {"required": false, "users": []}}
                 Refuses a move that its target has no room for, or that would lock
                 applications out.
             database: string
@@ -1310,13 +1344,16 @@ enum RequestHelp {
             logins: MoveLogins
                 What the target has to match.
             skips_users?: bool
-                Ignores logins.
+                Accepts that applications may be locked out.
+            merges_users?: bool
+                Gives the grants to the target's accounts of the same names.
             Also: durability, w, wtimeout_ms, timeout_ms.
             Permission: admin.
             """#
         case "MOVE_IN_BEGIN":
             #"""
-            MOVE_IN_BEGIN
+            MOVE_IN_BEGIN {"database": "shop", "source": {}, "cluster":
+            ["db1.example.com:6970"]}
                 Begins a move on its target or takes it over.
             database: string
                 The database.
@@ -1329,7 +1366,7 @@ enum RequestHelp {
             """#
         case "MOVE_IN_SCHEMA":
             #"""
-            MOVE_IN_SCHEMA
+            MOVE_IN_SCHEMA {"database": "shop", "ticket": 1, "collections": []}
                 Gives the target a page of the schema. With the last one, it makes its
                 catalog equal to the schema.
             database: string
@@ -1351,7 +1388,8 @@ enum RequestHelp {
             """#
         case "MOVE_IN_WRITE":
             #"""
-            MOVE_IN_WRITE
+            MOVE_IN_WRITE {"database": "shop", "ticket": 1, "staged": 0, "entries":
+            {"$binary": {"base64": "", "subType": "00"}}}
                 Applies a chunk on the target, and stores the progress.
             database: string
                 The database.
@@ -1369,7 +1407,7 @@ enum RequestHelp {
             """#
         case "MOVE_IN_INDEXES":
             #"""
-            MOVE_IN_INDEXES
+            MOVE_IN_INDEXES {"database": "shop", "ticket": 1}
                 Starts the next index builds on the target, once its copy is consistent.
             database: string
                 The database.
@@ -1380,7 +1418,8 @@ enum RequestHelp {
             """#
         case "MOVE_IN_HASH":
             #"""
-            MOVE_IN_HASH
+            MOVE_IN_HASH {"database": "shop", "ticket": 1, "places": [1], "after_key":
+            {"$binary": {"base64": "", "subType": "00"}}}
                 Hashes a chunk of the target's collections, as MOVE_OUT_SCAN does.
             database: string
                 The database.
@@ -1395,7 +1434,7 @@ enum RequestHelp {
             """#
         case "MOVE_IN_READY":
             #"""
-            MOVE_IN_READY
+            MOVE_IN_READY {"database": "shop", "ticket": 1, "fence": 812, "consumers": []}
                 Adds the users and consumers on the target, and records that its copy is
                 complete up to a fence.
             database: string

@@ -140,7 +140,7 @@ class Layout:
             parts.append(f"Response: {self.type_text(request.response)}.")
         elif request.response:
             parts.append(self.members("Response:", request.response))
-        if request.response and request.fields and request.example:
+        if request.response and request.fields:
             returns = f"< {request.returns}\n" if request.returns else ""
             parts.append(f"```\n> {request.example}\n{returns}```")
         return "\n\n".join(filter(None, parts))
