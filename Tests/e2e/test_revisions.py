@@ -121,6 +121,10 @@ def test_every_read_shows_the_revision(pair: Pair, last: int, shop: Link) -> Non
         lookup = {"from": "items", "localField": "k", "foreignField": field, "as": "j", "pipeline": [{"$project": {"r": "$_rev"}}]}
         joined = aggregated({"$set": {"k": 29_999}}, {"$lookup": lookup}, {"$project": {"r": "$j.r"}}, collection="stock")
         assert joined == [[expected]]
+    # The planner judges a document with nested arrays apart from the index.
+    shop.ok(wire.CREATE_INDEX, collection="items", keys="a.b")
+    irregular = shop.ok(wire.CREATE, collection="items", data={"a": [{"b": 1}, {"b": 5}]}, rev=True)["_rev"]
+    assert found(filters={"a.b": {"$gt": 4, "$lt": 2}, "_rev": irregular}, rev=True) == [irregular]
     # The second read by a connection takes a shorter path.
     assert [shop.ok(wire.READ, collection="items", key=0, rev=True)["_rev"] for _ in range(3)] == [bulk] * 3
 

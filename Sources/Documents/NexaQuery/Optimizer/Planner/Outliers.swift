@@ -129,7 +129,7 @@ extension IndexStatistics {
             guard let document = try reader.document(key, at: snapshot.lsn) else { return nil }
             // An event loop cannot pause within a document.
             if !reader.mayBlock, document.bytes.count > 16 << 10 { throw .mustOffload }
-            return try test(document)
+            return try test(document.rebased(on: collection.revisionBase))
         }
     }
 }
