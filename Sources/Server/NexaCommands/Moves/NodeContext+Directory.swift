@@ -11,9 +11,9 @@ import NexaSystem
 extension NodeContext {
     /// `port` and `gatewayPort` are those that the node listens on.
     package func joinDirectory(port: Int, gatewayPort: Int?) {
-        if configuration.leavesDirectory { return jobs.scheduler.add(DirectoryDeparture(jobs.indexes.host)) }
+        if configuration.leavesDirectory { jobs.scheduler.add(DirectoryDeparture(jobs.indexes.host)) }
         guard let directory = membership.directory else {
-            guard let joined = store.catalog.view.directoryMembership else { return }
+            guard !configuration.leavesDirectory, let joined = store.catalog.view.directoryMembership else { return }
             return logger.warning(
                 "the cluster has joined a directory, and this node lacks the setting: it refuses the databases that it does not have",
                 metadata: ["directory": "\(joined.address)"])

@@ -127,24 +127,27 @@ struct PlanOptions: ParsableArguments {
         _ database: String, from source: ClusterSurvey, to target: ClusterSurvey, _ client: ClientConnection.Options,
         _ signals: StopSignals
     ) throws {
-        let mover = Mover(
-            MovePeer(source: try ClusterSurvey.topology(of: source.cluster, client), database: database), patience: .seconds(60),
-            notify: { Console.note("\(database): \($0)") }, isInterrupted: { signals.isRaised })
-        let peer = MovePeer(target: try ClusterSurvey.topology(of: target.cluster, client), database: database)
+        let retry = MoveRetry(
+            patience: .seconds(60), notify: { Console.note("\(database): \($0)") }, isInterrupted: { signals.isRaised })
+        let from = MovePeer(.source, try ClusterSurvey.topology(of: source.cluster, client), database: database)
+        let to = MovePeer(.target, try ClusterSurvey.topology(of: target.cluster, client), database: database)
+        let settler = MoveSettler(database: database, source: from, target: to, options: client, retry: retry)
+        let command: String = "nexadb move \(database) --host \(source.cluster.addresses[0])"
+        var remedy: String = "resume it, or end it with --abort: \(command) --to \(target.name)"
         do throws(MoveError) {
-            let outcome: Mover.Outcome = try mover.move(to: peer, mergesUsers: mergeUsers, skipsUserCheck: skipUserCheck) {
-                _, _ in
+            try settler.checkStart()
+            let mover = Mover(from, patience: retry.patience, notify: retry.notify, isInterrupted: retry.isInterrupted)
+            let outcome: Mover.Outcome = try mover.move(to: to, mergesUsers: mergeUsers, skipsUserCheck: skipUserCheck) { _, _ in
             }
-            if dropCopies { try mover.dropCopy(outcome.released, target: peer, forgets: false) }
-            Console.note(
-                "moved '\(database)'" + (outcome.pause.map { "; writes waited for \(Int($0 / .milliseconds(1))) ms" } ?? ""))
+            let adoptedAt: ContinuousClock.Instant = try settler.complete(outcome.released, isFresh: outcome.fencedAt != nil)
+            let pause: String? = outcome.fencedAt.map { "; writes waited for \(Int((adoptedAt - $0) / .milliseconds(1))) ms" }
+            Console.note("moved '\(database)'" + (pause ?? ""))
+            remedy = "the source keeps its copy until you run \(command) --drop-copy"
+            if dropCopies { try settler.dropCopy(forgets: false) }
         } catch {
             Console.complain("the move of '\(database)': \(error)")
-            Console.note(
-                "resume it, or end it with --abort: nexadb move \(database) --host \(source.cluster.addresses[0]) --to \(target.name)"
-            )
-            guard case .node(let cause, _) = error else { throw ToolExit.failed }
-            throw ToolExit.code(for: cause)
+            Console.note(remedy)
+            throw error.exitCode
         }
     }
 }

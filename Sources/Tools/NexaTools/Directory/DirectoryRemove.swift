@@ -55,7 +55,7 @@ struct DirectoryRemove: ParsableCommand {
             }
             try store.unregister(removed.id)
             report(removed, reassigned: changes.count - freed.count, freed: freed.count)
-            for other in others { try forget(freed, on: other, client) }
+            for other in others { try forget(freed, of: removed, on: other, client) }
         }
     }
 
@@ -67,7 +67,7 @@ struct DirectoryRemove: ParsableCommand {
         let topology: Topology = try ClusterSurvey.topology(of: cluster, client)
         var entries: [String: DirectoryEntry] = [:]
         for name in try ClusterSurvey.databaseNames(try ClusterSurvey.leader(of: topology)) where names[name] != nil {
-            let holding: Holding = try inspect(name, topology)
+            let holding: Holding = try inspect(MovePeer(.source, topology, database: name))
             guard holding.isOwner else { continue }
             entries[name] = DirectoryEntry(
                 cluster: cluster.id, generation: holding.placement?.generation ?? 0, id: holding.id,
@@ -76,29 +76,33 @@ struct DirectoryRemove: ParsableCommand {
         return entries
     }
 
-    private func inspect(_ name: String, _ topology: Topology) throws -> Holding {
+    private func inspect(_ peer: MovePeer) throws -> Holding {
         do {
-            return try MovePeer(.source, topology, database: name).run(MoveInspect()).holding
+            return try peer.run(MoveInspect()).holding
         } catch {
-            guard case .node(let cause, _) = error else { throw DirectoryCommand.refuse("\(error)", ToolExit.failed) }
-            throw cause
+            throw DirectoryCommand.refuse("\(peer.addresses.joined(separator: ",")): \(error)", error.exitCode)
         }
     }
 
     /// A former owner would redirect a freed name for good. Its copy may be the last one, so it stays.
-    private func forget(_ names: [String], on cluster: DirectoryCluster, _ client: ClientConnection.Options) throws {
+    private func forget(
+        _ names: [String], of removed: DirectoryCluster, on cluster: DirectoryCluster, _ client: ClientConnection.Options
+    ) throws {
         let topology: Topology = try ClusterSurvey.topology(of: cluster, client)
         let label: String = cluster.addresses.joined(separator: ",")
+        let retry = MoveRetry(patience: .zero, notify: { _ in }, isInterrupted: { false })
         for name in names {
-            let holding: Holding = try inspect(name, topology)
+            let peer = MovePeer(.source, topology, database: name)
+            let holding: Holding = try inspect(peer)
             guard holding.placement?.phase == .released else { continue }
-            guard holding.id == nil else {
+            guard !holding.hasWholeCopy else {
                 Console.note(
-                    "\(label) has a copy of '\(name)' and redirects it until you run nexadb move \(name) --recover there")
+                    "\(label) has a copy of '\(name)', and redirects it until you run nexadb move \(name) --recover --lost "
+                        + "\(removed.addresses[0]) there")
                 continue
             }
             do {
-                try MoveSettler(database: name, from: topology, options: client, patience: .zero).forgetWithoutCopy()
+                try MoveSettler(database: name, source: peer, target: nil, options: client, retry: retry).forgetWithoutCopy()
             } catch {
                 throw DirectoryCommand.refuse("\(label) may still redirect '\(name)': \(error)", ToolExit.failed)
             }
