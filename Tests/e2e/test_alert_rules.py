@@ -234,6 +234,19 @@ CASES = {
     "ConsumerLost": [
         fires("on one node", {"nexadb_consumers_lost": "0x15 1x20", "a/db2 nexadb_consumers_lost": 0}),
         silent("none", {"nexadb_consumers_lost": 0, "nexadb_consumers": 3})],
+    "DirectoryUnreachable": [
+        fires("down", {"nexadb_directory_reachable": "1x10 0x20"}),
+        silent("a restart of etcd", {"nexadb_directory_reachable": "1x5 0 0 1x20"})],
+    "DirectoryRebuilding": [
+        fires("a cluster is gone", {"nexadb_directory_awaited_clusters": 1, "a/db2 nexadb_directory_awaited_clusters": 1}, {"cluster": "a"}),
+        silent("all are back", {"nexadb_directory_awaited_clusters": "0x5 3 0x20"})],
+    "DirectoryWithholds": [
+        fires("restored", {"nexadb_directory_serving": 0, "nexadb_directory_withheld_databases": 0}),
+        fires("one database", {"nexadb_directory_serving": 1, "nexadb_directory_withheld_databases": 1}),
+        silent("a start", {"nexadb_directory_serving": "0 1x25", "nexadb_directory_withheld_databases": "0x5 1 0x20"})],
+    "DirectoryConflict": [
+        fires("a shared name", {"nexadb_directory_conflicts": 2}),
+        silent("renamed", {"nexadb_directory_conflicts": "1x2 0x20"})],
     "MemoryNearLimit": [
         fires("95%", {"process_resident_memory_bytes": 950 * MIB, "nexadb_memory_limit_bytes": 1000 * MIB}),
         silent("a full budget", {"process_resident_memory_bytes": 820 * MIB, "nexadb_memory_limit_bytes": 1000 * MIB})],

@@ -22,14 +22,15 @@ from rig.faults import fill_up, write_until_refused
 from rig.node import ROOT, Node, tool_ok
 from rig.ports import free_ports
 from rig.prometheus import RULES, Prometheus, promtool
-from rig.thirdparty import Witness
+from rig.thirdparty import Etcd, Witness
 from rig.waiting import wait_until
 
 DASHBOARD = json.loads((ROOT / "cluster/grafana/nexadb.json").read_text())
 SMALL = ("--memory", "16MiB", "--threads", "1", "--workers", "2", "--scrub-interval", "500ms")
 # Their `for` must outlast a restart, which on the faster clock depends on the machine's load.
 # test_alert_rules.py tests those durations.
-TRANSIENT = "NexaDBNodeDown|NexaDBNoLeader|NexaDBMultipleLeaders|NexaDBFollowerDisconnected|NexaDBCoordinatorUnreachable"
+TRANSIENT = ("NexaDBNodeDown|NexaDBNoLeader|NexaDBMultipleLeaders|NexaDBFollowerDisconnected|NexaDBCoordinatorUnreachable"
+             "|NexaDBDirectoryUnreachable|NexaDBDirectoryWithholds")
 # Renaming these would only break dashboards.
 NANOSECONDS = ["nexadb_engine_log_nanoseconds_total", "nexadb_engine_write_delay_nanoseconds_total",
                "nexadb_engine_write_stall_nanoseconds_total"]
@@ -44,8 +45,8 @@ def instance(node):
 
 
 class Site:
-    """A cluster of three, a pair with a witness, and two standalone nodes. They have their own
-    file systems, so the free space of this machine does not matter."""
+    """A cluster of three, a pair with a witness, and three standalone nodes, one of them in a
+    directory. They have their own file systems, so the free space of this machine does not matter."""
 
     def __init__(self, directory, disk, small_disk, stack):
         self.directory, self.filler, self.authority = directory, small_disk / "filler", Authority(directory)
@@ -58,7 +59,12 @@ class Site:
         self.secure = Node(disk / "secure", *SMALL, "--http-port", "0", "--tls-cert", str(self.certificate), "--tls-key", str(key),
                            "--tls-mode", "allow", "--audit-log", str(directory / "audit.jsonl"))
         self.cramped = Node(small_disk / "data", "--threads", "1", output=directory / "cramped.log")
-        self.clusters = {"shop": self.shop.nodes, "pair": self.pair.nodes, "secure": [self.secure], "cramped": [self.cramped]}
+        self.etcd = Etcd(directory / "etcd", free_ports(3), self.authority)
+        stack.callback(self.etcd.kill)
+        self.listed = Node(disk / "listed", *SMALL, "--directory", self.etcd.start().address, "--coordination-tls",
+                           "--coordination-tls-ca", str(self.authority.ca))
+        self.clusters = {"shop": self.shop.nodes, "pair": self.pair.nodes, "secure": [self.secure], "cramped": [self.cramped],
+                         "listed": [self.listed]}
         self.nodes = [node for nodes in self.clusters.values() for node in nodes]
         for node, port in zip(self.nodes, free_ports(len(self.nodes)), strict=True):
             node.admin_port = port
@@ -71,7 +77,7 @@ class Site:
         self.prometheus = Prometheus(directory / "prometheus",
                                      {name: [node.admin_port for node in nodes] for name, nodes in self.clusters.items()})
         stack.callback(self.prometheus.kill)
-        for each in (self.pair, self.secure, self.cramped):
+        for each in (self.pair, self.secure, self.cramped, self.listed):
             each.start()
         self.prometheus.wait_ready()
 
@@ -133,7 +139,7 @@ def work(node):
 
 
 def check_exposition(site):
-    for node in (site.pair[0], site.shop[1], site.secure):
+    for node in (site.pair[0], site.shop[1], site.secure, site.listed):
         done = promtool("check", "metrics", stdin=node.http("/metrics")[1])
         assert done.stderr.splitlines() == [f'{name} use base unit "seconds" instead of "nanoseconds"' for name in NANOSECONDS]
 
@@ -209,6 +215,7 @@ def test_alerts_fire_for_faults_and_only_for_faults(site, rng):
 
     # A fault in each cluster. The member repairs itself, and must do so before the follower dies.
     site.witness.kill()
+    site.etcd.set_full(True)
     Rot(shop[0]).until_found()
     shop.wait(lambda: shop[0].status()["integrity"]["repairs"] == 1, "the repair")
     shop[2].kill()
@@ -225,7 +232,7 @@ def test_alerts_fire_for_faults_and_only_for_faults(site, rng):
         # The repair has copied a snapshot, which is newer than the consumer's position.
         ("ConsumerLost", "shop", shop[0]),
         *(("ArchiveBehind", "shop", node) for node in shop.nodes[:2]),
-        *(("CoordinatorUnreachable", "pair", node) for node in site.pair.nodes),
+        *(("CoordinatorUnreachable", "pair", node) for node in site.pair.nodes), ("DirectoryUnreachable", "listed", site.listed),
         ("Corruption", "secure", secure), ("CertificateExpiring", "secure", secure), ("CertificateExpiryImminent", "secure", secure),
         ("DiskNearlyFull", "cramped", cramped), ("DiskFull", "cramped", cramped))
     for alert in prometheus.alerts():
@@ -237,6 +244,7 @@ def test_alerts_fire_for_faults_and_only_for_faults(site, rng):
     with shop.wait_leader().wire() as link:
         assert link.ask(wire.ADVANCE_CONSUMER, {"name": "billing", "to_end": True}).type == wire.SUCCESS
     site.witness.start()
+    site.etcd.set_full(False)
     site.filler.unlink()
     site.issue_certificate("-days", "365")
     wait_until(lambda: not prometheus.query('ALERTS{alertname=~"NexaDBCertificate.*"}') and prometheus.query(

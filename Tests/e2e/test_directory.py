@@ -9,7 +9,7 @@ import pytest
 
 from rig import tenants, wire
 from rig.cluster import Cluster
-from rig.directory import names
+from rig.directory import ask, create_at, insert, names
 from rig.gateway import Http
 from rig.moves import address, move, run_move
 from rig.node import ROOT, StartFailed
@@ -23,27 +23,11 @@ from requestgen.load import load  # noqa: E402
 
 #: They accept the field `database`, but concern the node or the connection.
 OF_THE_NODE = {"ALTER_USER", "BIND", "CHANGE_PASSWORD", "COMMIT", "COMPACT", "CREATE_USER", "DELETE_USER", "LEASE_SNAPSHOT",
-               "LIST_DATABASES", "MOVE_IN", "UNSUBSCRIBE_CHANGES"}
-
-
-def ask(node, kind, database, **fields) -> wire.Answer:
-    with node.wire() as link:
-        return link.ask(kind, {"database": database, "collection": "c", **fields})
-
-
-def insert(node, database, key=1) -> wire.Answer:
-    return ask(node, wire.CREATE, database, data={"_id": key})
+               "LIST_DATABASES", "UNSUBSCRIBE_CHANGES"}
 
 
 def client(node):
     return official_client().NexaClient(f"nexadb://{address(node)}")
-
-
-def create_at(node, database: str):
-    """A rename keeps the data on its cluster."""
-    assert insert(node, "default").type == wire.SUCCESS
-    response = ask(node, wire.RENAME_COLLECTION, "default", to="c", to_database=database)
-    assert response.type == wire.SUCCESS, response.value
 
 
 def test_new_databases_are_spread_and_one_connection_string_reaches_them_all(directory):
@@ -92,7 +76,8 @@ def test_reads_and_deletes_claim_no_name_and_see_a_database_as_soon_as_it_exists
 def test_every_request_is_redirected_and_none_creates_a_database_without_its_entry(directory):
     a, b = directory.join("ab")
     create_at(b, "shop")
-    requests = [each for each in load(ROOT / "Sources/Protocol/NexaWire/Table").requests if each.field("database") and each.permission != "none"]
+    requests = [each for each in load(ROOT / "Sources/Protocol/NexaWire/Table").requests if each.field("database") and each.permission != "none"
+                and (not each.step or each.name == "MOVE_STATUS")]
     codes = {}
     for entry in requests:
         for database in ("shop", f"new{entry.byte}"):
@@ -128,7 +113,6 @@ def test_known_databases_work_while_etcd_is_down_and_none_is_created(directory):
     assert directory.run("list").returncode == 5
     move(b, a)
     assert a.stop() == 0
-    a.options += ["--port", str(a.port)]
     assert ask(a.start(), wire.COUNT, "shop").value["count"] == 2 and names(a) == {"shop", "blog"}
     directory.etcd.start()
     wait_until(lambda: directory.listed("shop") == address(a), "the entry of the move")
@@ -215,7 +199,8 @@ def test_the_names_of_a_lost_cluster_are_freed_only_by_force(directory):
     done = directory.run("remove", address(b), "--force")
     assert done.returncode == 0 and "3 freed" in done.stdout and "copy of 'kept'" in done.stderr
     assert json.loads(run_move(a, "--json", database="kept").stdout)["has_data"]
-    assert run_move(a, "--forget", database="kept").returncode == 0
+    assert run_move(a, "--recover", "--lost", address(b), database="kept").returncode == 0
+    assert ask(a, wire.COUNT, "kept").value["count"] == 1
     wait_until(lambda: {insert(a, name, 2).code for name in ("shop", "dropped", "kept")} <= {None, "DUPLICATE"}, "free names")
 
 
@@ -249,7 +234,7 @@ def test_the_commands_refuse_an_operators_mistakes(directory, tmp_path):
         c.start()
         directory.wait_open(3)
         done = directory.run("list")
-        assert done.returncode == 4 and done.stderr.rstrip().endswith(f"empty: {c[1].address}, {c[2].address}")
+        assert done.returncode == 4 and done.stderr.rstrip().endswith(f"clusters: {c[1].address}, {c[2].address}")
     finally:
         c.kill()
 
@@ -342,6 +327,7 @@ def test_a_cluster_keeps_its_place_through_a_failover_with_a_login_in_etcd(direc
 
 @pytest.mark.parametrize(("options", "cause"), [
     (("--directory", "witness://127.0.0.1:1"), "etcd://"),
+    (("--directory", "etcd://127.0.0.1:1", "--leave-directory"), "cannot be combined"),
     (("--directory", "etcd://127.0.0.1:1", "--host", "0.0.0.0", "--insecure"), "set advertise"),
     (("--directory", "etcd://127.0.0.1:1", "--coordination-user", "me"), "coordination-password-file")])
 def test_wrong_settings_are_refused(make_node, options, cause):

@@ -411,6 +411,52 @@ groups:
             consumers.first_lost. Unless another node has its history, drop it and copy the data again.
           runbook: docs/operating/alerts.md#nexadbconsumerlost
 
+  - name: nexadb-directory
+    rules:
+      - alert: NexaDBDirectoryUnreachable
+        expr: nexadb_directory_reachable == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} of {{ $labels.cluster }} cannot use the directory."
+          description: >-
+            It creates no database. Its log has the reason: etcd is down or full, or the setting
+            directory is missing or wrong.
+          runbook: docs/operating/alerts.md#nexadbdirectoryunreachable
+
+      - alert: NexaDBDirectoryRebuilding
+        expr: max by (cluster) (nexadb_directory_awaited_clusters) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.cluster }} waits for a rebuild of the directory."
+          description: >-
+            No database can be created. `nexadb directory list` names the clusters that are awaited.
+            Start them, or remove or skip them.
+          runbook: docs/operating/alerts.md#nexadbdirectoryrebuilding
+
+      - alert: NexaDBDirectoryWithholds
+        expr: nexadb_directory_serving == 0 or nexadb_directory_withheld_databases > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} of {{ $labels.cluster }} does not serve databases that it has."
+          description: >-
+            They may be outdated copies. The error of a request for one of them gives the cause and
+            the remedy.
+          runbook: docs/operating/alerts.md#nexadbdirectorywithholds
+
+      - alert: NexaDBDirectoryConflict
+        expr: nexadb_directory_conflicts > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.cluster }} has a database whose name belongs to another cluster."
+          description: >-
+            Applications see different data under one name. `nexadb directory list` names the
+            databases. Rename one of each pair.
+          runbook: docs/operating/alerts.md#nexadbdirectoryconflict
+
   - name: nexadb-limits
     rules:
       # A healthy node fills its budget with caches, so the budget is no threshold.

@@ -26,6 +26,9 @@ class Directory:
         count = sum(key.endswith("/room") for key in self.keys("clusters"))
         nodes = [self.make_node(name, *self.flags, *options).start() for name in names]
         self.wait_open(count + len(nodes))
+        for node in nodes:
+            # At another address it would be taken for a copy.
+            node.options += ["--port", str(node.port)]
         return nodes
 
     def listed(self, database: str) -> str | None:
@@ -48,3 +51,19 @@ class Directory:
 def names(node) -> set[str]:
     with node.wire() as link:
         return set(link.ok(wire.LIST_DATABASES)["databases"]) - {"default"}
+
+
+def ask(node, kind: int, database: str, **fields) -> wire.Answer:
+    with node.wire() as link:
+        return link.ask(kind, {"database": database, "collection": "c", **fields})
+
+
+def insert(node, database: str, key: int = 1, **fields) -> wire.Answer:
+    return ask(node, wire.CREATE, database, data={"_id": key}, **fields)
+
+
+def create_at(node, database: str) -> None:
+    """A rename keeps the data on its cluster."""
+    assert insert(node, "default").type == wire.SUCCESS
+    response = ask(node, wire.RENAME_COLLECTION, "default", to="c", to_database=database)
+    assert response.type == wire.SUCCESS, response.value

@@ -55,8 +55,7 @@ class Etcd(Node):
         return [ETCD, "--name", "one", "--data-dir", str(self.data), "--listen-client-urls", client, "--advertise-client-urls", client,
                 "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", f"one={peer}",
                 "--cert-file", str(self.certificate), "--key-file", str(self.key), "--log-level", "error", "--logger", "zap",
-                # At the default cost a login on a busy machine outlasts the node's timeout.
-                "--bcrypt-cost", "4"]
+                "--bcrypt-cost", "4", *self.options]
 
     def start(self) -> "Etcd":
         def status() -> dict | None:
@@ -72,11 +71,28 @@ class Etcd(Node):
         """Behind an endpoint where nobody answers."""
         return f"etcd://127.0.0.1:{self.dead_port},127.0.0.1:{self.port}/pair"
 
-    def call(self, path: str, **fields) -> dict:
-        request = urllib.request.Request(f"https://127.0.0.1:{self.port}/v3/{path}", json.dumps(fields).encode())
+    def call(self, path: str, token: str | None = None, **fields) -> dict:
+        request = urllib.request.Request(f"https://127.0.0.1:{self.port}/v3/{path}", json.dumps(fields).encode(),
+                                         {"Authorization": token} if token else {})
         with urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=self.context)).open(
                 request, timeout=10) as answer:
             return json.load(answer)
+
+    def back_up(self):
+        """Its log goes back with a restore, as that of a snapshot does."""
+        self.kill()
+        shutil.copytree(self.data, self.data.with_name("etcd-backup"))
+        self.start()
+
+    def restore(self):
+        self.kill()
+        shutil.rmtree(self.data)
+        self.data.with_name("etcd-backup").rename(self.data)
+        self.start()
+
+    def set_full(self, is_full: bool):
+        member = self.call("maintenance/status")["header"]["member_id"]
+        self.call("maintenance/alarm", action="ACTIVATE" if is_full else "DEACTIVATE", alarm="NOSPACE", memberID=member)
 
     def secure(self, user: str) -> "Etcd":
         below = {"permType": "READWRITE", "key": base64.b64encode(b"/nexadb/").decode(),
