@@ -105,6 +105,12 @@ const (
 	CommandDeleteUser Command = 0x0F
 	// CommandListUsers lists the users.
 	CommandListUsers Command = 0x10
+	// CommandDetachAccounts stops forwarding changes of accounts to a cluster, or those of one
+	// account to all clusters.
+	CommandDetachAccounts Command = 0x5B
+	// CommandUpdateAccountCopy forwards the change of an account from another cluster that has had
+	// the database.
+	CommandUpdateAccountCopy Command = 0x5C
 	// CommandPing checks that the node responds.
 	CommandPing Command = 0x09
 	// CommandStatus returns the node's state and statistics, as nexadb status prints them.
@@ -403,6 +409,14 @@ var specs = [256]*spec{
 	}},
 
 	CommandListUsers: {"LIST_USERS", false, false, nil},
+
+	CommandDetachAccounts: {"DETACH_ACCOUNTS", true, false, []string{
+		"cluster", "username", "database", "durability", "w", "wtimeout_ms", "timeout_ms",
+	}},
+
+	CommandUpdateAccountCopy: {"UPDATE_ACCOUNT_COPY", false, false, []string{
+		"database", "secret", "change",
+	}},
 
 	CommandPing: {"PING", false, false, nil},
 

@@ -331,8 +331,11 @@ type CollectionSize struct {
 type User struct {
 	// The role of the user.
 	Role Role `nexadb:"role"`
-	// The databases and collections that the user is restricted to; empty for all.
+	// The databases and collections that the user is restricted to. Empty for all databases,
+	// unless no_access is set.
 	DatabasePermissions map[string]DatabaseRole `nexadb:"database_permissions"`
+	// True if the user has lost its last grant with a dropped database. Absent otherwise.
+	NoAccess bool `nexadb:"no_access,omitempty"`
 	// Absent if it has none.
 	Limits Limits `nexadb:"limits,omitempty"`
 	// The start of the API key.

@@ -435,8 +435,11 @@ pub struct CollectionSize {
 pub struct User {
     /// The role of the user.
     pub role: Role,
-    /// The databases and collections that the user is restricted to; empty for all.
+    /// The databases and collections that the user is restricted to. Empty for all databases,
+    /// unless `no_access` is set.
     pub database_permissions: BTreeMap<String, DatabaseRole>,
+    /// True if the user has lost its last grant with a dropped database. Absent otherwise.
+    pub no_access: Option<bool>,
     /// Absent if it has none.
     pub limits: Option<Limits>,
     /// The start of the API key.

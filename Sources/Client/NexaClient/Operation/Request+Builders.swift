@@ -600,6 +600,24 @@ extension Request {
         Request(.listUsers)
     }
 
+    /// Stops forwarding changes of accounts to a cluster, or those of one account to all clusters.
+    static func detachAccounts(
+        database: String? = nil, cluster: String? = nil, username: String? = nil
+    ) -> Request {
+        var request = Request(.detachAccounts, isWrite: true, database: database)
+        request.add("cluster", scalar: cluster)
+        request.add("username", scalar: username)
+        return request
+    }
+
+    /// Forwards the change of an account from another cluster that has had the database.
+    static func updateAccountCopy(database: String, secret: String, change: DocumentValue) -> Request {
+        var request = Request(.updateAccountCopy, database: database)
+        request.add("secret", scalar: secret)
+        request.add("change", change)
+        return request
+    }
+
     /// Checks that the node responds.
     static func ping() -> Request {
         Request(.ping)

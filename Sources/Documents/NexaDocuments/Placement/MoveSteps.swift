@@ -498,15 +498,18 @@ package struct MoveInCheck: MoveRequest {
     package var bytes: UInt64
     /// What the target has to match.
     package var logins: MoveLogins
-    /// Ignores `logins`.
+    /// Accepts that applications may be locked out.
     package var skipsUsers: Bool
+    /// Gives the grants to the target's accounts of the same names.
+    package var mergesUsers: Bool
 
-    package init(source: Placement? = nil, collections: UInt64, bytes: UInt64, logins: MoveLogins, skipsUsers: Bool = false) {
+    package init(source: Placement? = nil, collections: UInt64, bytes: UInt64, logins: MoveLogins, skipsUsers: Bool = false, mergesUsers: Bool = false) {
         self.source = source
         self.collections = collections
         self.bytes = bytes
         self.logins = logins
         self.skipsUsers = skipsUsers
+        self.mergesUsers = mergesUsers
     }
 
     package init(_ fields: MoveFields) throws(DocumentError) {
@@ -515,6 +518,7 @@ package struct MoveInCheck: MoveRequest {
         bytes = try fields.value("bytes")
         logins = try fields.value("logins")
         skipsUsers = try fields.has("skips_users") ? fields.value("skips_users") : false
+        mergesUsers = try fields.has("merges_users") ? fields.value("merges_users") : false
     }
 
     package var value: MessagePackValue {
@@ -524,6 +528,7 @@ package struct MoveInCheck: MoveRequest {
             .init("bytes", bytes.moveValue),
             .init("logins", logins.moveValue),
             .init("skips_users", skipsUsers.moveValue),
+            .init("merges_users", mergesUsers.moveValue),
         ])
     }
 

@@ -88,6 +88,8 @@ public enum MessageType: UInt8, Sendable, CaseIterable {
     case leaseSnapshot = 0x56
     case renameDatabase = 0x57
     case adoptDatabase = 0x5A
+    case detachAccounts = 0x5B
+    case updateAccountCopy = 0x5C
     case replHello = 0x60
     case snapshotBegin = 0x61
     case snapshotGet = 0x62

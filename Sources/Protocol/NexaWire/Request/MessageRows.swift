@@ -243,6 +243,14 @@ extension MessageType {
             ])
         case .listUsers:
             MessageRow("LIST_USERS", .admin, .loop)
+        case .detachAccounts:
+            MessageRow("DETACH_ACCOUNTS", .admin, .pool, isWrite: true, fields: [
+                .username, .database, .durability, .writeConcern, .writeTimeoutMilliseconds, .timeoutMilliseconds
+            ], others: "cluster", leniency: .strict)
+        case .updateAccountCopy:
+            MessageRow("UPDATE_ACCOUNT_COPY", .nothing, .loop, fields: [
+                .database
+            ], others: "secret change", leniency: .strict)
         case .ping:
             MessageRow("PING", .nothing, .loop, leniency: .open)
         case .status:
@@ -292,7 +300,7 @@ extension MessageType {
         case .moveInCheck:
             MessageRow("MOVE_IN_CHECK", .admin, .pool, isWrite: true, fields: [
                 .database, .durability, .writeConcern, .writeTimeoutMilliseconds, .timeoutMilliseconds
-            ], others: "source collections bytes logins skips_users", leniency: .strict)
+            ], others: "source collections bytes logins skips_users merges_users", leniency: .strict)
         case .moveInBegin:
             MessageRow("MOVE_IN_BEGIN", .admin, .pool, isWrite: true, fields: [
                 .database, .durability, .writeConcern, .writeTimeoutMilliseconds, .timeoutMilliseconds

@@ -394,6 +394,18 @@ class DeleteUserBuilder extends Builder {
   username(value) { this.writer.text('username', value); return this; }
 }
 
+/** Stops forwarding changes of accounts to a cluster, or those of one account to all clusters. */
+class DetachAccountsBuilder extends Builder {
+  cluster(value) { this.writer.value('cluster', value); return this; }
+  username(value) { this.writer.value('username', value); return this; }
+}
+
+/** Forwards the change of an account from another cluster that has had the database. */
+class UpdateAccountCopyBuilder extends Builder {
+  secret(value) { this.writer.text('secret', value); return this; }
+  change(value) { this.writer.value('change', value); return this; }
+}
+
 /** Kills a running operation. */
 class KillOperationBuilder extends Builder {
   operation(value) { this.writer.value('operation', value); return this; }
@@ -525,6 +537,8 @@ const BUILDERS = {
   [Type.CHANGE_PASSWORD]: ChangePasswordBuilder,
   [Type.DELETE_USER]: DeleteUserBuilder,
   [Type.LIST_USERS]: Builder,
+  [Type.DETACH_ACCOUNTS]: DetachAccountsBuilder,
+  [Type.UPDATE_ACCOUNT_COPY]: UpdateAccountCopyBuilder,
   [Type.PING]: Builder,
   [Type.STATUS]: Builder,
   [Type.LIST_OPERATIONS]: Builder,

@@ -143,8 +143,11 @@ class User(TypedDict):
 
     #: The role of the user.
     role: Role
-    #: The databases and collections that the user is restricted to; empty for all.
+    #: The databases and collections that the user is restricted to. Empty for all databases, unless
+    #: `no_access` is set.
     database_permissions: dict[str, DatabaseRole]
+    #: True if the user has lost its last grant with a dropped database. Absent otherwise.
+    no_access: NotRequired[bool]
     #: Absent if it has none.
     limits: NotRequired[Limits]
     #: The start of the API key.

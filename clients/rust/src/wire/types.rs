@@ -238,6 +238,14 @@ request_types! {
     /// Lists the users.
     ListUsers = 0x10, Other, [
     ];
+    /// Stops forwarding changes of accounts to a cluster, or those of one account to all clusters.
+    DetachAccounts = 0x5B, Write, [
+        "cluster" "username" "database" "durability" "w" "wtimeout_ms" "timeout_ms"
+    ];
+    /// Forwards the change of an account from another cluster that has had the database.
+    UpdateAccountCopy = 0x5C, Other, [
+        "database" "secret" "change"
+    ];
     /// Checks that the node responds.
     Ping = 0x09, Other, [
     ];

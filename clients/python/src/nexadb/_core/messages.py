@@ -76,6 +76,8 @@ class Request(IntEnum):
     LEASE_SNAPSHOT = 0x56
     RENAME_DATABASE = 0x57
     ADOPT_DATABASE = 0x5A
+    DETACH_ACCOUNTS = 0x5B
+    UPDATE_ACCOUNT_COPY = 0x5C
 
 
 SUCCESS = 0x81
@@ -110,12 +112,12 @@ WRITES = frozenset({
 UNRETRYABLE_WRITES = frozenset({
     Request.CREATE_USER, Request.DELETE_USER, Request.CHANGE_PASSWORD, Request.ALTER_USER, Request.ALTER_DATABASE,
     Request.MATERIALIZE, Request.CREATE_CONSUMER, Request.ADVANCE_CONSUMER, Request.DROP_CONSUMER, Request.OPEN_CHANNEL,
-    Request.CHANNEL_WRITE, Request.DROP_CHANNEL
+    Request.CHANNEL_WRITE, Request.DROP_CHANNEL, Request.DETACH_ACCOUNTS
 })
 #: Requests in which the server rejects unknown fields.
 STRICT = frozenset({
     Request.COMPACT, Request.BEGIN, Request.RENAME_COLLECTION, Request.ALTER_COLLECTION, Request.ALTER_DATABASE,
-    Request.RENAME_DATABASE, Request.ADOPT_DATABASE
+    Request.RENAME_DATABASE, Request.ADOPT_DATABASE, Request.DETACH_ACCOUNTS, Request.UPDATE_ACCOUNT_COPY
 })
 
 #: The fields of the compact form, after the collection.

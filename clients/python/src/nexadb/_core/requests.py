@@ -519,6 +519,19 @@ if TYPE_CHECKING:
         "wtimeout_ms": int | None,
     }, total=False)
 
+    DetachAccountsOptions = TypedDict("DetachAccountsOptions", {
+        "cluster": str | None,
+        "username": str | None,
+        "durability": str | None,
+        "w": int | str | None,
+        "wtimeout_ms": int | None,
+    }, total=False)
+
+    UpdateAccountCopyOptions = TypedDict("UpdateAccountCopyOptions", {
+        "secret": Required[str],
+        "change": Required[Mapping[str, Any]],
+    }, total=False)
+
     KillOperationOptions = TypedDict("KillOperationOptions", {
         "operation": Required[int],
     }, total=False)
@@ -877,6 +890,16 @@ def delete_user(options: DeleteUserOptions) -> Message:
 def list_users() -> Message:
     """Lists the users."""
     return Request.LIST_USERS, (), None, ()
+
+
+def detach_accounts(options: DetachAccountsOptions | None = None) -> Message:
+    """Stops forwarding changes of accounts to a cluster, or those of one account to all clusters."""
+    return Request.DETACH_ACCOUNTS, (), options, ()
+
+
+def update_account_copy(options: UpdateAccountCopyOptions) -> Message:
+    """Forwards the change of an account from another cluster that has had the database."""
+    return Request.UPDATE_ACCOUNT_COPY, (), options, ()
 
 
 def ping() -> Message:

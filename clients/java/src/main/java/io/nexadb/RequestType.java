@@ -164,6 +164,14 @@ public enum RequestType {
     /** Lists the users. */
     LIST_USERS(0x10, Access.NONE, "",
             ""),
+    /**
+     * Stops forwarding changes of accounts to a cluster, or those of one account to all clusters.
+     */
+    DETACH_ACCOUNTS(0x5B, Access.WRITE, "",
+            "cluster username database"),
+    /** Forwards the change of an account from another cluster that has had the database. */
+    UPDATE_ACCOUNT_COPY(0x5C, Access.NONE, "database secret change",
+            ""),
     /** Checks that the node responds. */
     PING(0x09, Access.NONE, "",
             ""),
