@@ -35,7 +35,9 @@ public func fuzzMove(_ data: UnsafePointer<UInt8>, _ count: Int) -> CInt {
         guard let consumer = try? Consumer(portable: fields, in: "d") else { break }
         precondition((try? Consumer(portable: sent(consumer.portable), in: "d")) == consumer)
     case "d": target.apply(documents: value)
-    case "e": _ = try? EtcdDirectory.stored(EtcdDirectory.Pair(value))
+    case "e":
+        _ = try? EtcdDirectory.stored(EtcdKeys.Pair(value))
+        _ = value.encoded().withUnsafeBytes { DirectoryMembership(stored: $0) }
     case "r": _ = Redirect(.refused(Refusal(payload: value)))
     default: return -1
     }

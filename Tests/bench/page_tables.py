@@ -233,8 +233,8 @@ def tenants(results: Results) -> list[str]:
 
 
 def moves(results: Results) -> list[str]:
-    return table(["documents", "collections", "members of each cluster", "move, s", "pause, ms", "longest write, ms", "errors"], (
-        [figure(each["documents"]), figure(each["collections"]), each["members"], figure(each["seconds"], ".1f"),
+    return table(["documents", "collections", "indexes of each", "members of each cluster", "move, s", "pause, ms", "longest write, ms", "errors"], (
+        [figure(each["documents"]), figure(each["collections"]), each.get("indexes", 0), each["members"], figure(each["seconds"], ".1f"),
          *(figure(each[field]) for field in ("pause", "longest", "errors"))] for each in results))
 
 

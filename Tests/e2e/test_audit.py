@@ -54,9 +54,8 @@ def is_audited(when, has_collections):
     return when.startswith("always") or (has_collections and not when.startswith("exempt"))
 
 
-#: The table has no examples of these, or one of a step that is exempt.
+#: The table has no examples of these.
 PAYLOADS = {
-    "MOVE_IN": {"database": "archive", "step": "ready", "arguments": {"ticket": 1}},
     "SNAPSHOT_BEGIN": {"slot": "backup"},
     "SNAPSHOT_GET": {"id": 1, "file": 0, "offset": 0, "length": 1},
     "SNAPSHOT_DONE": {"id": 1, "ok": True},

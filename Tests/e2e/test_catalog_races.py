@@ -20,7 +20,9 @@ from requestgen import outputs  # noqa: E402
 from requestgen.load import load  # noqa: E402
 
 NODE_OPTIONS = ("--durability", "os", "--auth", "off")
-WRITES = sorted(request.name for request in load(ROOT / outputs.TABLE).requests if request.access == "write")
+#: The later steps of a move are checked against its placement, and test_move.py changes the catalog between them.
+WRITES = sorted(request.name for request in load(ROOT / outputs.TABLE).requests
+                if request.access == "write" and (not request.step or request.name.endswith("_BEGIN")))
 #: Several batches of a write by filter, and long enough for a rival to arrive during a BATCH_WRITE.
 COUNT = 600
 PASSWORD = "correct horse"
@@ -69,8 +71,7 @@ class Scene:
         """A write creates a missing collection in a step of its own, so empty ones do not count."""
         state, existing = {}, self.link.ok(wire.LIST_DATABASES)["databases"]
         for place, database in enumerate(self.databases):
-            status = self.link.ok(wire.MOVE_OUT, database=database, step="status")
-            state[place, "phase"] = status["placement"] and status["placement"]["phase"]
+            state[place, "phase"] = self.link.ok(wire.MOVE_STATUS, database=database).get("placement", {}).get("phase")
             if database in existing and state[place, "phase"] != "importing":
                 for name in self.link.ok(wire.LIST_COLLECTIONS, database=database)["collections"]:
                     state[place, name] = self.collection_state(database, name)
@@ -108,9 +109,9 @@ def commit(s):
 
 
 def move_in(s):
-    source = s.link.ok(wire.MOVE_OUT, database=s.other, step="begin", arguments={"cluster": ["127.0.0.1:1"]})["placement"]
-    s.link.ok(wire.MOVE_OUT, database=s.other, step="abort")
-    return {"database": s.free, "step": "begin", "arguments": {"source": source, "cluster": ["127.0.0.1:1"]}}
+    source = s.link.ok(wire.MOVE_OUT_BEGIN, database=s.other, cluster=["127.0.0.1:1"])["placement"]
+    s.link.ok(wire.MOVE_ABORT, database=s.other)
+    return {"database": s.free, "source": source, "cluster": ["127.0.0.1:1"]}
 
 
 def advance_consumer(s):
@@ -169,8 +170,8 @@ CASES = {
     "ALTER_USER": [with_user(role="read")],
     "CHANGE_PASSWORD": [with_user(new_password="battery staple")],
     "DELETE_USER": [with_user()],
-    "MOVE_OUT": [lambda s: {"database": s.home, "step": "begin", "arguments": {"cluster": ["127.0.0.1:1"]}}],
-    "MOVE_IN": [move_in],
+    "MOVE_OUT_BEGIN": [lambda s: {"database": s.home, "cluster": ["127.0.0.1:1"]}],
+    "MOVE_IN_BEGIN": [move_in],
 }
 #: No request shows a password. Its change rewrites the account, which must keep the grants that a rename moves.
 UNSEEN = {"CHANGE_PASSWORD"}

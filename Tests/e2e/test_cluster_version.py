@@ -9,7 +9,7 @@ import pytest
 from rig import released, wire
 from rig.backups import made, restored
 from rig.cluster import ClusterNode
-from rig.moves import address, move, run_move
+from rig.moves import address, run_move
 from rig.node import Node, tool, tool_ok
 from rig.plain import PlainClient, Refused
 from rig.proxy import pose_as
@@ -128,9 +128,6 @@ def test_the_next_leader_raises_the_version_once_the_failed_one_is_back(cluster)
 def test_a_move_takes_no_index_to_a_cluster_whose_version_lacks_it(make_node) -> None:
     with make_node("source") as source, make_node("held", *HOLD) as held:
         create_wide(source, database="shop")
-        with PlainClient(source.port) as db:
-            db.call(wire.CREATE_COLLECTION, {"database": "plain", "collection": "c"})
-        move(source, held, database="plain")
         refused = run_move(source, "--to", address(held))
         assert refused.returncode != 0 and "needs cluster version 2.0" in refused.stderr
         assert version(held) == "1.1"

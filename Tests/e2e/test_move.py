@@ -1,4 +1,5 @@
 """`nexadb move`: what arrives, what is refused, and the states between."""
+import itertools
 import json
 import os
 import random
@@ -153,10 +154,10 @@ def test_a_superseded_mover_changes_nothing(pair):
     first = Steps(source, target).copy().fence().ready()
     second = Steps(source, target)
     assert first.try_release().value["reason"] == "superseded"
-    assert first.ask(wire.MOVE_IN, "write", b"", staged=0, progress=first.progress).value["reason"] == "superseded"
-    assert first.ask(wire.MOVE_IN, "begin", source=first.begun, cluster=["x"]).value["reason"] == "superseded"
+    assert first.ask(wire.MOVE_IN_WRITE, entries=b"", staged=0, progress=first.progress).value["reason"] == "superseded"
+    assert first.ask(wire.MOVE_IN_BEGIN, source=first.begun, cluster=["x"]).value["reason"] == "superseded"
     second.copy().fence().ready().release().adopt()
-    assert second.ask(wire.MOVE_IN, "schema", schema=second.schema, progress=second.progress, restarts=True).code == "CONFLICT"
+    assert second.ask(wire.MOVE_IN_SCHEMA, **second.schema, progress=second.progress, restarts=True).code == "CONFLICT"
     assert ask(target, wire.COUNT).value["count"] == 10
 
 
@@ -170,12 +171,13 @@ def test_the_source_delivers_a_release_whose_mover_is_gone_and_nobody_else_can(p
             assert stranger.ask(wire.ADOPT_DATABASE, {"database": database, "secret": secret}).code == "FORBIDDEN"
     target.kill()
     steps.release()
-    assert steps.ask(wire.MOVE_OUT, "drop").code == "CONFLICT"
+    assert steps.ask(wire.MOVE_DROP, expected=steps.released, consumers=[]).code == "CONFLICT"
     source.kill()
     source.start().wait_until(lambda: "has not confirmed" in source.output(), "a warning")
     with log_in(target.start(), "root") as link:
         wait_until(lambda: link.ask(wire.CREATE, ORDERS | {"data": {}}).type == wire.SUCCESS)
-    wait_until(lambda: steps.ask(wire.MOVE_OUT, "drop").type == wire.SUCCESS)
+    wait_until(lambda: source.metric("nexadb_move_unconfirmed_releases") == 0)
+    assert run_move(source, "--drop-copy", **ROOT).returncode == 0
 
 
 def test_an_abort_after_the_release_completes_the_move(pair):
@@ -262,8 +264,7 @@ def test_changes_of_the_catalog_during_a_move_arrive(pair):
         for name in ("dropped", "renamed", "recreated"):
             link.insert(name, [{"_id": name}])
         link.ok(wire.CREATE_INDEX, collection="orders", keys={"n": 1}, unique=True)
-        steps = Steps(source, target).copy()
-        steps.into("schema", schema=steps.schema, progress=steps.progress)
+        steps = Steps(source, target).copy().build_indexes()
         link.ok(wire.DROP_COLLECTION, collection="dropped")
         link.ok(wire.RENAME_COLLECTION, collection="renamed", to="a_name")
         link.ok(wire.DROP_COLLECTION, collection="recreated")
@@ -272,7 +273,7 @@ def test_changes_of_the_catalog_during_a_move_arrive(pair):
         link.insert("orders", [{"_id": 50, "n": 1}])
         link.ok(wire.CREATE, database="other", collection="incoming", data={})
         link.ok(wire.RENAME_COLLECTION, database="other", collection="incoming", to="incoming", to_database="shop")
-        assert steps.ask(wire.MOVE_OUT, "fence").value["reason"] == "schema"
+        assert steps.ask(wire.MOVE_OUT_FENCE).value["reason"] == "schema"
         before = image(link)
     move(source, target)
     assert image_of(target) == before
@@ -288,8 +289,7 @@ def test_exchanged_unique_values_large_records_and_the_largest_document_arrive(m
         target.stop()
         target.options = ["--port", str(target.port)]
         steps.target = target.start()
-        steps.copy()
-        wait_until(lambda: steps.into("schema", schema=steps.schema, progress=steps.progress)["pending"] == 0)
+        steps.copy().build_indexes()
         for number, count in enumerate((2, 300), 1):
             link.ok(wire.BEGIN, txn=number)
             link.ok(wire.UPDATE_BY_FILTER, collection="seats", filters={"_id": {"$lt": count}}, updates={"$inc": {"seat": 1000}}, many=True, txn=number)
@@ -310,14 +310,13 @@ def test_exchanged_unique_values_large_records_and_the_largest_document_arrive(m
 def test_the_target_expires_nothing_until_it_owns_the_database(pair):
     source, target = pair
     ask(source, wire.CREATE_INDEX, keys={"ends": 1}, expire_after=0)
-    steps = Steps(source, target).copy()
-    wait_until(lambda: steps.into("schema", schema=steps.schema, progress=steps.progress)["pending"] == 0)
+    steps = Steps(source, target).copy().build_indexes()
     ask(source, wire.CREATE, data={"_id": "soon", "ends": msgpack.Timestamp.from_unix(time.time() + 0.5)})
     steps.fence().ready()
 
     def stored(node):
         with node.wire() as link:
-            return link.ok(wire.MOVE_OUT, database="shop", step="status")["documents"]
+            return link.ok(wire.MOVE_STATUS, database="shop")["documents"]
     holds(lambda: stored(source) == stored(target) == 11, "both copies are frozen", 1.2)
     move(source, target)
     wait_until(lambda: stored(target) == 10)
@@ -327,7 +326,8 @@ def test_a_copy_that_differs_is_not_cut_over(pair):
     source, target = pair
     steps = Steps(source, target).copy()
     delete = b"\x02\x06\x00\x00\x00\x01\x00\x89"
-    steps.into("write", delete, staged=0, progress=steps.progress | {"unverified": {"names": ["orders"], "key": b""}})
+    steps.progress["verifying"] = {"id": 0, "key": b""}
+    steps.write(delete)
     done = run_move(source, "--to", address(target))
     assert done.returncode == 1 and "'orders' differs" in done.stderr and "--abort" in done.stderr
     assert insert(source, "x").type == wire.SUCCESS
@@ -345,7 +345,7 @@ def test_a_move_whose_wal_is_gone_copies_again(make_node):
         wait_until(is_overrun)
         link.ok(wire.DELETE, ORDERS, key="first")
         before = image(link)
-    assert steps.ask(wire.MOVE_OUT, "log", position=steps.progress["position"], offset=0).code == "HISTORY_LOST"
+    assert steps.ask(wire.MOVE_OUT_LOG, position=steps.progress["position"], part=0).code == "HISTORY_LOST"
     done = run_move(source, "--to", address(target))
     assert done.returncode == 0 and "copying again" in done.stderr, done.stderr
     assert image_of(target) == before
@@ -392,7 +392,7 @@ def test_a_backup_of_one_database_is_never_of_a_partial_or_stale_copy(pair, tmp_
     assert ask(source, wire.COUNT, database="current").value["count"] == 11
     # The kept copy is the last resort if the target is lost.
     name = json.loads(back_up(source, "--json").stdout)["name"]
-    tool_ok("backup", "restore", str(tmp_path / f"of{source.port}"), name, "--database", "shop", "--into", "rescued", "--port", str(source.port))
+    tool_ok("backup", "restore", str(tmp_path / f"of{source.port}"), name, "--database", "shop", "--into", "rescued", "--kept-copy", "--port", str(source.port))
     assert ask(source, wire.COUNT, database="rescued").value["count"] == 10
 
 
@@ -405,8 +405,8 @@ def test_the_fence_waits_for_a_running_merge_unless_it_is_told_otherwise(pair):
     with source.wire() as link, source.wire() as observer:
         link.send(wire.MATERIALIZE, ORDERS | {"pipeline": [{"$set": {"n": slow}}, {"$merge": "orders"}]})
         wait_until(lambda: any(each.get("database") == "shop" for each in observer.ok(wire.LIST_OPERATIONS)["operations"]))
-        assert steps.ask(wire.MOVE_OUT, "fence").value["reason"] == "busy"
-        assert steps.out("fence", interrupts=True)["placement"]["phase"] == "fenced"
+        assert steps.ask(wire.MOVE_OUT_FENCE).value["reason"] == "busy"
+        assert steps.ok(wire.MOVE_OUT_FENCE, interrupts=True)["placement"]["phase"] == "fenced"
 
 
 def test_pages_continue_on_the_target(pair):
@@ -433,7 +433,11 @@ def test_mistakes_are_refused_before_anything_changes(pair, make_node):
     steps = Steps(source, target).copy()
     assert "abort that move first" in run_move(source, "--to", address(make_node("fourth").start())).stderr
     for entries in (b"\x01", b"\x01\x05\x00\x00\x00\x01k\x02\x00\x80", b"\x02\x05\x00\x00\x00\x09k", b"\x02\x05\x00\x00\x00\x00n", b"\x02\x04\x00\x00\x00\x01"):
-        assert steps.ask(wire.MOVE_IN, "write", entries, staged=0, progress=steps.progress).code == "BAD_REQUEST"
+        assert steps.ask(wire.MOVE_IN_WRITE, entries=entries, staged=0, progress=steps.progress).code == "BAD_REQUEST"
+    for kind, places in itertools.product((wire.MOVE_OUT_SCAN, wire.MOVE_IN_HASH), ([], [0], [2], [1] * 1001)):
+        assert steps.ask(kind, places=places, after_key=b"").value["field"] == "places"
+    for collections in ([], steps.schema["collections"] * 2):
+        assert steps.ask(wire.MOVE_IN_SCHEMA, header=steps.schema["header"], collections=collections, progress=steps.progress).code == "BAD_REQUEST"
 
 
 def test_users_move_with_their_grants_in_the_database_and_no_others(pair):
@@ -454,7 +458,7 @@ def test_users_move_with_their_grants_in_the_database_and_no_others(pair):
         assert grants(new) == {"root": None, "app": {"shop": "read", "shop/orders": "write"}, "clerk": {"depot": "read", "shop": "write"}}
         with log_in(source, "app") as there, log_in(target, "app") as here:
             assert [link.ask(wire.CREATE, ORDERS | {"data": {}}).code for link in (there, here)] == ["MOVED", None]
-            assert here.ask(wire.MOVE_OUT, {"database": "shop", "step": "status"}).code == "FORBIDDEN"
+            assert here.ask(wire.MOVE_STATUS, {"database": "shop"}).code == "FORBIDDEN"
         # What is revoked on the new owner stays revoked when the database returns.
         new.ok(wire.DELETE_USER, username="app")
         new.ok(wire.ALTER_USER, username="clerk", databases={"depot": "read"})

@@ -1,6 +1,6 @@
 """A database moves back and forth between two clusters of a directory under load, with a fault at a step of each move.
 
-`make test-all` makes one move for each kind of fault. `make soak` makes 260: every fault before and
+`make test-all` makes one move for each kind of fault. `make soak` makes 280: every fault before and
 after every step, in rounds on new clusters, since the workload keeps adding collections.
 """
 import base64
@@ -27,12 +27,12 @@ from rig.scene import default_cluster
 from rig.thirdparty import ETCD, EtcdMember
 from rig.workload import Workload
 
-STEPS = [(wire.MOVE_OUT, step) for step in ("begin", "schema", "scan", "log", "fence", "release", "confirm")] + [
-    (wire.MOVE_IN, step) for step in ("begin", "schema", "write", "hash", "ready")] + [(wire.ADOPT_DATABASE, "secret")]
+CUTOVER = ("MOVE_OUT_FENCE", "MOVE_IN_READY", "MOVE_OUT_RELEASE", "ADOPT_DATABASE")
+STEPS = ("MOVE_OUT_BEGIN", "MOVE_IN_BEGIN", "MOVE_OUT_SCHEMA", "MOVE_IN_SCHEMA", "MOVE_OUT_SCAN", "MOVE_OUT_LOG", "MOVE_IN_WRITE",
+         "MOVE_IN_INDEXES", "MOVE_IN_HASH", *CUTOVER, "MOVE_CONFIRM")
 FAULTS = ["kill the mover", "kill the mover and abort", "outrun the mover", "partition the mover",
           "kill the source", "kill the target", "partition the source", "partition the target", "kill etcd", "partition etcd"]
 MOMENTS = list(itertools.product(STEPS, (False, True)))
-CUTOVER = ("fence", "ready", "release", "secret")
 
 
 class Appends(Workload):
@@ -75,8 +75,8 @@ class Scene:
         since = time.monotonic()
         self.source.wait(lambda: self.workload.has_progressed(since), "progress of the workload")
 
-    def move(self, fault, kind, step, is_after):
-        mover = self.start(LD_PRELOAD=str(self.library), STOP_TYPE=str(kind), STOP_TEXT=step, **({"STOP_AFTER": "1"} if is_after else {}))
+    def move(self, fault, step, is_after):
+        mover = self.start(LD_PRELOAD=str(self.library), STOP_TYPE=str(getattr(wire, step)), **({"STOP_AFTER": "1"} if is_after else {}))
         assert os.waitid(os.P_PID, mover.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT).si_code == os.CLD_STOPPED, mover.communicate()[0]
         if "mover" in fault:
             self.disturb_mover(fault, mover)
@@ -155,7 +155,7 @@ def populate(link):
 
 def plan(number, rng):
     """Each fault once. The rounds of a soak form a Latin rectangle, so each fault meets each moment."""
-    moments = MOMENTS if IS_SOAK else rng.sample([each for each in MOMENTS if each[0][1] in CUTOVER], 2 * len(CUTOVER))
+    moments = MOMENTS if IS_SOAK else rng.sample([each for each in MOMENTS if each[0] in CUTOVER], 2 * len(CUTOVER))
     return rng.sample([(fault, *moments[(number + 3 * place) % len(moments)]) for place, fault in enumerate(FAULTS)], len(FAULTS))
 
 
@@ -182,9 +182,9 @@ def test_nothing_is_lost_or_applied_twice_and_no_error_reaches_the_program(tmp_p
         with (Appends(addresses, tmp_path / "history", arguments=(str(rng.random()), "concurrent")) as appends,
               Others(addresses, tmp_path / "steps") as others):
             scene, cases = Scene(tmp_path, network, clusters, etcd, others), plan(number, rng)
-            for fault, (kind, step), is_after in cases:
-                print(f"{time.monotonic():.3f} {fault} {'after' if is_after else 'before'} {kind:#x} {step}")
-                scene.move(fault, kind, step, is_after)
+            for fault, step, is_after in cases:
+                print(f"{time.monotonic():.3f} {fault} {'after' if is_after else 'before'} {step}")
+                scene.move(fault, step, is_after)
             attempts, steps = appends.finish(), others.finish()
         with scene.source.leader_wire() as link:
             final = {name: collection["documents"] for name, collection in image(link).items()}

@@ -4,7 +4,6 @@ A name that the table does not give to a request must be refused. One that it do
 which shows in the refusal of a value that no field takes. So a new field fails here until a handler
 reads it; what the handler does with it is for the tests of its feature.
 """
-import json
 import sys
 from urllib.parse import urlencode
 
@@ -19,11 +18,17 @@ sys.path.insert(0, str(ROOT / "Tests/scripts"))
 from requestgen import outputs  # noqa: E402
 from requestgen.emit import gateway  # noqa: E402
 from requestgen.load import load  # noqa: E402
+from requestgen.schema import example_value  # noqa: E402
 
 NODE_OPTIONS = ("--http-port", "0", "--durability", "os", "--auth", "off")
 TABLE = load(ROOT / outputs.TABLE)
 OPENAPI = outputs.openapi_document(ROOT, TABLE)
-EXAMPLES = {request.name: json.loads(request.example) for request in TABLE.requests}
+#: The examples leave it empty.
+PLACEMENT = {"phase": "moving", "lineage": "0" * 32, "former_owners": [], "ticket": 1, "move": 1, "peer": [], "secret": "", "peer_secret": "",
+             "fence": 0, "owned": []}
+EXAMPLES = {
+    request.name: example_value(request.example) | {each.name: PLACEMENT for each in request.fields if str(each.type) == "Placement" and not each.optional}
+    for request in TABLE.requests}
 INVALID = msgpack.ExtType(99, b"?")
 INVALID_JSON = {"$ext": {"type": 99, "data": "Pw=="}}
 
@@ -149,6 +154,10 @@ OBJECTS = {
     "HighlightOptions": {},
     "FusionWeights": {},
     "RejectedRecord": {"record": 1, "error": "why"},
+    "MoveHeader": {"id": "1" * 32, "limits": {}, "accounts": {"users": []}, "collections": 0, "building": 0},
+    "MoveCollection": {"name": "c", "created_at": 1, "settings": {}, "indexes": []},
+    "MoveProgress": {"position": EXAMPLES["MOVE_OUT_LOG"]["position"], "part": 0, "consistent": 0, "copied": 0, "end": 0,
+                     "copying": {"id": 0, "key": b""}, "verifying": {"id": 0, "key": b""}},
 }
 
 

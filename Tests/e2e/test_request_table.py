@@ -50,7 +50,7 @@ def edit(path, old, new):
 @pytest.mark.parametrize(("file", "old", "new", "message"), [
     ("requests/documents.toml", "byte = 0x03", "byte = 0x02", "requests/documents.toml: READ: duplicate byte 0x02: it is used by CREATE"),
     ("requests/documents.toml", "byte = 0x03", "byte = 0x50", "READ: duplicate byte 0x50: it is used by an older server"),
-    ("requests/documents.toml", "byte = 0x03", "byte = 0x99", "READ: the byte 0x99 is outside 0x01 to 0x5F"),
+    ("requests/documents.toml", "byte = 0x03", "byte = 0x99", "READ: the byte 0x99 is outside 0x01 to 0x5F and 0x78 to 0x7F"),
     ("requests/documents.toml", "byte = 0x03", 'byte = "3"', "READ: 'byte' must be of type int, not str"),
     ("requests/documents.toml", "byte = 0x03", "", "READ: missing key 'byte'"),
     ("requests/documents.toml", "byte = 0x03", "byte = ", "requests/documents.toml: Invalid value (at line"),
@@ -128,7 +128,7 @@ def includes(actual, shown):
     return actual == shown
 
 
-@pytest.mark.parametrize("entry", [each for each in TABLE.requests if each.response], ids=lambda each: each.name)
+@pytest.mark.parametrize("entry", [each for each in TABLE.requests if each.response and not each.step], ids=lambda each: each.name)
 def test_the_example_gets_a_response_of_the_declared_type(tmp_path, entry):
     with Node(tmp_path / "node", "--memory", "64MiB", "--durability", "os") as node, wire.Wire(node.port) as client:
         setup = [
@@ -160,14 +160,43 @@ def test_the_example_gets_a_response_of_the_declared_type(tmp_path, entry):
         if entry.name in ("CHANNEL_WRITE", "LIST_CHANNELS"):
             owner = client.ok(wire.OPEN_CHANNEL, collection="users", name="partition-0")["owner"]
             example |= {"owner": owner} if "owner" in example else {}
-        if entry.name in ("MOVE_IN", "ADOPT_DATABASE"):
+        if entry.name == "ADOPT_DATABASE":
             with Node(tmp_path / "source") as source, source.wire() as link:
                 link.ok(wire.CREATE, database="archive", collection="orders", data={})
-                steps = Steps(source, node, "archive")
-                if "secret" in example:
-                    example = {"database": "archive", "secret": steps.copy().fence().ready().release().released["peer_secret"]}
+                steps = Steps(source, node, "archive").copy().fence().ready().release()
+                example = {"database": "archive", "secret": steps.released["peer_secret"]}
         response = client.ask(entry.byte, example)
     assert response.type in (wire.SUCCESS, wire.PONG), response.value
     assert mismatch(response.value, entry.response, TABLE.types, "response") is None
     if entry.returns:
         assert includes(response.value, json.loads(entry.returns)), response.value
+
+
+def test_each_step_gets_a_response_of_the_declared_type(make_node):
+    """The example of a step names a ticket and states that no node has."""
+    unseen = {entry.byte: entry for entry in TABLE.requests if entry.step}
+
+    class CheckedSteps(Steps):
+        def ask(self, kind, **fields):
+            response = super().ask(kind, **fields)
+            if entry := unseen.pop(kind, None):
+                assert response.type == wire.SUCCESS and mismatch(response.value, entry.response, TABLE.types, entry.name) is None, response.value
+            return response
+
+    source, target = make_node("source").start(), make_node("target").start()
+    with source.wire() as link:
+        link.ok(wire.CREATE, database="shop", collection="orders", data={})
+        link.ok(wire.CREATE_CONSUMER, database="shop", name="mailer")
+    CheckedSteps(source, target).ok(wire.MOVE_ABORT)
+    steps = CheckedSteps(source, target).copy()
+    status = steps.ok(wire.MOVE_STATUS)
+    steps.ok(wire.MOVE_IN_CHECK, source=status["placement"], **{name: status[name] for name in ("collections", "bytes", "logins")})
+    steps.ok(wire.MOVE_IN_HASH, places=[1], after_key=b"")
+    steps.fence().ready().release().adopt()
+    released = steps.ok(wire.MOVE_STATUS)["placement"]
+    steps.ok(wire.MOVE_INSPECT)
+    known = {"lineage": released["lineage"], "generation": 2}
+    steps.ok(wire.MOVE_REINSTATE, **known, expected=released, cluster=["127.0.0.1:1"], ticket=9, revision_base=0)
+    steps.ok(wire.MOVE_YIELD, **known | {"generation": 9}, expected=steps.ok(wire.MOVE_STATUS)["placement"], cluster=["127.0.0.1:1"])
+    steps.ok(wire.MOVE_DROP, expected=steps.ok(wire.MOVE_STATUS)["placement"], consumers=[], force=True)
+    assert not unseen

@@ -3,6 +3,7 @@ import json
 
 from . import wire
 from .node import tool
+from .waiting import wait_until
 
 
 def address(node) -> str:
@@ -22,7 +23,7 @@ def move(source, target, *arguments: str, **options) -> dict:
 
 def phase(node, database: str = "shop") -> str | None:
     with node.wire() as link:
-        placement = link.ok(wire.MOVE_OUT, database=database, step="status")["placement"]
+        placement = link.ok(wire.MOVE_STATUS, database=database).get("placement")
     return placement and placement["phase"]
 
 
@@ -44,59 +45,75 @@ def image(link: wire.Wire, database: str = "shop") -> dict:
 class Steps:
     """A mover that a test drives. It is written from docs/internals/moves.md."""
 
+    ON_TARGET = range(wire.MOVE_IN_CHECK, wire.MOVE_IN_READY + 1)
+    WITH_DIGEST = (wire.MOVE_OUT_SCAN, wire.MOVE_OUT_LOG, wire.MOVE_OUT_FENCE, wire.MOVE_OUT_RELEASE)
+    WITH_TICKET = (*WITH_DIGEST, wire.MOVE_OUT_SCHEMA, wire.MOVE_CONFIRM, *range(wire.MOVE_IN_SCHEMA, wire.MOVE_IN_READY + 1))
+
     def __init__(self, source, target, database: str = "shop"):
         self.source, self.target, self.database = source, target, database
-        begun = self.out("begin", cluster=[address(target)])
+        begun = self.ok(wire.MOVE_OUT_BEGIN, cluster=[address(target)])
         self.ticket, self.begun = begun["placement"]["ticket"], begun["placement"]
-        stored = self.into("begin", source=begun["placement"], cluster=[address(source)])["progress"]
-        queue = {"names": [], "key": b""}
-        self.progress = stored or {"position": begun["position"], "offset": 0, "consistent": 0, "copied": 0, "uncopied": queue, "unverified": queue}
+        stored = self.ok(wire.MOVE_IN_BEGIN, source=begun["placement"], cluster=[address(source)]).get("progress")
+        start = {"id": 0, "key": b""}
+        self.progress = stored or {"position": begun["position"], "part": 0, "consistent": 0, "copied": 0, "copying": start, "verifying": start, "end": 0}
         self.restarts = stored is None
 
-    def ask(self, kind: int, step: str, entries: bytes | None = None, **arguments) -> wire.Answer:
-        with (self.source if kind == wire.MOVE_OUT else self.target).wire() as link:
-            known = {name: getattr(self, name, None) for name in ("ticket", "digest")}
-            return link.ask(kind, {"database": self.database, "step": step, "arguments": known | arguments, "entries": entries, "w": "majority"})
+    def ask(self, kind: int, **fields) -> wire.Answer:
+        """Sends a step to the cluster that it is for, with the ticket and the digest if it takes them."""
+        known = {"ticket": self.ticket} if kind in self.WITH_TICKET else {}
+        known |= {"digest": self.digest} if kind in self.WITH_DIGEST else {}
+        with (self.target if kind in self.ON_TARGET else self.source).wire() as link:
+            return link.ask(kind, {"database": self.database, "w": "majority"} | known | fields)
 
-    def out(self, step: str, **arguments) -> dict:
-        response = self.ask(wire.MOVE_OUT, step, **arguments)
+    def ok(self, kind: int, **fields) -> dict:
+        response = self.ask(kind, **fields)
         assert response.type == wire.SUCCESS, response.value
         return response.value
 
-    def into(self, step: str, entries: bytes | None = None, **arguments) -> dict:
-        response = self.ask(wire.MOVE_IN, step, entries, **arguments)
-        assert response.type == wire.SUCCESS, response.value
-        return response.value
-
-    def copy(self) -> "Steps":
-        described = self.out("schema")
-        self.schema, self.digest = described["schema"], described["digest"]
-        self.progress = self.into("schema", schema=self.schema, progress=self.progress, restarts=self.restarts)["progress"]
-        self.restarts = False
-        while (queue := self.progress["uncopied"])["names"]:
-            chunk = self.out("scan", collection=queue["names"][0], after=queue["key"])
-            self.progress["uncopied"] = {"names": queue["names"][chunk["next"] is None:], "key": chunk["next"] or b""}
-            self.progress["unverified"] = {"names": [], "key": b""}
-            self.into("write", chunk["entries"], staged=0, progress=self.progress)
+    def send_schema(self) -> "Steps":
+        """The schema must fit one page."""
+        page = self.ok(wire.MOVE_OUT_SCHEMA, first=0, max_bytes=1 << 20)
+        self.schema, self.digest = {name: page[name] for name in ("header", "collections")}, page["digest"]
+        applied = self.ok(wire.MOVE_IN_SCHEMA, **self.schema, progress=self.progress, restarts=self.restarts)
+        self.progress, self.ids, self.restarts = applied["progress"], applied["ids"], False
         return self
 
-    def follow(self) -> "Steps":
-        chunk = self.out("log", position=self.progress["position"], offset=self.progress["offset"])
-        self.progress |= {"position": chunk["position"], "offset": chunk["offset"]}
-        self.into("write", chunk["entries"], staged=0, progress=self.progress)
+    def copy(self) -> "Steps":
+        """Copies the documents, and takes them as verified."""
+        self.send_schema()
+        done = {"id": self.progress["end"], "key": b""}
+        while (cursor := self.progress["copying"]) != done:
+            rest = sorted(each for each in self.ids if each >= cursor["id"])
+            chunk = self.ok(wire.MOVE_OUT_SCAN, places=[self.ids.index(each) + 1 for each in rest], after_key=cursor["key"])
+            rest = rest[chunk["finished"]:]
+            self.progress |= {"copying": {"id": rest[0], "key": chunk["last_key"]} if rest else done, "verifying": done}
+            self.write(chunk["entries"])
+        return self
+
+    def write(self, entries: bytes) -> None:
+        self.ok(wire.MOVE_IN_WRITE, entries=entries, staged=0, progress=self.progress)
+
+    def follow(self, **fields) -> "Steps":
+        chunk = self.ok(wire.MOVE_OUT_LOG, position=self.progress["position"], part=self.progress["part"], **fields)
+        self.progress |= {"position": chunk["position"], "part": chunk["part"]}
+        self.write(chunk["entries"])
+        return self
+
+    def build_indexes(self) -> "Steps":
+        wait_until(lambda: self.ok(wire.MOVE_IN_INDEXES)["pending"] == 0, "the indexes")
         return self
 
     def fence(self) -> "Steps":
-        self.fenced = self.out("fence")
+        self.fenced = self.ok(wire.MOVE_OUT_FENCE)
         return self
 
     def ready(self) -> "Steps":
-        self.follow()
-        self.readied = self.into("ready", schema=self.schema, fence=self.fenced["lsn"], consumers=self.fenced["consumers"])
+        self.follow().build_indexes()
+        self.readied = self.ok(wire.MOVE_IN_READY, fence=self.fenced["lsn"], consumers=self.fenced["consumers"])
         return self
 
     def try_release(self) -> wire.Answer:
-        return self.ask(wire.MOVE_OUT, "release", target=self.readied["placement"], position=self.readied["position"])
+        return self.ask(wire.MOVE_OUT_RELEASE, target=self.readied["placement"], position=self.readied["position"])
 
     def release(self) -> "Steps":
         response = self.try_release()
@@ -107,5 +124,5 @@ class Steps:
     def adopt(self) -> "Steps":
         with self.target.wire() as link:
             link.ok(wire.ADOPT_DATABASE, database=self.database, secret=self.released["peer_secret"])
-        self.out("confirm")
+        self.ok(wire.MOVE_CONFIRM)
         return self

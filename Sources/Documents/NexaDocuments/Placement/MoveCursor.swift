@@ -13,7 +13,11 @@ package struct MoveCursor: MoveRecord, Equatable {
     package var key: [UInt8] = []
 
     package init(id: UInt64 = 0, key: [UInt8] = []) { (self.id, self.key) = (id, key) }
-    package init(_ fields: MoveFields) throws(DocumentError) { (id, key) = (try fields.number("id"), try fields.bytes("key")) }
+
+    package init(_ fields: MoveFields) throws(DocumentError) {
+        try fields.checkNames("id", "key")
+        (id, key) = (try fields.number("id"), try fields.bytes("key"))
+    }
 
     package var value: MessagePackValue { ["id": .uint(id), "key": .binary(key)] }
 }

@@ -15,6 +15,13 @@ package struct MoveFields {
     package func has(_ name: String) -> Bool { map[name] ?? .null != .null }
     package func flag(_ name: String) -> Bool { map[name] == true }
 
+    /// Throws for a field that has none of these names.
+    package func checkNames(_ names: String...) throws(DocumentError) {
+        guard let other = map.mapValue?.first(where: { !names.contains($0.key.stringValue ?? "") }) else { return }
+        let name: String = printable(other.key.stringValue ?? "", characterCountMax: 64)
+        throw DocumentError(.badRequest, "Unknown field '\(name)'", details: [.init("field", .string(name))])
+    }
+
     package func read<Value>(_ name: String, _ convert: (MessagePackValue) -> Value?) throws(DocumentError) -> Value {
         guard let value = map[name].flatMap(convert) else {
             throw DocumentError(.badRequest, "'\(name)' is missing or malformed", details: [.init("field", .string(name))])

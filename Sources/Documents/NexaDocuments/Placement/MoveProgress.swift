@@ -38,6 +38,7 @@ package struct MoveProgress: MoveRecord, Equatable {
     }
 
     package init(_ fields: MoveFields) throws(DocumentError) {
+        try fields.checkNames("position", "part", "consistent", "copied", "copying", "verifying", "end")
         (position, part) = (try fields.token("position"), try fields.number("part"))
         (consistentLSN, copiedCount) = (try fields.number("consistent"), try fields.number("copied"))
         (copying, verifying, end) = (try fields.value("copying"), try fields.value("verifying"), try fields.number("end"))

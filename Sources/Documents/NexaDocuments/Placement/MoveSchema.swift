@@ -31,6 +31,8 @@ package struct MoveHeader: MoveRecord {
     }
 
     package init(_ fields: MoveFields) throws(DocumentError) {
+        try fields.checkNames("id", "limits", "accounts", "collections", "building")
+        _ = try fields.fields("limits")
         id = try fields.read("id") { $0.stringValue.flatMap(DatabaseID.init(text:)).flatMap { $0 == .ofDefault ? nil : $0 } }
         (limits, accounts) = (TenantLimits(in: fields.map), try fields.value("accounts"))
         (collectionCount, buildingCount) = (Int(try fields.number("collections")), Int(try fields.number("building")))
@@ -62,6 +64,7 @@ package struct MoveCollection: MoveRecord {
     }
 
     package init(_ fields: MoveFields) throws(DocumentError) {
+        try fields.checkNames("name", "created_at", "dimensions", "settings", "indexes")
         (name, createdAt) = (try fields.text("name"), try fields.read("created_at", \.intValue))
         dimensions = fields.has("dimensions") ? Int(try fields.number("dimensions")) : nil
         (storedSettings, indexes) = (try fields.fields("settings").map, try fields.array("indexes"))

@@ -34,8 +34,9 @@ extension Executor {
     }
 
     private func check(_ database: String, _ call: inout Call, _ session: Session) throws(DocumentError) {
-        try checkOwner(of: database, &call)
-        guard let placement = catalog.view.placement(of: database) else {
+        let placement: Placement? = catalog.view.placement(of: database)
+        try checkOwner(of: database, placement, &call)
+        guard let placement else {
             return try checkDirectory(database, directoryNeed(of: call.type, session), &call)
         }
         if placement.takesWrites { return }

@@ -1,3 +1,4 @@
+import NexaDocumentModel
 import NexaDocuments
 import NexaSystem
 

@@ -1,4 +1,5 @@
 import NexaCluster
+import NexaDirectory
 import NexaDocumentModel
 import NexaDocuments
 import NexaStorage
@@ -33,7 +34,7 @@ struct MoveSourceCommands: RequestHandler {
 
     func begin(_ request: MoveOutBegin, _ step: MoveStep, _ call: inout Call) throws(DocumentError) -> MoveOutBegin.Response {
         try MoveStep.check(addresses: request.cluster)
-        try executor.checkOwner(of: step.database, &call)
+        try executor.checkOwner(of: step.database, catalog.view.placement(of: step.database), &call)
         let (placement, lsn) = try change(step, named: "begin") { current, batch throws(DocumentError) in
             // Its mover only has to tell the target, which needs no cluster version.
             if let current, current.phase == .released { return current }

@@ -2,6 +2,7 @@ import Logging
 import NexaCluster
 import NexaDocumentModel
 import NexaDocuments
+import NexaStorage
 import NexaSystem
 import NexaWire
 

@@ -50,7 +50,8 @@ package enum ShellWords {
     ]
     package static let connectives = ["$and", "$nor", "$or"]
     package static let readConcerns = ["committed", "linearizable", "local"]
-    package static let messages = MessageType.allCases.filter { $0.rawValue < 0x60 && $0 != .cursorCredit }.map(\.name)
+    package static let messages = MessageType.allCases.filter { $0.rawValue < 0x60 && $0 != .cursorCredit && !$0.isMoveStep }.map(
+        \.name)
 
     /// The options of one of `searchMethods`.
     static func searchOptions(of method: String) -> [String] {

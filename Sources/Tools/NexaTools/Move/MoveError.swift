@@ -23,12 +23,14 @@ enum MoveError: Error, CustomStringConvertible {
 
     case node(ClientError, side: MoveSide)
     case refused(String)
+    /// The states of the clusters do not allow the command.
+    case conflict(String)
     case interrupted
 
     var description: String {
         switch self {
         case .node(let error, let side): "the \(side.rawValue): \(error)"
-        case .refused(let reason): reason
+        case .refused(let reason), .conflict(let reason): reason
         case .interrupted: "interrupted"
         }
     }

@@ -21,6 +21,8 @@ final class MovePeer {
     var addresses: [String] { topology.endpoints.prefix(32).map(\.description) }
     /// Whether a node has ever responded, even one that knows no leader.
     var wasReached: Bool { hasConnected || topology.isClustered }
+    /// That of the cluster or single node, once it has responded.
+    var identity: String? { connection.flatMap { $0.serverInfo[$0.isClustered ? "cluster_id" : "node_id"]?.stringValue } }
     var frameByteCountMax: Int { Int(connection?.serverInfo["max_frame"]?.intValue ?? 16 << 20) }
 
     @discardableResult
