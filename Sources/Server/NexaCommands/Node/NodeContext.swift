@@ -28,6 +28,7 @@ package final class NodeContext: Sendable {
     package let membership: Membership
     package let policy: RequestPolicy
     package let authenticator: Authenticator
+    let accountCourier: AccountCourier
     package let tenants: TenantLimiter
     package let transactions: TransactionManager
     package let changes: ChangeFeed
@@ -74,10 +75,11 @@ package final class NodeContext: Sendable {
         membership.replicationState.govern(store.catalog.clusterVersion, upTo: configuration.clusterVersionMax)
         policy = RequestPolicy(configuration, membership)
         authenticator = Authenticator(
-            mode: configuration.authentication, catalog: store.catalog, clusterUsers: membership.replication?.users,
+            configuration, catalog: store.catalog, clusterUsers: membership.replication?.users,
             hasDirectory: membership.directory != nil, lastLogins: lastLogins, logger: logger,
             // Each hash takes 19 MiB.
             threadCount: max(1, min(UsableCores.count / 2, configuration.memory.value / (256 << 20))))
+        accountCourier = AccountCourier(configuration)
         transactions = TransactionManager(configuration)
         changes = ChangeFeed(
             store, replicationState: membership.replicationState, isClustered: membership.replication != nil,

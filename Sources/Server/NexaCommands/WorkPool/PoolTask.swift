@@ -58,6 +58,8 @@ package final class PoolTask: @unchecked Sendable {
     package var database: String = ""
     package private(set) var wait = WaitState()
     package internal(set) var meter = TaskMeter()
+    /// A change of an account that other clusters are receiving while the request is parked.
+    var forwarding: AccountForwarding?
     /// Its entry in LIST_OPERATIONS; nil for a point request.
     package private(set) var operation: RunningOperation?
     /// Its place in the pool's queue. Guarded by the pool's lock.
