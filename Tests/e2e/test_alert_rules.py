@@ -234,6 +234,16 @@ CASES = {
     "ConsumerLost": [
         fires("on one node", {"nexadb_consumers_lost": "0x15 1x20", "a/db2 nexadb_consumers_lost": 0}),
         silent("none", {"nexadb_consumers_lost": 0, "nexadb_consumers": 3})],
+    "MoveAbandoned": [
+        fires("no mover", {'nexadb_move_idle_seconds{database="shop"}': "0+60x30"}, {"cluster": "a", "database": "shop"}),
+        silent("a follower hears nothing", {'nexadb_move_idle_seconds{database="shop"}': 1,
+                                            'a/db2 nexadb_move_idle_seconds{database="shop"}': "0+60x30"})],
+    "MoveUnconfirmed": [
+        fires("the target is down", {"nexadb_move_unconfirmed_releases": "0x10 1x20"}, {"cluster": "a"}),
+        silent("a cutover", {"nexadb_move_unconfirmed_releases": "0x5 1 0x20"})],
+    "MoveThrottling": [
+        fires("all the time", {"nexadb_move_throttled_writes_total": "0+100x30"}, {"cluster": "a"}),
+        silent("before a cutover", {"nexadb_move_throttled_writes_total": "0+100x5 500x25"})],
     "DirectoryUnreachable": [
         fires("down", {"nexadb_directory_reachable": "1x10 0x20"}),
         silent("a restart of etcd", {"nexadb_directory_reachable": "1x5 0 0 1x20"})],

@@ -181,6 +181,14 @@ def check_dashboard(site):
     wait_until(all_have_data, lambda: f"data for {[target['expr'] for target in empty]}", every=0.25)
 
 
+def begin_and_abort_a_move(site):
+    with site.listed.wire() as link:
+        link.ok(wire.CREATE_DATABASE, database="blog")
+        link.ok(wire.MOVE_OUT_BEGIN, database="blog", cluster=[f"127.0.0.1:{site.secure.port}"])
+        wait_until(lambda: site.prometheus.query("nexadb_move_idle_seconds"), "a scrape of the move", every=0.1)
+        link.ok(wire.MOVE_ABORT, database="blog")
+
+
 def restart_in_turn(site):
     """The rolling restart of the manual. It ends with n2 as the leader."""
     shop = site.shop
@@ -211,6 +219,7 @@ def test_alerts_fire_for_faults_and_only_for_faults(site, rng):
     site.wait_alerts()
     # A scrape can meet a stopping node after it has closed its engine.
     assert site.past_alerts(excluding=f"{TRANSIENT}|NexaDBUnhealthy") == []
+    begin_and_abort_a_move(site)
     check_selectors_of_rules(site)
 
     # A fault in each cluster. The member repairs itself, and must do so before the follower dies.

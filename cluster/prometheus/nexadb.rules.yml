@@ -411,6 +411,40 @@ groups:
             consumers.first_lost. Unless another node has its history, drop it and copy the data again.
           runbook: docs/operating/alerts.md#nexadbconsumerlost
 
+  - name: nexadb-moves
+    rules:
+      - alert: NexaDBMoveAbandoned
+        expr: min by (cluster, database) (nexadb_move_idle_seconds) > 600
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The move of {{ $labels.database }} from {{ $labels.cluster }} has no mover."
+          description: >-
+            The source retains its log for it. Repeat `nexadb move`, or end the move with --abort.
+          runbook: docs/operating/alerts.md#nexadbmoveabandoned
+
+      - alert: NexaDBMoveUnconfirmed
+        expr: max by (cluster) (nexadb_move_unconfirmed_releases) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.cluster }} has released a database that its target has not taken over."
+          description: >-
+            The database may be unavailable. The leader's log names it. Start the target, or repeat
+            `nexadb move`.
+          runbook: docs/operating/alerts.md#nexadbmoveunconfirmed
+
+      - alert: NexaDBMoveThrottling
+        expr: sum by (cluster) (rate(nexadb_move_throttled_writes_total[2m])) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "A move from {{ $labels.cluster }} has throttled writes for 15 minutes."
+          description: >-
+            The target applies writes more slowly than applications send them. Check its load and
+            the network, or interrupt the command.
+          runbook: docs/operating/alerts.md#nexadbmovethrottling
+
   - name: nexadb-directory
     rules:
       - alert: NexaDBDirectoryUnreachable
