@@ -169,6 +169,8 @@ extension Executor {
             return respond(users.list(), call, session, output)
         case .changePassword: return respond(try users.changePassword(&call, payload, &session), call, session, output)
         case .alterUser: return respond(try users.alter(&call, payload, &session), call, session, output)
+        case .detachAccounts: return respond(try accountCopies.detach(&call, payload), call, session, output)
+        case .updateAccountCopy: return respond(try accountCopies.update(&call, payload), call, session, output)
         case .snapshotBegin, .snapshotGet, .snapshotDone:
             return try snapshots.run(call, payload, output) { respondNotFound(call, lsn: 0, output) }
         case .snapshotHash: return .continuing(SnapshotHash(worker.store))
@@ -236,7 +238,11 @@ extension Executor {
     }
 
     private var users: UserCommands {
-        UserCommands(authenticator: node.authenticator, catalog: catalog, policy: policy, logger: node.logger, fields: fields)
+        UserCommands(executor: self, authenticator: node.authenticator, courier: node.accountCourier, logger: node.logger)
+    }
+
+    private var accountCopies: AccountCopyCommands {
+        AccountCopyCommands(executor: self, courier: node.accountCourier, logger: node.logger)
     }
 
     private var operations: OperationCommands {

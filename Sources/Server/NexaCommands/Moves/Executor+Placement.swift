@@ -21,7 +21,7 @@ extension Executor {
     func checkPlacement(_ call: inout Call, _ payload: Bytes, _ session: Session) throws(DocumentError) {
         switch call.type {
         // A subscription is checked with its position.
-        case .adoptDatabase, .bind, .subscribeChanges: return
+        case .adoptDatabase, .updateAccountCopy, .bind, .subscribeChanges: return
         case _ where call.type.isMoveStep: return
         case .listChannels where fields.has(.collection): try check(fields.requestedNames(session).database, &call, session)
         default:

@@ -42,7 +42,7 @@ struct Mover {
         }
         let check = MoveInCheck(
             source: status.placement, collections: status.collections, bytes: status.bytes, logins: status.logins,
-            skipsUsers: skipsUserCheck)
+            skipsUsers: skipsUserCheck, mergesUsers: mergesUsers)
         try retry.read(check, from: target)
         var (copyCount, restarts, hasAdvanced, throttle) = (1, false, false, MoveThrottleControl())
         func takeAdvance() -> Bool { exchange(&hasAdvanced, with: false) }
