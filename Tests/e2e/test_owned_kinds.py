@@ -78,7 +78,7 @@ def clusters(tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[Node]]:
 def cases() -> Iterator[tuple[str, str, bool, str]]:
     for (kind, operation), fate in FATES.items():
         if fate == "on request":
-            yield from [(kind, operation, True, "follows"), (kind, operation, False, "ends")]
+            yield from [(kind, operation, True, "follows"), (kind, operation, False, "stays")]
         elif kind != PROGRESS:
             yield kind, operation, False, fate
 

@@ -18,12 +18,12 @@ extension Catalog {
 
     /// Drops a database with all that it owns. NO_SUCH_DATABASE, and BAD_REQUEST for `default`.
     package func dropDatabase(
-        _ name: String, by actor: String? = nil, durability: Durability = .disk, note: OperationNote? = nil
+        _ name: String, durability: Durability = .disk, note: OperationNote? = nil
     ) throws(DocumentError) -> LSN {
         if name == CatalogView.defaultDatabase { throw DocumentError(.badRequest, "Cannot drop 'default' database") }
         changes.lock()
         defer { changes.unlock() }
-        return try drop(name, .drop, by: actor, durability, note)
+        return try drop(name, .drop, durability, note)
     }
 
     /// Drops the copy of a database that this cluster does not serve, if there is one.
@@ -31,7 +31,7 @@ extension Catalog {
         changes.lock()
         defer { changes.unlock() }
         invariant(view.placement(of: name)?.servesReads == false, "a move drops no database of its owner")
-        if view.hasDatabase(name) { _ = try drop(name, .dropCopy, by: nil, .disk, nil) }
+        if view.hasDatabase(name) { _ = try drop(name, .dropCopy, .disk, nil) }
     }
 
     /// Drops a collection with its documents. NO_SUCH_COLLECTION if there is none.
@@ -58,13 +58,13 @@ extension Catalog {
     }
 
     private func drop(
-        _ name: String, _ request: DatabaseChange.Request, by actor: String?, _ durability: Durability, _ note: OperationNote?
+        _ name: String, _ request: DatabaseChange.Request, _ durability: Durability, _ note: OperationNote?
     ) throws(DocumentError) -> LSN {
         guard let collections = view.collections(of: name) else { throw Self.noSuchDatabase(name) }
         let isOfCopy: Bool = if case .dropCopy = request { true } else { false }
         defer { databaseChanges.add(1, ordering: .sequentiallyConsistent) }
         for group in try groups(of: collections).dropLast() { _ = try drop(group, passesFence: isOfCopy, durability, nil) }
-        let change = try DatabaseChange(request, of: name, by: actor, in: self)
+        var change = try DatabaseChange(request, of: name, in: self)
         try change.build()
         change.batch.passesFence = isOfCopy
         return try commitUnderLatches(change.batch, durability, note)

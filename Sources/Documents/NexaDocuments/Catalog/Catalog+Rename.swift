@@ -64,8 +64,7 @@ extension Catalog {
     /// To a reader of the WAL this is a rename of each collection and, unless it is a swap, a drop of
     /// the empty database.
     package func renameDatabase(
-        _ source: String, to target: String, _ kind: DatabaseRename, by actor: String? = nil, durability: Durability = .disk,
-        note: OperationNote? = nil
+        _ source: String, to target: String, _ kind: DatabaseRename, durability: Durability = .disk, note: OperationNote? = nil
     ) throws(DocumentError) -> LSN {
         try Self.check(target, isNameOf: "database")
         guard source != target else {
@@ -76,7 +75,7 @@ extension Catalog {
         defer { databaseChanges.add(1, ordering: .sequentiallyConsistent) }
         let request: DatabaseChange.Request =
             if case .move(let withGrants) = kind { .rename(to: target, withGrants: withGrants) } else { .swap(with: target) }
-        let change = try DatabaseChange(request, of: source, by: actor, in: self)
+        var change = try DatabaseChange(request, of: source, in: self)
         if case .move = kind { try Self.checkRename(of: source, to: target, change.view) }
         try change.build()
         return change.batch.count == 0 && note == nil ? change.view.lsn : try commitRename(change.batch, durability, note)

@@ -223,6 +223,7 @@ package final class Catalog: Sendable {
         // It is stored only where the placement of a predecessor would be taken for it.
         var own: DatabaseID? = before.placement(of: name) == nil ? nil : DatabaseID(derivedFrom: createdAt)
         if (clusterVersion.due ?? clusterVersion.stored) >= .release20 { own = .random() }
+        if id == nil { putUsers(before.users.withoutRedirectedGrants(in: name), to: batch) }
         let entry = DatabaseEntry(id: id ?? own, createdAt: createdAt)
         put(entry, of: name, to: batch)
         return entry

@@ -45,7 +45,8 @@ package final class CatalogView: Sendable {
         guard let entry else { return self }
         var table: CollectionTable = table
         table.putDatabase(name, entry.committed(at: lsn))
-        return replacing(table: table, at: lsn)
+        let users: UserTable = hasDatabase(name) ? users : users.putting(users.withoutRedirectedGrants(in: name))
+        return replacing(table: table, users: users, at: lsn)
     }
 
     /// Names of all databases, sorted.

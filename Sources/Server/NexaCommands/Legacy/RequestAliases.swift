@@ -48,7 +48,7 @@ struct AliasCommands: RequestHandler {
     }
 
     /// DROP_COLLECTION with `drop_database`.
-    func dropDatabase(_ call: inout Call, _ session: Session) throws(DocumentError) -> Reply {
-        try CatalogCommands(executor: executor).dropDatabase(&call, session, leading: [.init("success", .bool(true))])
+    func dropDatabase(_ call: inout Call) throws(DocumentError) -> Reply {
+        try CatalogCommands(executor: executor).dropDatabase(&call, leading: [.init("success", .bool(true))])
     }
 }

@@ -22,32 +22,33 @@ struct DatabaseChange {
     }
 
     let catalog: Catalog
-    /// The view before the record.
-    let view: CatalogView
+    /// The view before the record, except for the grants that a new name has ended.
+    private(set) var view: CatalogView
     let name: String
     let entry: DatabaseEntry
     let request: Request
-    /// The user who asks for it; nil without a login, and for a move or a tool.
-    let actor: String?
     let batch: WriteBatch
 
     /// Throws NO_SUCH_DATABASE.
-    init(_ request: Request, of name: String, by actor: String?, in catalog: Catalog) throws(DocumentError) {
+    init(_ request: Request, of name: String, in catalog: Catalog) throws(DocumentError) {
         let view: CatalogView = catalog.view
         guard let entry = view.database(name) else { throw Catalog.noSuchDatabase(name) }
         (self.catalog, self.view, self.name, self.entry) = (catalog, view, name, entry)
-        (self.request, self.actor, batch) = (request, actor, WriteBatch(reserve: 4096))
+        (self.request, batch) = (request, WriteBatch(reserve: 4096))
     }
 
     var isOfCopy: Bool { if case .dropCopy = request { true } else { false } }
 
     /// Fills `batch`. To a reader of the WAL, the new name begins before anything has it, and the old
     /// one ends after all that it had.
-    func build() throws(DocumentError) {
+    mutating func build() throws(DocumentError) {
         if case .rename(let target, _) = request {
             var renamed: DatabaseEntry = entry.detached(revisionBase: view.revisionBaseForMove(of: name))
             renamed.namedAt = 0
             if case .end? = effect(on: .limits) { renamed.limits = TenantLimits() }
+            let redirected: [User] = view.users.withoutRedirectedGrants(in: target)
+            catalog.putUsers(redirected, to: batch)
+            view = view.replacing(users: view.users.putting(redirected), at: view.lsn)
             catalog.put(renamed, of: target, to: batch)
         }
         for kind in OwnedKind.allCases {
@@ -67,8 +68,8 @@ struct DatabaseChange {
             }
         switch kind.fate(in: operation) {
         case .stays: return nil
+        case .onRequest where !isRequested: return nil
         case .ends: return .end
-        case .onRequest where !isRequested: return .end
         case .follows, .onRequest:
             guard let target else { invariantViolated("nothing follows a drop") }
             return .follow(to: target)

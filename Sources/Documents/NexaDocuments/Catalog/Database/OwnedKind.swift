@@ -66,6 +66,6 @@ package enum Fate: String, Sendable {
     case follows
     /// It remains where it was, and the documents go without it.
     case stays
-    /// It follows if the request asks for that, and otherwise ends.
+    /// It follows if the request asks for that, and otherwise stays.
     case onRequest = "on request"
 }

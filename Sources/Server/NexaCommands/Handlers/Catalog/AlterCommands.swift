@@ -83,7 +83,7 @@ struct AlterCommands: RequestHandler {
         return Reply(["database": .string(database), "message": "Database altered"], committedAt: lsn)
     }
 
-    func renameDatabase(_ call: inout Call, _ payload: Bytes, _ session: Session) throws(DocumentError) -> Reply {
+    func renameDatabase(_ call: inout Call, _ payload: Bytes) throws(DocumentError) -> Reply {
         let source: String = try fields.requiredDatabase()
         let (target, kind) = try CollectionOptions(fields, payload, known: ["to", "swap", "move_grants"]).databaseRename()
         try executor.checkDirectory(target, .createHere, &call)
@@ -93,8 +93,7 @@ struct AlterCommands: RequestHandler {
             .renameDatabase, database: source, index: "\(target) \(kind.name)", operation: try fields.idempotencyKey(),
             durability: durability
         ) { note throws(DocumentError) in
-            try catalog.renameDatabase(
-                source, to: target, kind, by: session.principal?.user.name, durability: durability, note: note)
+            try catalog.renameDatabase(source, to: target, kind, durability: durability, note: note)
         }
         if case .swap = kind { return Reply(["database": .string(target), "message": "Databases swapped"], committedAt: lsn) }
         let count: Int = catalog.view.users.all.count { !$0.grants(in: source).isEmpty }

@@ -98,16 +98,14 @@ struct CatalogCommands: RequestHandler {
     }
 
     /// The response begins with the fields `leading`.
-    func dropDatabase(
-        _ call: inout Call, _ session: Session, leading: [MessagePackValue.Entry] = []
-    ) throws(DocumentError) -> Reply {
+    func dropDatabase(_ call: inout Call, leading: [MessagePackValue.Entry] = []) throws(DocumentError) -> Reply {
         let name = try fields.requiredDatabase()
         try call.applyWriteConcern(fields, policy)
         let durability = try fields.catalogDurability(policy)
         let lsn = try IdempotentWriter(worker).changeCatalog(
             .dropDatabase, database: name, operation: try fields.idempotencyKey(), durability: durability
         ) { note throws(DocumentError) in
-            try catalog.dropDatabase(name, by: session.principal?.user.name, durability: durability, note: note)
+            try catalog.dropDatabase(name, durability: durability, note: note)
         }
         let response: [MessagePackValue.Entry] = [
             .init("database", .string(name)), .init("message", .string("Database '\(name)' dropped successfully")),
