@@ -98,7 +98,7 @@ extension Executor {
         case .create where try fields.isSet(.createDatabase):
             return try AliasCommands(executor: self).createDatabase(&call, session, output)
         case .dropCollection where try fields.isSet(.dropDatabase):
-            return respond(try AliasCommands(executor: self).dropDatabase(&call, session), call, session, output)
+            return respond(try AliasCommands(executor: self).dropDatabase(&call), call, session, output)
         case .collectionStats where try fields.isSet(.getDatabaseStats):
             return try StatisticsCommands(executor: self).databaseStatistics(&call, payload, session)
         case .listCollections where fields.asksForDatabases:
@@ -148,12 +148,12 @@ extension Executor {
         case .listCollections: return try CatalogCommands(executor: self).listCollections(&call, session, output)
         case .createDatabase: return try CatalogCommands(executor: self).createDatabase(&call, session, output)
         case .dropDatabase:
-            return respond(try CatalogCommands(executor: self).dropDatabase(&call, session), call, session, output)
+            return respond(try CatalogCommands(executor: self).dropDatabase(&call), call, session, output)
         case .createCollection: return try CatalogCommands(executor: self).createCollection(&call, payload, session, output)
         case .renameCollection, .alterCollection, .alterIndex:
             return respond(try alterations.alter(&call, payload, session), call, session, output)
         case .renameDatabase:
-            return respond(try alterations.renameDatabase(&call, payload, session), call, session, output)
+            return respond(try alterations.renameDatabase(&call, payload), call, session, output)
         case .alterDatabase:
             return respond(try alterations.alterDatabase(&call, payload), call, session, output)
         case .adoptDatabase: return respond(try adoption.run(&call, payload), call, session, output)
