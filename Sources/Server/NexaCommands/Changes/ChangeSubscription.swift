@@ -76,7 +76,7 @@ package final class ChangeSubscription {
 
     private func isAllowed(_ session: Session) -> Bool {
         if session.isUnlimited { return true }
-        guard scope.database != nil || session.principal?.user.databases.isEmpty == true else { return false }
+        guard scope.database != nil || session.principal?.user.isRestricted == false else { return false }
         let needed: Scope =
             scope.database.map { name in scope.collection.map { .collection(name, $0) } ?? .database(name) } ?? .node
         return Authorization.decide(session.principal, .subscribeChanges, needs: MessageType.subscribeChanges.need, in: needed)

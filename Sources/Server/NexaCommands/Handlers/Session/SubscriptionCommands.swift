@@ -143,7 +143,7 @@ struct SubscriptionCommands {
         if let name = try fields.text(.database), !name.isEmpty {
             guard NameRules.isValidName(name) else { throw DocumentError.badName("database") }
             filter.database = String(decoding: name, as: UTF8.self)
-        } else if filter.collection != nil || !session.database.isEmpty || session.principal?.user.databases.isEmpty == false {
+        } else if filter.collection != nil || !session.database.isEmpty || session.principal?.user.isRestricted == true {
             // A user with rights for single databases gets the events of one database: the one for which the request was
             // authorized.
             filter.database = fields.requestedDatabase(session)
