@@ -20,10 +20,12 @@ extension Catalog {
         defer { changes.unlock() }
         let (before, batch): (CatalogView, WriteBatch) = (view, WriteBatch(reserve: 1024))
         let old: Placement? = before.placement(of: database)
-        let (new, key): (Placement?, [UInt8]) = (try change(old, batch), CatalogRecord.key(.placement, database.utf8))
+        let new: Placement? = completing(try change(old, batch), replacing: old)
+        let key: [UInt8] = CatalogRecord.key(.placement, database.utf8)
         if new != old, let new {
             put(key, new.value.encoded(), to: batch)
         } else if new != old {
+            if let old { endAccounts(of: database, after: old, to: batch) }
             noteTime(in: batch)
             key.withUnsafeBytes { batch.delete(key: $0) }
         }
@@ -43,24 +45,6 @@ extension Catalog {
         return (view.placement(of: database), lsn)
     }
 
-    /// Drops a database that this cluster does not serve, or only the named collections of it.
-    package func dropCopy(of database: String, only names: Set<String>? = nil) throws(DocumentError) {
-        changes.lock()
-        defer { changes.unlock() }
-        invariant(view.placement(of: database)?.servesReads == false, "a move drops no database of its owner")
-        for collection in view.collections(of: database) ?? [] where names?.contains(collection.name) ?? true {
-            let batch = WriteBatch(reserve: 256)
-            addDropWithIndexes(of: collection, at: clock.microseconds(), to: batch)
-            try ChannelScan(engine).addDrops(of: [collection], to: batch)
-            _ = try withAllLatches { () throws(DocumentError) in try commitAndApply(batch) }
-        }
-        guard names == nil, view.hasDatabase(database) else { return }
-        let batch = WriteBatch(reserve: 256)
-        addDrop(ofDatabase: database, at: clock.microseconds(), to: batch)
-        ConsumerTable.replace(in: database, by: [], after: engine.newestLSN, in: batch)
-        _ = try commitAndApply(batch)
-    }
-
     private static func changesView(_ batch: WriteBatch) -> Bool {
         var cursor = BatchCursor(batch.bytes)
         while let operation = try? cursor.next() { if CatalogRecord.kind(of: operation.key) != nil { return true } }
@@ -68,7 +52,7 @@ extension Catalog {
     }
 
     /// Changes the view as a follower does. Under `changes`.
-    private func commitAndApply(_ batch: WriteBatch) throws(DocumentError) -> LSN {
+    func commitAndApply(_ batch: WriteBatch) throws(DocumentError) -> LSN {
         batch.passesFence = true
         let lsn: LSN = try commit(batch, .disk)
         apply(batch.bytes, lsn: lsn)
@@ -118,17 +102,6 @@ extension CollectionTable {
 
 extension CatalogView {
     package func placement(of database: String) -> Placement? { table.placements[database] }
-
-    /// The generation of each database that this cluster owns, but for the one that every cluster has.
-    package var ownedGenerations: [String: UInt64] {
-        var owned: [String: UInt64] = [:]
-        // A placement outlives a drop, and the source still redirects here.
-        for name in table.databases.keys + table.placements.keys
-        where name != Self.defaultDatabase && placement(of: name)?.servesReads ?? true {
-            owned[name] = placement(of: name)?.generation ?? 0
-        }
-        return owned
-    }
 
     /// Those that are fenced, or whose release the target has not acknowledged.
     package var unsettledDatabases: [String] { table.unsettled.keys }

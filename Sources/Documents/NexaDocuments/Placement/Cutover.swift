@@ -14,7 +14,7 @@ import NexaSystem
 import NexaWire
 
 extension Placement {
-    static func conflict(_ message: String, _ reason: String) -> DocumentError {
+    package static func conflict(_ message: String, _ reason: String) -> DocumentError {
         DocumentError(.conflict, message, details: [.init("reason", .string(reason))])
     }
 
@@ -87,7 +87,8 @@ extension Placement {
         if current?.servesReads ?? hasDatabase { throw conflict("The target has a database of this name", "exists") }
         guard let current, current.lineage != lineage else { return }
         let relation: String = current.isImport ? "is importing another database of this name from" : "redirects this name to"
-        throw conflict("The target \(relation) \(current.peer.joined(separator: ","))", "exists")
+        let remedy: String = current.isImport ? "--abort" : "--forget"
+        throw conflict("The target \(relation) \(current.peer.joined(separator: ",")): see \(remedy) there", "exists")
     }
 
     /// - Parameter source: a committed state of the source, which has the addresses `cluster`.
@@ -142,11 +143,19 @@ extension Placement {
         isImport && source.lineage == lineage && source.phase == .owner && source.isLater(than: self)
     }
 
+    /// An import or a kept copy is about to be deleted, so it can neither be adopted nor reinstated.
+    package func dismantling() -> Placement {
+        invariant(!servesReads, "an owner's database is no copy")
+        var next: Placement = with(isImport ? .importing : .released)
+        (next.secret, next.keptGeneration) = ("", nil)
+        return next
+    }
+
     /// The import is dropped. Nil if nothing remains; a former owner redirects again.
-    package func discarding() -> Placement? {
+    package func discarding(after source: Placement?) -> Placement? {
         invariant(isImport, "only an import is discarded")
         var next: Placement = with(.released)
-        next.secret = ""
+        (next.ticket, next.secret) = (source?.ticket ?? ticket, "")
         return owned.isEmpty ? nil : next
     }
 

@@ -24,6 +24,8 @@ package struct Placement: Equatable, Sendable {
     package var ticket: UInt64 = 0
     /// The first ticket of the current move.
     package var move: UInt64 = 0
+    /// When the current move began, in microseconds since 1970; 0 if that is unknown.
+    package var beganAt: Int64 = 0
     /// The addresses of the other cluster of the last move.
     package var peer: [String] = []
     /// The source's LSN up to which a `ready` target has the database, or at which it was released.
@@ -38,8 +40,11 @@ package struct Placement: Equatable, Sendable {
     package var keptGeneration: UInt64?
     /// Made at the first move, and known to every owner since.
     package var sharedSecret: String = ""
+    /// The generations to whose owners changes of accounts are no longer forwarded.
+    package var detached: [UInt64] = []
     /// Nil until the cluster version has migrated a placement without one.
     package var revisionBase: RevisionBase?
+    package var history = PlacementHistory()
     /// The generations that this cluster has owned, each with the LSN after which its changes follow.
     package var owned: [UInt64: LSN] = [:]
     /// Of its catalog entry.
@@ -143,9 +148,10 @@ extension Placement {
             "continuation": continuation?.token ?? .null,
             "owned": .array(owned.sorted { $0.key < $1.key }.map { ["generation": .uint($0.key), "lsn": .uint($0.value)] }),
             "kept": keptGeneration.map { .uint($0) } ?? .null, "shared_secret": .string(sharedSecret),
+            "began_at": .int(beganAt), "detached": detached.moveValue,
         ]
-        guard let revisionBase, let entries = map.mapValue else { return map }
-        return .map(entries + [.init("revision_base", .uint(revisionBase.value))])
+        let base: [MessagePackValue.Entry] = revisionBase.map { [.init("revision_base", .uint($0.value))] } ?? []
+        return .map((map.mapValue ?? []) + base + history.entries)
     }
 
     package init(_ fields: MoveFields) throws(DocumentError) {
@@ -157,12 +163,15 @@ extension Placement {
         for each in try fields.array("owned").map(MoveFields.init) {
             owned[try each.number("generation")] = try each.number("lsn")
         }
+        if fields.has("detached") { detached = try fields.value("detached") }
+        if fields.has("began_at") { beganAt = try fields.read("began_at", \.intValue) }
         if fields.has("shared_secret") { sharedSecret = try fields.text("shared_secret") }
         if fields.has("revision_base") {
             revisionBase = try fields.read("revision_base") {
                 $0.intValue.flatMap(UInt64.init(exactly:)).flatMap { RevisionBase($0) }
             }
         }
+        history = try PlacementHistory(fields)
         if fields.has("kept") {
             keptGeneration = try fields.number("kept")
         } else if fields.map["kept"] == nil, phase == .released, continuation != nil {

@@ -4,8 +4,8 @@
 //     any phase ─► released     it yields: it stops serving, redirects, and keeps a whole copy
 //     any phase ─► owner        it is reinstated, at a generation above all that are known
 //
-// Neither deletes a whole copy. A generation whose last writes the new owner may lack has no
-// addresses in `formerOwners`: its resume tokens are refused, and its copies are not dropped unasked.
+// A generation whose last writes the new owner may lack has no addresses in `formerOwners`: its
+// resume tokens are refused, and its copies are not dropped unasked.
 
 import NexaDocumentModel
 import NexaSystem
@@ -33,18 +33,15 @@ extension Placement {
     }
 
     /// This cluster gives way to `cluster`, which has or will take `generation` or a later one.
-    /// - Parameter isAhead: an import has writes that its restored source lacks.
-    package func yielding(to cluster: [String], generation: UInt64, hasWholeCopy: Bool, isAhead: Bool = false)
-        throws(DocumentError) -> Placement
-    {
+    package func yielding(to cluster: [String], generation: UInt64, keepsCopy: Bool) throws(DocumentError) -> Placement {
         var next: Placement = with(.released)
         if phase != .released {
             next.keptGeneration = self.generation
-            next.formerOwners.append(isImport && !isAhead ? peer : [])
+            next.formerOwners.append([])
         }
         // No later owner continues this WAL.
         if servesReads { next.forgetHistory(of: owned.keys.sorted()) }
-        if !hasWholeCopy { next.keptGeneration = nil }
+        if !keepsCopy { next.keptGeneration = nil }
         try next.skip(to: generation)
         // With the ticket 0, any later mover of the new owner may move the database back.
         (next.peer, next.ticket, next.continuation) = (cluster, 0, nil)

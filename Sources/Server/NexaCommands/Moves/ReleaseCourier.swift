@@ -3,7 +3,6 @@ import NexaBlockingClient
 import NexaDocuments
 import NexaSettings
 import NexaSystem
-import NexaTLS
 import NexaWire
 import Synchronization
 
@@ -41,7 +40,8 @@ final class ReleaseCourier: Sendable {
                 let request: MessagePackValue = [
                     "database": .string(release.database), "secret": .string(release.placement.peerSecret),
                 ]
-                _ = try ClientConnection.openWithoutLogin(endpoint, try options()).request(.adoptDatabase, request)
+                let options: ClientConnection.Options = try .forOtherCluster(configuration, timeout: Self.timeout)
+                _ = try ClientConnection.openWithoutLogin(endpoint, options).request(.adoptDatabase, request)
                 return state.withLock { $0.delivered.append(release) }
             } catch {
                 failures.append("\(error)")
@@ -53,15 +53,5 @@ final class ReleaseCourier: Sendable {
         logger.warning(
             "the target of a move has not confirmed that it owns the database; repeat `nexadb move` if this lasts",
             metadata: ["database": "\(release.database)", "reason": "\(failures.joined(separator: "; "))"])
-    }
-
-    /// A target is taken to use TLS if this node does, with the same CA.
-    private func options() throws(TLSFailure) -> ClientConnection.Options {
-        var options = ClientConnection.Options()
-        options.timeout = Self.timeout
-        guard configuration.replicationTLS || configuration.tlsFiles != nil else { return options }
-        let own = configuration.tlsFiles.map { (certificate: $0.certificate, key: $0.key) }
-        options.tls = try ClientTLS(authority: configuration.replicationTLSAuthority, identity: own)
-        return options
     }
 }

@@ -16,6 +16,7 @@ struct Move: ParsableCommand {
               nexadb move shop --host db1.example.com --to db4.example.com,db5.example.com
               nexadb move shop --host db1.example.com --abort
               nexadb move shop --host db1.example.com --drop-copy
+              nexadb move shop --host db1.example.com --recover --lost db4.example.com
 
             EXIT CODES  0 done, 1 failed or interrupted, 2 the request is wrong, 3 no such database, 4 the state does not allow \
             it, 5 a cluster cannot be reached.
@@ -26,6 +27,11 @@ struct Move: ParsableCommand {
     @Flag(help: "End the move, and drop what the target has.") var abort: Bool = false
     @Flag(help: "After a move: drop the copy that the source has kept.") var dropCopy: Bool = false
     @Flag(help: "As --drop-copy, and the source stops redirecting, so that the name can be used again.") var forget: Bool = false
+    @Flag(help: "After the loss or restore of a cluster: make the newest copy the only owner.") var recover: Bool = false
+    @Option(help: ArgumentHelp("With --recover: nodes of clusters that are lost and stay stopped.", valueName: "addresses"))
+    var lost: String?
+    @Flag(help: "Give up the writes, events or part of a copy that only this cluster has.")
+    var force: Bool = false
     @Flag(help: "Give the database's grants to the target's accounts of the same names.") var mergeUsers: Bool = false
     @Flag(help: "Move even if the target lacks accounts, or only one cluster requires a login.") var skipUserCheck: Bool = false
     @Option(help: ArgumentHelp("User on the target. (default: --user)", valueName: "name")) var toUser: String?
@@ -37,15 +43,20 @@ struct Move: ParsableCommand {
 
     func validate() throws {
         if abort, dropCopy || forget { throw ValidationError("--abort cannot be combined with --drop-copy or --forget") }
-        if mergeUsers || skipUserCheck, to == nil || abort || dropCopy || forget {
+        if recover, abort || dropCopy || forget { throw ValidationError("--recover cannot be combined with another action") }
+        if lost != nil, !recover { throw ValidationError("--lost is only for --recover") }
+        if force, !isEnding { throw ValidationError("--force is only for --abort, --drop-copy, --forget and --recover") }
+        if mergeUsers || skipUserCheck, to == nil || isEnding {
             throw ValidationError("--merge-users and --skip-user-check are only for a move with --to")
         }
         try validateSeconds(retryFor, of: "--retry-for")
-        _ = try to.map { try Self.endpoints($0.split(separator: ",", omittingEmptySubsequences: false).map(String.init)) }
+        _ = (try Self.endpoints(to), try Self.endpoints(lost))
     }
 
-    private static func endpoints(_ addresses: [String]) throws -> [Endpoint] {
-        try addresses.map { text in
+    private var isEnding: Bool { abort || dropCopy || forget || recover }
+
+    private static func endpoints(_ list: String?) throws -> [Endpoint] {
+        try (list?.split(separator: ",", omittingEmptySubsequences: false) ?? []).map(String.init).map { text in
             guard !text.isEmpty, !text.contains("/"), let endpoint = Endpoint(parsing: text) else {
                 throw ValidationError("'\(text)' is not a host, HOST:PORT or [IPV6]:PORT")
             }
@@ -56,72 +67,109 @@ struct Move: ParsableCommand {
     func run() throws {
         let (signals, line) = (StopSignals(), ProgressLine(isWanted: progress))
         let options: ClientConnection.Options = try node.clientOptions(name: "nexadb-move").askingForPassword()
-        let mover = Mover(
-            MovePeer(source: Topology([try node.endpoint()], options), database: database), patience: .seconds(retryFor),
+        var targetOptions: ClientConnection.Options = options
+        targetOptions.username = toUser ?? options.username
+        targetOptions.password = try toPasswordFile.map(LogInOptions.firstLine) ?? options.password
+        targetOptions.credentialsHint = "pass --to-user and --to-password-file"
+        let retry = MoveRetry(
+            patience: .seconds(retryFor),
             notify: { text in
                 line.clear()
                 Console.note(text)
             }, isInterrupted: { signals.isRaised })
+        let targets: [Endpoint] = try Self.endpoints(to)
+        let settler = MoveSettler(
+            database: database, source: MovePeer(.source, Topology([try node.endpoint()], options), database: database),
+            target: targets.isEmpty ? nil : MovePeer(.target, Topology(targets, targetOptions), database: database),
+            options: targetOptions, retry: retry)
         do {
             defer { line.clear() }
-            try run(mover, options, line)
+            let holding: Holding = try retry.read(MoveInspect(), from: settler.source).holding
+            if holding.state == nil, !recover { try requireDatabase(settler) }
+            if !targets.isEmpty { try requireOneCluster(targets, targetOptions, otherThan: options) }
+            try run(settler, holding, line)
         } catch let error as MoveError {
             Console.complain(error.description)
             if case .node(let cause, .target) = error, cause.code == "UNAUTHENTICATED", toPasswordFile == nil {
                 Console.note("if the target has other credentials than the source, pass --to-user and --to-password-file")
             }
-            if to != nil, !abort, let placement = try? mover.status(retries: false).placement { explainRemainder(placement) }
-            guard case .node(let cause, _) = error else { throw ToolExit.failed }
-            throw ToolExit.code(for: cause)
+            if to != nil, !isEnding, let placement = try? settler.source.run(MoveStatus()).placement {
+                explainRemainder(placement)
+            }
+            throw error.exitCode
         }
     }
 
-    private func run(_ mover: Mover, _ options: ClientConnection.Options, _ line: ProgressLine) throws {
-        let status: Mover.Status = try mover.status()
-        guard status.exists || status.placement != nil else {
-            throw refuse("there is no database '\(database)'", ToolExit.notFound)
+    private func requireDatabase(_ settler: MoveSettler) throws {
+        // This fails with a redirect if the directory names another cluster.
+        try settler.retry.read(MoveStatus(), from: settler.source)
+        throw refuse("there is no database '\(database)'", ToolExit.notFound)
+    }
+
+    private func run(_ settler: MoveSettler, _ holding: Holding, _ line: ProgressLine) throws {
+        if recover { return try runRecovery(settler) }
+        guard isEnding else {
+            guard let target = settler.target else { return show(holding) }
+            return try move(to: target, settler, line)
         }
-        guard to != nil || abort || dropCopy || forget else { return show(status.placement, hasCopy: status.exists) }
-        guard let addresses = to?.split(separator: ",").map(String.init) ?? status.placement?.peer else {
-            throw refuse("the database '\(database)' has taken part in no move")
-        }
-        var targetOptions: ClientConnection.Options = options
-        targetOptions.username = toUser ?? options.username
-        targetOptions.password = try toPasswordFile.map(LogInOptions.firstLine) ?? options.password
-        targetOptions.credentialsHint = "pass --to-user and --to-password-file"
-        if to != nil { try requireOneCluster(try Self.endpoints(addresses), targetOptions, otherThan: options) }
-        let target = MovePeer(target: Topology(try Self.endpoints(addresses), targetOptions), database: database)
-        if abort {
-            let state: Placement? = try mover.abort(target: target)
-            show(state, hasCopy: status.exists)
-            if state?.phase == .released { throw refuse("it was too late to abort, so the move has been completed") }
-        } else if dropCopy || forget {
-            guard let released = status.placement, released.phase == .released else {
+        guard holding.placement != nil || to != nil else { throw refuse("the database '\(database)' has taken part in no move") }
+        if abort, holding.placement?.isImport == true {
+            try settler.abortImport(force: force)
+        } else if abort {
+            if force { throw refuse("this cluster is not the target of a move, so --force has nothing to give up") }
+            if try settler.abort()?.phase == .released {
+                try showState(settler)
+                throw refuse("it was too late to abort, so the move has been completed")
+            }
+        } else {
+            guard holding.placement?.phase == .released else {
                 throw refuse("the database '\(database)' has not moved away from this cluster")
             }
-            try mover.dropCopy(released, target: target, forgets: forget)
-            if forget, !json { return Console.say("this cluster has forgotten the database '\(database)'") }
-            show(forget ? nil : released, hasCopy: false, isAbsent: forget)
-            if !json { Console.note("the source has dropped its copy, and goes on redirecting") }
-        } else {
-            let start: ContinuousClock.Instant = .now
-            var hasLagged: Bool = false
-            let outcome: Mover.Outcome = try mover.move(to: target, mergesUsers: mergeUsers, skipsUserCheck: skipUserCheck) {
-                stage, progress in
-                if stage == .lagging, !exchange(&hasLagged, with: true) {
-                    line.clear()
-                    Console.note("the source writes faster than the target follows; the cutover waits until it writes less")
-                }
-                let share: Double? =
-                    stage == .copying ? min(1, Double(progress.copiedCount) / Double(max(1, status.documentCount))) : nil
-                line.show(
-                    at: (.now - start) / .seconds(1), share: share,
-                    text: "\(stage.rawValue): \(Console.counted(progress.copiedCount, "document")) copied, at LSN \(progress.lsn)"
-                )
-            }
-            line.clear()
-            show(outcome.released, hasCopy: status.exists, pause: outcome.pause)
+            try settler.dropCopy(forgets: forget, force: force)
+            if !forget, !json { Console.note("the source has dropped its copy, and goes on redirecting") }
         }
+        try showState(settler)
+    }
+
+    private func move(to target: MovePeer, _ settler: MoveSettler, _ line: ProgressLine) throws {
+        let retry: MoveRetry = settler.retry
+        let mover = Mover(settler.source, patience: retry.patience, notify: retry.notify, isInterrupted: retry.isInterrupted)
+        let (start, documentCount): (ContinuousClock.Instant, UInt64) = (.now, try mover.status().documents)
+        var hasThrottled: Bool = false
+        try settler.checkStart()
+        let outcome: Mover.Outcome = try mover.move(to: target, mergesUsers: mergeUsers, skipsUserCheck: skipUserCheck) {
+            stage, progress in
+            if stage == .throttling, !exchange(&hasThrottled, with: true) {
+                retry.notify("the source writes faster than the target follows; its writes to the database are throttled")
+            }
+            let share: Double? = stage == .copying ? min(1, Double(progress.copiedCount) / Double(max(1, documentCount))) : nil
+            line.show(
+                at: (.now - start) / .seconds(1), share: share,
+                text: "\(stage.rawValue): \(Console.counted(progress.copiedCount, "document")) copied, at LSN \(progress.lsn)")
+        }
+        let adoptedAt: ContinuousClock.Instant = try settler.complete(outcome.released, isFresh: outcome.fencedAt != nil)
+        line.clear()
+        show(outcome.released, hasCopy: outcome.released.keptGeneration != nil, pause: outcome.fencedAt.map { adoptedAt - $0 })
+    }
+
+    private func runRecovery(_ settler: MoveSettler) throws {
+        let recovery = MoveRecovery(settler: settler, lost: try Self.endpoints(lost).map(\.description), givesUp: force)
+        let (owner, given): (Holding?, Holding) = try recovery.run()
+        if owner == nil, !force { throw refuse("there is no database '\(database)'", ToolExit.notFound) }
+        if let owner, owner.cluster != given.cluster, given.placement == nil {
+            Console.note("the database is owned by \(owner.cluster.joined(separator: ","))")
+        }
+        show(given)
+    }
+
+    private func showState(_ settler: MoveSettler) throws {
+        show(try settler.retry.read(MoveInspect(), from: settler.source).holding)
+    }
+
+    private func show(_ holding: Holding) {
+        guard holding.state != nil || json else { return Console.say("this cluster has forgotten the database '\(database)'") }
+        let hasCopy: Bool = holding.placement?.phase == .released ? holding.hasWholeCopy : holding.id != nil
+        show(holding.placement, hasCopy: hasCopy, isAbsent: holding.state == nil)
     }
 
     /// Clients are sent to every address, and would take two clusters for one.
@@ -175,5 +223,15 @@ struct Move: ParsableCommand {
         let other: String = peer.isEmpty ? "" : " " + peer.joined(separator: ",")
         Console.say("the database '\(database)' \(state)\(other)" + (milliseconds.map { "; writes waited for \($0) ms" } ?? ""))
         if phase == .released, hasCopy { Console.note("the source keeps a copy until you run this command with --drop-copy") }
+    }
+}
+
+extension MoveError {
+    var exitCode: ExitCode {
+        switch self {
+        case .node(let cause, _): ToolExit.code(for: cause)
+        case .conflict: ToolExit.conflict
+        case .refused, .interrupted: ToolExit.failed
+        }
     }
 }
