@@ -92,7 +92,8 @@ package final class ClientConnection {
 
     /// For a request that needs no CONNECT.
     package static func openWithoutLogin(_ endpoint: Endpoint, _ options: Options) throws(ClientError) -> ClientConnection {
-        ClientConnection(socket: try options.connect(to: endpoint, timeout: options.timeout), timeout: options.timeout)
+        let connectTimeout: Duration = min(options.timeout, options.connectTimeout ?? options.timeout)
+        return ClientConnection(socket: try options.connect(to: endpoint, timeout: connectTimeout), timeout: options.timeout)
     }
 
     /// Connects and sends CONNECT. Refuses a node that is too old.

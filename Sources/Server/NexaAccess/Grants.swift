@@ -10,7 +10,7 @@ package struct Grants: Sendable {
 
     /// Nil if the user is not restricted.
     package init?(of user: User) {
-        guard !user.databases.isEmpty else { return nil }
+        guard user.isRestricted else { return nil }
         for (key, role) in user.databases {
             guard key.utf8.contains(UInt8(ascii: "/")) else {
                 databases[key] = role

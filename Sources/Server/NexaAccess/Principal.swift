@@ -18,7 +18,7 @@ package final class Principal: Sendable {
     package let user: User
     /// Nil if its role applies to all databases.
     package let grants: Grants?
-    private let proof: Proof
+    let proof: Proof
 
     package init(_ user: User, by proof: Proof) { (self.user, grants, self.proof) = (user, Grants(of: user), proof) }
 

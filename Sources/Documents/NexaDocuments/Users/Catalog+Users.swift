@@ -5,73 +5,155 @@ import NexaWire
 
 /// Accounts are entries of the catalog, so their changes reach the log, snapshots and every follower.
 ///
-/// Invariant: once there is a user there is an admin. The first user is one, and the last admin can neither be removed nor get
-/// another role.
+/// Invariants:
+/// - Once there is a user there is an admin. The first user is one, and the last admin can neither be
+///   removed nor get another role.
+/// - An edit is committed only after the account's copies on other clusters have taken it.
 extension Catalog {
     /// Adds an account. CONFLICT when the name is taken.
     package func addUser(_ user: User, durability: Durability = .disk) throws(DocumentError) -> LSN {
-        try changeUsers(durability) { users throws(DocumentError) in
-            guard NameRules.isValidUserName(user.name) else { throw Self.badUserName }
-            if users[user.name] != nil {
-                throw DocumentError(
-                    .conflict, "User '\(user.name)' already exists", details: [.init("username", .string(user.name))])
-            }
-            guard users.count < User.countMax else {
-                throw DocumentError(.tooLarge, "A node holds at most \(User.countMax) users")
-            }
-            if users.isEmpty && user.role != .admin {
-                throw DocumentError(.badRequest, "The first user must be an admin: only admins can create users")
-            }
-            return .put(user)
-        }
+        try commit(AccountEdit.adding(user), durability: durability)
     }
 
     /// Changes an account. NO_SUCH_USER when there is none.
     package func changeUser(
-        _ name: String, durability: Durability = .disk, _ body: (inout User) throws(DocumentError) -> Void
+        _ name: String, durability: Durability = .disk, _ body: @escaping (inout User) throws(DocumentError) -> Void
     ) throws(DocumentError) -> LSN {
-        try changeUsers(durability) { users throws(DocumentError) in
-            guard var user = users[name] else { throw Self.noSuchUser(name) }
-            try body(&user)
-            if user.role != .admin && users.isLastAdmin(name) { throw Self.lastAdmin("change the role of", name) }
-            return .put(user)
-        }
+        try commit(AccountEdit.changing(name, body), durability: durability)
     }
 
     /// Removes an account. NO_SUCH_USER when there is none.
     package func removeUser(_ name: String, durability: Durability = .disk) throws(DocumentError) -> LSN {
-        try changeUsers(durability) { users throws(DocumentError) in
-            guard users[name] != nil else { throw Self.noSuchUser(name) }
-            if users.isLastAdmin(name) { throw Self.lastAdmin("delete", name) }
-            return .remove(name)
+        try commit(AccountEdit.removing(name), durability: durability)
+    }
+
+    /// What other clusters have to receive before `edit` is committed. Throws what the commit would.
+    package func plan(_ edit: AccountEdit) throws(DocumentError) -> AccountPlan {
+        let before: CatalogView = view
+        let after: User? = try Self.result(of: edit, in: before.users)
+        return try AccountPlan(edit, result: after, stamp: stamp(after: before.users[edit.name]), in: before)
+    }
+
+    /// - Parameter delivered: the plan that has been carried out.
+    package func commit(_ edit: AccountEdit, after delivered: AccountPlan? = nil, durability: Durability)
+        throws(DocumentError) -> LSN
+    {
+        changes.lock()
+        defer { changes.unlock() }
+        let before: CatalogView = view
+        var after: User? = try Self.result(of: edit, in: before.users)
+        let stamp: Int64 = delivered?.stamp ?? stamp(after: before.users[edit.name])
+        let plan: AccountPlan = try AccountPlan(edit, result: after, stamp: stamp, in: before)
+        // A release or another edit may have come between. Both take `changes`.
+        guard plan.deliveries == delivered?.deliveries ?? [], before.users[edit.name]?.changedAt ?? 0 < stamp else {
+            throw AccountUpdate.overtaken(edit.name)
         }
+        after?.changedAt = plan.lastStamp
+        return try store([edit.name: after], durability)
     }
 
-    private enum UserChange {
-        case put(User)
-        case remove(String)
-    }
-
-    private func changeUsers(
-        _ durability: Durability, _ decide: (UserTable) throws(DocumentError) -> UserChange
+    /// Applies an update that has arrived through `link` from a cluster at `generation`.
+    /// - Parameter delivered: how it has been passed on from here.
+    package func apply(
+        _ update: AccountUpdate, from generation: UInt64, through link: AccountLink, after delivered: [AccountPlan.Delivery]
     ) throws(DocumentError) -> LSN {
         changes.lock()
         defer { changes.unlock() }
-        let before = view
-        var users = before.users
-        let batch = WriteBatch(reserve: 512)
-        switch try decide(users) {
-        case .put(let user):
-            users.put(user)
-            put(CatalogRecord.key(.user, user.name.utf8), user.storedValue, to: batch)
-        case .remove(let name):
-            users.remove(name)
+        let (before, name): (CatalogView, String) = (view, update.account.name)
+        guard before.link(through: link.database, secret: link.secret, to: name) == link,
+            try AccountPlan(relaying: update, through: link, from: generation, in: before).deliveries.allSatisfy(
+                delivered.contains)
+        else { throw AccountUpdate.overtaken(name) }
+        let result: User? = try update.result(through: link, in: before)
+        return result == before.users[name] ? before.lsn : try store([name: result], .disk)
+    }
+
+    /// From now on the changes of an account stay on this cluster.
+    package func detachUser(_ name: String) throws(DocumentError) -> (message: String, lsn: LSN) {
+        changes.lock()
+        defer { changes.unlock() }
+        guard var user = view.users[name] else { throw Self.noSuchUser(name) }
+        user.isDetached = true
+        return ("Changes of '\(name)' now apply only to this cluster", try store([name: user], .disk))
+    }
+
+    /// From now on no change of an account is forwarded to the cluster that has `address`. A later
+    /// move to it links it again.
+    package func detachCluster(at address: String) throws(DocumentError) -> (message: String, lsn: LSN) {
+        changes.lock()
+        defer { changes.unlock() }
+        let (before, batch): (CatalogView, WriteBatch) = (view, WriteBatch(reserve: 1024))
+        var databases: Set<String> = []
+        for database in before.table.placements.keys {
+            guard let placement = before.placement(of: database)?.detaching(address) else { continue }
+            put(CatalogRecord.key(.placement, database.utf8), placement.value.encoded(), to: batch)
+            databases.insert(database)
+        }
+        for var user in before.users.all {
+            let ended: [String] = user.keptLinks.filter { $0.value.cluster.contains(address) }.map(\.key)
+            for database in ended { user.keptLinks[database]?.cluster = [] }
+            if !ended.isEmpty { putUsers([user], to: batch) }
+            databases.formUnion(ended)
+        }
+        // A fence is identified by the LSN of its placement.
+        if let busy = databases.first(where: { [.fenced, .ready].contains(before.placement(of: $0)?.phase) }) {
+            throw DocumentError(.conflict, "The database '\(busy)' is in the cutover of a move: complete or abort that first")
+        }
+        guard !databases.isEmpty else {
+            let shown: String = printable(address, characterCountMax: 300)
+            throw DocumentError(
+                .conflict, "No changes of accounts are forwarded to \(shown): give the address as an error names it")
+        }
+        return ("Changes of accounts are no longer forwarded to \(address)", try commitAndApply(batch))
+    }
+
+    func putUsers(_ users: [User], to batch: WriteBatch) {
+        for user in users { put(CatalogRecord.key(.user, user.name.utf8), user.storedValue, to: batch) }
+    }
+
+    /// Nil removes an account.
+    func putUsers(_ changed: [String: User?], to batch: WriteBatch) {
+        putUsers(changed.values.compactMap(\.self), to: batch)
+        for (name, user) in changed where user == nil {
             noteTime(in: batch)
             CatalogRecord.key(.user, name.utf8).withUnsafeBytes { batch.delete(key: $0) }
         }
-        let lsn = try commit(batch, durability)
-        publish(before.replacing(users: users, at: lsn))
+    }
+
+    /// Under `changes`.
+    private func store(_ changed: [String: User?], _ durability: Durability) throws(DocumentError) -> LSN {
+        let batch = WriteBatch(reserve: 512)
+        putUsers(changed, to: batch)
+        let lsn: LSN = try commit(batch, durability)
+        apply(batch.bytes, lsn: lsn)
         return lsn
+    }
+
+    /// Above the last one, even if that came from a cluster whose clock is ahead. Two clusters that
+    /// are both behind then differ by the random part.
+    private func stamp(after user: User?) -> Int64 {
+        let (now, last): (Int64, Int64) = (clock.microseconds(), user?.changedAt ?? 0)
+        return now > last ? now : last + .random(in: 1...100_000)
+    }
+
+    private static func result(of edit: AccountEdit, in users: UserTable) throws(DocumentError) -> User? {
+        let after: User? = try edit.apply(users[edit.name])
+        if after?.role != .admin, users.isLastAdmin(edit.name) {
+            throw lastAdmin(after == nil ? "delete" : "change the role of", edit.name)
+        }
+        guard let after, users[edit.name] == nil else { return after }
+        guard NameRules.isValidUserName(after.name) else { throw badUserName }
+        guard users.count < User.countMax else { throw tooManyUsers }
+        if users.isEmpty && after.role != .admin {
+            throw DocumentError(.badRequest, "The first user must be an admin: only admins can create users")
+        }
+        return after
+    }
+
+    static var tooManyUsers: DocumentError { DocumentError(.tooLarge, "A node holds at most \(User.countMax) users") }
+
+    package static func userExists(_ name: String) -> DocumentError {
+        DocumentError(.conflict, "User '\(name)' already exists", details: [.init("username", .string(name))])
     }
 
     package static func noSuchUser(_ name: String) -> DocumentError {

@@ -13,4 +13,17 @@ package enum Role: String, CaseIterable, Sendable {
 
     /// Whether it can be granted for a database or collection, and its users can have limits.
     package var isForTenants: Bool { self == .read || self == .writeData || self == .write }
+
+    /// Whether it permits all that `other` permits with the documents of a database.
+    package func covers(_ other: Role) -> Bool { rank >= other.rank }
+
+    private var rank: Int {
+        switch self {
+        case .replication: 0
+        case .read: 1
+        case .writeData: 2
+        case .write: 3
+        case .admin: 4
+        }
+    }
 }

@@ -9,9 +9,11 @@ package struct User: Equatable, Sendable {
 
     package let name: String
     package var role: Role
-    /// The databases that the user is confined to, with the most that it may do in each; empty: all of them.
-    /// `database/collection` names a collection. To release 1.0 that is a database which cannot exist.
-    package var databases: [String: Role]
+    /// Its grants: the most that it may do in each database. `database/collection` names a
+    /// collection. To release 1.0 that is a database which cannot exist.
+    package internal(set) var databases: [String: Role]
+    /// Whether it is confined to its grants. It stays so when the last of them ends.
+    package internal(set) var isRestricted: Bool
     package var limits = TenantLimits()
     /// Argon2id, in the usual text form with its salt and cost.
     package var passwordHash: String
@@ -21,6 +23,14 @@ package struct User: Equatable, Sendable {
     /// Microseconds since 1970. Tells an account from a later one of the same name.
     package let createdAt: Int64
     package var passwordChangedAt: Int64?
+    /// The stamp of its last change, which orders the changes of its copies on other clusters.
+    var changedAt: Int64 = 0
+    /// Its changes are not forwarded to other clusters.
+    package internal(set) var isDetached: Bool = false
+    /// The databases in which a move to this cluster has given it grants.
+    var imported: Set<String> = []
+    /// The ways to its copies that its grants no longer show, by the name of the database.
+    var keptLinks: [String: KeptLink] = [:]
 
     /// What is kept of an API key.
     package struct StoredKey: Equatable, Sendable {
@@ -49,11 +59,13 @@ package struct User: Equatable, Sendable {
         apiKey = key
     }
 
-    /// Nil leaves either as it is. A role that cannot be restricted has neither grants nor limits.
+    /// Nil leaves either as it is, and empty `grants` lift the restriction. A role that cannot be
+    /// restricted has neither grants nor limits.
     package mutating func setAccess(role newRole: Role?, databases grants: [String: Role]?) {
         role = newRole ?? role
-        databases = grants ?? databases
-        if !role.isForTenants { (databases, limits) = ([:], TenantLimits()) }
+        if let grants { (databases, isRestricted) = (grants, !grants.isEmpty) }
+        if !role.isForTenants { (databases, isRestricted, limits) = ([:], false, TenantLimits()) }
+        imported = imported.intersection(grantedDatabases)
     }
 
     package init(
@@ -63,41 +75,20 @@ package struct User: Equatable, Sendable {
         self.name = name
         self.role = role
         self.databases = databases
+        isRestricted = !databases.isEmpty
         self.passwordHash = passwordHash
         self.apiKey = apiKey
         self.createdAt = createdAt
     }
 }
 
-extension User {
-    /// Splits a key of `databases`. Nil if a name in it is invalid.
-    package static func subject(ofGrant key: String) -> (database: String, collection: String?)? {
-        let names: [String] = key.split(separator: "/", omittingEmptySubsequences: false).map(String.init)
-        guard names.count <= 2, names.allSatisfy({ Array($0.utf8).withUnsafeBytes { NameRules.isValidName($0) } }) else {
-            return nil
-        }
-        return (names[0], names.count == 2 ? names[1] : nil)
-    }
-
-    /// Its keys of `databases` that name a database or one of its collections.
-    package func grants(in database: String) -> [String] {
-        databases.keys.filter { $0 == database || $0.hasPrefix(database + "/") }
-    }
-
-    /// Nil if it has no grant in `source`. One that moves replaces the same one in `target`.
-    func movingGrants(from source: String, to target: String) -> User? {
-        var moved: User = self
-        for key in grants(in: source) {
-            moved.databases[key] = nil
-            moved.databases[target + key.dropFirst(source.count)] = databases[key]
-        }
-        return moved == self ? nil : moved
-    }
-}
-
 // MARK: - As it is stored
 
 extension User {
+    /// Stands for the grants of a restricted user that has none. A stored user without `databases`
+    /// has all of them; this key names nothing, so every release reads it as no access.
+    private static let noGrant: String = "/"
+
     /// The entry's value in the catalog: a map whose unknown fields are ignored. See `CatalogRecord`.
     var storedValue: [UInt8] {
         var entries: [MessagePackValue.Entry] = [
@@ -114,9 +105,15 @@ extension User {
             }
         }
         if let seconds = apiKey?.lifetimeSeconds { entries.append(.init("key_lifetime", .int(seconds))) }
-        if !databases.isEmpty {
-            let permissions = databases.sorted { $0.key < $1.key }
+        if isRestricted {
+            let permissions = (databases.isEmpty ? [Self.noGrant: .read] : databases).sorted { $0.key < $1.key }
             entries.append(.init("databases", .map(permissions.map { .init($0.key, .string($0.value.rawValue)) })))
+        }
+        if changedAt > 0 { entries.append(.init("changed_at", .int(changedAt))) }
+        if isDetached { entries.append(.init("detached", true)) }
+        if !imported.isEmpty { entries.append(.init("imported", imported.sorted().moveValue)) }
+        if !keptLinks.isEmpty {
+            entries.append(.init("links", .map(keptLinks.sorted { $0.key < $1.key }.map { .init($0.key, $0.value.value) })))
         }
         return MessagePackValue.map(entries + limits.entries).encoded()
     }
@@ -140,11 +137,32 @@ extension User {
         }
         (apiKey, previousKey) = (expiring("expiring_key") ?? apiKey, expiring("previous_key"))
         apiKey?.lifetimeSeconds = map["key_lifetime"]?.intValue
+        (changedAt, isDetached) = (map["changed_at"]?.intValue ?? 0, map["detached"] == true)
+        guard (0...Int64(MoveFields.numberMax)).contains(changedAt) else { return nil }
+        imported = Set(map["imported"]?.arrayValue?.compactMap(\.stringValue) ?? [])
+        for entry in map["links"]?.mapValue ?? [] {
+            guard let database = entry.key.stringValue, let link = try? KeptLink(MoveFields(entry.value)) else { return nil }
+            keptLinks[database] = link
+        }
         guard let permissions = map["databases"] else { return }
         guard let entries = permissions.mapValue else { return nil }
         for entry in entries {
             guard let database = entry.key.stringValue, let role = entry.value.stringValue.flatMap(Role.init) else { return nil }
             databases[database] = role
         }
+        isRestricted = !databases.isEmpty
+        databases[Self.noGrant] = nil
+    }
+}
+
+extension User: MoveRecord {
+    package var value: MessagePackValue { ["name": .string(name), "entry": .binary(storedValue)] }
+
+    package init(_ fields: MoveFields) throws(DocumentError) {
+        let (name, entry): (String, [UInt8]) = (try fields.text("name"), try fields.bytes("entry"))
+        guard NameRules.isValidUserName(name), let user = entry.withUnsafeBytes({ User(name: name, storedValue: $0) }),
+            user.databases.allSatisfy({ $0.value.isForTenants && User.subject(ofGrant: $0.key) != nil })
+        else { throw DocumentError(.badRequest, "An account is malformed", details: [.init("field", "entry")]) }
+        self = user
     }
 }

@@ -34,12 +34,14 @@ package final class Authenticator: Sendable {
     /// Nil on a node that does not replicate.
     private let clusterUsers: ClusterUsers?
     private let hasDirectory: Bool
+    private let tlsRules: MoveLogins.Rules
     private let logger: Logger
     private let threads: WorkPool<Void>
     private let memoryKey = LoginMemory.Key()
     private let tables = NexaLock()
     nonisolated(unsafe) private var throttle = LoginThrottle()  // guarded by `tables`
     nonisolated(unsafe) private var memory = LoginMemory()  // guarded by `tables`
+    private let logins = Mutex(LoginHistory())
     private let counts = Counts()
     /// The wall clock at the last `review`, and at the last save of `lastLogins`.
     private let reviewed = Mutex<(keys: Int64, logins: Int64)>((WallClock.system.microseconds(), WallClock.system.microseconds()))
@@ -61,12 +63,17 @@ package final class Authenticator: Sendable {
     }
 
     package init(
-        mode: AuthenticationMode, catalog: Catalog, clusterUsers: ClusterUsers?, hasDirectory: Bool, lastLogins: LastLogins,
-        logger: Logger, threadCount: Int
+        _ configuration: ServerConfiguration, catalog: Catalog, clusterUsers: ClusterUsers?, hasDirectory: Bool,
+        lastLogins: LastLogins, logger: Logger, threadCount: Int
     ) {
         self.hasDirectory = hasDirectory
         self.lastLogins = lastLogins
-        self.mode = mode
+        mode = configuration.authentication
+        var rules = MoveLogins.Rules()
+        rules.requiresTLS = configuration.tlsFiles != nil && configuration.tlsMode == .require
+        rules.requiresCertificate = rules.requiresTLS && configuration.tlsAuthority != nil
+        rules.logsInByCertificate = configuration.tlsLogin
+        tlsRules = rules
         self.catalog = catalog
         self.clusterUsers = clusterUsers
         self.logger = logger
@@ -109,7 +116,9 @@ package final class Authenticator: Sendable {
     }
 
     var hasDatabaseLimits: Bool { catalog.view.hasDatabaseLimits }
-    var hasForeignDatabases: Bool { catalog.hasClosedDatabases || hasDirectory }
+    var needsPlacementCheck: Bool {
+        catalog.hasClosedDatabases || hasDirectory || catalog.throttles.isActive || catalog.view.directoryMembership != nil
+    }
 
     /// Re-evaluates `principal` against the current users. The result is valid while the catalog
     /// has `usersVersion`.
@@ -180,6 +189,11 @@ package final class Authenticator: Sendable {
         counts.succeeded.wrappingAdd(1, ordering: .relaxed)
         tables.withLock { throttle.succeeded(user: user, address: address, now: end) }
         lastLogins.note(principal.user, at: WallClock.system.microseconds())
+        if case .password(_, let password) = credentials {
+            if !logins.withLock({ $0.hasPasswordLogin(of: principal.user) }) { note(password, of: principal.user, isLogin: true) }
+        } else {
+            logins.withLock { $0.note(principal) }
+        }
         return .accepted(principal)
     }
 
@@ -238,6 +252,33 @@ package final class Authenticator: Sendable {
             tables.withLock { memory.remember(token, of: name, passwordHash: user.passwordHash) }
             return Principal(user, by: .password)
         }
+    }
+
+    // MARK: What a move has to know
+
+    var history: LoginHistory { logins.withLock { $0 } }
+
+    var rules: MoveLogins.Rules {
+        var rules: MoveLogins.Rules = tlsRules
+        rules.requiresLogin = isRequired
+        return rules
+    }
+
+    func note(_ password: [UInt8], of user: User, isLogin: Bool) {
+        let digest: [UInt8] = LoginHistory.digest(of: password, for: user.name)
+        logins.withLock { $0.note(passwordDigest: digest, of: user, isLogin: isLogin) }
+    }
+
+    func note(defaultDatabase database: [UInt8], of admin: User) {
+        logins.withLock { $0.note(defaultDatabase: String(decoding: database, as: UTF8.self), of: admin) }
+    }
+
+    /// The first one for a password takes an Argon2 run.
+    func passwordProof(of user: User) -> String? {
+        let seen: LoginHistory.Entry = logins.withLock { $0[user] }
+        guard seen.proof == nil, let proof = seen.makeProof() else { return seen.proof }
+        logins.withLock { $0.note(proof: proof, of: user) }
+        return proof
     }
 
     package var figures: Figures {

@@ -23,7 +23,7 @@ private enum AuditRule {
         case .createUser, .alterUser, .changePassword, .deleteUser, .createDatabase, .dropDatabase, .createCollection,
             .alterCollection, .renameCollection, .dropCollection, .createIndex, .alterIndex, .dropIndex, .buildHNSWIndex,
             .materialize, .compact, .killOperation, .snapshotBegin, .snapshotDone, .createConsumer, .dropConsumer,
-            .dropChannel, .alterDatabase, .renameDatabase, .moveOut, .moveIn, .adoptDatabase:
+            .dropChannel, .alterDatabase, .renameDatabase, .adoptDatabase, .detachAccounts, .updateAccountCopy:
             self = .always
         case .commit, .abort: self = .outcome
         case .connect, .disconnect, .ping, .bind, .cancel, .cursorCredit, .unsubscribeChanges, .begin, .status, .listOperations,
@@ -31,8 +31,10 @@ private enum AuditRule {
             .collectionStats, .getDatabaseStats, .snapshotGet, .snapshotHash, .advanceConsumer, .listConsumers,
             .listChannels, .leaseSnapshot:
             self = .exempt
+        // The steps that copy are as many as a move's chunks, and its begin grants them.
+        case .moveOutSchema, .moveOutScan, .moveOutLog, .moveInSchema, .moveInIndexes, .moveInWrite, .moveInHash: self = .exempt
         // A new request is audited unless it is added above.
-        default: self = .chosen
+        default: self = type.isMoveStep ? .always : .chosen
         }
     }
 }
@@ -52,7 +54,7 @@ extension Executor {
         ("to_database", "to_database"), ("drop_target", "drop_target"), ("drop_database", "drop_database"), ("keys", "keys"),
         ("unique", "unique"), ("expire_after", "expire_after"), ("validator", "validator"),
         ("validation_level", "validation_level"), ("before_images", "before_images"), ("operation", "operation"),
-        ("limits", "limits"), ("swap", "swap"), ("move_grants", "move_grants"), ("step", "step"),
+        ("limits", "limits"), ("swap", "swap"), ("move_grants", "move_grants"), ("cluster", "cluster"),
     ]
     /// The fields by which a batch or a stage names another collection.
     private static let collectionFields: Set<String> = outputFields.union(["collection", "from", "$unionWith"])
@@ -74,6 +76,7 @@ extension Executor {
         (record.database, record.collection) = target(of: type, session)
         if rule == .always {
             for (field, name) in Self.shownFields { findValue(field, in: payload).map { record.add(name, raw: $0) } }
+            if type == .updateAccountCopy, errorCode == nil { describeUpdate(in: payload, &record) }
             if findValue("new_password", in: payload) != nil { record.details.append(.init("new_password", true)) }
         } else if changedCatalog {
             record.details.append(.init("catalog_changed", true))
@@ -99,6 +102,12 @@ extension Executor {
             if !shown.isEmpty { record.details.append(.init("collections", .array(shown.prefix(64).map { .string($0) }))) }
         }
         return record
+    }
+
+    private func describeUpdate(in payload: Bytes, _ record: inout AuditRecord) {
+        guard let update = (try? MessagePackValue(decoding: payload))?["change"]?["update"] else { return }
+        record.details.append(.init("account", update["account"]?["name"] ?? .null))
+        for name in ["action", "parts"] { record.details.append(.init(name, update[name] ?? .null)) }
     }
 
     private static func id(of document: Bytes) -> Bytes? { findValue("_id", in: document) }
@@ -135,10 +144,7 @@ extension Executor {
     private func isAudited(_ type: MessageType, _ payload: Bytes, _ session: Session) -> Bool {
         guard let chosen = telemetry.audit?.collections else { return false }
         switch AuditRule(type) {
-        case .always:
-            guard type == .moveOut || type == .moveIn else { return true }
-            // The steps that copy are as many as its chunks, and `begin` grants them.
-            return !["schema", "scan", "log", "write", "hash"].contains(findValue("step", in: payload)?.textBytes?.text)
+        case .always: return true
         case .exempt: return false
         case .outcome: return !chosen.isEmpty
         case .chosen:

@@ -31,6 +31,12 @@ struct UserRequest {
         return name
     }
 
+    func text(_ field: String) throws(DocumentError) -> String? {
+        guard let value = map[field], value != .null else { return nil }
+        guard let text = value.stringValue, !text.isEmpty else { throw Self.bad(field, "'\(field)' must be a name") }
+        return text
+    }
+
     func password(_ field: String) throws(DocumentError) -> [UInt8] {
         guard let text = map[field]?.stringValue else { throw Self.bad(field, "Missing '\(field)' field") }
         let limits = PasswordHash.passwordByteCounts

@@ -92,7 +92,7 @@ struct AccessCheck {
         case .connect, .ping, .disconnect, .status, .cancel, .cursorCredit, .unsubscribeChanges, .createUser, .deleteUser,
             .listUsers, .changePassword, .alterUser, .listDatabases, .snapshotBegin, .snapshotGet, .snapshotDone, .snapshotHash,
             .listOperations, .killOperation, .slowQueries, .collectionLoad, .compact, .begin, .commit, .abort, .leaseSnapshot,
-            .listChannels:
+            .listChannels, .detachAccounts, .updateAccountCopy:
             return (.node, nil)
         case .listCollections: return (.anyCollection(of: fields.requestedDatabase(session)), nil)
         case .createDatabase, .dropDatabase: return (.database(namedDatabase(session)), nil)

@@ -33,15 +33,17 @@ extension Exchange {
             throw Problem(.unauthenticated, "A login is required")
         }
         let databases: [String: Role] = account.isUnlimited ? [:] : account.user?.databases ?? [:]
+        let hasNoAccess: Bool = !account.isUnlimited && account.user?.hasNoAccess == true
         return Answer(
-            value: .map([
-                .init("status", "success"), .init("username", account.user.map { .string($0.name) } ?? .null),
-                .init("role", .string(role.rawValue)),
-                .init(
-                    "databases",
-                    .map(databases.sorted { $0.key < $1.key }.map { .init($0.key, .string($0.value.rawValue)) })),
-                .init("authentication", .bool(node.authenticator.isRequired)),
-            ]))
+            value: .map(
+                [
+                    .init("status", "success"), .init("username", account.user.map { .string($0.name) } ?? .null),
+                    .init("role", .string(role.rawValue)),
+                    .init(
+                        "databases",
+                        .map(databases.sorted { $0.key < $1.key }.map { .init($0.key, .string($0.value.rawValue)) })),
+                    .init("authentication", .bool(node.authenticator.isRequired)),
+                ] + (hasNoAccess ? [.init("no_access", true)] : [])))
     }
 
     func listUsers() async throws(Problem) -> Answer { try await success(try await ask(NodeRequest(.listUsers).frame())) }

@@ -14,6 +14,8 @@ enum AccountChange {
     case setRole(name: String, role: Role, databases: [String: Role]?)
     /// In seconds.
     case newKey(name: String, lifetime: Int64?, overlap: Int64?)
+    case detachUser(name: String)
+    case detachCluster(address: String)
 
     struct Outcome {
         var message: String
@@ -32,6 +34,7 @@ enum AccountChange {
         case .remove: .deleteUser
         case .setPassword: .changePassword
         case .setRole, .newKey: .alterUser
+        case .detachUser, .detachCluster: .detachAccounts
         }
     }
 
@@ -50,7 +53,8 @@ enum AccountChange {
                     "username": .string(name), "password": .string(password), "role": .string(role.rawValue),
                     "databases": databases.isEmpty ? .null : map(databases),
                 ])
-        case .remove(let name): ["username": .string(name)]
+        case .remove(let name), .detachUser(let name): ["username": .string(name)]
+        case .detachCluster(let address): ["cluster": .string(address)]
         case .setPassword(let name, let password): ["username": .string(name), "new_password": .string(password)]
         case .setRole(let name, let role, let databases) where databases?.isEmpty == true:
             ["username": .string(name), "role": .string(role.rawValue), "all_databases": true]
@@ -74,6 +78,8 @@ enum AccountChange {
         case .remove(let name):
             _ = try catalog.removeUser(name)
             return Outcome(message: "User '\(name)' deleted successfully")
+        case .detachUser(let name): return Outcome(message: try catalog.detachUser(name).message)
+        case .detachCluster(let address): return Outcome(message: try catalog.detachCluster(at: address).message)
         case .setPassword(let name, let password):
             let hash = try Self.hash(password)
             let now = WallClock.system.microseconds()

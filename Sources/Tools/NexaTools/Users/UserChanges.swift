@@ -95,6 +95,28 @@ struct UserKey: ParsableCommand {
     }
 }
 
+struct UserDetach: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "detach", abstract: "Stop forwarding changes of accounts to the clusters that share a moved database.")
+
+    @Argument(help: "Name of a user whose changes apply only to this cluster from now on.") var name: String?
+    @Option(help: ArgumentHelp("Instead of a user: a cluster that is gone for good.", valueName: "host:port"))
+    var cluster: String?
+    @OptionGroup var place: UserPlace
+
+    func validate() throws { _ = try change() }
+
+    func run() throws { try UserReport.show(place.change(change())) }
+
+    private func change() throws -> AccountChange {
+        if let name, cluster == nil { return .detachUser(name: name) }
+        guard name == nil, let endpoint = cluster.flatMap({ Endpoint(parsing: $0) }) else {
+            throw ValidationError("give either the name of a user, or --cluster with one address")
+        }
+        return .detachCluster(address: endpoint.description)
+    }
+}
+
 /// A whole number of seconds, minutes, hours or days: `90d`.
 struct KeyPeriod: ExpressibleByArgument {
     static func lifetimeHelp(default text: String) -> ArgumentHelp {
@@ -129,7 +151,7 @@ struct UserList: ParsableCommand {
                 Console.say(
                     TerminalText.visible(
                         Console.left(user.key.stringValue ?? "?", 24) + Console.left(user.value["role"]?.stringValue ?? "?", 14)
-                            + confined.joined(separator: " ")))
+                            + (user.value["no_access"] == true ? "(no database)" : confined.joined(separator: " "))))
             }
         }
     }

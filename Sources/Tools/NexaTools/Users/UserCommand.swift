@@ -23,10 +23,12 @@ struct UserCommand: ParsableCommand {
               nexadb user list --user ann --password-file ann.password
               nexadb user add ann --role admin --data-dir ./data     (the node is stopped)
 
-            EXIT CODES  0 done, 1 refused, 2 the request is wrong, 4 the name is taken or the last admin would go, 5 the node cannot be \
-            reached.
+            EXIT CODES  0 done, 1 refused, 2 the request is wrong, 4 the name is taken, the last admin would go, or a cluster \
+            to which one of the user's databases has moved does not take the change, 5 the node cannot be reached.
             """,
-        subcommands: [UserAdd.self, UserList.self, UserRemove.self, UserPassword.self, UserRole.self, UserKey.self])
+        subcommands: [
+            UserAdd.self, UserList.self, UserRemove.self, UserPassword.self, UserRole.self, UserKey.self, UserDetach.self,
+        ])
 }
 
 /// Where to change the accounts: on a running node, or in the data directory of a stopped node.

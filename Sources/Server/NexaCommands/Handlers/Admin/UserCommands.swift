@@ -4,6 +4,8 @@ import NexaCluster
 import NexaDocumentModel
 import NexaDocuments
 import NexaSettings
+import NexaStorage
+import NexaSystem
 import NexaWire
 
 /// CREATE_USER, DELETE_USER, LIST_USERS, CHANGE_PASSWORD and ALTER_USER, which run in the work
@@ -11,12 +13,21 @@ import NexaWire
 ///
 /// Legacy clients display the texts and fields of these responses. No password or API key appears
 /// in a log line or an error.
-struct UserCommands {
+struct UserCommands: RequestHandler {
+    /// What a request has decided. It is made once, though a request that waits for other clusters is
+    /// executed repeatedly.
+    struct Change {
+        var edit: AccountEdit
+        var key: APIKey?
+        var passwordHash: String?
+        /// The end of the response's message.
+        var otherClusters: String = ""
+    }
+
+    let executor: Executor
     let authenticator: Authenticator
-    let catalog: Catalog
-    let policy: RequestPolicy
+    let courier: AccountCourier
     let logger: Logger
-    let fields: RequestFields
 
     func create(_ call: inout Call, _ payload: Bytes, _ session: Session) throws(DocumentError) -> Reply {
         let request = try UserRequest(payload)
@@ -28,23 +39,24 @@ struct UserCommands {
         let limits = try request.limits(for: role)
         try call.applyWriteConcern(fields, policy)
         // Checked before the password is hashed, which is expensive. The catalog checks it again when it commits.
-        if catalog.view.users[name] != nil {
-            throw DocumentError(.conflict, "User '\(name)' already exists", details: [.init("username", .string(name))])
-        }
+        if catalog.view.users[name] != nil { throw Catalog.userExists(name) }
         // The catalog refuses a first user that is no admin.
         let isFirst: Bool = catalog.view.users.isEmpty && role == .admin
         try refuseLockout(.add(password: password, role: role, isFirst: isFirst), of: name)
-        let (key, now) = (APIKey(), WallClock.system.microseconds())
-        var user = User(
-            name: name, role: role, databases: databases, passwordHash: PasswordHash(of: password).text,
-            apiKey: key.stored(lifetime: lifetime, from: now), createdAt: now)
-        user.limits = limits ?? TenantLimits()
-        let lsn = try catalog.addUser(user, durability: fields.catalogDurability(policy))
+        let (change, lsn) = try commit(&call) {
+            let (key, now) = (APIKey(), WallClock.system.microseconds())
+            var user = User(
+                name: name, role: role, databases: databases, passwordHash: PasswordHash(of: password).text,
+                apiKey: key.stored(lifetime: lifetime, from: now), createdAt: now)
+            user.limits = limits ?? TenantLimits()
+            return Change(edit: .adding(user), key: key, passwordHash: user.passwordHash)
+        }
+        remember(password, change)
         log("user created", name, session, ["role": "\(role.rawValue)"])
         let entries: [MessagePackValue.Entry] = [
-            .init("message", .string("User '\(name)' created successfully")), .init("username", .string(name)),
-            .init("api_key", .string(key.text)), .init("role", .string(role.rawValue)),
-            .init("note", "Save the API key! It is only shown once."),
+            .init("message", .string("User '\(name)' created successfully" + change.otherClusters)),
+            .init("username", .string(name)), .init("api_key", change.key.map { .string($0.text) } ?? .null),
+            .init("role", .string(role.rawValue)), .init("note", "Save the API key! It is only shown once."),
         ]
         return Reply(.map(entries), committedAt: lsn)
     }
@@ -53,10 +65,9 @@ struct UserCommands {
         let name = try UserRequest(payload).username()
         try call.applyWriteConcern(fields, policy)
         try refuseLockout(.remove, of: name)
-        let others: String = otherAccounts(of: name)
-        let lsn = try catalog.removeUser(name, durability: fields.catalogDurability(policy))
+        let (change, lsn) = try commit(&call) { Change(edit: .removing(name)) }
         log("user deleted", name, session)
-        return Reply(["message": .string("User '\(name)' deleted successfully" + others)], committedAt: lsn)
+        return Reply(["message": .string("User '\(name)' deleted successfully" + change.otherClusters)], committedAt: lsn)
     }
 
     func list() -> Reply {
@@ -84,15 +95,13 @@ struct UserCommands {
         let password = try request.password("new_password")
         try call.applyWriteConcern(fields, policy)
         try refuseLockout(.alter(password: password, role: nil), of: name)
-        let hash = PasswordHash(of: password).text
-        let now = WallClock.system.microseconds()
-        let lsn = try catalog.changeUser(name, durability: fields.catalogDurability(policy)) { user in
-            user.passwordHash = hash
-            user.passwordChangedAt = now
+        let (change, lsn) = try commit(&call) {
+            let (hash, now): (String, Int64) = (PasswordHash(of: password).text, WallClock.system.microseconds())
+            return Change(edit: .changing(name) { ($0.passwordHash, $0.passwordChangedAt) = (hash, now) }, passwordHash: hash)
         }
-        passwordChanged(name, hash, &session)
+        passwordChanged(to: password, change, &session)
         return Reply(
-            ["message": .string("Password changed successfully for user '\(name)'" + otherAccounts(of: name))], committedAt: lsn)
+            ["message": .string("Password changed successfully for user '\(name)'" + change.otherClusters)], committedAt: lsn)
     }
 
     /// Atomically changes whichever of role, permissions, password and API key the request gives.
@@ -109,38 +118,57 @@ struct UserCommands {
         let overlap = try request.seconds("api_key_overlap_s", hasNewKey: key != nil)
         try call.applyWriteConcern(fields, policy)
         try refuseLockout(.alter(password: password, role: role), of: name)
-        let others: String = otherAccounts(of: name)
-        let hash = password.map { PasswordHash(of: $0).text }
-        let now = WallClock.system.microseconds()
-        let lsn = try catalog.changeUser(name, durability: fields.catalogDurability(policy)) {
-            (user: inout User) throws(DocumentError) in
-            if let hash {
-                user.passwordHash = hash
-                user.passwordChangedAt = now
+        let (change, lsn) = try commit(&call) {
+            let (hash, now): (String?, Int64) = (password.map { PasswordHash(of: $0).text }, WallClock.system.microseconds())
+            var edit = AccountEdit.changing(name) { (user: inout User) throws(DocumentError) in
+                if let hash { (user.passwordHash, user.passwordChangedAt) = (hash, now) }
+                if let limits { user.limits = limits }
+                user.setAccess(role: role, databases: databases)
+                try key?.assign(to: &user, lifetime: lifetime, overlap: overlap, now: now)
             }
-            if let limits { user.limits = limits }
-            user.setAccess(role: role, databases: databases)
-            try key?.assign(to: &user, lifetime: lifetime, overlap: overlap, now: now)
+            if role != nil { edit.parts.insert(.role) }
+            if limits != nil { edit.parts.insert(.limits) }
+            edit.setsGrants = databases != nil
+            return Change(edit: edit, key: key, passwordHash: hash)
         }
-        if let hash { passwordChanged(name, hash, &session) }
+        if let password { passwordChanged(to: password, change, &session) }
         log("user changed", name, session, ["role": "\((role ?? before.role).rawValue)"])
         var entries: [MessagePackValue.Entry] = [
-            .init("message", .string("User '\(name)' changed successfully" + others)), .init("username", .string(name)),
-            .init("role", .string((role ?? before.role).rawValue)),
+            .init("message", .string("User '\(name)' changed successfully" + change.otherClusters)),
+            .init("username", .string(name)), .init("role", .string((role ?? before.role).rawValue)),
         ]
-        if let key { entries.append(.init("api_key", .string(key.text))) }
+        if let key = change.key { entries.append(.init("api_key", .string(key.text))) }
         return Reply(.map(entries), committedAt: lsn)
     }
 
-    /// The end of a message: a change here does not reach the accounts that moves have made elsewhere.
-    private func otherAccounts(of name: String) -> String {
-        let view: CatalogView = catalog.view
-        let placements: [Placement] = (view.users[name]?.databases.keys.sorted() ?? []).compactMap {
-            view.placement(of: String($0.prefix { $0 != "/" }))
+    /// Commits a change once the account's copies on other clusters have taken it. If one has not, the
+    /// account here is as before, so the command can be repeated.
+    private func commit(_ call: inout Call, _ decide: () -> Change) throws(DocumentError) -> (Change, LSN) {
+        let durability: Durability = try fields.catalogDurability(policy)
+        if executor.task?.forwarding == nil {
+            var change: Change = decide()
+            let plan: AccountPlan = try catalog.plan(change.edit)
+            change.otherClusters = otherClusters(of: change.edit.name, plan)
+            if plan.deliveries.isEmpty { return (change, try catalog.commit(change.edit, durability: durability)) }
+            executor.task?.forwarding = AccountForwarding(errand: try courier.send(plan), change: change)
         }
-        let clusters: Set<String> = Set(placements.filter { !$0.peer.isEmpty }.map { $0.peer.joined(separator: ",") })
-        return clusters.isEmpty
-            ? "" : "; after a move it may also exist on \(clusters.sorted().joined(separator: " and ")): repeat this there"
+        guard let forwarding = executor.task?.forwarding, let change = forwarding.change else {
+            invariantViolated("accounts are changed in the work pool")
+        }
+        try forwarding.errand.wait(&call)
+        return (change, try catalog.commit(change.edit, after: forwarding.errand.plan, durability: durability))
+    }
+
+    private func otherClusters(of name: String, _ plan: AccountPlan) -> String {
+        func names(_ links: [AccountLink]) -> String {
+            Set(links.flatMap(\.clusters).map { $0.addresses.joined(separator: ",") }).sorted().joined(separator: " and ")
+        }
+        let view: CatalogView = catalog.view
+        guard let user = view.users[name], user.isDetached || !user.isRestricted else {
+            return plan.deliveries.isEmpty ? "" : ", also on \(names(plan.deliveries.map(\.link)))"
+        }
+        let links: [AccountLink] = view.links(of: user)
+        return links.isEmpty ? "" : "; an account of that name on \(names(links)) is separate"
     }
 
     /// CONFLICT for a change after which one member of the cluster could not log in to another.
@@ -151,9 +179,20 @@ struct UserCommands {
     }
 
     /// Other sessions of the user must log in again; this one stays valid.
-    private func passwordChanged(_ name: String, _ hash: String, _ session: inout Session) {
-        if session.principal?.user.name == name { session.principal = session.principal?.takingPassword(hash) }
-        log("password changed", name, session)
+    private func passwordChanged(to password: [UInt8], _ change: Change, _ session: inout Session) {
+        if session.principal?.user.name == change.edit.name, let hash = change.passwordHash {
+            session.principal = session.principal?.takingPassword(hash)
+        }
+        remember(password, change)
+        log("password changed", change.edit.name, session)
+    }
+
+    /// A password in the form of an API key is a random one, with which nobody logs in.
+    private func remember(_ password: [UInt8], _ change: Change) {
+        guard let user = catalog.view.users[change.edit.name], user.passwordHash == change.passwordHash,
+            APIKey(parsing: String(decoding: password, as: UTF8.self)) == nil
+        else { return }
+        authenticator.note(password, of: user, isLogin: false)
     }
 
     /// Logs which user has changed which account.
@@ -178,6 +217,6 @@ extension User {
                 .init("last_login", seconds(lastLogin)), .init("password_changed_at", seconds(passwordChangedAt)),
                 .init("api_key_expires_at", seconds(apiKey?.expiresAt)),
                 .init("previous_api_key_expires_at", seconds(previousKey?.expiresAt)),
-            ] + limits.entries)
+            ] + limits.entries + (hasNoAccess ? [.init("no_access", true)] : []))
     }
 }

@@ -52,6 +52,9 @@ struct SessionCommands: RequestHandler {
             if !agreed.isUnlimited { try executor.access.authorize(.replHello, agreed) }
             return .replicate(as: agreed.principal)
         }
+        if let user = principal?.user, user.role == .admin, !agreed.database.isEmpty {
+            authenticator.note(defaultDatabase: agreed.database, of: user)
+        }
         agreed.leases = session.leases
         agreed.leases.removeAll()
         if agreed.hasLimits { try tenants.countConnection(agreed, in: nil) }

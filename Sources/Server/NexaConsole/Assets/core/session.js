@@ -6,6 +6,7 @@
  * @property {string | null} username
  * @property {string} role
  * @property {Record<string, string>} [databases] The grants of a user restricted to databases.
+ * @property {boolean} [no_access] The user has lost its last grant.
  * @property {boolean} authentication
  * @property {boolean} [expired] Set while the user is asked to log in again; polling pauses.
  */
@@ -40,7 +41,7 @@ export const isAdmin = () => session.role === "admin";
 export function canWrite(database, collection, roles = ["write"]) {
   const grants = new Map(Object.entries(session.databases ?? {}));
   const isGranted = [database ?? "", `${database}/${collection ?? ""}`].some((name) => roles.includes(grants.get(name) ?? ""));
-  return isAdmin() || roles.includes(session.role ?? "") && (!grants.size || isGranted);
+  return isAdmin() || roles.includes(session.role ?? "") && (!grants.size && !session.no_access || isGranted);
 }
 
 /** @param {{database: string, collection: string}} target */

@@ -29,8 +29,8 @@ function passwordFields() {
 
 const GRANTS = ["read", "write_data", "write"];
 
-/** @param {string} initialRole @param {Record<string, string>} initialGrants */
-function accessFields(initialRole, initialGrants) {
+/** @param {string} initialRole @param {Record<string, string>} initialGrants @param {boolean} [hasNoAccess] */
+function accessFields(initialRole, initialGrants, hasNoAccess = false) {
   /** @type {Set<{database: HTMLInputElement, access: HTMLSelectElement}>} */
   const grants = new Set();
   const list = h("div.stack.tight"), names = uniqueId();
@@ -57,7 +57,7 @@ function accessFields(initialRole, initialGrants) {
     return grant.database;
   }
   const more = button("Add database", () => add("", role.value).focus(), { icon: "plus", kind: "ghost" });
-  const wasRestricted = Object.keys(initialGrants).length > 0;
+  const wasRestricted = hasNoAccess || Object.keys(initialGrants).length > 0;
   const everywhere = h("input", { type: "checkbox" });
   const section = h("div.field", { hidden: !hasGrants() },
     h("span.label", "Databases"),
@@ -124,7 +124,7 @@ export function createUser(isFirst, refresh) {
 
 /** @param {string} name @param {import("./users.js").User} user @param {Refresh} refresh */
 export function editUser(name, user, refresh) {
-  const access = accessFields(user.role, user.database_permissions);
+  const access = accessFields(user.role, user.database_permissions, user.no_access);
   openDialog({
     title: `Access of ${name}`,
     body: access.controls,

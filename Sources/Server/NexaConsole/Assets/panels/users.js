@@ -11,18 +11,18 @@ import { facts } from "./parts.js";
 import { changePassword, createUser, deleteUser, editUser, replaceKey } from "./user-forms.js";
 
 /**
- * @typedef {{role: string, database_permissions: Record<string, string>, api_key_prefix: string,
+ * @typedef {{role: string, database_permissions: Record<string, string>, no_access?: boolean, api_key_prefix: string,
  *   created_at: number}} User
  */
 
 const INTERVAL_MS = 5000;
 
-/** @param {Record<string, string> | undefined} grants */
-function grantList(grants) {
+/** @param {Record<string, string> | undefined} grants @param {boolean} [hasNoAccess] */
+function grantList(grants, hasNoAccess) {
   const entries = Object.entries(grants ?? {});
   return entries.length
     ? entries.map(([database, role]) => h("div.name", database, h("span.muted", ` (${role})`)))
-    : h("span.muted", "All");
+    : h("span.muted", hasNoAccess ? "None" : "All");
 }
 
 /** @param {import("../core/router.js").Page} page */
@@ -55,7 +55,7 @@ function ownAccount() {
       title: "Your account",
       actions: button("Change password", () => changePassword(name), { icon: "edit" }),
     }, h("div.card-body.details", facts([
-      ["Name", name], ["Role", badge(session.role)], ["Databases", grantList(session.databases)],
+      ["Name", name], ["Role", badge(session.role)], ["Databases", grantList(session.databases, session.no_access)],
     ]))),
   ];
 }
@@ -93,7 +93,7 @@ function userTable(accounts, refresh) {
         name === session.username && badge("you", "ok"), h("span.narrow-only", roleBadge(user))),
     },
     { title: "Role", class: "wide-only", cell: ([, user]) => roleBadge(user) },
-    { title: "Databases", class: "wide-only", cell: ([, user]) => grantList(user.database_permissions) },
+    { title: "Databases", class: "wide-only", cell: ([, user]) => grantList(user.database_permissions, user.no_access) },
     { title: "API key", class: "mono wide-only", cell: ([, user]) => user.api_key_prefix },
     { title: "Created", class: "time wide-only", cell: ([, user]) => formatTime(user.created_at) },
     {

@@ -1,0 +1,185 @@
+import NexaDocumentModel
+import NexaWire
+
+/// A change of an account, as one cluster tells another through a database that has moved.
+///
+/// Invariants:
+/// - It changes only a restricted account that is linked through that database, and gives it no
+///   grant in another one.
+/// - A copy refuses an update with a lower stamp than its last. So all commands that succeed have
+///   applied in the same order everywhere, and a delayed update undoes none of them.
+package struct AccountUpdate: Equatable, Sendable {
+    package enum Part: String, CaseIterable, Sendable {
+        case password, keys, role, limits
+
+        func differs(_ before: User?, _ after: User) -> Bool {
+            guard var changed = before else { return true }
+            copy(from: after, to: &changed)
+            return changed != before
+        }
+
+        func copy(from source: User, to user: inout User) {
+            switch self {
+            case .password: (user.passwordHash, user.passwordChangedAt) = (source.passwordHash, source.passwordChangedAt)
+            case .keys: (user.apiKey, user.previousKey) = (source.apiKey, source.previousKey)
+            case .role: user.role = source.role
+            case .limits: user.limits = source.limits
+            }
+        }
+    }
+
+    enum Granting: String, Sendable {
+        /// The account is new, so a copy is what a failed attempt has left.
+        case creating
+        case replacing
+        /// The grants that did not fit the previous update.
+        case adding
+    }
+
+    enum Action: Equatable, Sendable {
+        case remove
+        case set(Set<Part>)
+        /// Sets the grants in the link's database, and creates the copy if there is none.
+        case grant(Granting)
+    }
+
+    let action: Action
+    /// Has only what the action needs.
+    package let account: User
+    let stamp: Int64
+    /// When the sender's account got the password that is replaced.
+    private let passwordSince: Int64
+
+    init(_ action: Action, of user: User, replacing before: User?, stamp: Int64) {
+        (self.action, self.stamp) = (action, stamp)
+        passwordSince = before.map { $0.passwordChangedAt ?? $0.createdAt } ?? 0
+        var account = User(name: user.name, role: .read, passwordHash: "", createdAt: user.createdAt)
+        var parts: Set<Part> = []
+        if case .set(let given) = action { parts = given }
+        if case .grant = action, !user.databases.isEmpty { (parts, account.databases) = (Set(Part.allCases), user.databases) }
+        for part in parts { part.copy(from: user, to: &account) }
+        account.isRestricted = true
+        self.account = account
+    }
+
+    /// Whether it concerns `present` in all its databases, and not only in that of `link`.
+    package func changesWhole(_ present: User, through link: AccountLink) -> Bool {
+        switch action {
+        case .remove: present.isLinked(through: link, to: account) && present.createdAt == account.createdAt
+        case .set: present.isLinked(through: link, to: account)
+        case .grant: false
+        }
+    }
+
+    package var concernsGrants: Bool { if case .grant = action { true } else { false } }
+
+    /// This cluster's account after the update; nil if there is none.
+    package func result(through link: AccountLink, in view: CatalogView) throws(DocumentError) -> User? {
+        guard account.databases.keys.allSatisfy({ User.isGrant($0, in: link.database) }) else {
+            throw DocumentError(.forbidden, "The secret of '\(link.database)' gives no grants in other databases")
+        }
+        guard var user = view.users[account.name] else {
+            // A cluster without users asks for no login.
+            guard !account.databases.isEmpty, !view.users.isEmpty else { return nil }
+            guard view.users.count < User.countMax else { throw Catalog.tooManyUsers }
+            return stamped(account)
+        }
+        let takesGrants: Bool = concernsGrants && user.isRestricted && user.createdAt == account.createdAt
+        guard takesGrants || user.isLinked(through: link, to: account) else {
+            if link.isHolder { try checkSeparate(user, in: link.database) }
+            return user
+        }
+        guard user.changedAt <= stamp else { throw Self.overtaken(user.name) }
+        switch action {
+        case .remove where user.createdAt == account.createdAt: return nil
+        case .set(let parts): for part in parts { part.copy(from: account, to: &user) }
+        // The account's grants under that name are those in another database.
+        case .remove where !link.carriesGrants, .grant where !link.carriesGrants:
+            if account.databases.isEmpty { user.keptLinks[link.database] = nil }
+        // A merged account stays for its own databases.
+        case .remove: return user.leaving(link.database).map(stamped)
+        case .grant where account.databases.isEmpty: return user.leaving(link.database).map(stamped)
+        case .grant(.creating) where user.leaving(link.database) == nil: return stamped(account)
+        case .grant(.adding): user.databases.merge(account.databases) { $1 }
+        case .grant: user.replaceGrants(in: link.database, by: account.databases)
+        }
+        return stamped(user)
+    }
+
+    /// The owner of the database has an account of the same name that is no copy, which an update
+    /// cannot change. Throws if that would leave the update without effect on the database.
+    private func checkSeparate(_ user: User, in database: String) throws(DocumentError) {
+        let isDone: Bool
+        switch action {
+        case _ where user.isRestricted || user.role == .replication: isDone = account.databases.isEmpty
+        case .remove: isDone = false
+        case .set(let parts):
+            isDone =
+                (!parts.contains(.password) || user.passwordChangedAt ?? 0 > passwordSince)
+                && (!parts.contains(.role) || account.role.covers(user.role))
+        case .grant(let granting): isDone = granting != .replacing || account.databases[database]?.covers(user.role) == true
+        }
+        guard !isDone else { return }
+        throw DocumentError(
+            .conflict,
+            user.isRestricted || user.role == .replication
+                ? "another account there is named '\(user.name)'"
+                : "'\(user.name)' is a separate account there, with access to all databases: change it there first",
+            details: [.init("reason", "separate")])
+    }
+
+    private func stamped(_ user: User) -> User {
+        var user: User = user
+        user.changedAt = stamp
+        return user
+    }
+
+    static func overtaken(_ name: String) -> DocumentError {
+        DocumentError(
+            .conflict, "'\(name)' was changed, or one of its databases has moved, during the command: repeat it",
+            details: [.init("reason", "overtaken")])
+    }
+}
+
+extension User {
+    /// An account that has lost its last grant is still the copy of `original`.
+    fileprivate func isLinked(through link: AccountLink, to original: User) -> Bool {
+        guard isRestricted else { return false }
+        return (link.carriesGrants && hasGrants(in: link.database)) || keptLinks[link.database]?.secret == link.secret
+            || (hasNoAccess && createdAt == original.createdAt)
+    }
+}
+
+extension AccountUpdate: MoveRecord {
+    package var value: MessagePackValue {
+        let (name, parts): (String, [String]) =
+            switch action {
+            case .remove: ("remove", [])
+            case .set(let parts): ("set", parts.map(\.rawValue).sorted())
+            case .grant(let granting): (granting.rawValue, [])
+            }
+        return [
+            "action": .string(name), "parts": parts.moveValue, "account": account.value, "stamp": .int(stamp),
+            "password_since": .int(passwordSince),
+        ]
+    }
+
+    package init(_ fields: MoveFields) throws(DocumentError) {
+        let names: [String] = try fields.texts("parts")
+        let parts: [Part] = names.compactMap(Part.init)
+        let action: Action = try fields.read("action") { (value: MessagePackValue) -> Action? in
+            guard parts.count == names.count, let name = value.stringValue else { return nil }
+            return name == "remove" ? .remove : name == "set" ? .set(Set(parts)) : Granting(rawValue: name).map(Action.grant)
+        }
+        let user: User = try fields.value("account")
+        // A stamp leaves room for those that follow it.
+        let stamp: Int64 = try fields.read("stamp") { $0.intValue.flatMap { (1..<1 << 60).contains($0) ? $0 : nil } }
+        self.action = action
+        (self.stamp, passwordSince) = (stamp, try fields.read("password_since", \.intValue))
+        account = AccountUpdate(action, of: user, replacing: nil, stamp: stamp).account
+        // A login with an empty hash is taken for that of a member.
+        guard account.role.isForTenants,
+            !account.passwordHash.isEmpty || (account.databases.isEmpty && !parts.contains(.password))
+        else { throw DocumentError(.badRequest, "'account' is no restricted account", details: [.init("field", "account")]) }
+    }
+}
