@@ -30,7 +30,11 @@ public func fuzzMove(_ data: UnsafePointer<UInt8>, _ count: Int) -> CInt {
         guard let step = try? MoveInSchema(fields) else { break }
         precondition((try? MoveInSchema(sent(step.value)))?.value.encoded() == step.value.encoded())
         for collection in step.collections { _ = try? collection.settings() }
-        _ = try? step.header?.accounts.accountChanges(UserTable(), in: "d", merges: false, returns: true)
+        _ = try? step.header?.accounts.changes(in: "d", of: noAccounts, merges: false)
+    case "u":
+        guard let update = try? AccountUpdate(fields) else { break }
+        precondition((try? AccountUpdate(sent(update.value))) == update)
+        _ = try? update.result(through: AccountLink("d", Placement.first(lineage: "")), in: noAccounts)
     case "c":
         guard let consumer = try? Consumer(portable: fields, in: "d") else { break }
         precondition((try? Consumer(portable: sent(consumer.portable), in: "d")) == consumer)
@@ -43,6 +47,8 @@ public func fuzzMove(_ data: UnsafePointer<UInt8>, _ count: Int) -> CInt {
     }
     return 0
 }
+
+private let noAccounts = CatalogView(table: CollectionTable(), users: UserTable(), nextCollectionID: 1, lsn: 0)
 
 private func sent(_ value: MessagePackValue) throws -> MoveFields {
     try value.encoded().withUnsafeBytes { MoveFields(try MessagePackValue(decoding: $0)) }

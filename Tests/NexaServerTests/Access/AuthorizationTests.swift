@@ -6,7 +6,7 @@ import Testing
 
 /// The permissions of docs/reference/requests.md, walked whole: every message type with every role.
 @Suite struct AuthorizationTests {
-    private static let open: Set<MessageType> = [.connect, .ping, .disconnect, .adoptDatabase]
+    private static let open: Set<MessageType> = [.connect, .ping, .disconnect, .adoptDatabase, .updateAccountCopy]
     private static let anyUser: Set<MessageType> = [
         .status, .cancel, .cursorCredit, .unsubscribeChanges, .changePassword, .listOperations, .killOperation,
         .slowQueries, .collectionLoad, .commit, .abort,
@@ -28,7 +28,7 @@ import Testing
         .dropDatabase, .createUser, .deleteUser, .listUsers, .alterUser, .compact, .alterDatabase, .renameDatabase,
         .moveStatus, .moveOutBegin, .moveOutSchema, .moveOutScan, .moveOutLog, .moveOutFence, .moveOutRelease, .moveInCheck,
         .moveInBegin, .moveInSchema, .moveInWrite, .moveInIndexes, .moveInHash, .moveInReady, .moveInspect, .moveAbort,
-        .moveConfirm, .moveDrop, .moveYield, .moveReinstate,
+        .moveConfirm, .moveDrop, .moveYield, .moveReinstate, .detachAccounts,
     ]
     private static let replicating = Set(MessageType.allCases.filter { (0x60...0x77).contains($0.rawValue) })
 

@@ -54,30 +54,7 @@ package struct AccountPlan: Equatable, Sendable {
         (self.stamp, lastStamp) = (stamp, stamp)
         let before: User? = view.users[edit.name]
         guard before?.isDetached != true else { return }
-        let old: [AccountLink] = before.map(view.links(of:)) ?? []
-        guard let after else {
-            if let before { add(.remove, of: before, to: old) }
-            return try checkSecrets(edit.name)
-        }
-        var parts: Set<AccountUpdate.Part> = edit.parts.union(AccountUpdate.Part.allCases.filter { $0.differs(before, after) })
-        guard after.isRestricted else {
-            if before?.isRestricted == true, let link = old.first { throw Self.cannotLiftRestriction(edit.name, link) }
-            if let before, !parts.isEmpty, after.role.isForTenants { add(.set(parts), of: after, replacing: before, to: old) }
-            return try checkSecrets(edit.name)
-        }
-        let new: [AccountLink] = view.links(of: after)
-        let added: [AccountLink] = new.filter { !old.contains($0) }
-        let setsGrants: Bool = edit.setsGrants || before?.databases != after.databases
-        let regranted: [AccountLink] = setsGrants ? (old + added).filter(\.carriesGrants) : []
-        for link in regranted where after.hasGrants(in: link.database) { addGrants(of: after, isNew: before == nil, to: link) }
-        // A copy that was left there earlier has missed the changes since.
-        if !parts.isEmpty { add(.set(parts), of: after, replacing: before, to: old) }
-        parts = Set(AccountUpdate.Part.allCases)
-        add(.set(parts), of: after, replacing: before, to: added)
-        for link in regranted where !after.hasGrants(in: link.database) {
-            guard let before, before.hasGrants(in: link.database) || !before.isRestricted else { continue }
-            add(.grant(.replacing), of: after.copy(for: link.database), to: [link])
-        }
+        try add(edit, from: before, to: after, in: view)
         try checkSecrets(edit.name)
     }
 
@@ -94,6 +71,34 @@ package struct AccountPlan: Equatable, Sendable {
         }
         deliveries = links.filter { !$0.clusters.isEmpty }.map { Delivery(update: update, link: $0) }
         try checkSecrets(update.account.name)
+    }
+
+    private mutating func add(_ edit: AccountEdit, from before: User?, to after: User?, in view: CatalogView)
+        throws(DocumentError)
+    {
+        let old: [AccountLink] = before.map(view.links(of:)) ?? []
+        guard let after else {
+            if let before { add(.remove, of: before, to: old) }
+            return
+        }
+        let parts: Set<AccountUpdate.Part> = edit.parts.union(AccountUpdate.Part.allCases.filter { $0.differs(before, after) })
+        guard after.isRestricted else {
+            if before?.isRestricted == true, let link = old.first { throw Self.cannotLiftRestriction(edit.name, link) }
+            if let before, !parts.isEmpty, after.role.isForTenants { add(.set(parts), of: after, replacing: before, to: old) }
+            return
+        }
+        let new: [AccountLink] = view.links(of: after)
+        let added: [AccountLink] = new.filter { !old.contains($0) }
+        let setsGrants: Bool = edit.setsGrants || before?.databases != after.databases
+        let regranted: [AccountLink] = setsGrants ? (old + added).filter(\.carriesGrants) : []
+        for link in regranted where after.hasGrants(in: link.database) { addGrants(of: after, isNew: before == nil, to: link) }
+        if !parts.isEmpty { add(.set(parts), of: after, replacing: before, to: old) }
+        // A copy that was left there earlier has missed the changes since.
+        add(.set(Set(AccountUpdate.Part.allCases)), of: after, replacing: before, to: added)
+        for link in regranted where !after.hasGrants(in: link.database) {
+            guard let before, before.hasGrants(in: link.database) || !before.isRestricted else { continue }
+            add(.grant(.replacing), of: after.copy(for: link.database), to: [link])
+        }
     }
 
     private mutating func addGrants(of user: User, isNew: Bool, to link: AccountLink) {

@@ -48,7 +48,7 @@ extension Catalog {
         guard plan.deliveries == delivered?.deliveries ?? [], before.users[edit.name]?.changedAt ?? 0 < stamp else {
             throw AccountUpdate.overtaken(edit.name)
         }
-        after?.changedAt = plan.lastStamp
+        if before.users[edit.name] != nil || delivered != nil { after?.changedAt = plan.lastStamp }
         return try store([edit.name: after], durability)
     }
 

@@ -120,7 +120,8 @@ final class AccountErrand: Sendable {
                 tried.append(endpoint)
                 (options.timeout, options.connectTimeout) = (.milliseconds(remainingMilliseconds), Self.connectTimeout)
                 do throws(ClientError) {
-                    let connection: ClientConnection = try leader.take() ?? Self.open(endpoint, options)
+                    let connection: ClientConnection =
+                        if let known = leader.take() { known } else { try Self.open(endpoint, options) }
                     let response: MessagePackValue = try connection.request(.updateAccountCopy, request(delivery)).payload
                     leader = connection
                     return response["settled"] == true
