@@ -83,17 +83,23 @@ extension Catalog {
         changes.lock()
         defer { changes.unlock() }
         let (before, batch): (CatalogView, WriteBatch) = (view, WriteBatch(reserve: 1024))
-        var databases: Set<String> = []
+        var (databases, revoked): (Set<String>, Set<String>) = ([], [])
         for database in before.table.placements.keys {
             guard let placement = before.placement(of: database)?.detaching(address) else { continue }
             put(CatalogRecord.key(.placement, database.utf8), placement.value.encoded(), to: batch)
             databases.insert(database)
+            if placement.sharedSecret.isEmpty, let old = before.placement(of: database) { revoked.insert(old.sharedSecret) }
         }
         for var user in before.users.all {
-            let ended: [String] = user.keptLinks.filter { $0.value.cluster.contains(address) }.map(\.key)
-            for database in ended { user.keptLinks[database]?.cluster = [] }
-            if !ended.isEmpty { putUsers([user], to: batch) }
-            databases.formUnion(ended)
+            let old: [String: KeptLink] = user.keptLinks
+            for (database, link) in old where link.cluster.contains(address) {
+                user.keptLinks[database]?.cluster = []
+                databases.insert(database)
+            }
+            for (database, link) in old where link.cluster.isEmpty && revoked.contains(link.secret) {
+                user.keptLinks[database] = nil
+            }
+            if user.keptLinks != old { putUsers([user], to: batch) }
         }
         // A fence is identified by the LSN of its placement.
         if let busy = databases.first(where: { [.fenced, .ready].contains(before.placement(of: $0)?.phase) }) {

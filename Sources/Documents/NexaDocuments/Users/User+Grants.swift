@@ -54,7 +54,7 @@ extension DatabaseChange {
     func addGrants(_ effect: Effect) throws(DocumentError) {
         // Clients log in at a former owner, and need their grants to be redirected.
         if isOfCopy { return }
-        let secret: String? = view.placement(of: name)?.sharedSecret
+        let secret: String? = view.placement(of: name).flatMap { $0.linkedClusters.isEmpty ? nil : $0.sharedSecret }
         var changed: [User] = []
         for var user in view.users.all where user.hasGrants(in: name) {
             let grants: [String: Role] = user.grants(in: name)
