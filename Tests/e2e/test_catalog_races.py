@@ -170,11 +170,12 @@ CASES = {
     "ALTER_USER": [with_user(role="read")],
     "CHANGE_PASSWORD": [with_user(new_password="battery staple")],
     "DELETE_USER": [with_user()],
+    "DETACH_ACCOUNTS": [with_user()],
     "MOVE_OUT_BEGIN": [lambda s: {"database": s.home, "cluster": ["127.0.0.1:1"]}],
     "MOVE_IN_BEGIN": [move_in],
 }
-#: No request shows a password. Its change rewrites the account, which must keep the grants that a rename moves.
-UNSEEN = {"CHANGE_PASSWORD"}
+#: No request shows what these change. They rewrite the account, which must keep the grants that a rename moves.
+UNSEEN = {"CHANGE_PASSWORD", "DETACH_ACCOUNTS"}
 RIVALS = {
     "rename the collection": lambda s: (wire.RENAME_COLLECTION, s.c(to="moved")),
     "replace the collection": lambda s: (wire.RENAME_COLLECTION, s.c(collection="spare", to="c", drop_target=True)),

@@ -447,7 +447,7 @@ def test_users_move_with_their_grants_in_the_database_and_no_others(pair):
         add_user(old, "clerk", databases={"shop": "write"})
         add_user(old, "anywhere")
         add_user(new, "clerk", databases={"depot": "read"})
-        refused = run_move(source, "--to", address(target), **ROOT)
+        refused = run_move(source, "--to", address(target), "--merge-users", **ROOT)
         assert refused.returncode == 4 and "lacks accounts that may use the database: anywhere" in refused.stderr
         refused = run_move(source, "--to", address(target), "--skip-user-check", **ROOT)
         assert refused.returncode == 4 and "'clerk': --merge-users" in refused.stderr
@@ -460,7 +460,7 @@ def test_users_move_with_their_grants_in_the_database_and_no_others(pair):
             assert [link.ask(wire.CREATE, ORDERS | {"data": {}}).code for link in (there, here)] == ["MOVED", None]
             assert here.ask(wire.MOVE_STATUS, {"database": "shop"}).code == "FORBIDDEN"
         # What is revoked on the new owner stays revoked when the database returns.
-        new.ok(wire.DELETE_USER, username="app")
+        new.ok(wire.ALTER_USER, username="app", databases={"depot": "read"})
         new.ok(wire.ALTER_USER, username="clerk", databases={"depot": "read"})
         move(target, source, **ROOT)
         assert grants(old) == {"root": None, "app": {"other": "write"}, "anywhere": None}

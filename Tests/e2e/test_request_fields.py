@@ -98,7 +98,7 @@ MODES = {
 WAIT_LIMITS = {"wait_ms", "wtimeout_ms", "timeout_ms"}
 #: The fields that describe the client, and `database` where a request concerns none.
 UNREAD = {("CONNECT", "client"), ("CONNECT", "version")} | {
-    (name, "database") for name in ("LIST_DATABASES", "COMMIT", "CREATE_USER", "ALTER_USER", "CHANGE_PASSWORD", "DELETE_USER")}
+    (name, "database") for name in ("LIST_DATABASES", "COMMIT", "CREATE_USER", "ALTER_USER", "CHANGE_PASSWORD", "DELETE_USER", "DETACH_ACCOUNTS")}
 
 
 def test_a_request_reads_each_of_its_fields(link):

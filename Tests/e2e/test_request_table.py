@@ -160,11 +160,18 @@ def test_the_example_gets_a_response_of_the_declared_type(tmp_path, entry):
         if entry.name in ("CHANNEL_WRITE", "LIST_CHANNELS"):
             owner = client.ok(wire.OPEN_CHANNEL, collection="users", name="partition-0")["owner"]
             example |= {"owner": owner} if "owner" in example else {}
-        if entry.name == "ADOPT_DATABASE":
+        if entry.name in ("ADOPT_DATABASE", "UPDATE_ACCOUNT_COPY"):
             with Node(tmp_path / "source") as source, source.wire() as link:
                 link.ok(wire.CREATE, database="archive", collection="orders", data={})
                 steps = Steps(source, node, "archive").copy().fence().ready().release()
                 example = {"database": "archive", "secret": steps.released["peer_secret"]}
+                if entry.name == "UPDATE_ACCOUNT_COPY":
+                    # The database returns, so that this node has no other cluster to tell.
+                    steps.adopt()
+                    Steps(node, source, "archive").copy().fence().ready().release()
+                    account = {"name": "ann", "entry": wire.pack({"role": "read", "password": "", "created_at": 1})}
+                    update = {"action": "remove", "parts": [], "account": account, "stamp": 1, "password_since": 0}
+                    example |= {"secret": steps.released["shared_secret"], "change": {"update": update, "generation": 2, "path": [], "time_ms": 0}}
         response = client.ask(entry.byte, example)
     assert response.type in (wire.SUCCESS, wire.PONG), response.value
     assert mismatch(response.value, entry.response, TABLE.types, "response") is None

@@ -1,0 +1,244 @@
+"""A change of an account applies on every cluster that shares one of its databases, or it fails."""
+import contextlib
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+from rig import wire
+from rig.moves import Steps, address, move, run_move
+from rig.node import Node, tool
+from rig.ports import free_ports
+from rig.tenants import PASSWORD, add_user, log_in, secure
+
+ORDERS = {"database": "shop", "collection": "orders"}
+ROOT = {"env": {"NEXADB_USER": "root", "NEXADB_PASSWORD": PASSWORD}}
+Sites = Callable[..., list[Node]]
+
+
+@pytest.fixture
+def sites(make_node) -> Sites:
+    """Starts nodes with the admin `root`. The first has `shop`, and `bob` with a grant in it."""
+    def start(count: int = 2, *options: str) -> list[Node]:
+        nodes = [make_node(f"n{port}", "--port", str(port), *options).start() for port in free_ports(count)]
+        for node in nodes:
+            secure(node).close()
+        admin(nodes[0], wire.CREATE, **ORDERS, data={})
+        admin(nodes[0], wire.CREATE_USER, username="bob", password=PASSWORD, role="write", databases={"shop": "write"})
+        return nodes
+    return start
+
+
+def ask(node: Node, kind: int, **fields: object) -> wire.Answer:
+    with log_in(node, "root") as link:
+        return link.ask(kind, fields)
+
+
+def admin(node: Node, kind: int, **fields: object) -> dict:
+    response = ask(node, kind, **fields)
+    assert response.type == wire.SUCCESS, response.value
+    return response.value
+
+
+def users(node: Node) -> dict:
+    return {name: each["database_permissions"] for name, each in admin(node, wire.LIST_USERS)["users"].items() if name != "root"}
+
+
+def accepts(node: Node, **credentials: str) -> bool:
+    with node.wire() as link:
+        return link.ask(wire.CONNECT, credentials).code is None
+
+
+def detach(node: Node, *arguments: str) -> int:
+    return tool("user", "detach", *arguments, "--host", address(node), **ROOT).returncode
+
+
+@pytest.mark.parametrize("place", [0, 1, 2])
+def test_a_change_on_any_cluster_of_a_chain_applies_on_all(sites: Sites, place: int) -> None:
+    nodes = a, b, c = sites(3)
+    first = admin(a, wire.ALTER_USER, username="bob", new_api_key=True)["api_key"]
+    move(a, b, **ROOT)
+    move(b, c, **ROOT)
+    here = nodes[place]
+    second = admin(here, wire.ALTER_USER, username="bob", new_api_key=True)["api_key"]
+    with log_in(here, "bob") as bob:
+        bob.ok(wire.CHANGE_PASSWORD, username="bob", new_password="another")
+        assert bob.ask(wire.STATUS, {}).code is None
+    for node in nodes:
+        assert [accepts(node, api_key=key) for key in (second, first)] == [True, False]
+        assert [accepts(node, username="bob", password=each) for each in ("another", PASSWORD)] == [True, False]
+    with log_in(c, "bob", password="another") as bob:
+        admin(here, wire.ALTER_USER, username="bob", role="read", limits={"max_streams": 3})
+        assert bob.ask(wire.CREATE, ORDERS | {"data": {}}).code == "FORBIDDEN"
+        assert admin(c, wire.LIST_USERS)["users"]["bob"]["limits"] == {"max_streams": 3}
+        admin(here, wire.ALTER_USER, username="bob", databases={"shop/other": "read"})
+        assert bob.ask(wire.COUNT, ORDERS).code == "FORBIDDEN"
+        assert [users(node) for node in nodes] == [{"bob": {"shop/other": "read"}}] * 3
+        admin(here, wire.DELETE_USER, username="bob")
+        assert bob.ask(wire.COUNT, ORDERS).code == "UNAUTHENTICATED"
+    move(c, a, **ROOT)
+    assert [users(node) for node in nodes] == [{}] * 3
+
+
+def test_a_change_reaches_the_clusters_of_the_accounts_other_databases(sites: Sites) -> None:
+    a, b, c = sites(3)
+    admin(a, wire.CREATE_DATABASE, database="depot")
+    admin(a, wire.ALTER_USER, username="bob", databases={"shop": "write", "depot": "read", "home": "read"})
+    move(a, b, **ROOT)
+    move(a, c, database="depot", **ROOT)
+    admin(b, wire.ALTER_USER, username="bob", new_password="another", databases={"shop": "read"})
+    assert accepts(c, username="bob", password="another")
+    assert [users(node)["bob"] for node in (a, c)] == [{"shop": "read", "depot": "read", "home": "read"}, {"depot": "read"}]
+    admin(b, wire.DELETE_USER, username="bob")
+    assert [users(node) for node in (a, b, c)] == [{}] * 3
+
+
+def test_a_new_grant_in_a_moved_database_brings_the_account_there(sites: Sites) -> None:
+    a, b = sites()
+    move(a, b, **ROOT)
+    many = {f"shop/{number:0>4}".replace("/", "/" + "c" * 100): "read" for number in range(100)}
+    key = admin(a, wire.CREATE_USER, username="carol", password=PASSWORD, databases=many | {"home": "read"})["api_key"]
+    assert accepts(b, api_key=key) and users(b)["carol"] == many
+    admin(a, wire.ALTER_USER, username="carol", databases={"home": "read"})
+    assert "carol" not in users(b)
+    admin(b, wire.CREATE_USER, username="carol", password="hers", databases={"depot": "read"})
+    refused = ask(a, wire.ALTER_USER, username="carol", databases={"shop": "read"})
+    assert refused.code == "CONFLICT" and "another account" in refused.value["error"]
+    admin(a, wire.DELETE_USER, username="carol")
+    assert users(b)["carol"] == {"depot": "read"} and accepts(b, username="carol", password="hers")
+
+
+@pytest.mark.parametrize("change", [{"role": "admin"}, {"all_databases": True}])
+def test_an_account_with_copies_gets_no_rights_in_all_databases(sites: Sites, change: dict) -> None:
+    a, b = sites()
+    move(a, b, **ROOT)
+    assert ask(b, wire.ALTER_USER, username="bob", **change).code == "CONFLICT"
+    assert detach(b, "bob") == 0
+    assert address(a) in admin(b, wire.ALTER_USER, username="bob", **change)["message"]
+    assert (users(a), users(b)) == ({"bob": {"shop": "write"}}, {"bob": {}})
+
+
+def test_a_change_fails_while_a_cluster_is_down_and_can_be_repeated(sites: Sites) -> None:
+    a, b, c = sites(3)
+    move(a, b, **ROOT)
+    move(b, c, **ROOT)
+    c.stop()
+    failed = tool("user", "remove", "bob", "--host", address(a), **ROOT)
+    assert failed.returncode == 4 and f"user detach --cluster {address(c)}" in failed.stderr
+    assert "bob" in users(a) and "bob" in users(b)
+    c.start()
+    admin(a, wire.DELETE_USER, username="bob")
+    assert users(c) == {}
+
+
+def test_a_cluster_that_hangs_delays_only_the_change(sites: Sites) -> None:
+    a, b = sites()
+    move(a, b, **ROOT)
+    b.freeze()
+    with contextlib.ExitStack() as stack:
+        links = [stack.enter_context(log_in(a, "root")) for _ in range(12)]
+        for link in links:
+            link.send(wire.DELETE_USER, {"username": "bob"})
+        admin(a, wire.CREATE_USER, username="eve", password=PASSWORD, databases={"home": "read"})
+        assert [link.recv().value["cluster"] for link in links] == [[address(b)]] * 12
+    b.thaw()
+
+
+def test_a_cluster_that_is_gone_is_detached_and_revives_nothing_if_it_returns(sites: Sites) -> None:
+    a, b = sites()
+    admin(a, wire.CREATE_USER, username="eve", password=PASSWORD, databases={"shop": "read"})
+    move(a, b, **ROOT)
+    b.stop()
+    offline = tool("user", "remove", "bob", "--data-dir", str(b.data))
+    assert offline.returncode == 1 and address(a) in offline.stderr
+    assert [detach(a, "--cluster", each) for each in ("127.0.0.1:1", address(b))] == [4, 0]
+    admin(a, wire.DELETE_USER, username="bob")
+    admin(a, wire.CHANGE_PASSWORD, username="eve", new_password="another")
+    b.start()
+    for name, repair, fields in (("bob", wire.DELETE_USER, {}), ("eve", wire.CHANGE_PASSWORD, {"new_password": "another"})):
+        refused = run_move(b, "--to", address(a), "--skip-user-check", **ROOT)
+        assert refused.returncode == 4 and f"'{name}'" in refused.stderr
+        admin(b, repair, username=name, **fields)
+    move(b, a, **ROOT)
+    assert list(users(a)) == ["eve"] and accepts(a, username="eve", password="another")
+
+
+def test_the_secret_of_a_former_owner_ends_when_it_is_detached(sites: Sites) -> None:
+    a, b = sites()
+    move(a, b, **ROOT)
+    assert detach(b, "--cluster", address(a)) == 0
+    assert ask(a, wire.CREATE_USER, username="eve", password=PASSWORD, databases={"shop": "read"}).code == "CONFLICT"
+    assert list(users(b)) == ["bob"]
+
+
+def test_an_account_without_grants_is_changed_on_the_owner_first(sites: Sites) -> None:
+    a, b = sites()
+    for node in (a, b):
+        admin(node, wire.CREATE_USER, username="all", password=PASSWORD, role="write")
+    move(a, b, **ROOT)
+    for kind, fields in ((wire.CHANGE_PASSWORD, {"new_password": "another"}), (wire.ALTER_USER, {"role": "read"}), (wire.DELETE_USER, {})):
+        refused = ask(a, kind, username="all", **fields)
+        assert refused.code == "CONFLICT" and address(b) in refused.value["error"]
+        for node in (b, a):
+            admin(node, kind, username="all", **fields)
+
+
+def test_a_forgotten_redirect_ends_the_grants_and_keeps_the_account_linked(sites: Sites) -> None:
+    a, b = sites()
+    move(a, b, **ROOT)
+    assert run_move(a, "--drop-copy", "--forget", **ROOT).returncode == 0
+    admin(a, wire.CREATE, **ORDERS, data={})
+    with log_in(a, "bob") as bob:
+        assert bob.ask(wire.COUNT, ORDERS).code == "FORBIDDEN"
+    admin(b, wire.CHANGE_PASSWORD, username="bob", new_password="another")
+    assert accepts(a, username="bob", password="another")
+    admin(a, wire.DELETE_USER, username="bob")
+    assert users(b) == {}
+
+
+def test_an_account_stays_linked_when_its_grants_follow_a_rename(sites: Sites) -> None:
+    a, b = sites()
+    move(a, b, **ROOT)
+    admin(b, wire.RENAME_DATABASE, database="shop", to="store", move_grants=True)
+    admin(a, wire.DELETE_USER, username="bob")
+    assert users(b) == {}
+
+
+@pytest.mark.parametrize("ending", ["release", "abort"])
+def test_an_account_that_is_removed_during_the_cutover_does_not_arrive(sites: Sites, ending: str) -> None:
+    a, b = sites(2, "--auth", "off")
+    admin(a, wire.CREATE_USER, username="eve", password=PASSWORD, databases={"shop": "read"})
+    steps = Steps(a, b).copy().fence().ready()
+    assert sorted(users(b)) == ["bob", "eve"]
+    admin(a, wire.DELETE_USER, username="bob")
+    assert steps.try_release().code == "CONFLICT"
+    if ending == "release":
+        move(a, b, **ROOT)
+    else:
+        assert run_move(a, "--abort", **ROOT).returncode == 0
+    assert list(users(b)) == (["eve"] if ending == "release" else [])
+
+
+def test_changes_on_both_clusters_at_once_leave_one_password(sites: Sites) -> None:
+    nodes = sites()
+    move(*nodes, **ROOT)
+    with ThreadPoolExecutor(2) as pool:
+        for turn in range(8):
+            passwords = [f"{turn} {node.port}" for node in nodes]
+            codes = list(pool.map(lambda node, new: ask(node, wire.CHANGE_PASSWORD, username="bob", new_password=new).code, nodes, passwords))
+            assert None in codes and set(codes) <= {None, "CONFLICT"}
+            assert len({admin(node, wire.LIST_USERS)["users"]["bob"]["password_changed_at"] for node in nodes}) == 1
+
+
+def test_a_change_finds_the_leader_of_a_cluster(make_node, cluster) -> None:
+    source, members = make_node("source", "--auth", "off").start(), cluster(3, "--auth", "off")
+    secure(source).close()
+    secure(members[0]).close()
+    with log_in(source, "root") as link:
+        link.ok(wire.CREATE, ORDERS, data={})
+        add_user(link, "bob", databases={"shop": "write"})
+    move(source, members[0])
+    members[0].kill()
+    leader = members.promote(members[1], members[2])
+    admin(source, wire.DELETE_USER, username="bob")
+    assert users(leader) == {}
