@@ -179,10 +179,9 @@ struct CutoverOperator {
                 if bug == .reuseRevisions { state.placement?.revisionBase = horizon.revisionBase }
             }
             reinstatementCount += 1
-            // No report led to this one, and the operator has not named it.
-            if world.running.contains(where: { !asked.contains($0) && world.clusters[$0].tail.placement?.isImport == true }) {
-                world.hasDiverged = true
-            }
+            // No report has led to these, and the operator has not named them.
+            let unknown = world.running.filter { !asked.contains($0) }.map { world.clusters[$0].tail.holding }
+            if unknown.contains(where: { $0.hasWholeCopy && !$0.isOwner }) { world.hasDiverged = true }
         case .discard(let index, let owner):
             guard bug != .leaveImport else { return nil }
             try drop(holdings[index], given: holdings[owner], &world)

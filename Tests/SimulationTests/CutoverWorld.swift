@@ -63,8 +63,8 @@ struct CutoverWorld {
     private(set) var disasterCount = 0
     /// Whether a cluster has started again with an old state.
     private(set) var hasGoneBack = false
-    /// Whether a cluster has come back after the others went on, or has taken writes after a restore.
-    /// No copy need be the newest then.
+    /// Whether a cluster has come back after the others went on, has taken writes after a restore, or
+    /// was left out of a recovery. The owner need not have the newest copy then.
     var hasDiverged = false
     private var restored: Set<Int> = []
     /// Whether a decision has read an entry older than the newest owner, which the proof assumes away.

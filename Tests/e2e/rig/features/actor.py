@@ -77,7 +77,8 @@ class Actor:
         app.home, app.is_moving, app.has_moved = app.away, False, True
         note("moved", source=source)
         if app.rng.random() < 0.5:
-            app.tool(source, "move", app.database, "--drop-copy")
+            # The consumer reads only between steps, and the source's WAL outlasts that.
+            app.tool(source, "move", app.database, "--drop-copy", "--force")
             note("outcome", name="dropped copy")
         access.check_limits(app)
 
