@@ -287,8 +287,9 @@ def test_a_change_of_a_moved_account_names_the_other_cluster(directory):
         add_user(admin, "tenant", databases={"shop": "write"})
         move(a, b, env={"NEXADB_USER": "root", "NEXADB_PASSWORD": tenants.PASSWORD})
         assert address(b) in admin.ok(wire.CHANGE_PASSWORD, username="tenant", new_password="another one")["message"]
-        assert address(b) in admin.ok(wire.DELETE_USER, username="tenant")["message"]
         assert address(a) in other.ok(wire.ALTER_USER, username="tenant", role="write")["message"]
+        assert address(b) in admin.ok(wire.DELETE_USER, username="tenant")["message"]
+        assert "tenant" not in other.ok(wire.LIST_USERS)["users"]
 
 
 def test_http_is_redirected_to_the_gateway_of_the_owner(directory):

@@ -1,6 +1,7 @@
 """A directory whose etcd is restored or full, and clusters whose own data has gone back."""
 import base64
 import shutil
+import socket
 
 import pytest
 
@@ -140,7 +141,9 @@ def test_a_data_directory_that_is_copied_back_takes_no_write_for_a_database_that
     a.kill()
     shutil.rmtree(a.data)
     a.data.with_name("old").rename(a.data)
-    assert insert(a.start(), "shop", 3).code == "MOVED" and count(a) == "MOVED"
+    # etcd's first endpoint accepts connections and never responds.
+    with socket.create_server(("127.0.0.1", directory.etcd.dead_port)):
+        assert insert(a.start(), "shop", 3).code == "MOVED" and count(a) == "MOVED"
 
 
 def test_a_copy_from_before_a_round_trip_is_withheld_until_it_is_recovered(directory):

@@ -27,6 +27,8 @@ struct DirectoryUpkeep {
     private var held: HeldEntries
     private var copy = DirectoryCopy()
     private var probeAt: UInt64 = 0
+    /// Of rounds in a row.
+    private var failureCount: Int = 0
     /// This restored cluster has asked the others to enter their databases.
     private var hasAsked: Bool = false
     private var reported: (conflictCount: Int, withheldCount: Int) = (0, 0)
@@ -38,14 +40,17 @@ struct DirectoryUpkeep {
 
     mutating func run() {
         while true {
-            let isHurried: Bool = round() && copy.isInProgress
+            round()
+            let isHurried: Bool = failureCount == 0 ? copy.isInProgress : !isUnreachable
             guard state.pause(Self.hurriedNanoseconds) else { return }
             if !isHurried { state.pause(Self.roundNanoseconds - Self.hurriedNanoseconds, unless: { $0.wantsRound }) }
         }
     }
 
-    /// Returns whether it has succeeded.
-    private mutating func round() -> Bool {
+    /// One endpoint that hangs fails a round, and so does a token of a restored etcd.
+    private var isUnreachable: Bool { failureCount >= max(2, state.address.endpoints.count) }
+
+    private mutating func round() {
         state.with { $0.wantsRound = false }
         let (startedAt, lsn): (UInt64, LSN) = (BootTime.nanoseconds(), host.catalog.view.lsn)
         do throws(SharedRecordFailure) {
@@ -56,11 +61,10 @@ struct DirectoryUpkeep {
                 probeAt = now + Self.probeNanoseconds
             }
             if state.with({ exchange(&$0.failure, with: nil) }) != nil { logger.notice("the directory is reachable") }
-            return true
+            failureCount = 0
         } catch {
-            probeAt = 0
-            fail(error.reason, startedAt, lsn)
-            return false
+            (probeAt, failureCount) = (0, failureCount + 1)
+            if isUnreachable { fail(error.reason, startedAt, lsn) }
         }
     }
 
