@@ -9,7 +9,7 @@ import NexaSystem
 import NexaWire
 
 /// UPDATE_ACCOUNT_COPY and DETACH_ACCOUNTS. Without the secret an update costs two lookups on the
-/// event loop, and learns nothing.
+/// event loop, and changes nothing.
 struct AccountCopyCommands: RequestHandler {
     /// The leaders through which an update may pass.
     private static let pathCountMax: Int = 32
@@ -35,6 +35,10 @@ struct AccountCopyCommands: RequestHandler {
         guard let link = view.link(through: database, secret: secret, to: name) else {
             // A follower may not have received the move yet.
             guard replicationState.leads else { throw DocumentError(.notLeader, "This node is not the leader") }
+            // It still redirects the account's clients, so the sender must not pass it over.
+            if let placement = view.placement(of: database), placement.phase == .released, placement.sharedSecret.isEmpty {
+                throw DocumentError(.forbidden, "The cluster has no secret for the database, as after a restore")
+            }
             throw DocumentError(
                 .forbidden, "This cluster shares no database with this secret", details: [.init("reason", "secret")])
         }
