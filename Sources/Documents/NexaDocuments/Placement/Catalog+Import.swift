@@ -20,6 +20,9 @@ extension Catalog {
             throw DocumentError(
                 .badRequest, "The pages must have each of the collections, sorted", details: [.init("field", "collections")])
         }
+        // Before anything is dropped, so that a part never counts as the whole. After a change of the
+        // schema, `consistentLSN` is beyond the position.
+        _ = try store(restarts ? nil : progress, of: database)
         // The end of its entry tells change streams that the WAL so far is another database's.
         if let known = view.database(database), known.id != header.id { try dropDatabaseCopy(database) }
         let kept: [String: Int64] = restarts ? [:] : Dictionary(uniqueKeysWithValues: members.map { ($0.name, $0.createdAt) })
@@ -51,8 +54,8 @@ extension Catalog {
             "A node holds at most \(Self.collectionCountMax) collections: the target has room for \(room), not \(count)")
     }
 
-    /// Returns the LSN of its record, which syncs the writes before it.
-    package func store(_ progress: MoveProgress, of database: String) throws(DocumentError) -> LSN {
+    /// Nil deletes it. Returns the LSN of its record, which syncs the writes before it.
+    package func store(_ progress: MoveProgress?, of database: String) throws(DocumentError) -> LSN {
         try changePlacement(of: database) { placement, batch in
             MoveProgress.store(progress, of: database, in: batch)
             return placement
