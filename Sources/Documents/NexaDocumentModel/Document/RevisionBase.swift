@@ -1,4 +1,5 @@
 import NexaSystem
+import NexaWire
 
 /// The `_rev` of a document: `RevisionBase` plus the LSN of its last write.
 package typealias Revision = UInt64
