@@ -33,7 +33,8 @@ package struct DirectoryMembership: Equatable, Sendable {
     init?(stored value: UnsafeRawBufferPointer) {
         guard let map = try? MessagePackValue(decoding: value), let address = map["address"]?.stringValue,
             let directoryID = map["id"]?.stringValue, let clusterID = map["cluster"]?.stringValue,
-            let era = map["era"]?.unsignedValue, let changeCount = map["changes"]?.unsignedValue,
+            let era = map["era"]?.intValue.flatMap(UInt64.init(exactly:)),
+            let changeCount = map["changes"]?.intValue.flatMap(UInt64.init(exactly:)),
             let listed = map["clusters"]?.arrayValue
         else { return nil }
         var clusters: [String: [String]] = [:]
