@@ -129,7 +129,7 @@ def test_an_operation_does_with_the_progress_of_an_import_what_the_list_says(
             fields = {"to": "spare", "swap": True} if operation == "swap" else {"to": "store"}
             assert link.ask(wire.RENAME_DATABASE, {"database": "shop", **fields}).code == "MOVED"
         elif operation == "backup":
-            assert "is still on" in repository.fails(3, "create", "--port", target.port, "--database", "shop")
+            assert f"is on {address(source)}" in repository.run("create", "--port", target.port, "--database", "shop").stderr
         else:
             assert operation == "restore"
             name: str = repository.ok("create", "--port", target.port)["name"]

@@ -39,7 +39,7 @@ package enum OwnedKind: String, CaseIterable, Sendable {
         case .grants: (drop: .ends, rename: .onRequest, swap: .stays, move: .follows, backup: .stays, restore: .stays)
         case .consumers: (drop: .ends, rename: .ends, swap: .stays, move: .follows, backup: .stays, restore: .stays)
         case .streams: (drop: .ends, rename: .ends, swap: .stays, move: .follows, backup: .stays, restore: .stays)
-        case .idempotencyRecords: (drop: .ends, rename: .stays, swap: .stays, move: .stays, backup: .stays, restore: .stays)
+        case .idempotencyRecords: (drop: .ends, rename: .ends, swap: .stays, move: .stays, backup: .stays, restore: .stays)
         case .leases: (drop: .ends, rename: .ends, swap: .stays, move: .stays, backup: .stays, restore: .stays)
         case .placement: (drop: .stays, rename: .stays, swap: .stays, move: .follows, backup: .stays, restore: .stays)
         case .moveProgress: (drop: .ends, rename: .stays, swap: .stays, move: .ends, backup: .stays, restore: .stays)
