@@ -32,6 +32,10 @@ final class StorageMeter: Job, @unchecked Sendable {
         let collection: Collection
         let counts: Counts
         let watch: KeyWatch
+        /// The snapshot of its latest scan; `.max` while that is being taken.
+        var scanLSN: LSN = 0
+        /// While it is scanned: the rewrites that were reported since, and that the scan may see too.
+        var overlaps: [(lsn: LSN, byteCount: Int)]?
     }
 
     private struct State {
@@ -97,16 +101,20 @@ final class StorageMeter: Job, @unchecked Sendable {
     /// A negative count ends a reservation.
     func reserve(_ byteCount: Int) { reserved.add(byteCount, ordering: .sequentiallyConsistent) }
 
-    /// After the commit. A scan that has just begun may count the same bytes, so they are uncertain.
-    func noteRewrites(_ growths: [Growth]) {
+    /// After the commit at `lsn`, which may itself have started a scan.
+    func noteRewrites(_ growths: [Growth], at lsn: LSN) {
         for growth in growths where growth.rewrittenByteCount != 0 {
+            let (id, byteCount): (UInt32, Int) = (growth.collection.id, growth.rewrittenByteCount)
             state.withLock { state in
-                guard let part = state.parts[growth.collection.id], part.collection === growth.collection else { return }
-                part.counts.add(size: growth.rewrittenByteCount, uncertain: abs(growth.rewrittenByteCount))
-                total.add(size: growth.rewrittenByteCount, uncertain: abs(growth.rewrittenByteCount))
+                guard let part = state.parts[id], part.collection === growth.collection else { return }
+                if lsn <= part.scanLSN {
+                    guard part.overlaps != nil else { return }
+                    state.parts[id]?.overlaps?.append((lsn, byteCount))
+                }
+                part.counts.add(size: byteCount, uncertain: 0)
+                total.add(size: byteCount, uncertain: 0)
             }
         }
-        wakeIfInDoubt()
     }
 
     private var isInDoubt: Bool {
@@ -181,11 +189,7 @@ final class StorageMeter: Job, @unchecked Sendable {
     }
 
     private func scan() throws(DocumentError) {
-        if running == nil, let part: Part = due.popLast() {
-            // An insert between the two is counted twice until the next scan.
-            let (before, lsn) = (part.counts.values, try store.engine.settledLSN())
-            running = (store.makeWorker().makeStatistics([part.collection], atLeast: lsn, deadline: nil), part, before)
-        }
+        if running == nil, let part: Part = due.popLast() { try beginScan(of: part) }
         guard let (scan, part, before) = running.take() else { return }
         progress = JobProgress(
             "size check", of: part.collection, documentCount: scan.statistics[0].documentCount, isRoutine: true)
@@ -195,9 +199,30 @@ final class StorageMeter: Job, @unchecked Sendable {
         }
         state.withLock { state in
             guard state.parts[part.collection.id]?.counts === part.counts else { return }
+            let overlaps: [(lsn: LSN, byteCount: Int)] = state.parts[part.collection.id]!.overlaps.take() ?? []
+            let counted: Int = overlaps.reduce(before.size) { $0 + ($1.lsn <= scan.lsn ? $1.byteCount : 0) }
             for each in [part.counts, total] {
-                each.add(size: scan.statistics[0].byteCount - before.size, uncertain: -before.uncertain)
+                each.add(size: scan.statistics[0].byteCount - counted, uncertain: -before.uncertain)
             }
         }
+    }
+
+    private func beginScan(of part: Part) throws(DocumentError) {
+        let id: UInt32 = part.collection.id
+        var before: (size: Int, uncertain: Int) = state.withLock { state in
+            if state.parts[id]?.counts === part.counts {
+                state.parts[id]!.scanLSN = .max
+                state.parts[id]!.overlaps = []
+            }
+            return part.counts.values
+        }
+        var scanLSN: LSN = 0
+        defer { state.withLock { if $0.parts[id]?.counts === part.counts { $0.parts[id]!.scanLSN = scanLSN } } }
+        let lsn: LSN = try store.engine.settledLSN()
+        let scan: StatisticsScan = store.makeWorker().makeStatistics([part.collection], atLeast: lsn, deadline: nil)
+        scanLSN = scan.lsn
+        // An insert just before the snapshot is counted twice, so the result stays uncertain.
+        if part.counts.values.size != before.size { before.uncertain -= 1 }
+        running = (scan, part, before)
     }
 }

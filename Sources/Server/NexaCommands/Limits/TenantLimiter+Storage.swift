@@ -42,7 +42,7 @@ extension TenantLimiter: StorageQuota {
             try Self.check(meter.size(limit: limit.value, wanting: reserved) + reserved, adding: byteCount, within: limit)
         }
         let lsn: LSN = try commit()
-        for charge in charges { charge.meter.noteRewrites(charge.growths) }
+        for charge in charges { charge.meter.noteRewrites(charge.growths, at: lsn) }
         return lsn
     }
 
