@@ -62,6 +62,11 @@ package struct AccountUpdate: Equatable, Sendable {
         self.account = account
     }
 
+    /// Ignores `passwordSince`: an earlier update that arrives meanwhile must not make a later one fail.
+    package static func == (left: AccountUpdate, right: AccountUpdate) -> Bool {
+        left.stamp == right.stamp && left.action == right.action && left.account == right.account
+    }
+
     /// Whether it concerns `present` in all its databases, and not only in that of `link`.
     package func changesWhole(_ present: User, through link: AccountLink) -> Bool {
         switch action {

@@ -44,6 +44,11 @@ extension Catalog {
         var after: User? = try Self.result(of: edit, in: before.users)
         let stamp: Int64 = delivered?.stamp ?? stamp(after: before.users[edit.name])
         let plan: AccountPlan = try AccountPlan(edit, result: after, stamp: stamp, in: before)
+        if delivered == nil, let link = plan.deliveries.first?.link {
+            throw link.failure(
+                at: link.clusters[0], of: edit.name, because: "it has not been sent there",
+                remedy: "Repeat the command on the running node. If that cluster is gone for good")
+        }
         // A release or another edit may have come between. Both take `changes`.
         guard plan.deliveries == delivered?.deliveries ?? [], before.users[edit.name]?.changedAt ?? 0 < stamp else {
             throw AccountUpdate.overtaken(edit.name)
