@@ -9,11 +9,11 @@ import pytest
 
 from rig import wire
 from rig.changes import Watcher
+from rig.cluster import Cluster
 from rig.gateway import Http
-from rig.moves import Steps, move, run_move
+from rig.moves import Steps, address, move, run_move
 from rig.node import Node, tool_ok
 from rig.transaction_link import FEATURES, Link, new_op_id
-from rig.waiting import wait_until
 
 STOCK = {"database": "shop", "collection": "stock"}
 SELL = {"$inc": {"sold": 1}}
@@ -32,7 +32,7 @@ def sell(node: Node, count: int, **place: str) -> list[int]:
 
 @pytest.fixture
 def pair(make_node: Callable[..., Node]) -> Pair:
-    return make_node("source").start(), make_node("target").start()
+    return make_node("source").start(), make_node("target", "--http-port", "0").start()
 
 
 @pytest.fixture
@@ -149,7 +149,8 @@ def test_every_write_takes_the_revision_and_not_the_lsn(pair: Pair, last: int, s
     ]
     for number, (write, code) in enumerate(writes):
         for is_transaction in (False, True):
-            written = shop.ask(wire.UPDATE, collection="stock", key="tea", updates=SELL, upsert=True, rev=True)
+            update = STOCK | {"key": "tea", "updates": SELL, "upsert": True, "rev": True}
+            written = shop.link.ask(wire.UPDATE, update, flags=wire.TOKEN)
             for given, is_current in ((written.position[1], False), (written.value["_rev"], True)):
                 sender, (kind, fields) = shop.begin() if is_transaction else shop, write(given)
                 assert sender.ask(kind, collection="stock", **fields).code == (None if is_current else code), number
@@ -172,7 +173,7 @@ def test_writes_return_the_revision(pair: Pair, last: int, shop: Link) -> None:
     transaction.abort()
     before = revision(pair[1])
     merge = {"into": "stock", "whenMatched": [{"$set": {"was": "$_rev"}}]}
-    shop.ok(wire.AGGREGATE, collection="stock", pipeline=[{"$match": {"_id": "tea"}}, {"$merge": merge}])
+    shop.ok(wire.MATERIALIZE, collection="stock", pipeline=[{"$match": {"_id": "tea"}}, {"$merge": merge}])
     assert shop.get("stock", "tea")["was"] == before
 
 
@@ -184,7 +185,7 @@ def test_retries_and_events_keep_the_revision_of_their_time(pair: Pair, last: in
 
     def send() -> list[int]:
         with target.wire() as link:
-            link.connect(features=FEATURES)
+            link.connect(dialect="plain", features=FEATURES)
             return [(response := link.ok(*request)).get("document", response)["_rev"] for request in requests]
 
     with Watcher(target, **STOCK) as watcher:
@@ -227,7 +228,7 @@ def test_all_collections_of_the_database_have_its_revisions(pair: Pair, last: in
     sell(target, 1, database="other", collection="renamed")
     sell(target, 1, database="staging", collection="swapped")
     shop.ok(wire.RENAME_COLLECTION, database="other", collection="renamed", to="renamed", to_database="shop")
-    shop.ok(wire.AGGREGATE, collection="created", pipeline=[{"$out": "stock"}])
+    shop.ok(wire.MATERIALIZE, collection="created", pipeline=[{"$out": "stock"}])
     assert min(revision(target, collection=name) for name in ("created", "renamed", "stock")) > last
     shop.ok(wire.RENAME_DATABASE, database="staging", to="shop", swap=True)
     swapped = revision(target, collection="swapped")
@@ -241,21 +242,20 @@ def test_all_collections_of_the_database_have_its_revisions(pair: Pair, last: in
     assert sell(target, 1)[0] > last
 
 
-def test_a_follower_has_the_revisions_of_its_leader(pair: Pair, make_node: Callable[..., Node]) -> None:
-    source, target = pair
-    follower = make_node("follower", "--follow", f"127.0.0.1:{target.port}").start()
+def test_a_follower_has_the_revisions_of_its_leader(make_node: Callable[..., Node], cluster: Callable[..., Cluster]) -> None:
+    source, target = make_node("source").start(), cluster(2)
     last = sell(source, 40)[-1]
-    move(source, target)
-    written = sell(target, 1)[0]
-    with follower.wire() as link:
-        wait_until(lambda: link.ask(wire.READ, STOCK | {"key": "tea", "rev": True}).value.get("_rev") == written > last, "the write")
+    move(source, target[0])
+    written = sell(target[0], 1)[0]
+    target.wait_caught_up(target[1])
+    assert revision(target[1]) == written > last
 
 
 def test_a_reinstated_copy_begins_above_the_lost_owner(pair: Pair, last: int) -> None:
     source, target = pair
     lost = sell(target, 300)[-1]
     target.kill()
-    done = run_move(source, "--reinstate")
+    done = run_move(source, "--recover", "--lost", address(target))
     assert done.returncode == 0, done.stderr
     assert lost < revision(source) < sell(source, 1)[0] < 2**53
 
