@@ -1,5 +1,6 @@
 """A directory whose etcd is restored or full, and clusters whose own data has gone back."""
 import base64
+import json
 import shutil
 import socket
 
@@ -128,7 +129,8 @@ def test_a_restored_cluster_redirects_what_has_moved_and_keeps_its_copy(director
     wait_until(lambda: a.metric("nexadb_directory_serving") == 1)
     assert insert(a, "shop", 3).value["cluster"] == [address(b)] and count(a, "blog") == 1 and count(b) == 2
     directory.etcd.kill()
-    assert count(restart(a, *directory.flags)) == "MOVED" and count(a, "blog") == 1 and "shop" in names(a)
+    assert count(restart(a, *directory.flags)) == "MOVED" and count(a, "blog") == 1
+    assert json.loads(run_move(a, "--json").stdout)["has_data"]
 
 
 def test_a_data_directory_that_is_copied_back_takes_no_write_for_a_database_that_has_moved(directory):

@@ -36,6 +36,7 @@ package struct DirectoryCache: Sendable {
     package private(set) var doubt: String?
     /// Reads before this may have missed entries.
     private var trustedSince: UInt64 = 0
+    private var clustersAskedAt: UInt64 = 0
     private var known: [String: Known] = [:]
     private var wanted: [String: Need] = [:]
     private var failures: [String: (reason: String, time: UInt64)] = [:]
@@ -57,7 +58,7 @@ package struct DirectoryCache: Sendable {
                     if !isFresh { want(database, .read) }
                     return .elsewhere(cluster, generation: entry.generation)
                 }
-                if entry.cluster != own, isTrusted, known.askedAt >= since ?? .max {
+                if entry.cluster != own, isTrusted, known.askedAt >= since ?? .max, clustersAskedAt >= known.askedAt {
                     return .unavailable(reason: "its entry names the unknown cluster \(entry.cluster)")
                 }
             } else if need == .read, isTrusted, known.askedAt >= since ?? .max {
@@ -102,7 +103,9 @@ package struct DirectoryCache: Sendable {
         failures[database] = nil
     }
 
-    package mutating func learn(_ all: [DirectoryCluster]) {
+    package mutating func learn(_ all: [DirectoryCluster], askedAt: UInt64) {
+        guard askedAt >= clustersAskedAt else { return }
+        clustersAskedAt = askedAt
         clusters = Dictionary(all.map { ($0.id, $0) }) { first, _ in first }
     }
 

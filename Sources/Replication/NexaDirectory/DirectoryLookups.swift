@@ -24,12 +24,9 @@ struct DirectoryLookups {
     }
 
     private func lookUp(_ names: [String], _ wanted: [String: DirectoryCache.Need]) throws(SharedRecordFailure) {
-        var (found, head): ([StoredEntry], DirectoryHead) = try state.read(names, host)
+        let (found, head): ([StoredEntry], DirectoryHead) = try state.read(names, host)
         let known: [String: DirectoryCluster] = state.with { $0.cache.clusters }
-        if found.contains(where: { $0.entry.map { known[$0.cluster] == nil } ?? false }) {
-            try state.readClusters()
-            (found, head) = try state.read(names, host)
-        }
+        if found.contains(where: { $0.entry.map { known[$0.cluster] == nil } ?? false }) { try state.readClusters() }
         let free: [String] = zip(names, found).filter { $1.entry == nil && wanted[$0] != .read }.map(\.0)
         guard !free.isEmpty, head.awaited.isEmpty, state.with({ $0.cache.doubt }) == nil, let own = host.clusterID else { return }
         let clusters: [DirectoryCluster] = try state.readClusters()

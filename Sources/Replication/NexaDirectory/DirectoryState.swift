@@ -86,8 +86,9 @@ final class DirectoryState: Sendable {
     /// Call it only after a read has shown that this is the cluster's directory.
     @discardableResult
     func readClusters() throws(SharedRecordFailure) -> [DirectoryCluster] {
+        let askedAt: UInt64 = MonotonicClock.nanoseconds()
         let all: [DirectoryCluster] = try store.clusters()
-        with { $0.cache.learn(all) }
+        with { $0.cache.learn(all, askedAt: askedAt) }
         return all
     }
 

@@ -184,8 +184,9 @@ package struct EtcdDirectory: Sendable {
         var head = DirectoryHead()
         let identity: EtcdKeys.Pair? = outcome.found[0].first
         (head.id, head.identityVersion) = (identity?.value["id"]?.stringValue, identity?.version ?? 0)
-        head.position = DirectoryPosition(
-            era: UInt64(clamping: identity?.value["era"]?.intValue ?? 0), changeCount: outcome.found[1].first?.writeCount ?? 0)
+        // The next era must fit into the catalog.
+        let era: Int64 = min(identity?.value["era"]?.intValue ?? 0, 1 << 62)
+        head.position = DirectoryPosition(era: UInt64(clamping: era), changeCount: outcome.found[1].first?.writeCount ?? 0)
         (head.handoverVersion, head.revision, head.term) = (outcome.found[2].first?.version ?? 0, outcome.revision, outcome.term)
         for pair in outcome.found[3] {
             head.awaited[keys.name(of: pair, in: "awaited/")] = .init(

@@ -27,7 +27,7 @@ private func cluster(_ id: String, free: UInt64? = 1 << 40, isDraining: Bool = f
 
     @Test func anOldEntryRedirectsButDoesNotPermitACreation() {
         var cache = DirectoryCache()
-        cache.learn([cluster("a"), cluster("b")])
+        cache.learn([cluster("a"), cluster("b")], askedAt: 0)
         cache.learn("shop", stored("b", 3), askedAt: second)
         #expect(cache.locate("shop", .createAnywhere, from: "b", since: nil, now: 2 * second) == .here)
         #expect(!cache.isWanted)
@@ -50,7 +50,7 @@ private func cluster(_ id: String, free: UInt64? = 1 << 40, isDraining: Bool = f
 
     @Test func aDirectoryInDoubtRedirectsButProvesNothing() {
         var cache = DirectoryCache()
-        cache.learn([cluster("a"), cluster("b")])
+        cache.learn([cluster("a"), cluster("b")], askedAt: 0)
         cache.setDoubt("rebuilding", at: 5)
         cache.learn("free", .absent, askedAt: 10)
         cache.learn("shop", stored("a"), askedAt: 10)
@@ -63,6 +63,16 @@ private func cluster(_ id: String, free: UInt64? = 1 << 40, isDraining: Bool = f
         }
         cache.learn("free", .absent, askedAt: 20)
         #expect(cache.locate("free", .read, from: "a", since: 9, now: 21) == .here && cache.refresh("free", since: 9) == .here)
+    }
+
+    @Test func aClusterIsUnknownOnlyIfTheListIsNewerThanTheEntry() {
+        var cache = DirectoryCache()
+        cache.learn("shop", stored("b"), askedAt: 10)
+        #expect(cache.locate("shop", .read, from: "a", since: 9, now: 11) == .wait)
+        cache.learn([cluster("a")], askedAt: 11)
+        #expect(
+            cache.locate("shop", .read, from: "a", since: 9, now: 12)
+                == .unavailable(reason: "its entry names the unknown cluster b"))
     }
 
     @Test func aSlowReadOfAllEntriesKeepsWhatWasLearnedMeanwhile() {

@@ -55,8 +55,10 @@ package final class EtcdClient: Sendable {
         connection.eventLoop.flatSubmit { self.perform(request, triesLeft: self.endpoints.count, until: .now() + .seconds(1)) }
     }
 
-    /// Tries the next endpoint on failure.
-    private func perform(_ request: EtcdRequest, triesLeft: Int, until deadline: NIODeadline) -> EventLoopFuture<EtcdResponse> {
+    /// Tries the next endpoint on failure. A `refusal` by etcd says more than a later endpoint that is down.
+    private func perform(_ request: EtcdRequest, triesLeft: Int, until deadline: NIODeadline, refusal: SharedRecordFailure? = nil)
+        -> EventLoopFuture<EtcdResponse>
+    {
         let index: Int = state.value.first
         let endpoint: String = endpoints[index]
         return sendLoggedIn(request, to: endpoint)
@@ -66,9 +68,12 @@ package final class EtcdClient: Sendable {
             }
             .flatMapError { error in
                 self.state.value.first = (index + 1) % self.endpoints.count
-                if triesLeft > 1, .now() < deadline { return self.perform(request, triesLeft: triesLeft - 1, until: deadline) }
-                return self.connection.eventLoop.makeFailedFuture(
-                    SharedRecordFailure("\(endpoint): \(CoordinatorConnection.reason(error))"))
+                let failure = SharedRecordFailure("\(endpoint): \(CoordinatorConnection.reason(error))")
+                let refusal: SharedRecordFailure? = error is SharedRecordFailure ? failure : refusal
+                guard triesLeft > 1, .now() < deadline else {
+                    return self.connection.eventLoop.makeFailedFuture(refusal ?? failure)
+                }
+                return self.perform(request, triesLeft: triesLeft - 1, until: deadline, refusal: refusal)
             }
     }
 

@@ -68,7 +68,6 @@ struct ClusterSurvey {
         return leader
     }
 
-    /// With the copies of moves.
     static func databaseNames(_ leader: ClientConnection) throws(ClientError) -> [String] {
         try leader.request(.listDatabases).payload["databases"]?.arrayValue?.compactMap(\.stringValue) ?? []
     }
