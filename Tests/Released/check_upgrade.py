@@ -47,6 +47,34 @@ def check_refusals(cluster: Cluster, old: str) -> None:
             cluster.report.check("cannot be read by this version" in error.output, f"the old binary on n{index + 1}: {error}")
 
 
+def check_ended_grant(cluster: Cluster, old: str, new: str) -> None:
+    """OLD takes a user without grants for one of all databases, so it must not see an ended grant as none."""
+    admin, user = ({"username": name, "password": f"released {name}"} for name in ("ann", "clerk"))
+    data, hold = cluster.folder / "grants", ("--max-cluster-version", PREVIOUS)
+
+    def ask(running: Node, login: dict, kind: int, **fields: object) -> dict:
+        with wire.Wire(running.port, client="upgrade", **login) as link:
+            return link.call(kind, fields)[1]
+
+    def refusals(running: Node) -> list[str | None]:
+        return [ask(running, user, wire.COUNT, database=name, collection="orders").get("code") for name in ("shop", "default")]
+
+    with Node(old, data) as running:
+        ask(running, {}, wire.CREATE_USER, **admin, role="admin")
+        ask(running, admin, wire.CREATE, database="shop", collection="orders", data={})
+        ask(running, admin, wire.CREATE_USER, **user, role="read", databases={"shop": "read"})
+    with Node(new, data, *hold) as running:
+        cluster.report.equal(refusals(running), [None, "FORBIDDEN"], "a grant of the old release")
+        ask(running, admin, wire.DROP_DATABASE, database="shop")
+        ask(running, admin, wire.CREATE, database="shop", collection="orders", data={})
+    for binary in (old, new):
+        with Node(binary, data) as running:
+            cluster.report.equal(refusals(running), ["FORBIDDEN"] * 2, f"an ended grant on {binary}")
+            # This rewrites the account.
+            rotated = ask(running, admin, wire.ALTER_USER, username=user["username"], new_api_key=True)
+            cluster.report.check("api_key" in rotated, f"a new key on {binary}: {rotated}")
+
+
 def upgrade(cluster: Cluster, old: str, new: str) -> None:
     report = cluster.report
     report.equal(ask_leader(cluster, wire.CREATE_INDEX, PARTIAL)[0], wire.SUCCESS, "an index of the old release")
@@ -67,6 +95,7 @@ def upgrade(cluster: Cluster, old: str, new: str) -> None:
     cluster.goes_on("after the raise")
     cluster.compare()
     check_refusals(cluster, old)
+    check_ended_grant(cluster, old, new)
 
 
 if len(sys.argv) != 3:

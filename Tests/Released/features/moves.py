@@ -62,6 +62,10 @@ def check(report: Report, binary: str, folder: Path, content: dict) -> None:
         move("moving", "--host", SOURCE, "--to", TARGET)
         check_sessions(report, source.port, content["source"], "source of moves")
         check_sessions(report, target.port, content["target"], "target of moves")
+        refusal = tool(binary, "move", "moved", "--host", SOURCE, "--drop-copy").stderr
+        report.check("billing" in refusal, f"the drop of a copy whose events a consumer needs: {refusal}")
+        with wire.Wire(target.port, client="check_data") as link:
+            link.ask(wire.ADVANCE_CONSUMER, {"database": "moved", "name": "billing", "to_end": True})
         move("moved", "--host", SOURCE, "--drop-copy")
         move("moved", "--host", TARGET, "--to", SOURCE)
         with wire.Wire(source.port, client="check_data") as link:
