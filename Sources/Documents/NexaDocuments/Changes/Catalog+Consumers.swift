@@ -9,7 +9,9 @@ extension Catalog {
         // Below 2.0 a tenure cannot be stored. A stream's `DatabaseTenancy` still guards the events.
         guard (try? clusterVersion.require(.release20, for: "")) != nil else { return }
         let (lsn, now): (LSN, Int64) = (engine.newestLSN, clock.microseconds())
-        for var consumer in try ConsumerTable(self).all(in: name, at: lsn) where consumer.name != Consumer.moveName {
+        let consumers: [Consumer] = try ConsumerTable(self).all(in: name, at: lsn).filter { $0.name != Consumer.moveName }
+        if !consumers.isEmpty { ConsumerTable.noteRoster(after: lsn, in: batch) }
+        for var consumer in consumers {
             guard consumer.tenure == .current else {
                 ConsumerTable.delete(consumer.name, in: name, after: lsn, in: batch)
                 continue

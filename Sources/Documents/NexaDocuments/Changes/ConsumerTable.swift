@@ -10,7 +10,7 @@ import NexaWire
 ///     value   [i64 BE updatedAt][u8 1 if of a live query, plus twice its tenure][resume token]
 ///
 ///     key     [0 0 0 0] 81
-///     value   the roster: 8 bytes that change whenever a consumer is created or dropped
+///     value   the roster: 8 bytes that change whenever a consumer is created, ended or dropped
 ///
 /// Every call may wait for the disk.
 package final class ConsumerTable: Sendable {
@@ -24,6 +24,8 @@ package final class ConsumerTable: Sendable {
     private let engine: Engine
     /// Serializes changes.
     private let lock = NexaLock()
+    /// Guarded by `lock`.
+    nonisolated(unsafe) private var census: ConsumerCensus?
 
     package convenience init(_ store: DocumentStore) { self.init(store.catalog) }
 
@@ -86,7 +88,9 @@ package final class ConsumerTable: Sendable {
             new?.updatedAt = catalog.clock.microseconds()
             let isAdded: Bool = new?.tenure == .current && old?.tenure != .current
             let obsolete: [Consumer] =
-                isAdded ? try makeRoom(in: database, isGuaranteed: isGranted || owner != nil, view, at: lsn) : []
+                isAdded
+                ? try takeCensus().makeRoom(
+                    in: database, isGuaranteed: isGranted || owner != nil, view, now: catalog.clock.microseconds()) : []
             // A blank store gets its version only with its first catalog record.
             if new?.needsRelease20 == true, catalog.clusterVersion.stored < .release20 { try catalog.raiseClusterVersion() }
 
@@ -97,14 +101,40 @@ package final class ConsumerTable: Sendable {
             if !isUnchanged, try newest(name, in: database) != old || catalog.view.database(database)?.id != owner?.id {
                 continue
             }
-            let batch = WriteBatch(reserve: 256)
-            for each in obsolete where isUnchanged { Self.delete(each.name, in: each.database, after: lsn, in: batch) }
-            if isAdded { Self.noteRoster(after: lsn, in: batch) }
-            if let new { Self.put(new, in: batch) } else { Self.delete(name, in: database, after: lsn, in: batch) }
-            return (
-                new, try DocumentError.mapping { () throws(StorageError) in try engine.commit(batch, durability: durability) }
-            )
+            return (new, try replace(old, by: new, deleting: isUnchanged ? obsolete : [], durability))
         }
+    }
+
+    /// Under `lock` and the catalog's `changes`, which every writer of the roster holds.
+    private func replace(_ old: Consumer?, by new: Consumer?, deleting obsolete: [Consumer], _ durability: Durability)
+        throws(DocumentError) -> LSN
+    {
+        let (batch, last): (WriteBatch, LSN) = (WriteBatch(reserve: 256), engine.newestLSN)
+        for each in obsolete + (new == nil ? old.map { [$0] } ?? [] : []) {
+            Self.delete(each.name, in: each.database, after: last, in: batch)
+        }
+        if let new {
+            if old?.tenure != new.tenure { Self.noteRoster(after: last, in: batch) }
+            Self.put(new, in: batch)
+        }
+        var isCounted: Bool = old == nil && obsolete.isEmpty
+        if isCounted { isCounted = try get(Self.rosterKey, engine.makeReader()) == census?.roster }
+        let lsn: LSN = try DocumentError.mapping { () throws(StorageError) in try engine.commit(batch, durability: durability) }
+        if isCounted, let new {
+            census?.add(to: new.database, roster: Self.roster(after: last))
+        } else if old?.tenure != .current {
+            census = nil
+        }
+        return lsn
+    }
+
+    /// Under `lock`.
+    private func takeCensus() throws(DocumentError) -> ConsumerCensus {
+        let roster: [UInt8]? = try get(Self.rosterKey, engine.makeReader())
+        if let census, census.roster == roster { return census }
+        let taken = ConsumerCensus(try all(at: engine.newestLSN), roster: roster)
+        census = taken
+        return taken
     }
 
     private func newest(_ name: String, in database: String) throws(DocumentError) -> Consumer? {
@@ -112,28 +142,13 @@ package final class ConsumerTable: Sendable {
         return try find(Self.key(database, name), engine.makeReader())
     }
 
-    /// Throws unless the database may have another consumer. Returns the entries to delete with its
-    /// creation, which bounds their number without a job.
-    private func makeRoom(in database: String, isGuaranteed: Bool, _ view: CatalogView, at lsn: LSN) throws(DocumentError)
-        -> [Consumer]
-    {
-        let (stored, now): ([Consumer], Int64) = (try all(at: lsn), catalog.clock.microseconds())
-        let obsolete: [Consumer] = stored.filter { $0.isObsolete(hasDatabase: view.hasDatabase($0.database), now: now) }
-        let ownCount: Int = stored.count { $0.database == database && $0.tenure == .current }
-        guard stored.count - obsolete.count < Self.sharedCountMax || (isGuaranteed && ownCount < Self.guaranteedCount) else {
-            throw DocumentError(
-                .tooLarge,
-                "The cluster has \(Self.sharedCountMax) consumers, so only an existing database with fewer than "
-                    + "\(Self.guaranteedCount) can get another, and '\(database)' has \(ownCount): drop those that are not used")
-        }
-        return obsolete.filter { view.takesWrites($0.database) }
-    }
-
     // MARK: Parts of a record that follows `lsn`
 
     package static func noteRoster(after lsn: LSN, in batch: WriteBatch) {
-        rosterKey.withUnsafeBytes { key in withUnsafeBytes(of: lsn.bigEndian) { batch.put(key: key, value: $0) } }
+        rosterKey.withUnsafeBytes { key in roster(after: lsn).withUnsafeBytes { batch.put(key: key, value: $0) } }
     }
+
+    private static func roster(after lsn: LSN) -> [UInt8] { withUnsafeBytes(of: lsn.bigEndian) { Array($0) } }
 
     /// A new consumer needs `noteRoster`, too.
     package static func put(_ consumer: Consumer, in batch: WriteBatch) {

@@ -98,6 +98,21 @@ package final class ConsumerRetention: Job, Sendable {
         }
     }
 
+    /// Retains the WAL for a new consumer at once, without reading the others.
+    func add(_ consumer: Consumer) {
+        refreshing.lock()
+        defer { refreshing.unlock() }
+        let needed: LSN? = neededLSN(consumer)
+        let lowered: LSN? = state.withLock { state in
+            state.consumers.removeAll { $0.name == consumer.name && $0.database == consumer.database }
+            state.consumers.append(consumer)
+            guard let needed, needed < state.floor ?? .max else { return nil }
+            state.floor = needed
+            return needed
+        }
+        if let lowered { engine.setRetention(RetentionNames.consumers, oldestNeededLSN: lowered) }
+    }
+
     func lags(of consumers: [Consumer]) -> [ConsumerLag] {
         let (oldest, end): (LSN, LSN) = (engine.oldestLogLSN ?? 0, engine.visibleLSN + 1)
         let headroom: UInt64 = engine.headroom(of: .consumers) ?? byteCountMax

@@ -44,7 +44,8 @@ struct ConsumerCommands: RequestHandler {
             case .dropConsumer: ("dropped", found != nil)
             default: ("advanced", found?.position != result?.position)
             }
-        if isChanged, request.type != .advanceConsumer { try consumers.refresh(at: lsn) }
+        if let result, found == nil { consumers.add(result) }
+        if isChanged, request.type == .dropConsumer { try consumers.refresh(at: lsn) }
         // The token at which a consumer is created comes back as it was, so a caller can compare the two.
         let isEcho: Bool =
             request.type == .createConsumer && isChanged && request.token?.scope == nil
