@@ -286,7 +286,7 @@ let nodeTests: [Target] = [
     tests("SimulationTests", ["NexaDirectory", "NexaDocuments", "NexaTestKit"]),
     tests("NexaServerTests", ["NexaServer", "NexaTestKit", "NexaWitness"]),
     tests("NexaGatewayTests", ["NexaGateway", "NexaTestKit"]),
-    tests("NexaToolsTests", ["NexaBackup", "NexaDoctor", "NexaShell", "NexaTestKit", "NexaTransfer"]),
+    tests("NexaToolsTests", ["NexaBackup", "NexaDoctor", "NexaShell", "NexaTestKit", "NexaTools", "NexaTransfer"]),
 ]
 let clientTests: [Target] = hasClient ? [tests("NexaClientTests", ["NexaClientTLS"])] : []
 
