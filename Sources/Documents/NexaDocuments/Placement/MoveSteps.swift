@@ -204,14 +204,17 @@ package struct MoveOutScan: MoveRequest {
     package var places: [UInt64]
     /// The last key that is done of the first collection, or empty.
     package var afterKey: [UInt8]
+    /// Skips the documents that were written after this LSN, from which on the WAL is replayed.
+    package var through: UInt64?
     /// Returns `hash`, and no entries.
     package var hashes: Bool
 
-    package init(ticket: UInt64, digest: String, places: [UInt64], afterKey: [UInt8], hashes: Bool = false) {
+    package init(ticket: UInt64, digest: String, places: [UInt64], afterKey: [UInt8], through: UInt64? = nil, hashes: Bool = false) {
         self.ticket = ticket
         self.digest = digest
         self.places = places
         self.afterKey = afterKey
+        self.through = through
         self.hashes = hashes
     }
 
@@ -220,6 +223,7 @@ package struct MoveOutScan: MoveRequest {
         digest = try fields.value("digest")
         places = try fields.value("places")
         afterKey = try fields.bytes("after_key")
+        through = try fields.has("through") ? fields.value("through") as UInt64 : nil
         hashes = try fields.has("hashes") ? fields.value("hashes") : false
     }
 
@@ -229,6 +233,7 @@ package struct MoveOutScan: MoveRequest {
             .init("digest", digest.moveValue),
             .init("places", places.moveValue),
             .init("after_key", afterKey.moveValue),
+            .init("through", through?.moveValue ?? .null),
             .init("hashes", hashes.moveValue),
         ])
     }

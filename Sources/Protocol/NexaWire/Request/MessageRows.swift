@@ -284,7 +284,7 @@ extension MessageType {
         case .moveOutScan:
             MessageRow("MOVE_OUT_SCAN", .admin, .pool, isWrite: true, fields: [
                 .database, .durability, .writeConcern, .writeTimeoutMilliseconds, .timeoutMilliseconds
-            ], others: "ticket digest places after_key hashes", leniency: .strict)
+            ], others: "ticket digest places after_key through hashes", leniency: .strict)
         case .moveOutLog:
             MessageRow("MOVE_OUT_LOG", .admin, .pool, isWrite: true, fields: [
                 .database, .durability, .writeConcern, .writeTimeoutMilliseconds, .timeoutMilliseconds

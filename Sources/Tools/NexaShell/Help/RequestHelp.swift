@@ -1260,6 +1260,9 @@ enum RequestHelp {
                 Up to 1,000 collections, by their place in the schema, from 1.
             after_key: bytes
                 The last key that is done of the first collection, or empty.
+            through?: uint
+                Skips the documents that were written after this LSN, from which on the
+                WAL is replayed.
             hashes?: bool
                 Returns hash, and no entries.
             Also: durability, w, wtimeout_ms, timeout_ms.
