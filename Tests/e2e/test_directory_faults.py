@@ -47,7 +47,7 @@ def restore(node):
 def expire_lease(directory, node):
     """Saves the ten seconds for which a stopped cluster counts as running."""
     for key, value in directory.keys("clusters").items():
-        if key.endswith("/addresses") and value["addresses"] == [address(node)]:
+        if key.endswith("/addresses") and address(node) in value["addresses"]:
             room = f"/nexadb/pair/directory/clusters/{key.partition('/')[0]}/room"
             directory.etcd.call("kv/deleterange", key=base64.b64encode(room.encode()).decode())
 
@@ -131,6 +131,24 @@ def test_a_restored_cluster_redirects_what_has_moved_and_keeps_its_copy(director
     directory.etcd.kill()
     assert count(restart(a, *directory.flags)) == "MOVED" and count(a, "blog") == 1
     assert json.loads(run_move(a, "--json").stdout)["has_data"]
+
+
+def test_no_member_of_a_restored_cluster_serves_what_has_moved(directory, cluster):
+    [b] = directory.join("b")
+    c = cluster(3, *directory.flags)
+    directory.wait_open(2)
+    for name in ("shop", "blog"):
+        create_at(c[0], name)
+    back_up(c[0])
+    move(c[0], b)
+    c.kill()
+    for node in c.nodes[1:]:
+        shutil.rmtree(node.data)
+    restore(c[0])
+    expire_lease(directory, c[0])
+    c.start()
+    assert [count(node) for node in c.nodes] == ["MOVED"] * 3
+    c.wait(lambda: [count(node, "blog") for node in c.nodes] == [1] * 3, "the other database")
 
 
 def test_a_data_directory_that_is_copied_back_takes_no_write_for_a_database_that_has_moved(directory):
